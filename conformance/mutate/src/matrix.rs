@@ -21,8 +21,8 @@ use std::time::{Duration, Instant};
 /// A layer that runs for longer hangs. That counts as caught, so it is many times what the slowest layer takes.
 const HANG_TIMEOUT: Duration = Duration::from_secs(1200);
 
-/// From which scopes traces are replayed, and how many: failovers, crashes of every kind, compaction,
-/// snapshots, and the client.
+/// The scopes to replay, each with its number of traces. Together they cover failovers, crashes of every
+/// kind, compaction, snapshots, and the client.
 const TRACES: [(&str, usize); 4] = [
     ("takeover", 20),
     ("tiny", 120),

@@ -18,7 +18,8 @@ use katakv_model_trace::Trace;
 use serde_json::json;
 use std::path::Path;
 
-/// How many of a guarantee's scopes the short run searches: the server's settings, and the unordered network.
+/// How many of a guarantee's scopes are searched without `--long`. The first scope has the server's settings,
+/// and the second has an unordered network.
 const SCOPES_SHORT: usize = 2;
 
 /// How many random paths through each scope are replayed. Random paths need no graph in memory.
@@ -107,8 +108,9 @@ pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part) -> Part {
     )
 }
 
-/// Searches the scopes as Stateright actors. The short run does so only with the server's settings, and
-/// otherwise uses the plain model, which has the same states and is twice as fast.
+/// Searches the scopes of `guarantee` as Stateright actors. Without `--long`, only the scope with the
+/// server's settings uses actors. The other uses the plain model, which has the same states and is twice as
+/// fast.
 fn search(guarantee: &Guarantee, is_long: bool) -> Vec<ScopeReport> {
     let mut progress = Progress::new();
     let mut reports = Vec::new();

@@ -103,7 +103,8 @@ pub fn text(reports: &[ScopeReport], are_printed: bool) -> String {
     failed + &table::scopes_summary(reports) + &paths
 }
 
-/// Checks the built-in liveness property that belongs to none of the three guarantees.
+/// Checks that every membership change eventually ends. This liveness property belongs to none of the three
+/// guarantees.
 pub fn moves_end() -> Part {
     let live = [liveness("a move ends")];
     let [outcome] = &live;

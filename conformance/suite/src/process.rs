@@ -58,7 +58,7 @@ pub struct Process {
     /// Of stdout, what is not returned yet.
     unread: Vec<u8>,
     printed_bytes: usize,
-    /// The end of stderr in this case.
+    /// The last bytes that the process has written to stderr in the current test case.
     stderr_tail: Vec<u8>,
     /// The beginning and the length of what the process has written to stderr since its last input.
     stderr_head: Vec<u8>,
@@ -157,8 +157,8 @@ impl Process {
         }
     }
 
-    /// The end of stderr in this case. If the output since the last input is longer than that, its beginning
-    /// comes first.
+    /// Returns the tail of stderr in the current test case. If the output since the last input does not fit
+    /// into the tail, the head of that output is prepended.
     pub fn stderr(&mut self) -> String {
         self.read_stderr();
         let before_tail = self.stderr_bytes.saturating_sub(STDERR_TAIL_BYTES);

@@ -187,7 +187,8 @@ fn changes_only_answers(trace: &Trace) -> bool {
         let states = trace.replay(&trace.system().ok()?).ok()?;
         Some(Vec::from_iter(states.into_iter().map(|state| state.replicas)))
     };
-    // A test below has the mutants of the client.
+    // Also exempt the traces that have a client. The mutants of the client have their own test,
+    // `the_real_client_diverges_from_every_mutant_of_the_client`.
     scope(&trace.scope).client.is_some() || replicas(&sound) == replicas(trace)
 }
 
@@ -264,7 +265,8 @@ fn the_real_client_diverges_from_every_mutant_of_the_client() {
     }
 }
 
-/// The harness saves comparisons on the steps that a trace shares with the one before it, and on no others.
+/// The harness skips some comparisons on the prefix that a trace shares with the previous trace. It must
+/// still compare every step after that prefix.
 #[test]
 fn a_difference_is_found_after_a_shared_prefix_of_any_length() {
     let mut trace = trace_source::find("tiny", Some("acknowledged at leader"), 0).unwrap();

@@ -37,7 +37,8 @@ fn config_file(id: NodeId) -> ServerConfig {
     config
 }
 
-/// What a command knows that makes the directory of `id`. For an added node, it has asked the cluster for the layout.
+/// The configuration with which `init` or `restore` creates the data directory of `id`. For an added node,
+/// also returns the layout that the command would fetch from the cluster.
 pub fn config(id: NodeId) -> (DriverConfig, Option<Layout>) {
     let mut config = config_file(id);
     if id != ADDED {
@@ -187,7 +188,8 @@ impl Node {
         }
     }
 
-    /// The layout has changed meanwhile, and the peers have entries. The partition moves to an added node.
+    /// Starts the replica of `PARTITION` as if the cluster's layout had changed while the node was down, and
+    /// lets both peers report an epoch of at least `promised`. An added node first creates the replica.
     fn start_replica(&mut self, promised: Epoch) {
         let startup = Startup {
             start_id: self.time * 100,

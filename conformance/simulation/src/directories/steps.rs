@@ -53,7 +53,8 @@ pub struct State {
     pub is_whole: bool,
     /// Whether the last step was an `init` or a `restore` that has crashed.
     pub is_half_made: bool,
-    /// What the latest directory had when it was made, or when its node last acknowledged an entry.
+    /// The data that must survive: the replicas as they were when the latest directory was created, or when
+    /// its node last acknowledged an entry.
     pub acknowledged: Arc<Replicas>,
     copy: Earlier,
     set_aside: Earlier,
@@ -171,7 +172,8 @@ impl Operator {
         self.machine.run(|| files.run(work))
     }
 
-    /// The node `id` has an empty disk. The cluster of an added node was founded before, without it.
+    /// The initial state, in which node `id` has an empty disk. If `id` is the added node, the other nodes
+    /// have already bootstrapped the cluster.
     pub fn first_state(&self, id: NodeId, birth_times: BirthTimes) -> State {
         let mut state = State::new(birth_times);
         if id == ADDED {

@@ -72,8 +72,9 @@ pub(super) fn current<T>(ask: impl FnOnce(&mut State) -> T) -> T {
     })
 }
 
-/// Where the running process finds `server`, if there is a route. Packets to its own machine do not pass the
-/// network, which readdresses all others.
+/// The address that the running process must dial to reach `server`, or `None` if there is no route. The
+/// simulated network translates ports, but packets to the process's own machine bypass it, so their port is
+/// translated here.
 pub(super) fn route_to(server: SocketAddr) -> Option<SocketAddr> {
     CURRENT.with_borrow(|machine| {
         let Some(own) = machine.as_ref().filter(|own| own.address() == server.ip()) else {

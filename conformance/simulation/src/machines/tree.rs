@@ -17,7 +17,8 @@ pub(super) type Shared = Arc<Mutex<MemoryVersion>>;
 pub(super) struct MemoryTree(pub(super) Shared);
 
 impl MemoryTree {
-    /// One file stands for all the files of the tree in `dir`.
+    /// Fails if the storage engine's files in `dir` are missing. In the simulation, the single file `tables`
+    /// stands for all of them.
     pub(super) fn check(dir: &Path) -> io::Result<()> {
         let exists = disk().exists(&dir.join("tables"))?;
         exists.then_some(()).ok_or(io::ErrorKind::InvalidData.into())

@@ -1,5 +1,5 @@
-//! A branch of the core that servers take should be taken in an exhaustive scope, too. Otherwise the model
-//! checks other code than the servers run.
+//! Tests that each code branch of the protocol that simulated servers take is also taken in a scope that the
+//! model checks exhaustively. Otherwise servers would run code that the model has never checked.
 
 use super::*;
 use katakv_core::{Branch, Coverage, Rules};
@@ -54,7 +54,8 @@ fn each_branch_that_servers_take_is_in_an_exhaustive_scope_or_has_a_reason() {
     for excused in unseen::unseen(&[]).iter().filter(|it| it.reason.is_some()) {
         missing.retain(|branch| branch.name() != excused.name);
     }
-    // A search of a scope visits all that a path through it does, and the paths take seconds.
+    // Random paths stand in for the exhaustive searches, since they take only seconds. A search reaches every
+    // branch that a path through the same scope reaches.
     let exhaustive = scopes::of(ScopeSet::Full).into_iter();
     let systems = Vec::from_iter(exhaustive.map(|scope| System::new(scope, &IN_SCOPES)));
     for number in 0..PATHS_MAX {

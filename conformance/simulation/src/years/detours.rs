@@ -1,4 +1,5 @@
-//! A second fault on the detour that a first fault has caused.
+//! Tests a second fault while requests take a detour: a replica forwards them to a leader that clients cannot
+//! reach.
 
 use super::takeovers::BadLink;
 use super::world::{Lived, OPERATORS, SECOND, World};
@@ -9,7 +10,7 @@ use std::ops::RangeInclusive;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-/// Enough writers that some write is always replicated and not answered yet.
+/// The number of concurrent writers. With this many, some write is always replicated but not yet answered.
 const WRITERS: u32 = 8;
 
 /// Clients cannot reach a leader, so another replica forwards their increments. Then the leader dies before it

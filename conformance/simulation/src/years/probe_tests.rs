@@ -1,5 +1,5 @@
-//! The takeover check with its real inputs: what the probes of three running nodes answer for each kind of
-//! fault, with the leader in each position. The fault is always at n0.
+//! Tests the check of whether a node's peers could take over from it. Asks `/readyz` and `/stopz` of three
+//! running nodes, for each kind of fault and with each node as the leader. The fault is always at n0.
 
 use super::convergence::get;
 use super::links::put;
@@ -17,7 +17,8 @@ fn with_each_leader(fault: FaultKind, test: impl Fn(&mut World<'_>, u8) -> Lived
         plan.balance_after = None;
         let record = tempfile::tempdir().unwrap();
         let mut world = World::new(&mut plan, record.path(), REPLICAS);
-        // A leader keeps its log for a follower whose disk is full, and a checkpoint must fit into a segment.
+        // Use larger log segments. A leader keeps its entries for a follower whose disk is full, and a
+        // checkpoint must still fit into one segment.
         world.segment_bytes = 256 << 10;
         world.found();
         for machine in APPLICATIONS {
@@ -31,7 +32,8 @@ fn with_each_leader(fault: FaultKind, test: impl Fn(&mut World<'_>, u8) -> Lived
     }
 }
 
-/// Fails unless exactly these nodes are ready and may stop, and the metric of n2 agrees.
+/// Fails unless exactly the nodes in `ready` pass `/readyz`, exactly those in `may_stop` pass `/stopz`, and
+/// the metric of n2 agrees.
 fn expect(world: &mut World<'_>, ready: &[u8], may_stop: &[u8]) -> Lived {
     for (probe, expected) in [("/readyz", ready), ("/stopz", may_stop)] {
         for node in world.members() {
@@ -58,7 +60,7 @@ fn the_peers_of_a_faulty_node_are_ready_and_may_not_stop() {
     for (fault, may_stop) in [
         (FaultKind::Kill, &[][..]),
         (FaultKind::Pause, &[]),
-        // A node that hears nobody cannot know that it is not needed.
+        // An isolated node may not stop either: it cannot learn whether its peers can do without it.
         (FaultKind::Isolation, &[]),
         (FaultKind::FullDisk, &[0]),
         (FaultKind::HungDisk, &[0]),
@@ -73,7 +75,7 @@ fn the_peers_of_a_faulty_node_are_ready_and_may_not_stop() {
                 expect(world, &[1, 2], may_stop)
             })?;
             if fault == FaultKind::HungDisk {
-                // A simulated write that hangs never returns.
+                // Restart the node, since a simulated write that hangs never returns.
                 world.without(FAULTY, FaultKind::Kill, |_| Ok(()))?;
             }
             world.converge()?;
@@ -111,7 +113,7 @@ fn an_end_of_a_cut_link_may_stop_unless_it_leads() {
 fn readyz_warns_of_a_silent_peer_unless_a_recent_check_allows_the_stop() {
     with_each_leader(FaultKind::CutLink, |world, leader| {
         world.bad_link = Some(BadLink::Cut(0, 1));
-        // An end of the link that is ready.
+        // Ask a ready node at one end of the cut link: the leader, or n0 if n2 leads.
         let server = world.address(usize::from(leader % 2), HTTP_PORT);
         for (seconds, warns) in [(2, true), (2, leader != 2), (7, true)] {
             world.wait(seconds * SECOND)?;
@@ -122,7 +124,8 @@ fn readyz_warns_of_a_silent_peer_unless_a_recent_check_allows_the_stop() {
     });
 }
 
-/// n1 cannot tell whether n0 is only cut off from it, or has a second fault. n2 can.
+/// n1 cannot tell whether n0 is only cut off from it, or also has a second fault. Only n2, which still has a
+/// link to n0, can tell the difference.
 #[test]
 fn an_end_of_a_cut_link_may_not_stop_if_the_other_end_is_faulty() {
     for fault in [FaultKind::Pause, FaultKind::FullDisk] {

@@ -87,7 +87,8 @@ impl World<'_> {
         Ok(())
     }
 
-    /// `node` misses much of `partition` during an `absence`, and returns behind a narrow link.
+    /// Makes `node` lag: it misses many writes to `partition` during the fault `absence`, and then returns on
+    /// a link with little bandwidth.
     pub(super) fn fall_behind(&mut self, node: NodeId, partition: Partition, absence: FaultKind) -> Lived {
         // The link would be too narrow for the applications.
         for machine in APPLICATIONS {
@@ -292,7 +293,7 @@ pub(super) fn the_balancer_meets_a_cut_link(world: &mut World<'_>) -> Lived {
     Ok(())
 }
 
-/// A node needs a snapshot, and its network fails more often than the whole snapshot could be sent.
+/// A node needs a snapshot, but the time between two network outages is too short to send all of it.
 pub(super) fn outages_interrupt_a_snapshot(world: &mut World<'_>) -> Lived {
     let (partition, [node, ..]) = world.any_group()?;
     for host in &world.hosts {

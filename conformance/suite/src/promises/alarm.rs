@@ -67,7 +67,7 @@ pub enum Kind {
     Garbles,
     NotDeterministic,
     CannotStart,
-    /// The user has replaced an offer by something invalid.
+    /// The user has overridden one of the node's declared features with an invalid value, by `--offer`.
     InvalidOffer,
 }
 
@@ -94,9 +94,10 @@ pub struct Alarm {
     pub inputs: Vec<String>,
     /// What that process has answered to the last input: nothing, one line, or two that differ.
     pub answers: Vec<String>,
-    /// The head and the tail of its stderr.
+    /// The head and the tail of the process's stderr.
     pub stderr: String,
-    /// All exchanges of the execution that has raised the alarm. The node may never repeat them.
+    /// Every input and answer of the execution that has raised the alarm. They are kept because a
+    /// nondeterministic node may never repeat them.
     pub history: Box<[Arc<Exchange>]>,
 }
 

@@ -1,4 +1,5 @@
-//! A finding: shrunk, replayed by new processes, told and saved.
+//! A finding is a path on which the node under test fails. This module shrinks the path, replays it on new
+//! processes, reports it and saves it.
 //!
 //! One execution that breaks a guarantee proves the bug, so a finding stands even if no replay repeats it.
 
@@ -31,7 +32,7 @@ outlives `start`. If you cannot avoid those, add \"deterministic\": false to the
 const ONLY_SLOW: &str =
     "Later processes have taken the same steps in time, so the machine may have been busy. Raise --timeout.";
 
-/// How the files of the finding at this `place` are named.
+/// The file name, without extension, of the finding with the index `place`.
 pub fn file_stem(place: usize) -> String {
     match place {
         0 => "finding".to_owned(),
@@ -43,7 +44,8 @@ pub fn file_stem(place: usize) -> String {
 pub struct Finding {
     pub(super) alarm: Alarm,
     pub(super) path: Path,
-    /// There is none for a divergence, or for a timeout that no replay repeats.
+    /// The path's steps in words. `None` if the alarm is about nondeterminism, or about a timeout that no
+    /// replay repeats.
     story: Option<Story>,
     /// The length of the path before it was shrunk.
     walked: usize,
@@ -69,7 +71,8 @@ impl Finding {
         if !(offers.deterministic && nodes.has_diverged) {
             return finding;
         }
-        // The node has not declared its nondeterminism. The saved path does, for later replays.
+        // The node is nondeterministic, but has not declared so. Record that in the path for later replays,
+        // and build the finding again.
         let mut offers = offers.clone();
         offers.deterministic = false;
         offers.replaced.insert("deterministic".to_owned(), false.into());
@@ -81,7 +84,8 @@ impl Finding {
         make(nodes, &offers, &path, alarm)
     }
 
-    /// The shortest path that was found to `alarm` and that new processes repeat, or else `path` itself.
+    /// Builds a finding from a shortened `path` on which new processes raise `alarm` again. Falls back to the
+    /// whole path if the shorter one does not reproduce the alarm.
     fn shrunk(nodes: &mut Nodes, offers: &Offers, path: &Path, alarm: &Alarm) -> Finding {
         // With a short time limit an attempt is cheap, but may end at a path on which the node is merely slow.
         let time_limits: &[f64] = match alarm.kind {
@@ -101,13 +105,13 @@ impl Finding {
         Finding::replayed(nodes, offers, path, alarm)
     }
 
-    /// Lets new processes take `path`. The finding shows their last execution that raises an alarm like the
-    /// `first` one, or else the execution that has raised the first.
+    /// Builds a finding by replaying `path` on new processes. The finding shows the last replay that raises
+    /// the same kind of alarm as `first`. If none does, it shows the original execution.
     fn replayed(nodes: &mut Nodes, offers: &Offers, path: &Path, first: &Alarm) -> Finding {
         let tried = match first.kind {
             Kind::NotDeterministic => 0,
             _ if offers.deterministic => 1,
-            // Each of these replays waits for a long time limit.
+            // Replay these alarms less often, since each replay waits until a long time limit expires.
             Kind::Hangs | Kind::Breaks(Guarantee::Progress) => 3,
             _ => REPLAYS,
         };

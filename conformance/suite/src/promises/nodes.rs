@@ -25,7 +25,8 @@ const KEPT_BYTES_MAX: usize = 32 << 20;
 /// One path must not print more: 1 GiB.
 const PRINTED_BYTES_MAX: usize = 1 << 30;
 
-/// The place of a process whose state follows no exchange that is kept.
+/// Replaces the index of a process's last exchange when its state matches no recorded exchange, because it
+/// has answered differently than before.
 const NOWHERE: usize = usize::MAX;
 
 /// Names an exchange: the place of the one before it, and the digest of its input.
@@ -59,7 +60,8 @@ pub struct Nodes {
     former: HashMap<Key, Arc<Exchange>>,
     bytes: usize,
     keeps_logs: bool,
-    /// If not, no answer is reused: a process would have to repeat it before the path could go on.
+    /// Whether the node is assumed to answer the same inputs in the same way. Only then are its answers
+    /// cached.
     is_deterministic: bool,
     /// Whether a process has answered the same inputs differently than before.
     pub has_diverged: bool,
@@ -101,7 +103,8 @@ impl Nodes {
         }
     }
 
-    /// From now on a process takes every step. Its logs are kept, since a finding may not happen again.
+    /// Stops caching answers, so that a real process executes every step from now on. Also keeps the
+    /// processes' stderr, since a replay may not reproduce a failure.
     pub fn expect_nondeterminism(&mut self) {
         self.is_deterministic = false;
         self.keeps_logs = true;
@@ -133,7 +136,8 @@ impl Nodes {
                 note(format_args!(
                     "n{node} has not answered within {timeout:?}. A new process gets the same inputs."
                 ));
-                // A process that diverges never gets as far as the slow input.
+                // A nondeterministic node may answer differently before the retry reaches the slow input. In
+                // that case, report the original timeout.
                 self.ask_process(node, key, &input)
                     .map_err(|again| if self.expects(&again) { alarm } else { again })
             }
@@ -170,8 +174,9 @@ impl Nodes {
         Ok(exchange)
     }
 
-    /// Takes `process` to the state after the exchange `last`. A deterministic node gets all inputs at once,
-    /// which is faster. Any other must get no input after it has diverged.
+    /// Restores `process` to the state after the exchange `last`, by sending the earlier inputs again. A
+    /// deterministic node gets them all at once, which is faster. A nondeterministic node gets one at a time,
+    /// so that no input follows an answer that differs.
     fn restore(&mut self, process: &mut Process, node: u8, last: Option<usize>) -> Result<(), Alarm> {
         let batch_size = if self.is_deterministic { usize::MAX } else { 1 };
         for batch in self.life(last).chunks(batch_size) {

@@ -158,7 +158,7 @@ impl Offers {
         Ok(offers)
     }
 
-    /// Leaves the limit `name` only this value. The value must have the type of an offered one.
+    /// Pins the limit `name` to `value`, which must have the same type as one of the values offered for it.
     pub fn fix_limit(&mut self, name: &str, value: &Value) -> Result<(), String> {
         let known = self.all_limits();
         let Some(offered) = known.get(name) else {
@@ -201,7 +201,8 @@ impl Offers {
         guarantee != Guarantee::Linearizable || self.reads == Reads::Linearizable
     }
 
-    /// Whether a read must show a write that a majority has acknowledged without the reader's replica.
+    /// Whether a read at any replica must see every write that a majority has acknowledged, even if that
+    /// replica was outside the majority.
     pub fn has_fresh_reads(&self) -> bool {
         self.reads == Reads::Linearizable && self.levels.contains(&Level::Quorum)
     }
@@ -255,7 +256,8 @@ pub struct Setup {
     pub limits: Map<String, Value>,
     /// Decides the random numbers of the replicas, and their timeouts after the faults have ended.
     pub seed: u32,
-    /// Whether each incarnation of a replica gets a seed of its own. Only old findings turn this off.
+    /// Whether each start of a replica gets a different seed. False only for findings saved by 0.5.0 or
+    /// earlier.
     pub unique_seeds: bool,
     /// The promises that are not judged.
     pub without: Vec<Guarantee>,

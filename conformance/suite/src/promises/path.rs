@@ -35,8 +35,8 @@ pub struct Path {
     pub offers: Map<String, Value>,
     #[serde(default)]
     pub seed: u32,
-    /// Up to 0.5.0, a replica that restarted without a new record got the same seed again. The findings of
-    /// those releases may depend on that.
+    /// Whether each start of a replica gets a different seed. Up to 0.5.0, a replica that restarted without a
+    /// new record got the same seed again, and the findings of those releases may depend on that.
     #[serde(default)]
     pub unique_seeds: bool,
     #[serde(default)]
@@ -214,7 +214,8 @@ impl Path {
             "it has format {format}, and this release reads format {FORMAT}"
         );
         let mut path: Path = serde_json::from_str(text)?;
-        // Every release has saved these two keys. A path without them was written by hand.
+        // A file without `unique_seeds` is either from an old release, which reused seeds, or written by
+        // hand. Every release has saved `about` and `seed`, so those keys tell the two apart.
         let is_saved = header.about.is_some() && header.seed.is_some();
         path.unique_seeds = header.unique_seeds.unwrap_or(!is_saved);
         ensure!(is_cluster_size(path.replicas), "`replicas` must be 3, 4 or 5");

@@ -73,7 +73,8 @@ impl Payload {
         Some((letters(&one).abs_diff(letters(&other)), apart))
     }
 
-    /// In how many fields it differs from `other`, by however much.
+    /// The number of fields in which this payload differs from `other`. The size of a difference does not
+    /// count.
     pub fn differences(&self, other: &Payload) -> usize {
         differences(&self.value(), &other.value())
     }

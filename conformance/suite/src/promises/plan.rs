@@ -35,13 +35,14 @@ pub struct Plan {
     pub output: Option<PathBuf>,
 }
 
-/// A limit or an offer that the user has given does not fit the node.
+/// The user has given a `--limit` or an `--offer` that is invalid for the node under test.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct UsageError(String);
 
 impl Plan {
-    /// The search fails if the program cannot be started, or with a [`UsageError`].
+    /// Searches for violations in `program`. Fails if the program cannot be started, or with a [`UsageError`]
+    /// if the user's settings are invalid for it.
     pub fn search(&self, program: &Program) -> anyhow::Result<Verdict> {
         self.verdict(program, &self.offers, Search::run)
     }

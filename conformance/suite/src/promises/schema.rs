@@ -1,5 +1,6 @@
-//! The lines of `test --promises`, for `specs/your-node.schema.json`. The suite itself writes and reads them
-//! as text, so that messages and records pass unchanged. A test holds the inputs against real ones.
+//! Types that describe the JSON lines of `test --promises`, only to generate `specs/your-node.schema.json`.
+//! The suite itself handles the lines as text, so that messages and records pass unchanged. A test checks the
+//! input types against lines that the suite really sends.
 
 #![expect(dead_code, reason = "the fields only make the schema")]
 

@@ -48,8 +48,8 @@ impl Settings {
         }
     }
 
-    /// The limits of a round of this many `steps`. Among values that were tried equally much, the choice is
-    /// random.
+    /// Chooses the node's settings for a search round of this many `steps`. Prefers the values that were
+    /// tried least, and breaks ties at random.
     pub fn next(&mut self, dice: &mut Dice, steps: usize) -> Map<String, Value> {
         let drawn = self.limits.iter().map(|limit| dice.below(limit.values.len()));
         let mut setting = Vec::from_iter(drawn.enumerate());

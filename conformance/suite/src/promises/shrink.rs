@@ -10,14 +10,16 @@ use katakv_model_search::shrink::fewer_steps;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The attempts end after this many steps in all, so the result does not depend on the machine's speed.
+/// The budget for shrinking, in steps over all attempts. Unlike a time limit, it gives the same result on
+/// every machine.
 const STEPS_MAX: usize = 150_000;
 
 /// An attempt that costs a new process, or the wait for a hang, counts as this many further steps.
 const RESTART_STEPS: usize = 200;
 const HANG_STEPS: usize = 2000;
 
-/// How many attempts the whole path gets, if the node is not deterministic.
+/// How many replays a nondeterministic node gets to reproduce the alarm on the whole path, before shrinking
+/// is given up.
 const TRIES: usize = 8;
 
 /// While a hang is shrunk, an answer that takes longer counts as one.
@@ -50,7 +52,8 @@ pub fn shrink(nodes: &mut Nodes, offers: &Offers, path: &Path, kind: Kind, time_
         steps: 0,
         progress: Progress::new(),
     };
-    // If the whole path hardly ever replays, an attempt says nothing about the steps that it leaves out.
+    // Give up if even the whole path does not reproduce the alarm. A failed attempt with fewer steps would
+    // then say nothing about whether those steps are needed.
     if !offers.deterministic && !(0..TRIES).any(|_| shrinker.attempt(path.steps.clone())) {
         shrinker.steps += STEPS_MAX;
     }
@@ -86,7 +89,8 @@ impl Shrinker<'_> {
         self.progress
             .show(|| format!("shrinking a finding of {} steps", self.best.steps.len()));
         let mut shown = self.shows(&self.best.with_steps(steps));
-        // One lucky execution must not replace a path that replays well.
+        // A nondeterministic node must raise the alarm twice, so that one lucky execution does not replace a
+        // path that reproduces it reliably.
         if !self.offers.deterministic {
             shown = shown.and_then(|path| self.shows(&path));
         }
@@ -95,7 +99,7 @@ impl Shrinker<'_> {
         true
     }
 
-    /// The steps of `path` that were taken, if they have led to the alarm.
+    /// Replays `path`. If that raises the same kind of alarm again, returns the steps that were taken.
     fn shows(&mut self, path: &Path) -> Option<Path> {
         self.nodes.tidy();
         let replayed = path.replay(self.nodes, self.offers, self.time_limit);
@@ -110,7 +114,7 @@ impl Shrinker<'_> {
         self.steps += match ending {
             None | Some(Kind::Breaks(_)) => 0,
             Some(Kind::Hangs) => HANG_STEPS,
-            // The caller begins again, and then expects nondeterminism.
+            // Use up the budget. The caller then shrinks again, and treats the node as nondeterministic.
             Some(Kind::NotDeterministic) => STEPS_MAX,
             Some(_) => RESTART_STEPS,
         };

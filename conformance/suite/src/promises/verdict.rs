@@ -40,7 +40,8 @@ pub struct Effort {
     pub walks: usize,
     pub steps: usize,
     pub crashes: usize,
-    /// The walks and branches that were dropped, since the node did not repeat its way to their beginning.
+    /// How many walks and branches were dropped because the node answered differently while it was being
+    /// restored to their starting state.
     pub diverged: usize,
     /// How often the latest leader has said other `members` than before.
     pub changes: usize,
@@ -184,7 +185,8 @@ impl Verdict {
         lines.collect()
     }
 
-    /// Lines on what has weakened the search or the replay.
+    /// The report's warnings about what has weakened the search or the replay, such as a nondeterministic
+    /// node.
     fn caveats(&self) -> String {
         let mut text = String::new();
         if !self.offers.deterministic {

@@ -34,7 +34,7 @@ pub struct World {
     pub sent: usize,
     /// How many steps were taken.
     pub steps: usize,
-    /// The exchanges of all replicas so far.
+    /// Every input to a replica so far, with its answer.
     history: Vec<Arc<Exchange>>,
     /// The seeds of all starts so far.
     seeds: BTreeSet<u64>,
@@ -120,7 +120,8 @@ pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Resul
     Ok(offers)
 }
 
-/// The input that starts `node`. Its seed is added to the `seeds` that are used up.
+/// The JSON fields of the input that starts `node`. Draws the replica's seed, and adds it to the used
+/// `seeds`.
 fn start_fields(
     setup: &Setup,
     node: u8,
@@ -278,7 +279,7 @@ impl World {
         let closest = if self.setup.offers.deterministic {
             alike.min_by_key(|(distance, letter)| (*distance, letter.is_delivered))
         } else {
-            // A random id or a timestamp would dominate the distance.
+            // Count the fields that differ. A random id or a timestamp would dominate a numeric distance.
             alike.min_by_key(|(_, letter)| {
                 (
                     letter.message.differences(message),

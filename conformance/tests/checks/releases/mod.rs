@@ -38,7 +38,8 @@ fn the_samples_are_as_their_releases_wrote_them() {
             );
         }
     }
-    // The checksum of `-` is that of the released lines in the list of what is offered.
+    // The entry `-` (stdin) is the checksum of the released lines of `offered.txt`, the list of the public
+    // API.
     assert!(checksums.contains("  -\n"));
     let mut check = Command::new("sh");
     let checked = check

@@ -16,7 +16,7 @@ fn delta_control() {
     delta(false);
 }
 
-/// A follower that has decided something catches up by a delta snapshot, and loses what it had.
+/// A follower that has already decided an entry catches up by a delta snapshot, and loses that entry.
 fn delta(gets_first_entry: bool) {
     let mut cluster = Cluster::new();
     cluster.node(1).append(Key('a')).unwrap();
@@ -40,7 +40,8 @@ fn stop_sign_control() {
     stop_sign(false);
 }
 
-/// Followers that hold a stop sign are synchronized again, and count the sign twice.
+/// Followers that hold a stop sign, the entry that ends a configuration, are synchronized with the leader
+/// again. They then count that entry twice.
 fn stop_sign(followers_get_the_sign: bool) {
     let mut cluster = Cluster::new();
     cluster.node(1).append(Key('a')).unwrap();

@@ -52,7 +52,8 @@ fn higher_term_control() {
     higher_term(true);
 }
 
-/// A member with a higher term ignores the leader, and never asks for its vote since it does not know it.
+/// A member with a higher term ignores the leader's messages. The leader never learns of that term, since it
+/// joined while the member was cut off, and so the member never asks it for a vote.
 fn higher_term(check_quorum: bool) {
     // While node 3 is cut off and campaigns, nodes 4 and 5 replace nodes 1 and 2.
     let mut cluster = Cluster::new(check_quorum);

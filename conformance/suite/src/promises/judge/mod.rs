@@ -50,7 +50,8 @@ pub struct Judge {
     next_get: u64,
     /// The highest position at which a read was answered.
     read_at: Option<EntryId>,
-    /// The keys that a recovery still has to read. An answer with the key's value, or with none, removes one.
+    /// The keys that the check after the faults still has to read. A key is removed when a read returns its
+    /// value, or reports that it has none.
     pub unread: BTreeSet<String>,
     pub views: [View; REPLICAS_MAX],
     /// How often each promise was put to the test, since the search has last collected this.

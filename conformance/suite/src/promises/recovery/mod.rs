@@ -226,8 +226,9 @@ impl<'a> Recovery<'a> {
         self.settle()
     }
 
-    /// Concurrent reads may contend, and all be refused. That would hide a lost write, so this asks again for
-    /// each such key, at one replica at a time. With a cut link no replica owes an answer.
+    /// Reads each unanswered key again, at one replica at a time. Concurrent reads may contend and all be
+    /// refused, which would hide a lost write. Skipped while a link stays cut, since replicas may then refuse
+    /// reads.
     fn retry_reads(&mut self) -> Result<(), Alarm> {
         if self.world.setup.offers.reads == Reads::None || matches!(self.lasting, Some(Fault::Cut(_))) {
             return Ok(());

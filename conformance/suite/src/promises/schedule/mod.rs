@@ -160,7 +160,8 @@ impl Schedule {
             if self.dice.share() < self.spite / 6.0 {
                 self.planned.push_front(Action::Crash { node, keep: 0 });
             }
-            // The syncs of one change count as one step of a turn.
+            // Consecutive syncs for one state change count as a single step, so plan nothing else until the
+            // last.
             return;
         }
         self.plan_late_messages(world, node, moment);
@@ -194,8 +195,9 @@ impl Schedule {
         self.go_on_with_turn(world, habits, action, moment);
     }
 
-    /// Whether the last step was a silent tick, or one of several syncs for one change. Such steps do not
-    /// count, so a walk gets equally far with any clock and any storage.
+    /// Whether the last step was a timer tick without output, or one of several syncs for one state change.
+    /// Such steps do not count towards a walk's length, so nodes that need many of them are searched equally
+    /// deep.
     pub fn is_waiting(&self, moment: Option<Moment>) -> bool {
         self.ticks > 0 || moment == Some(Moment::BetweenSyncs)
     }

@@ -1,8 +1,10 @@
 //! Tests the intersection of two quorums. After a [`Partition`], a replica that was cut off campaigns. Its
-//! majority shares as few replicas as possible with the leader's side, so one voter may be all that
-//! protects the acknowledged writes. First that voter suffers a fault, which must not make it forget them.
+//! majority shares as few replicas as possible with the leader's side, so one voter may be all that protects
+//! the acknowledged writes. Before the election, that voter suffers a fault, which must not make it forget
+//! those writes.
 //!
-//! A win is no violation, since a Paxos leader fetches what it lacks. So the winner serves, and clients read.
+//! The lagging replica may legally win, since a Paxos leader fetches the entries that it lacks. So the winner
+//! serves, and clients then read to detect a lost write.
 
 use super::{ALL, Partition, Script};
 use crate::promises::alarm::Alarm;
@@ -12,18 +14,20 @@ use std::collections::BTreeMap;
 /// What happens to a voter that is in both quorums.
 #[derive(Clone, Copy)]
 pub enum Upset {
-    /// The voter restarts, perhaps after one of its actions.
+    /// The voter restarts, perhaps after a custom action that the node declares, such as a compaction.
     Restart,
     /// Old messages of each kind arrive, the oldest last.
     LateMessages,
-    /// The voter takes part in an election, and crashes between two syncs after this many such gaps.
+    /// The voter crashes between two consecutive syncs during an election. The number says how many such gaps
+    /// between syncs it survives first.
     TornElection(usize),
 }
 
 impl Script<'_> {
-    /// Returns whether `upset` was possible.
+    /// Applies the fault `upset` to the voters from the leader's side of `partition`, and then lets a replica
+    /// that was cut off campaign. Returns whether the fault could be applied.
     pub fn challenge(&mut self, partition: &Partition, upset: Upset) -> Result<bool, Alarm> {
-        // Mostly a follower is the voter, and the leader stays away.
+        // Usually move the old leader to the end, so that the voter in both quorums is one of its followers.
         let mut side = partition.side.clone();
         if self.chance(0.85) {
             side.rotate_left(1);
@@ -40,14 +44,16 @@ impl Script<'_> {
         }
         let has_won = match upset {
             Upset::LateMessages if self.chance(0.3) => {
-                // The votes of an earlier election must not count.
+                // Deliver old messages to the campaigning challenger, which must not count an earlier
+                // election's votes.
                 self.depose(challenger)?;
                 self.wake(challenger)?;
                 self.deliver_late(challenger)?;
                 self.leads(challenger)? || self.elect(challenger, voters)?
             }
             Upset::TornElection(_) => {
-                // A second attempt would let the voter time out, which repairs its disk.
+                // Campaign only once. Before a second attempt the voter would time out, and overwrite the
+                // half-written state on its disk.
                 self.depose(challenger)?;
                 self.campaign(challenger, voters)?
             }
@@ -92,15 +98,16 @@ impl Script<'_> {
         Ok(true)
     }
 
-    /// `node` gets one old message of each kind from each peer, and may crash between two of the syncs.
-    /// Returns whether the links allow that.
+    /// Delivers to `node` one old message of each kind from each peer, and may crash it between two of the
+    /// resulting syncs. Does nothing and returns false if the links never reorder messages.
     pub(super) fn deliver_late(&mut self, node: u8) -> Result<bool, Alarm> {
         if self.world.setup.offers.links.keep_order() {
             return Ok(false);
         }
         self.withhold(|letter| letter.to == node);
         let mut old = Vec::from_iter(self.withheld.extract_if(.., |letter| letter.to == node));
-        // The last of each kind is chosen: the newest, or else any.
+        // The map below keeps the last message of each sender and kind: the newest, or a random one after a
+        // shuffle.
         old.sort_by_key(|letter| letter.number);
         if self.chance(0.5) {
             old.sort_by_cached_key(|_| self.dice.word());

@@ -27,16 +27,19 @@ pub fn interludes(setup: &Setup) -> impl Iterator<Item = Interlude> {
 }
 
 impl Script<'_> {
-    /// Plays the duel from the start. Returns whether the first candidate has won.
+    /// Lets two candidates compete for one epoch in a new cluster. Returns whether the first candidate has
+    /// won.
     pub fn duel(&mut self, interlude: &Interlude) -> Result<bool, Alarm> {
         let (candidates, _) = self.cast();
         self.duel_of(candidates, interlude)
     }
 
-    /// Two replicas from the leader's side of `partition` duel. The voters may lag behind, so
-    /// they can hear the winner without getting an entry that would rule out its rival.
+    /// Lets two replicas from the leader's side of `partition` compete for one epoch. The voters may lag
+    /// behind, so they can hear from the winner without getting an entry that would make them reject its
+    /// rival.
     pub fn duel_after(&mut self, partition: &Partition) -> Result<bool, Alarm> {
-        // A restart ends a voter's lease, but the voter also forgets what it could compact.
+        // Sometimes restart all replicas, which ends the voters' leases. Usually restart only leaders, since
+        // a restarted voter forgets which entries it could compact.
         if self.chance(0.3) {
             self.world.nodes().try_for_each(|node| self.restart(node))?;
         } else {

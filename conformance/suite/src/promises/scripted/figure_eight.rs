@@ -19,8 +19,8 @@ struct Turn<'a> {
 }
 
 impl Script<'_> {
-    /// Takes the turns from the start, for as long as their elections succeed. Returns whether it has got as
-    /// far as the figure's last election. A correct node may refuse that one.
+    /// Plays the leader changes of the Raft paper's figure 8 on a new cluster, until an election fails.
+    /// Returns whether the script has reached the figure's last election, which a correct node may refuse.
     pub fn figure_eight(&mut self) -> Result<bool, Alarm> {
         let ([first, second], voters) = self.cast();
         let dice = &mut self.dice;

@@ -46,7 +46,7 @@ impl Scenario {
         ["figure-8", "duel", "partitions"][self as usize]
     }
 
-    /// What must happen, or the scenario has tested little.
+    /// The event that the scenario tries to bring about. A run without that event has tested little.
     pub fn goal(self) -> &'static str {
         match self {
             Scenario::FigureEight => "two replicas win three elections in turn",
@@ -61,18 +61,18 @@ pub struct Script<'a> {
     nodes: &'a mut Nodes,
     taken: &'a mut Vec<Action>,
     dice: Dice,
-    /// Whether `leads` or the timers show who leads.
+    /// Whether the suite can tell who leads, from the `leads` field of the node's answers or from its timers.
     sees_leader: bool,
     /// The messages that the script has taken out of the network. They may still arrive late.
     withheld: Vec<Letter>,
-    /// A replica that is to crash between two consecutive syncs, and how many such gaps it passes first.
+    /// A planned crash between two consecutive syncs: the replica, and how many such gaps it survives first.
     tear: Option<(u8, usize)>,
     /// A replica whose disk syncs nothing for now.
     stalled: Option<u8>,
 }
 
 impl<'a> Script<'a> {
-    /// The steps go to `taken`.
+    /// Creates a script that acts on `world`, and appends each step that it takes to `taken`.
     pub fn new(
         world: &'a mut World,
         nodes: &'a mut Nodes,
@@ -112,7 +112,8 @@ impl<'a> Script<'a> {
         self.dice.share() < probability
     }
 
-    /// If nothing else shows a leader, the script takes for one the replica that does not turn a put away.
+    /// Whether `node` seems to be the leader. If its answers and timers do not reveal that, sends it a write
+    /// and checks whether it starts to process the write.
     fn leads(&mut self, node: u8) -> Result<bool, Alarm> {
         if self.sees_leader {
             return Ok(seems_to_lead(self.world, node));
@@ -154,7 +155,8 @@ impl<'a> Script<'a> {
         Ok(())
     }
 
-    /// No earlier message arrives, and only the `voters` hear of the election.
+    /// Lets `candidate` campaign once, and returns whether it has won. Earlier messages are withheld, and
+    /// only the `voters` hear of the election.
     fn campaign(&mut self, candidate: u8, voters: &[u8]) -> Result<bool, Alarm> {
         self.withhold(|_| true);
         self.wake(candidate)?;
@@ -173,8 +175,9 @@ impl<'a> Script<'a> {
             .extend(self.world.network.extract_if(.., |letter| chosen(letter)));
     }
 
-    /// Fires the timers of `node` until it sends something. A follower must broadcast or write a record: a
-    /// single message may be the retry of an earlier call, and no campaign.
+    /// Fires the timers of `node` until it sends something. A single message from a follower counts only if
+    /// the follower has also written a record. Otherwise the message may be a retry, and not the start of a
+    /// campaign.
     fn wake(&mut self, node: u8) -> Result<(), Alarm> {
         while let Some(step) = self.world.reconnection(|_, _| true) {
             self.step(&step)?;
@@ -187,7 +190,8 @@ impl<'a> Script<'a> {
                 let sent = self.world.sent;
                 self.step(&timeout)?;
                 let ignored = usize::from(follows && self.world.replica(node).disk.len() == answers);
-                // After a crash between two syncs, another timeout would repair the disk.
+                // Also stop after a planned crash between two syncs: another timeout would overwrite the
+                // half-written state that the scenario wants to test.
                 if self.world.sent > sent + ignored || (is_doomed && self.tear.is_none()) {
                     return Ok(());
                 }
@@ -246,7 +250,7 @@ impl<'a> Script<'a> {
         self.sync(action.node())
     }
 
-    /// Syncs until the disk of `node` is quiet, or until the crash that `tear` has planned.
+    /// Syncs until `node` has no unsynced records, or until the crash that `self.tear` has planned.
     fn sync(&mut self, node: u8) -> Result<(), Alarm> {
         if self.stalled == Some(node) {
             return Ok(());

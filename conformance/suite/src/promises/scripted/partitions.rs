@@ -1,6 +1,6 @@
-//! A random sequence of network partitions. In each, a leader serves its side, mostly a bare majority, and
-//! the other replicas fall behind. A few of these leave logs that have diverged, were truncated or were
-//! replaced by a snapshot, and writes that only one voter protects.
+//! A random sequence of network partitions. In each, a leader serves its side, usually a bare majority, and
+//! the other replicas fall behind. After a few partitions, logs have diverged, been truncated or been
+//! replaced by a snapshot, and some writes are protected by only one voter.
 
 use super::Script;
 use crate::promises::action::Action;
@@ -8,10 +8,11 @@ use crate::promises::alarm::Alarm;
 use crate::promises::offers::Reads;
 use crate::promises::world::Letter;
 
-/// How often messages go back and forth before the leader's next timeout. Some designs never fall silent.
+/// The most round trips before the leader's next timeout. Some protocols would never stop sending.
 const TRIPS_MAX: usize = 16;
 
-/// An exchange also ends after this many steps, since a design may answer each message with several.
+/// The most steps in one exchange of messages. A bound on round trips is not enough, since a protocol may
+/// answer each message with several.
 const EXCHANGE_STEPS_MAX: usize = 200;
 
 /// How many timeouts a leader gets to acknowledge a write.
@@ -36,12 +37,14 @@ impl Partition {
 }
 
 impl Script<'_> {
-    /// Plays the partition that follows the one `before`.
+    /// Plays the next network partition: keeps or replaces the leader, and lets it serve some of the
+    /// replicas. `before` is the previous partition, if there was one.
     pub fn partition(&mut self, before: Option<&Partition>) -> Result<Partition, Alarm> {
         self.withheld = before.map_or(Vec::new(), |before| before.withheld.clone());
         let informed = before.map_or(self.others(&[]), |before| before.side.clone());
         let has_served = before.is_some_and(|before| before.has_served);
-        // A new leader mostly gets to repair the logs of the others.
+        // A newly elected leader usually stays for another partition, so that it can repair the other
+        // replicas' logs.
         let is_new = before.is_some_and(|before| before.has_failed_over);
         let stays = has_served && self.chance(if is_new { 0.7 } else { 0.3 }) && self.leads(informed[0])?;
         let quorum = if stays {
@@ -54,7 +57,7 @@ impl Script<'_> {
             self.deliver_late(leader)?;
         }
 
-        // Each quorum mostly overlaps the one before it as little as possible.
+        // Usually choose the leader's side so that it overlaps the previous quorum as little as possible.
         let mut peers = self.shuffled(self.others(&[leader]));
         if self.chance(0.7) {
             peers.sort_by_key(|peer| quorum.contains(peer));
@@ -91,9 +94,10 @@ impl Script<'_> {
         })
     }
 
-    /// Shows the judge what the leader of `side` has committed.
+    /// Reads at the leader of `side`, so that the checks of the guarantees see what it has committed.
     fn read_at_leader(&mut self, side: &[u8], has_served: bool) -> Result<(), Alarm> {
-        // A linearizable read may cost an entry for each key.
+        // A linearizable read may append a log entry for each key. In that case, read only the latest write's
+        // key.
         let is_costly = has_served && self.world.setup.offers.reads == Reads::Linearizable;
         let latest = self.world.judge.writes.values().next_back();
         let key = latest.filter(|_| is_costly).map(|fate| fate.write.key.clone());
@@ -105,14 +109,15 @@ impl Script<'_> {
         Ok(())
     }
 
-    /// Whether this sequence loses messages. The others only delay them, which suits a node that is slow to
-    /// retransmit.
+    /// Whether this sequence of partitions loses messages. Half of the sequences only delay messages, so that
+    /// a node that is slow to retransmit still makes progress.
     fn is_lossy(&self) -> bool {
         self.world.setup.seed.is_multiple_of(2)
     }
 
-    /// Holds an election. Returns the candidate, and then its voters. `informed` is the old leader's side. If
-    /// that `has_served`, hardly any other replica can win.
+    /// Tries to elect a new leader. Returns the last candidate, followed by its voters. `informed` is the old
+    /// leader's side. If that side has acknowledged a write (`has_served`), its followers usually campaign
+    /// first, since the other replicas can hardly win.
     fn replace_leader(&mut self, informed: &[u8], has_served: bool) -> Result<Vec<u8>, Alarm> {
         let old = informed[0];
         let has_stalled = has_served && self.chance(0.2);
@@ -125,7 +130,8 @@ impl Script<'_> {
         if count > 0 && self.chance(0.4) {
             self.deliver_late(old)?;
         }
-        // With a longer log, the old leader would refuse its vote.
+        // Prefer the old leader as a voter only if it got no extra writes: with a longer log, it would
+        // refuse.
         let old_votes = count == 0 && self.chance(0.8);
         let mut candidates = self.shuffled(self.others(&[]));
         if has_served && !has_stalled && self.chance(0.85) {
@@ -144,7 +150,8 @@ impl Script<'_> {
         Ok(quorum)
     }
 
-    /// The leader of `side` replicates writes while one disk stalls. Its replica then crashes.
+    /// Lets the leader of `side` replicate writes while one replica's disk stalls, and then crashes that
+    /// replica.
     fn stall_and_crash(&mut self, side: &[u8]) -> Result<(), Alarm> {
         let node = if self.chance(0.7) { side[0] } else { side[1] };
         self.stalled = Some(node);
@@ -154,21 +161,24 @@ impl Script<'_> {
         self.restart(node)
     }
 
-    /// The first replica of `side` brings the others up to date, and takes a write. Returns whether it has
-    /// acknowledged one. A crash between two syncs ends that, or the leader would repair the damage.
+    /// Lets the leader, `side[0]`, bring its side up to date and take a write. Returns whether it has
+    /// acknowledged one. Stops early after a crash between two syncs, so that the leader does not repair the
+    /// damaged replica.
     pub(super) fn serve(&mut self, side: &[u8]) -> Result<bool, Alarm> {
         let leader = side[0];
         let earlier = self.world.judge.latest_write();
         for beat in 0..HEARTBEATS_MAX {
             if beat == 0 && self.is_lossy() && self.chance(0.5) {
-                // The leader has to retransmit, and the original may arrive much later.
+                // Withhold the leader's messages, so that it has to retransmit. The originals may arrive much
+                // later.
                 self.wake(leader)?;
                 self.withhold(|letter| letter.from == leader);
             }
             if !self.exchange(side, TRIPS_MAX)? {
                 break;
             }
-            // The leader may have refused the last write, or may only be slow.
+            // Send a new write on every other heartbeat: the leader may have refused the last one, or may
+            // only be slow.
             if beat % 2 == 0 {
                 self.write(leader, 1)?;
             }

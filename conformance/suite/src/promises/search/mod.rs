@@ -41,7 +41,8 @@ const DOUBLINGS: u32 = 4;
 const WALK_STEPS: [usize; 5] = [12, 24, 48, 48, 96];
 const CALM_STEPS: usize = 120;
 
-/// Steps that only wait make a walk at most this many times as long.
+/// A random walk takes at most this many times its planned number of steps. It can exceed the plan because
+/// idle timer ticks and repeated syncs are not counted.
 const STRETCH_MAX: usize = 3;
 
 /// The longest paths of rounds. Most faults need few entries and epochs, and steps are cheap while logs are
@@ -62,7 +63,7 @@ struct End {
     cuts: Cuts,
     /// Its last step, among all that the round has taken.
     step: Option<usize>,
-    /// Its steps, without those that only [wait](Schedule::is_waiting).
+    /// The length of the path, without the steps that only [wait](Schedule::is_waiting).
     depth: usize,
 }
 
@@ -91,9 +92,10 @@ pub struct Search<'a> {
     splits: Tries,
     /// How many recoveries could have had a lasting fault.
     fault_turn: usize,
-    /// The steps that [`Sequences`] have taken.
+    /// How many steps the search has spent on the guided scenarios of [`Sequences`].
     sequence_steps: usize,
-    /// Whether `leads` or the timers have shown a leader in the run without faults.
+    /// Whether the run without faults has revealed a leader, by the `leads` field of an answer or by the
+    /// timers.
     sees_leader: bool,
     /// The first path to each different alarm.
     found: Vec<(Path, Alarm)>,
@@ -198,8 +200,9 @@ impl<'a> Search<'a> {
         self.effort.steps < self.plan.steps && self.started.elapsed() < self.plan.time
     }
 
-    /// Counts an expected divergence, and keeps a new alarm if the search can go on after it. Any other alarm
-    /// ends the search.
+    /// Decides whether the search continues after `outcome`. A differing answer from a node that is known to
+    /// be nondeterministic is only counted. Another alarm is recorded if the search can go on, and otherwise
+    /// returned.
     fn get_past(&mut self, outcome: Result<(), Raised>) -> Result<(), Raised> {
         let Err(raised) = outcome else { return Ok(()) };
         let (path, alarm) = &*raised;
@@ -228,7 +231,7 @@ impl<'a> Search<'a> {
         let summary = sentence(alarm);
         if let Some(dir) = &self.plan.output {
             let file = dir.join(file_stem(self.found.len())).with_extension("json");
-            // The verdict writes this file again, and reports an error then.
+            // Ignore a failure here. The final report writes the file again, and reports any error.
             let _ = fs::create_dir_all(dir).and_then(|()| fs::write(file, path.to_text(&summary)));
         }
         self.progress.clear();
@@ -423,7 +426,7 @@ struct Round {
 }
 
 impl Round {
-    /// Notes that `action` follows `end`.
+    /// Appends `action` to the path that leads to `end`.
     fn extend(&mut self, end: &mut End, action: Action) {
         self.taken.push((end.step.replace(self.taken.len()), action));
     }

@@ -1,4 +1,4 @@
-//! When the search plays each [`Scenario`].
+//! Decides when the search plays each guided [`Scenario`], and how many steps the scenarios get.
 
 use super::{End, Raised, Round, Search};
 use crate::promises::action::Action;
@@ -10,19 +10,21 @@ use crate::promises::settings::Settings;
 use katakv_model_search::mix::dice::Dice;
 use std::sync::Arc;
 
-/// Partitions get one step in this many.
+/// Sequences of network partitions, together with figure 8, get one in this many of the search's steps.
 const PARTITIONS_EVERY: usize = 3;
 
-/// The wait for a cluster that has stalled must not use up that share.
+/// One scenario is charged at most this many steps, so that a long wait for a stalled cluster does not use up
+/// the budget of all scenarios.
 const CHARGED_STEPS_MAX: usize = 5000;
 
 /// The lengths of the sequences of partitions.
 const LENGTHS: [usize; 4] = [4, 5, 7, 10];
 
-/// An election is torn at up to this many gaps between syncs.
+/// How many crash points are tried in an election. Each lies between two consecutive syncs of a voter.
 const GAPS_MAX: usize = 4;
 
-/// The state of the scenario `partitions`. Each sequence begins on empty disks, so it has limits of its own.
+/// Draws the settings and random choices for sequences of network partitions. Each sequence starts a new
+/// cluster, so it can give the nodes other settings.
 pub struct Sequences {
     settings: Settings,
     dice: Dice,
@@ -65,7 +67,8 @@ impl Search<'_> {
         self.get_past(recovered)
     }
 
-    /// Plays a sequence of partitions, or figure 8, unless those have had their share of the steps.
+    /// Plays a sequence of network partitions, or the Raft paper's figure 8. Does nothing if these scenarios
+    /// have used up their share of the search's steps.
     pub(super) fn play_partitions(
         &mut self,
         sequences: &mut Sequences,
@@ -76,7 +79,8 @@ impl Search<'_> {
             return Ok(());
         }
         let Sequences { settings, dice } = sequences;
-        // In a small cluster, a given assignment of roles is likelier and takes fewer steps.
+        // Take the smallest of three random sizes. A small cluster reaches a given assignment of roles more
+        // often, and in fewer steps.
         let sizes = [0; 3].map(|_| dice.one_of(&offers.replicas));
         let setup = Setup {
             seed: dice.word() as u32,
@@ -107,8 +111,8 @@ impl Search<'_> {
             self.effort.count(Scenario::Partitions, partition.has_served);
             played.push((end.clone(), partition));
         }
-        // Branches come last, since a nondeterministic node may not find its way back from one. The first
-        // partition is much the same in each sequence, and gets none.
+        // Go back and try faults after each partition only now, since a nondeterministic node may fail to
+        // return to an earlier state. Skip the first partition, which is much the same in every sequence.
         for (end, partition) in played.iter().skip(1).rev() {
             if self.goes_on() {
                 self.probe(&mut round, end, partition, dice)?;
@@ -117,7 +121,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Tries several faults at the `end` of `partition`, each in a branch of its own.
+    /// Tries several faults after `partition`. Each fault starts from its own copy of the state `end`.
     fn probe(
         &mut self,
         round: &mut Round,
@@ -131,7 +135,8 @@ impl Search<'_> {
             upsets.push(Upset::LateMessages);
             upsets.extend((0..GAPS_MAX).map(Upset::TornElection));
         }
-        // Only the first branch is sure not to diverge, so each upset is first now and then.
+        // A nondeterministic node may fail to return to `end` after the first fault. Shuffle the faults, so
+        // that each is sometimes first.
         if !end.world.setup.offers.deterministic {
             upsets.sort_by_cached_key(|_| dice.word());
         }
@@ -165,7 +170,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Lets a script move `end` on. Returns `None` after an alarm that the search gets past.
+    /// Runs a script from the state `end`, and advances `end` by its steps. Returns `None` if the script has
+    /// raised an alarm after which the search continues.
     fn play<T>(
         &mut self,
         round: &mut Round,

@@ -1,4 +1,5 @@
-//! Each clause of the judge has a wrong node that only that clause catches: see `clauses.toml`.
+//! Tests each rule by which the suite judges answers, with a faulty node that only that rule catches. The
+//! cases are in `clauses.toml`.
 
 use super::*;
 use crate::promises::{nodes::Nodes, path::Path, world::ask_for_offers};

@@ -44,7 +44,7 @@ fn variant(name: &str) -> Program {
     example(&variants()[name].edits)
 }
 
-/// `blocking.py`, with these mistakes and traits.
+/// The test node `blocking.py`. `words` names the bugs and design variants to switch on.
 fn blocking(words: &str) -> Program {
     let mut program = script("python3", include_str!("blocking.py"));
     program.command.extend(words.split_whitespace().map(Into::into));

@@ -4,7 +4,8 @@ use super::designs::{assert_nothing_found, offering};
 use super::*;
 use crate::promises::{Guarantee, nodes::Nodes, path::Path};
 
-/// No two incarnations in one process send the same message.
+/// Edits to the example node that stamp its messages with a count of starts, so that the same inputs give
+/// different messages after each start.
 const STAMPS: [[&str; 2]; 2] = [
     [
         "        self.epoch = 0\n",
@@ -16,8 +17,8 @@ const STAMPS: [[&str; 2]; 2] = [
     ],
 ];
 
-/// n0 claims epoch 1 at its start. So does n1, but only in those of its starts that match
-/// `pattern`. A file in `dir` counts the starts.
+/// A node that sometimes has two leaders. n0 always claims to lead epoch 1 when it starts. n1 does so only if
+/// the number of its start matches `pattern`. A file in `dir` counts the starts.
 fn sometimes_wrong(dir: &std::path::Path, pattern: &str) -> Program {
     let file = dir.join("starts");
     let source = format!(
@@ -54,7 +55,7 @@ fn a_violation_is_reported_and_saved_with_how_often_it_replays() {
         assert_eq!(json["finding"]["reproducible"], repeated > 0);
         assert!(dir.path().join("finding.html").exists());
 
-        // The 22nd start is the last try of this replay.
+        // The last attempt of this replay is the 22nd start of n1, which `pattern` may match.
         let again = plan.replay(&program, &dir.path().join("finding.json")).unwrap();
         assert_eq!(again.findings.is_empty(), repeated == 0, "{pattern}");
         let warning = format!("only {repeated} of {tried} replays");

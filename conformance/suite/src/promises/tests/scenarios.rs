@@ -29,7 +29,8 @@ fn the_verdict_names_the_scenarios_that_never_reach_their_goals() {
 
 #[test]
 fn mistakes_of_storage_are_found_on_paths_that_replay() {
-    // With these seeds they take few steps. Shrinking would take longer, and is left out.
+    // With these seeds, the search finds each mistake in few steps. Shrinking would take longer, and is left
+    // out.
     for (mistake, seed) in [
         ("figure-8 no-leads ticks", 1),
         ("torn-vote", 1),

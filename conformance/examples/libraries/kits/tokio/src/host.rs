@@ -1,4 +1,4 @@
-//! The network and the disk of the current incarnation.
+//! The simulated network and disk of the current incarnation: one run of a replica, from a start to a crash.
 
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -71,7 +71,8 @@ pub async fn call<T: DeserializeOwned>(
     let id = with(|host| {
         let count = host.calls.entry(to).or_default();
         *count += 1;
-        // The seed keeps a reply to an earlier incarnation from matching this call.
+        // Each incarnation has its own seed, so a late reply to a call from before a crash cannot match this
+        // id.
         let id = format!("{}.{to}.{count}", host.seed);
         host.pending.insert(id.clone(), notify);
         id

@@ -1,4 +1,5 @@
-//! Hands each input to tasks, and runs them until they are idle.
+//! One incarnation of a replica. Hands each input from the suite to tokio tasks, and runs the tasks until
+//! they are idle.
 
 use crate::{Node, Start, host, parse};
 use serde_json::{Map, Value, json};
@@ -33,7 +34,8 @@ impl<N: Node> Incarnation<N> {
         let ticks = input["type"] == "timeout";
         self.tasks.block_on(&self.runtime, async {
             self.dispatch(input);
-            // A paused clock advances only when no task can run.
+            // The paused clock advances only when no task can run, so this sleep waits until all tasks are
+            // idle.
             tokio::time::sleep(if ticks { N::TICK } else { Duration::from_millis(1) }).await;
         });
         let _virtual_clock = self.runtime.enter();
@@ -129,7 +131,7 @@ async fn reply(node: &impl Node, request: &Value) -> Option<Value> {
 
 fn offers(own: Value) -> Value {
     let mut offers = json!({"levels": ["quorum"], "reads": "linearizable", "timers": {"tick": 1}});
-    // Only `tokio_unstable` lets the seed decide among the ready branches of a `select!`.
+    // Without `tokio_unstable` the runtime cannot be seeded, so `select!` picks a ready branch at random.
     if !cfg!(tokio_unstable) {
         offers["deterministic"] = json!(false);
     }

@@ -18,28 +18,32 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// One incarnation of a replica. Each async method runs in a task of its own, and may wait for ever.
+/// One incarnation of a replica, from a start to a crash. Each async method runs in a task of its own, and
+/// may wait for ever.
 #[expect(async_fn_in_trait, reason = "the futures stay on one thread")]
 pub trait Node: Sized + 'static {
     /// How far the clock advances when the suite fires the replica's only timer. Any other input takes 1 ms.
     const TICK: Duration = Duration::from_secs(10);
 
-    /// A JSON object. By default the node offers quorum writes and linearizable reads.
+    /// Declares the features that the suite may test, as a JSON object such as `{"membership": true}`. Its
+    /// keys override the kit's defaults, which are quorum writes and linearizable reads.
     fn offers() -> Value;
 
-    /// Recovers from the records, and starts the library.
+    /// Recovers the replica's state from `start.records`, and starts the library.
     async fn start(start: Start) -> Self;
 
     /// Handles a peer's [`call`] or [`send`]. `None` sends no reply.
     async fn serve(&self, from: u64, kind: &str, body: Value) -> Option<Value>;
 
-    /// Returns the position of the committed write. `None` refuses the write, and guarantees nothing.
+    /// Writes a key, and returns its log position once it is committed. `None` reports a failure, after which
+    /// the write may or may not take effect.
     async fn put(&self, key: String, value: String) -> Option<Position>;
 
     /// Returns the key's value and the position of the last applied entry. `None` refuses the read.
     async fn get(&self, key: String) -> Option<(Option<String>, Position)>;
 
-    /// Handles the inputs that only some offers ask for.
+    /// Handles an optional input, such as a membership change. The suite sends one only if `offers` has
+    /// declared that feature.
     async fn command(&self, _command: Command) {}
 
     /// The epoch in which the replica leads now.
@@ -51,24 +55,26 @@ pub trait Node: Sized + 'static {
     }
 }
 
-/// Describes a new incarnation.
+/// What a replica is given when it starts or restarts.
 #[derive(Debug, Deserialize)]
 #[non_exhaustive]
 pub struct Start {
     pub id: u64,
     /// The other initial members.
     pub peers: BTreeSet<u64>,
-    /// Whether the replica is no initial member.
+    /// Whether the replica joins an existing cluster. False for the initial members.
     #[serde(default)]
     pub joins: bool,
     pub seed: u64,
-    /// The very first start only asks for the offers, and lacks the node's own limits.
+    /// The settings that the suite has chosen for this run, by name. Those that the node declares in `offers`
+    /// are missing at the very first start, since the suite has not read the offers yet.
     pub limits: Value,
     /// The durable records of earlier incarnations, oldest first.
     pub records: Vec<Value>,
 }
 
-/// An input for a node that offers `actions`, `membership`, or `connections` as its links.
+/// An optional input. The suite sends it only to a node whose `offers` declare the matching feature:
+/// `actions`, `membership`, or `"links": "connections"`.
 #[derive(Debug, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 #[non_exhaustive]

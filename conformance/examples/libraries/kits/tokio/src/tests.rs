@@ -1,4 +1,4 @@
-//! Plays the script that the kit for Go plays too.
+//! Tests the kit with a script of inputs and expected answers. The kit for Go is tested with the same script.
 
 use crate::{Incarnation, Node, Position, Start, call, parse, send, sync};
 use serde_json::{Value, json};
