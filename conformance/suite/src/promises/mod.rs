@@ -11,6 +11,7 @@
 //! | `alarm` | the promises, and what else ends a search |
 //! | `nodes` | the processes, as a function from a replica's inputs to its next answer |
 //! | `action`, `world` | the steps; the disks, timers and links that they change |
+//! | `closest` | the possible step that is most like a planned one |
 //! | `connections` | links whose ends are told of each loss |
 //! | `judge` | what clients were told, and whether that fits together |
 //! | `recovery` | the faults end, perhaps but one, and a new write must succeed |
@@ -24,6 +25,7 @@
 mod action;
 mod alarm;
 mod answer;
+mod closest;
 mod connections;
 mod explore;
 mod finding;
