@@ -13,6 +13,7 @@ mod shrink;
 mod structure;
 mod tour;
 mod validate;
+mod your_node;
 
 /// As in the program: searches are faster than with the allocator of the system.
 #[global_allocator]

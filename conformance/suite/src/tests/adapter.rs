@@ -1,4 +1,5 @@
-//! Lines that the suite would never send to our own replica. `conformance/tests/checks/cli.rs` takes it through the stages.
+//! Lines that the suite would never send to our own replica. `conformance/tests/checks/your_node.rs` takes it
+//! through the stages.
 
 use crate::adapter::serve;
 use crate::lines::{Event, Input, json};
