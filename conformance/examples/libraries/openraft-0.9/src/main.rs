@@ -72,8 +72,7 @@ impl Node for Replica {
         let store = Store::recover(limits, start.records.iter().map(parse));
         let snapshot = store.state().snapshot.clone();
         if let Some(stored) = snapshot {
-            store.state().applied = stored.meta;
-            store.state().values = stored.snapshot;
+            store.state().restore(stored.meta, stored.snapshot);
         }
         let network = Network {
             timeout_factor: limits.timeout_factor,

@@ -3,7 +3,7 @@
 use crate::Types;
 use crate::state::{Record, Store};
 use openraft::storage::{LogFlushed, RaftLogStorage, RaftStateMachine};
-use openraft::{EntryPayload, LogState, RaftLogReader, RaftSnapshotBuilder};
+use openraft::{LogState, RaftLogReader, RaftSnapshotBuilder};
 use std::collections::BTreeMap;
 use std::ops::RangeBounds;
 
@@ -11,11 +11,12 @@ pub type Data = BTreeMap<String, String>;
 pub type Values = Box<Data>;
 pub type Entry = openraft::Entry<Types>;
 pub type LogId = openraft::LogId<u64>;
-type Membership = openraft::StoredMembership<u64, openraft::EmptyNode>;
+pub type Membership = openraft::StoredMembership<u64, openraft::EmptyNode>;
 pub type Meta = openraft::SnapshotMeta<u64, openraft::EmptyNode>;
 pub type Snapshot = openraft::Snapshot<Types>;
 pub type Vote = openraft::Vote<u64>;
 pub type Result<T> = std::result::Result<T, openraft::StorageError<u64>>;
+
 impl RaftLogReader<Types> for Store {
     async fn try_get_log_entries<R: RangeBounds<u64>>(&mut self, range: R) -> Result<Vec<Entry>> {
         let state = self.state();
@@ -27,12 +28,7 @@ impl RaftLogStorage<Types> for Store {
     type LogReader = Store;
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>> {
-        let state = self.state();
-        let last = state.log.values().next_back().map(|entry| entry.log_id);
-        Ok(LogState {
-            last_purged_log_id: state.purged,
-            last_log_id: last.or(state.purged),
-        })
+        Ok(self.state().log_state())
     }
 
     async fn get_log_reader(&mut self) -> Store {
@@ -42,6 +38,7 @@ impl RaftLogStorage<Types> for Store {
     async fn read_vote(&mut self) -> Result<Option<Vote>> {
         Ok(self.state().vote)
     }
+
     async fn save_vote(&mut self, vote: &Vote) -> Result<()> {
         self.sync(Record::Vote(*vote)).await
     }
@@ -60,13 +57,7 @@ impl RaftLogStorage<Types> for Store {
         entries: I,
         flushed: LogFlushed<Types>,
     ) -> Result<()> {
-        let record = Record::Append(entries.into_iter().collect());
-        if self.limits.early_flush {
-            self.write(record, || ());
-            flushed.log_io_completed(Ok(()));
-        } else {
-            self.write(record, || flushed.log_io_completed(Ok(())));
-        }
+        self.append_entries(entries, || flushed.log_io_completed(Ok(())));
         Ok(())
     }
 
@@ -81,11 +72,7 @@ impl RaftLogStorage<Types> for Store {
 
 impl RaftSnapshotBuilder<Types> for Store {
     async fn build_snapshot(&mut self) -> Result<Snapshot> {
-        let meta = self.state().applied.clone();
-        let snapshot = self.state().values.clone();
-        let record = Record::Snapshot(meta.clone(), snapshot.clone());
-        self.sync(record).await?;
-        Ok(Snapshot { meta, snapshot })
+        self.take_snapshot().await
     }
 }
 
@@ -100,34 +87,23 @@ impl RaftStateMachine<Types> for Store {
     async fn apply<I: IntoIterator<Item = Entry>>(&mut self, entries: I) -> Result<Vec<()>> {
         let mut results = Vec::new();
         for entry in entries {
-            let mut state = self.state();
-            state.applied.last_log_id = Some(entry.log_id);
-            match entry.payload {
-                EntryPayload::Blank => {}
-                EntryPayload::Normal(put) => {
-                    let (key, value) = put.split_once('=').expect("a put is key=value");
-                    state.values.insert(key.into(), value.into());
-                }
-                EntryPayload::Membership(members) => {
-                    state.applied.last_membership = Membership::new(Some(entry.log_id), members);
-                }
-            }
+            self.state().apply(entry);
             results.push(());
         }
         Ok(results)
     }
+
     async fn begin_receiving_snapshot(&mut self) -> Result<Values> {
         Ok(Box::default())
     }
+
     async fn get_snapshot_builder(&mut self) -> Store {
         self.clone()
     }
 
     async fn install_snapshot(&mut self, meta: &Meta, values: Values) -> Result<()> {
         self.sync(Record::Snapshot(meta.clone(), values.clone())).await?;
-        let mut state = self.state();
-        state.applied = meta.clone();
-        state.values = values;
+        self.state().restore(meta.clone(), values);
         Ok(())
     }
 

@@ -1,7 +1,10 @@
 //! What a replica stores, as records on the suite's disk. Of the state machine, only snapshots are durable.
+//!
+//! The adapter for openraft 0.9 shares this file. Each `store.rs` fits it to the traits of its release.
 
-use crate::Limits;
-use crate::store::{Entry, LogId, Meta, Result, Snapshot, Values, Vote};
+use crate::store::{Entry, LogId, Membership, Meta, Result, Snapshot, Values, Vote};
+use crate::{Limits, Types};
+use openraft::{EntryPayload, LogState};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -51,6 +54,35 @@ impl State {
     pub fn snapshot_id(&self) -> Option<LogId> {
         self.snapshot.as_ref()?.meta.last_log_id
     }
+
+    pub fn log_state(&self) -> LogState<Types> {
+        let last = self.log.values().next_back().map(|entry| entry.log_id);
+        LogState {
+            last_purged_log_id: self.purged,
+            last_log_id: last.or(self.purged),
+        }
+    }
+
+    /// Applies a committed entry to the state machine.
+    pub fn apply(&mut self, entry: Entry) {
+        self.applied.last_log_id = Some(entry.log_id);
+        match entry.payload {
+            EntryPayload::Blank => {}
+            EntryPayload::Normal(put) => {
+                let (key, value) = put.split_once('=').expect("a put is key=value");
+                self.values.insert(key.into(), value.into());
+            }
+            EntryPayload::Membership(members) => {
+                self.applied.last_membership = Membership::new(Some(entry.log_id), members);
+            }
+        }
+    }
+
+    /// Replaces the state machine with the contents of a snapshot.
+    pub fn restore(&mut self, meta: Meta, values: Values) {
+        self.applied = meta;
+        self.values = values;
+    }
 }
 
 #[derive(Clone)]
@@ -80,5 +112,25 @@ impl Store {
         kit::sync(&record).await;
         self.state().update(record);
         Ok(())
+    }
+
+    /// Appends to the log. Calls `flushed` once the entries are durable, or at once with `early_flush`.
+    pub fn append_entries(&self, entries: impl IntoIterator<Item = Entry>, flushed: impl FnOnce() + 'static) {
+        let record = Record::Append(entries.into_iter().collect());
+        if self.limits.early_flush {
+            self.write(record, || ());
+            flushed();
+        } else {
+            self.write(record, flushed);
+        }
+    }
+
+    /// Takes a snapshot of the state machine, and waits until the snapshot is durable.
+    pub async fn take_snapshot(&self) -> Result<Snapshot> {
+        let meta = self.state().applied.clone();
+        let snapshot = self.state().values.clone();
+        let record = Record::Snapshot(meta.clone(), snapshot.clone());
+        self.sync(record).await?;
+        Ok(Snapshot { meta, snapshot })
     }
 }

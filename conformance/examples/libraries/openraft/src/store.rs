@@ -5,7 +5,7 @@ use crate::state::{Record, Store};
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::type_config::alias;
-use openraft::{EntryPayload, LogIdOptionExt, LogState, RaftLogReader, RaftSnapshotBuilder};
+use openraft::{LogIdOptionExt, LogState, RaftLogReader, RaftSnapshotBuilder};
 use std::collections::BTreeMap;
 pub use std::io::Result;
 use std::ops::RangeBounds;
@@ -13,7 +13,7 @@ use std::ops::RangeBounds;
 pub type Values = BTreeMap<String, String>;
 pub type Entry = alias::EntryOf<Types>;
 pub type LogId = alias::LogIdOf<Types>;
-type Membership = alias::StoredMembershipOf<Types>;
+pub type Membership = alias::StoredMembershipOf<Types>;
 pub type Meta = alias::SnapshotMetaOf<Types>;
 pub type Snapshot = alias::SnapshotOf<Types, Values>;
 pub type Vote = alias::VoteOf<Types>;
@@ -33,12 +33,7 @@ impl RaftLogStorage<Types> for Store {
     type LogReader = Store;
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>> {
-        let state = self.state();
-        let last = state.log.values().next_back().map(|entry| entry.log_id);
-        Ok(LogState {
-            last_purged_log_id: state.purged,
-            last_log_id: last.or(state.purged),
-        })
+        Ok(self.state().log_state())
     }
 
     async fn get_log_reader(&mut self) -> Store {
@@ -65,13 +60,7 @@ impl RaftLogStorage<Types> for Store {
         entries: I,
         flushed: IOFlushed<Types>,
     ) -> Result<()> {
-        let record = Record::Append(entries.into_iter().collect());
-        if self.limits.early_flush {
-            self.write(record, || ());
-            flushed.io_completed(Ok(()));
-        } else {
-            self.write(record, || flushed.io_completed(Ok(())));
-        }
+        self.append_entries(entries, || flushed.io_completed(Ok(())));
         Ok(())
     }
 
@@ -88,11 +77,7 @@ impl RaftSnapshotBuilder<Types> for Store {
     type SnapshotData = Values;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot> {
-        let meta = self.state().applied.clone();
-        let snapshot = self.state().values.clone();
-        let record = Record::Snapshot(meta.clone(), snapshot.clone());
-        self.sync(record).await?;
-        Ok(Snapshot { meta, snapshot })
+        self.take_snapshot().await
     }
 }
 
@@ -110,18 +95,7 @@ impl RaftStateMachine<Types> for Store {
         S: Stream<Item = Result<EntryResponder<Types>>> + Unpin + Send,
     {
         while let Some((entry, responder)) = entries.try_next().await? {
-            let mut state = self.state();
-            state.applied.last_log_id = Some(entry.log_id);
-            match entry.payload {
-                EntryPayload::Blank => {}
-                EntryPayload::Normal(put) => {
-                    let (key, value) = put.split_once('=').expect("a put is key=value");
-                    state.values.insert(key.into(), value.into());
-                }
-                EntryPayload::Membership(members) => {
-                    state.applied.last_membership = Membership::new(Some(entry.log_id), members);
-                }
-            }
+            self.state().apply(entry);
             if let Some(responder) = responder {
                 responder.send(());
             }
@@ -138,9 +112,7 @@ impl RaftStateMachine<Types> for Store {
         if self.state().snapshot_id() != meta.last_log_id {
             self.sync(Record::Snapshot(meta.clone(), values.clone())).await?;
         }
-        let mut state = self.state();
-        state.applied = meta.clone();
-        state.values = values;
+        self.state().restore(meta.clone(), values);
         Ok(())
     }
 
