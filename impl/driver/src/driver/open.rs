@@ -1,5 +1,7 @@
-//! Recovers a node's replicas from its data directory. `stopped.rs` validates the log and the store first,
-//! and only then does this change any file.
+//! Opens a node: recovers its replicas from the write-ahead log and the store in its data directory.
+//!
+//! Recovery first validates the log and the store, and checks them against each other (see `stopped.rs`).
+//! Only then does it repair or delete anything, so a directory that fails validation keeps all its data.
 
 use super::{Driver, OpenError, Output, Replicas, StoppedNode, survey, version_file};
 use katakv_common::placement::Placement;
@@ -16,19 +18,20 @@ use std::sync::Arc;
 /// The configuration of the replicas of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DriverConfig {
-    /// Its cluster.
+    /// The cluster that the node belongs to.
     pub cluster: ClusterId,
-    /// Which node it is.
+    /// The node's id in that cluster.
     pub id: NodeId,
     /// Which nodes held which partition when the node was initialized.
     pub placement: Placement,
-    /// The bounds of each replica.
+    /// The protocol limits that apply to each replica.
     pub limits: Limits,
     /// How the log lays out its files.
     pub wal: WalConfig,
 }
 
 impl DriverConfig {
+    /// Checks that the placement includes this node, and that the limits are valid.
     #[doc(hidden)]
     pub fn check(&self) -> Result<(), OpenError> {
         if self.placement.nodes().all(|node| node != self.id) {
@@ -37,9 +40,11 @@ impl DriverConfig {
         Ok(check_limits(&self.limits)?)
     }
 
-    /// The configuration of the node's replica of `partition`. The core needs three members that include this
-    /// node, so for a partition that has moved here, the node replaces the last of the initial members. That
-    /// is only a placeholder: the replica learns the real members from its log before it may vote.
+    /// Returns the core's configuration for this node's replica of `partition`.
+    ///
+    /// The core requires three members, including this node. If the partition moved here later, this node is
+    /// not an initial member, so it takes the place of the last one. The resulting list is only a
+    /// placeholder: the replica learns the real members from its log before it may vote.
     pub(super) fn replica(&self, partition: Partition) -> Config {
         let mut members = self.placement.replicas(partition);
         if !members.contains(&self.id) {
@@ -48,12 +53,13 @@ impl DriverConfig {
         Config::new(self.id, members, self.limits)
     }
 
-    /// The partitions that the node holds at first, in order.
+    /// The partitions that the initial placement assigns to this node, in ascending order.
     pub fn partitions(&self) -> impl Iterator<Item = Partition> + use<> {
         self.placement.partitions_of(self.id)
     }
 
-    /// The identity that the node's log and store have.
+    /// The identity that is written into the node's log and store, so that no other node opens them by
+    /// mistake. It consists of the cluster id, the checksum of the initial placement, and the node id.
     pub fn identity(&self) -> Identity {
         let mut identity = [0; 16];
         identity[..8].copy_from_slice(&self.cluster.0.to_be_bytes());
@@ -64,14 +70,16 @@ impl DriverConfig {
 }
 
 impl Driver {
-    /// Opens the node in `dir`: the log in `wal`, the store in `store`. Appends to `outputs` the timers to arm.
-    /// If `dir` is vacant, this creates a new node. A directory that has lost its log or its store is refused.
+    /// Recovers the node from its log in `dir/wal` and its store in `dir/store`. Creates a new node if `dir`
+    /// is empty or does not exist.
     ///
-    /// The caller appends to the returned log what [`Output::Append`] says.
+    /// Returns the driver and the open log. The caller must arm the timers that are pushed to `outputs`, and
+    /// from then on append the record of each [`Output::Append`] to the log.
     ///
     /// # Errors
-    /// [`OpenError`]. The whole log is read and valid before the store is opened. It is not changed before
-    /// both agree.
+    /// Returns an [`OpenError`] if `config` is invalid, if a file cannot be read or written, or if the log or
+    /// the store is lost, is damaged, belongs to another node, or contradicts the other. The log is left
+    /// unchanged unless both pass validation.
     pub fn open(
         dir: &Path,
         config: DriverConfig,
@@ -80,8 +88,8 @@ impl Driver {
         Driver::open_surveyed(dir, &survey::of(dir)?, config, outputs)
     }
 
-    /// As [`Driver::open`], for a caller that has already surveyed `dir`. `Survey::default()` stands for a
-    /// vacant directory, so with that, a missing log or store is created.
+    /// Like [`Driver::open`], for a caller that already has a `survey` of the files in `dir`. Passing
+    /// `Survey::default()` treats `dir` as new: a missing log or store is created, and not reported as lost.
     #[doc(hidden)]
     pub fn open_surveyed(
         dir: &Path,
@@ -90,23 +98,33 @@ impl Driver {
         outputs: &mut Vec<Output>,
     ) -> Result<(Driver, Wal), OpenError> {
         config.check()?;
+        // Refuse a directory that a later release has upgraded to a version that this program cannot read.
         version_file::read(dir)?;
         directory::create(dir).map_err(OpenError::directory(dir))?;
 
+        // Read the whole log, open the store, and check that the two agree. Accepting the store then deletes
+        // the leftover files of a crash.
         let stopped = StoppedNode::read_as(dir, survey, config).map_err(|error| name_owner(dir, error))?;
         let (stores, partitions) = stopped.open_store(&dir.join("store"))?;
         stopped.check_replicas(&stores, &partitions)?;
         stores.accept()?;
 
-        // A torn tail is cut only now, because the store might have shown that the torn records had been
-        // synced. The repair also syncs the log, which must happen before the store installs a snapshot.
+        // Truncate the log's torn tail, the incomplete write that a crash may leave. This must follow the
+        // check above: if the store has applied entries from that tail, they were synced and later damaged,
+        // and truncating would destroy the remains of committed writes.
+        //
+        // The repair also syncs the log, which must precede installing a snapshot below. Otherwise a power
+        // failure could lose the snapshot's log record, and leave the store ahead of the log.
         let (wal, report) = stopped.scanned.repair()?;
 
+        // Recover a replica for each partition that the node holds. Keep the empty stores of the other
+        // partitions, which may move here later.
         let mut nodes = Replicas::default();
         let mut unused = BTreeMap::new();
         let mut effects = Vec::new();
         for ((partition, recovery), store) in Partition::all().zip(stopped.log.recoveries).zip(partitions) {
-            // A partition that has moved here begins with a record that makes its replica a learner.
+            // The initial placement omits partitions that moved here later. Their hard state reveals them,
+            // because a joining replica first persists that it is a learner.
             let has_joined = recovery.state().0 != HardState::default();
             if !config.placement.holds(config.id, partition) && !has_joined {
                 unused.insert(partition, store);
@@ -119,8 +137,9 @@ impl Driver {
             nodes.insert(partition, node);
         }
 
-        // Every snapshot that the log names is installed now. The store records which generation of rows holds
-        // the data of each partition. Any other one is left from an interrupted transfer or removal.
+        // Delete the rows left by an interrupted snapshot transfer or removal. Each snapshot is stored as a
+        // separate *generation* of rows. Recovery has installed every snapshot that the log refers to, so
+        // only each partition's current generation is still needed.
         stores.clean(|partition, generation| {
             let store = nodes
                 .get(partition)
@@ -141,13 +160,14 @@ impl Driver {
     }
 }
 
-/// The node that an identity stands for: `n0 of cluster 0000000000000001`.
+/// Describes the node that an identity belongs to, such as `n0 of cluster 0000000000000001`.
 pub fn owner_of(Identity(bytes): Identity) -> String {
     let (cluster, node) = super::stopped::owner(bytes);
     format!("{node} of cluster {cluster}")
 }
 
-/// Says in words whose directory `dir` is, if the log has another identity than the configuration.
+/// Turns the log's `WrongIdentity` into an error that an operator can act on: either `dir` belongs to another
+/// node, or the configured placement has changed. Returns any other error unchanged.
 fn name_owner(dir: &Path, error: OpenError) -> OpenError {
     let OpenError::Wal(WalError::WrongIdentity { expected, found, .. }) = error else {
         return error;
@@ -163,7 +183,7 @@ fn name_owner(dir: &Path, error: OpenError) -> OpenError {
     }
 }
 
-/// Whether two identities differ in the placement alone.
+/// Whether two identities name the same cluster and node. Ignores bytes 8..12, the placement's checksum.
 fn is_same_node(Identity(one): Identity, Identity(other): Identity) -> bool {
     one[..8] == other[..8] && one[12..] == other[12..]
 }

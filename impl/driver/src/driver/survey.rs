@@ -1,4 +1,9 @@
-//! Looks at the files of a data directory. The core's [`Survey::condition`] then says what the directory is.
+//! Finds out which parts of a data directory are intact, damaged or missing. The parts are the log, the
+//! store, and a few small metadata files. One of those files, `origin`, lists the other metadata files, and
+//! tells the directory from a copy of it (see `origin.rs`).
+//!
+//! This module does the I/O. From its findings, the core's [`Survey::condition`] decides whether the
+//! directory is vacant, is complete, or must be rebuilt from the node's peers.
 
 use super::{OpenError, data_dir, founding_file, layout_file, origin, version_file};
 use katakv_common::wire::greeting::{BOOTSTRAPS, FOUNDINGS};
@@ -8,7 +13,7 @@ use katakv_storage::store::Stores;
 use katakv_storage::wal::{Wal, WalError};
 use std::path::Path;
 
-/// The small files that `origin` lists if a directory has them.
+/// The metadata files whose existence is recorded in the file `origin`, so that losing one is noticed.
 pub(super) const LISTED: [Part; 5] = [
     Part::NewestSegment,
     Part::Founding,
@@ -17,7 +22,7 @@ pub(super) const LISTED: [Part; 5] = [
     Part::WaitsForAll,
 ];
 
-/// The name of a part in its directory.
+/// The path of `part`, relative to the data directory.
 pub(super) fn name(part: Part) -> &'static str {
     match part {
         Part::Log => "wal",
@@ -31,10 +36,11 @@ pub(super) fn name(part: Part) -> &'static str {
     }
 }
 
-/// What is in `dir`. This changes and locks nothing.
+/// Surveys which parts `dir` has, without changing or locking anything. A missing or damaged metadata file is
+/// a finding of the survey, and not an error.
 ///
 /// # Errors
-/// A file cannot be read, or is in the format of a later release or of one before 0.1.0.
+/// Fails if a file cannot be read, or has the format of a later release or of one before 0.1.0.
 pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     let mut survey = Survey::default();
     if data_dir::content(dir)
@@ -47,12 +53,13 @@ pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     survey.is_unfinished = directory::exists(&dir.join(data_dir::UNFINISHED));
     let exists = |part| directory::exists(&dir.join(name(part)));
 
-    // The file `version` is read first. It refuses the directory of a later release, which may have other parts.
+    // Read the file `version` first. The read fails if the directory requires a later release, whose other
+    // files this program might mistake for damaged ones.
     let version = version_file::read(dir).map(|state| exists(Part::Version).then_some(state));
     let version = note(&mut survey, Part::Version, version.map_err(OpenError::from))?;
     survey.has_promised_foundings = version.is_some_and(|state| state.promised >= FOUNDINGS);
     survey.has_promised_bootstraps = version.is_some_and(|state| state.promised >= BOOTSTRAPS);
-    // `stopped.rs` looks inside the log and the store.
+    // Check only that these parts exist. `stopped.rs` validates the contents of the log and the store.
     for (part, is_there) in [
         (Part::Log, Wal::exists(&dir.join(name(Part::Log)))?),
         (Part::NewestSegment, exists(Part::NewestSegment)),
@@ -71,7 +78,8 @@ pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     Ok(survey)
 }
 
-/// Adds a small file to the intact or the damaged parts, unless it is missing.
+/// Records in `survey` whether the `read` of a metadata file found it intact or damaged. Returns the file's
+/// content, or `None` if the file is missing or damaged. Other errors are passed on.
 fn note<T>(
     survey: &mut Survey,
     part: Part,
@@ -88,7 +96,7 @@ fn note<T>(
     read
 }
 
-/// The error with which a node refuses the directory `dir` in this condition.
+/// Succeeds if a node may start from a directory in `condition`. Otherwise returns the reason as an error.
 pub fn refusal(dir: &Path, condition: Condition) -> Result<(), OpenError> {
     let dir = dir.to_owned();
     match condition {
@@ -101,18 +109,21 @@ pub fn refusal(dir: &Path, condition: Condition) -> Result<(), OpenError> {
     }
 }
 
-/// Fails if `dir` has lost a part, or is half made. A program that embeds a node may begin with an empty directory, and so need
-/// not have the file `origin`. A copy passes, since `check-data` reads copies; `Driver::check_directory` refuses it.
+/// Fails if a part of `dir` is missing or damaged, or if the command that created `dir` was interrupted.
+/// Unlike `refusal`, this check allows the three cases below.
 pub(super) fn check_parts(dir: &Path, survey: &Survey) -> Result<(), OpenError> {
     match survey.condition() {
+        // A program that uses the node as a library may start it in an empty directory, without `init`.
         Condition::Vacant if !survey.has_content => Ok(()),
+        // A directory that was started without `init` never got the file `origin`.
         Condition::NeedsRebuild(Flaw::Lacks(Part::Origin)) if survey.damaged.is_empty() => Ok(()),
+        // `check-data` must be able to inspect a copy. `serve` refuses copies in `Driver::check_directory`.
         Condition::NeedsRebuild(Flaw::Copy) => Ok(()),
         condition => refusal(dir, condition),
     }
 }
 
-/// Fails if `dir` has lost its log or its store.
+/// Fails if `dir` has lost its log or its store. The file `wal/newest` counts as part of the log.
 pub(super) fn check_log_and_store(dir: &Path, survey: &Survey) -> Result<(), OpenError> {
     match survey.condition() {
         lost @ Condition::NeedsRebuild(Flaw::Lacks(Part::Log | Part::NewestSegment | Part::Store)) => {
@@ -122,8 +133,11 @@ pub(super) fn check_log_and_store(dir: &Path, survey: &Survey) -> Result<(), Ope
     }
 }
 
-/// Looks whether a running node has lost `origin`, a table or the manifest of its store, or a segment after its
-/// oldest one. The open log checks that one itself. Other errors are left to the node's reads and writes.
+/// Returns an error if a running node has lost one of these files: `origin`, `wal/newest`, a log segment, or
+/// a table or the manifest of the store.
+///
+/// Losing the oldest segment looks like a purge from here, so the open log checks for that itself. I/O errors
+/// that show no loss or damage are ignored, and left for the node's reads and writes to report.
 pub fn lost_file(dir: &Path) -> Option<OpenError> {
     let check = || -> Result<(), OpenError> {
         for part in [Part::Origin, Part::NewestSegment].map(|part| dir.join(name(part))) {
@@ -135,8 +149,8 @@ pub fn lost_file(dir: &Path) -> Option<OpenError> {
         Ok(Stores::check_files(&dir.join(name(Part::Store)), Depth::Names)?)
     };
     let look = || check().err().filter(OpenError::needs_rebuild);
-    // A purge or a compaction may remove a file during a look. Nothing refers to that file afterwards, so a
-    // file that the next look misses too is really lost.
+    // Check twice, because a concurrent log purge or compaction may delete a file in the middle of a check.
+    // The second check no longer expects such a file, so the same error twice means a real loss.
     let first = look()?;
     look().filter(|second| second.to_string() == first.to_string())
 }
