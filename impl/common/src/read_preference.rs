@@ -8,8 +8,8 @@ use std::str::FromStr;
 /// Which replica a read is sent to first. If it does not answer, the others follow, the leader last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReadPreference {
-    /// The followers that answer about equally fast, in turn: the leader has the most to do. A follower that
-    /// is much slower than another replica is asked after the leader.
+    /// Reads rotate among the followers that answer about equally fast, to take load off the leader. A
+    /// follower that is much slower than another replica is tried only after the leader.
     #[default]
     Follower,
     /// This one, if it holds the partition.

@@ -19,7 +19,8 @@ const _: () = {
 pub const HTTP_CONNECTIONS_MAX: usize = 64;
 /// How long the headers of a request may take.
 pub const HTTP_HEADER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a connection may last, beyond the wait that `/stopz` is asked for. It carries one request.
+/// How long an HTTP connection, which carries one request, may last. The wait that a request asks for with
+/// `/stopz?wait=SECONDS` is added.
 pub const HTTP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a worker may be busy with one iteration. After that, the node is not alive.
 pub const ITERATION_TIMEOUT: Duration = Duration::from_secs(10);

@@ -39,8 +39,8 @@ impl DirectoryWatch {
         self.has_written.store(true, Ordering::Relaxed);
     }
 
-    /// Runs until a file is lost. The node could go on with the files that it has open, but it would
-    /// acknowledge writes that no later start can recover.
+    /// Watches the data directory, and returns an error once a file is lost. The node must then stop: it
+    /// could still write to its open files, but would acknowledge writes that no restart can recover.
     pub(crate) async fn run(&self) -> OpenError {
         loop {
             for _ in 0..LOOKS_UNTIL_RENEWAL {

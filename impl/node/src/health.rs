@@ -88,8 +88,8 @@ impl Health {
         hangs && waited >= bounds::ITERATION_TIMEOUT
     }
 
-    /// Whether the process has stood still until a moment ago, as in a suspended virtual machine. Its replicas
-    /// look up to date then, until they hear what they have missed.
+    /// Whether the process has just resumed from a pause, such as a suspension of its virtual machine. After
+    /// a pause, replicas wrongly look up to date until they hear from their leaders.
     pub fn was_just_paused(&self) -> bool {
         let resumed_at = *self.resumed_at.lock();
         self.is_examination_overdue() || resumed_at.is_some_and(|at| at.elapsed() < bounds::CURRENT_FOR)

@@ -166,7 +166,8 @@ pub struct Lockstep {
 impl Lockstep {
     pub fn open(setup: &Setup) -> Result<(Lockstep, Vec<Done>), LockstepError> {
         let mut outputs = Vec::new();
-        // The harness removes the store to stand for a crash before its first flush, so a missing one is created.
+        // The harness simulates a crash before the store's first flush by removing the store. The empty
+        // survey makes the driver create a new store instead of reporting a lost one.
         let (driver, wal) =
             Driver::open_surveyed(&setup.dir, &Default::default(), setup.config(), &mut outputs)?;
         let dumped = BTreeMap::new();

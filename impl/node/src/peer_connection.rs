@@ -37,7 +37,7 @@ pub struct PeerConnection {
 
 #[derive(Debug, Default)]
 struct Queue {
-    /// How many connections there were, in either direction.
+    /// How many connections to or from this peer have been established so far.
     connections: u64,
     /// Encoded, so that one write takes them as they are.
     frames: Vec<u8>,
@@ -267,7 +267,8 @@ impl PeerConnection {
         };
     }
 
-    /// How many connections there were, in either direction. What was sent on an earlier one may be lost.
+    /// How many connections to or from this peer have been established so far. When the count changes,
+    /// messages that were sent earlier may have been lost.
     pub(crate) fn connections(&self) -> u64 {
         self.queue.lock().connections
     }

@@ -1,6 +1,7 @@
-//! Which bad links the other nodes have. The balancer needs that, and a node measures only its own links.
+//! Collects each node's report of its bad network links (its *outlook*). The leader balancer needs all
+//! reports, because a node measures only its own links.
 //!
-//! A worker cannot wait for the network, so a task asks the nodes, and only while the balancer is interested.
+//! A worker must not wait for the network, so a background task polls the nodes whenever the balancer asks.
 
 use katakv_client::client::Cluster;
 use katakv_common::wire::Outlook;
@@ -13,9 +14,9 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
-/// The shortest pause between two rounds of questions.
+/// The minimum pause between two polls of the nodes.
 const PAUSE: Duration = Duration::from_millis(500);
-/// For how long the answers are used. The balancer looks once a second.
+/// How long the nodes' reports stay valid. The leader balancer reads them once a second.
 const VALID_FOR: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
@@ -25,9 +26,9 @@ pub struct PeerOutlooks {
 }
 
 impl PeerOutlooks {
-    /// The bad links of `node`, by their other end, or `None` without recent answers. Each call has the nodes
-    /// asked again. A report from either end counts: a firewall may block only one direction, and a program
-    /// before 0.5.0 reports nothing.
+    /// Returns the bad links of `node`, keyed by the peer at the other end, or `None` if there are no recent
+    /// reports. Each call triggers a new poll. A link is bad if either end says so, because a firewall may
+    /// block only one direction, and releases before 0.5.0 report nothing.
     pub(crate) fn links_of(&self, node: NodeId) -> Option<BTreeMap<NodeId, Obstacle>> {
         self.wanted.notify_one();
         let latest = self.latest.lock();
@@ -49,7 +50,7 @@ impl PeerOutlooks {
         *self.latest.lock() = Some((Instant::now(), outlooks));
     }
 
-    /// Asks the nodes whenever their answers are wanted. Never returns.
+    /// Polls the nodes whenever `links_of` has been called. Never returns.
     pub async fn run(self: Arc<Self>, cluster: Cluster) {
         loop {
             self.wanted.notified().await;

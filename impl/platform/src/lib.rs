@@ -83,7 +83,8 @@ pub struct Sizes {
     pub segment_bytes_min: u64,
     /// The size of a page of a snapshot that is sent to a peer, except for its last item.
     pub transfer_page_bytes: usize,
-    /// How long a page and its acknowledgement may take. A transfer survives a shorter outage.
+    /// How long the sender of a snapshot waits for a page to be acknowledged. A transfer survives a network
+    /// outage that is shorter than this timeout.
     pub transfer_page_timeout: Duration,
     /// How many rows of an unused snapshot are removed with one table of tombstones.
     pub removed_rows_max: usize,

@@ -12,7 +12,7 @@ const GROUPS: [(&str, &str); 5] = [
     ("Other commands", "bench"),
 ];
 
-/// Lines are wrapped at the width of the terminal, but at most here.
+/// Help text wraps at the width of the terminal, or at this column if the terminal is wider.
 const COLUMNS_MAX: usize = 100;
 
 pub(super) fn with_groups(program: Command) -> Command {

@@ -111,7 +111,8 @@ fn each_id_up_to_six_gets_its_own_key() {
     }
 }
 
-/// In place of the programs that `roll` starts. It ends with the code 99 after `$ROUNDS` rounds.
+/// A script that runs `deploy/roll` with fakes of `kubectl` and `sleep`. The fake `sleep` exits with code 99
+/// after `$ROUNDS` rounds.
 const STAND_INS: &str = r#"
     sleep() { (( --ROUNDS > 0 )) || exit 99; }
     command() {
@@ -131,8 +132,8 @@ const STAND_INS: &str = r#"
     source deploy/roll --namespace storage 3>&1 >/dev/null
 "#;
 
-/// What one round of `roll` does to the pods, and its exit code. Each pod is `old` or `new`, and in a state.
-/// `settings` override the variables of [`STAND_INS`].
+/// Runs `deploy/roll` for one round, and returns what it did to the pods and its exit code. `pods` gives each
+/// pod's revision and state, as in `old sick, new ready`. `settings` override the variables of [`STAND_INS`].
 fn roll(pods: &str, settings: &[(&str, &str)]) -> (String, i32) {
     let row = |(number, pod): (usize, &str)| {
         let (revision, state) = pod.split_once(' ').unwrap();
@@ -217,7 +218,8 @@ fn roll_asks_stopz_of_each_pod_that_runs() {
         let found = roll(pods, &[("STOPZ", stopz), ("ROUNDS", rounds)]);
         assert_eq!(found, (done.to_owned(), code), "{pods}: {stopz}");
     }
-    // In the end a pod that is not ready goes anyway, unless it is a fit leader.
+    // After enough rounds, an unready pod is deleted although `/stopz` refuses, unless it is a healthy
+    // leader.
     for (gauges, done) in [
         ("", "deleted katakv-1"),
         ("katakv_serving katakv_sick", "deleted katakv-1"),

@@ -231,7 +231,7 @@ async fn interrupt(nodes: &Nodes, command: &str, has_begun: impl AsyncFn() -> bo
     assert_eq!(output.status.code(), None, "{command}: {output:?}");
 }
 
-/// Forwards connections to `node`, and cuts each one after `bytes_max` bytes in that direction.
+/// Proxies connections to `node`, and closes each one once the client has sent `bytes_max` bytes.
 async fn forward_at_most(bytes_max: u64, listener: TcpListener, node: String) {
     while let Ok((mut client, _)) = listener.accept().await {
         let Ok(mut server) = TcpStream::connect(&node).await else {
@@ -249,7 +249,8 @@ async fn forward_at_most(bytes_max: u64, listener: TcpListener, node: String) {
     }
 }
 
-/// One value of p6 is too large to reach n3. So a move of p6 stays unfinished, however long the test takes.
+/// A proxy in front of n3 cuts each connection before the large value in p6 gets through. So a move of p6 to
+/// n3 stays unfinished, however long the test takes.
 #[tokio::test]
 async fn a_slow_move_goes_on_without_its_command_and_can_be_undone() {
     let (nodes, new) = (settled().await, unused_address());

@@ -34,7 +34,8 @@ const WAITING_CONNECTIONS_MAX: usize = CONNECTIONS_MAX / 2;
 #[derive(Debug)]
 pub struct Endpoint {
     address: Address,
-    /// Set if the server is this very process. Then the address only names it.
+    /// Set if the server runs in this process. Connections then go through memory, and `address` is only a
+    /// label.
     in_process: Option<in_process::Connector>,
     /// This process's credentials, and who must be at the other end.
     security: Option<(Credentials, Holder)>,
@@ -77,7 +78,7 @@ impl Endpoint {
         Endpoint { is_guess, ..self }
     }
 
-    /// With a connector, connections bypass the network.
+    /// Makes the endpoint connect through memory instead of the network, if `in_process` is set.
     #[must_use]
     pub fn with_in_process(self, in_process: Option<in_process::Connector>) -> Endpoint {
         Endpoint { in_process, ..self }

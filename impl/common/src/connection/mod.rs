@@ -96,7 +96,8 @@ impl Drop for Connection {
     }
 }
 
-/// Completes an attempt to connect, and sends nothing yet. With credentials, the given holder must be there.
+/// Turns the result of a connection attempt into a stream, without sending a request. With `security`,
+/// performs the TLS handshake, and checks that the peer's certificate is that of the given `Holder`.
 async fn secure(
     socket: io::Result<Socket>,
     security: Option<&(Credentials, Holder)>,

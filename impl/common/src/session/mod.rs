@@ -39,7 +39,8 @@ use crate::wire::ClusterId;
 use katakv_core::session::Token;
 use katakv_core::{EntryId, LostRange, PARTITIONS, Partition};
 
-/// What a client has seen of each partition of a cluster. [`Token`] explains how it advances.
+/// A client's position in the log of each partition, which later reads must not fall behind. [`Token`]
+/// explains how a position advances.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Session {
     cluster: Option<ClusterId>,

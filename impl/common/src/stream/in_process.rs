@@ -14,7 +14,7 @@ const BACKLOG: usize = 128;
 /// How many unread bytes each direction of a connection holds.
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// The client's side.
+/// The client's side, which opens in-memory connections to the server.
 #[derive(Clone, Debug)]
 pub struct Connector(mpsc::Sender<DuplexStream>);
 

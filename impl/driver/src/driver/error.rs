@@ -120,7 +120,8 @@ impl OpenError {
                     | WalError::Misplaced { .. }
                     | WalError::Refused { .. }
             ),
-            // The log is checked first. So the directory is the right one, and has lost its own store.
+            // The log's identity was checked first and matched. So the directory belongs to this node, but
+            // its store was replaced by another node's.
             OpenError::Store(StoreError::WrongIdentity { .. }) => true,
             OpenError::Store(error) => error.needs_rebuild(),
             OpenError::StoreFailed(error) => error.needs_rebuild(),

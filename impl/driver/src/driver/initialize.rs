@@ -39,13 +39,14 @@ impl Driver {
             Condition::NeedsRebuild(Flaw::Copy) => {}
             condition => survey::refusal(dir, condition)?,
         }
-        // The list of files in `origin` stays as it is. Each release lists other files, so the list tells the next
-        // start which release has written the log and the store.
+        // Keep the list of metadata files that the file `origin` holds. The list differs between releases, so
+        // the next start uses it to tell which release wrote the log and the store.
         origin::mark_with(dir, survey.listed).map_err(OpenError::directory(dir))
     }
 
-    /// Opens the node in `dir` as a server does: as [`Driver::open`], unless the directory has lost a part. A directory of an
-    /// older release gets the files `founding` and `version`. Also returns what `founding` says.
+    /// Opens the node in `dir` for a server. Like [`Driver::open`], but also fails if a metadata file is
+    /// lost, and adds the files `founding` and `version` to a directory of an older release. The returned
+    /// `Origin` is the content of `founding`: what the node knows about its cluster's bootstrap.
     #[doc(hidden)]
     pub fn start(
         dir: &Path,
@@ -55,9 +56,9 @@ impl Driver {
         let survey = survey::of(dir)?;
         survey::check_parts(dir, &survey)?;
         let (driver, wal) = Driver::open_surveyed(dir, &survey, config, outputs)?;
-        // Recovery may have installed a snapshot that an older release has received. Such a snapshot lacks the row
-        // that marks it as complete. Once `origin` is renewed, a start demands that row of any snapshot that it
-        // has to install. So the installation must be durable first.
+        // Make any snapshot that recovery has installed durable. If an older release received the snapshot,
+        // it lacks the row that marks it as complete. `origin::renew` below marks the directory as written by
+        // this release, so after a crash the next start would refuse to install that snapshot again.
         driver.stores().flush()?;
         let founding = founding_file::open(dir, &driver)?;
         version_file::create(dir)
@@ -99,8 +100,8 @@ impl Driver {
         marked.map_err(OpenError::directory(dir))
     }
 
-    /// As [`Driver::init`]. `layout` is for a node that its configuration does not name. Such a node cannot
-    /// start without the file `layout`, so that file is written before the directory counts as finished.
+    /// Like [`Driver::init`]. Pass the cluster's `layout` for an added node that the configuration file does
+    /// not list. Such a node needs the layout to start, so it is saved before `dir` is marked as finished.
     #[doc(hidden)]
     pub fn init_with(
         dir: &Path,

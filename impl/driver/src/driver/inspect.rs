@@ -78,7 +78,7 @@ pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
     Stores::check_files(&folder, Depth::Contents)?;
     let (stores, partitions) = node.open_store(&folder)?;
     match node.check_replicas(&stores, &partitions) {
-        // The inspection reports this for each partition.
+        // The log and the store disagree. Go on, because the loop below reports that for each partition.
         Err(OpenError::Recover { .. }) => {}
         checked => checked?,
     }

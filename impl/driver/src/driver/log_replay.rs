@@ -8,20 +8,21 @@ use katakv_core::{PARTITIONS, Partition, Record, Recovery};
 use katakv_storage::wal::Lsn;
 use std::collections::BTreeSet;
 
-/// The state of each partition after the records so far.
+/// The state of each partition, as recovered from the log records that were replayed so far.
 #[derive(Debug)]
 pub(super) struct LogReplay {
     /// One for each partition, in order.
     pub(super) recoveries: Vec<Recovery<ReplicaLog>>,
     /// The partitions of which the log has a record.
     pub(super) recorded: BTreeSet<Partition>,
-    /// Whether the first records are gone, and no checkpoint has come yet. A purge always leaves one.
+    /// Whether the log's first records are missing, and no checkpoint has been replayed yet. A purge always
+    /// leaves a checkpoint, so if this is still set at the end of the log, records were lost.
     pub(super) lacks_beginning: bool,
     quarantine: bool,
 }
 
 impl LogReplay {
-    /// `quarantine` as in [`Limits`](katakv_core::Limits).
+    /// `quarantine` says whether truncated entries are kept, as in [`Limits`](katakv_core::Limits).
     pub(super) fn new(quarantine: bool) -> LogReplay {
         let recovery = |_| Recovery::new(ReplicaLog::default(), quarantine);
         LogReplay {

@@ -145,12 +145,13 @@ fn files(dir: &Path) -> Option<BTreeSet<Part>> {
     parts.contains(&Part::Founding).then_some(parts)
 }
 
-/// Makes `dir` the directory where its node runs, and lists the small files that it has.
+/// Writes the file `origin`, which marks `dir` as the node's own directory (and not a copy), and lists the
+/// metadata files in it.
 pub fn mark(dir: &Path) -> io::Result<()> {
     mark_with(dir, files(dir))
 }
 
-/// As [`mark`], with this list of small files.
+/// Like [`mark`], but records `listed` as the directory's metadata files.
 pub(super) fn mark_with(dir: &Path, listed: Option<BTreeSet<Part>>) -> io::Result<()> {
     // A crash must not leave a file without content. Under its final name it is still the same file.
     let unfinished = dir.join("origin.unfinished");

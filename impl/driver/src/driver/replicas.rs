@@ -3,12 +3,14 @@
 use super::Replica;
 use katakv_core::{PARTITIONS, Partition};
 
-/// An array and not a map, because a worker looks up each replica a dozen times in every iteration.
+/// The node's replicas, indexed by partition. An array is faster than a map, and a worker looks up each
+/// replica a dozen times in every iteration.
 #[derive(Debug, Default)]
 pub(super) struct Replicas([Option<Box<Replica>>; PARTITIONS as usize]);
 
 impl Replicas {
-    /// `None` also for a partition that does not exist, which a peer may name.
+    /// Returns the node's replica of `partition`, if any. A peer may send an out-of-range partition number,
+    /// which also gives `None`.
     #[inline]
     pub(super) fn get(&self, partition: Partition) -> Option<&Replica> {
         self.0.get(usize::from(partition.0))?.as_deref()

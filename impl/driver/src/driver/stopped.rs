@@ -68,8 +68,8 @@ impl StoppedNode {
         let identity = Wal::identity(&wal)?;
         let mut node = StoppedNode::scan(dir, &survey, identity, WalConfig::default(), Limits::default())?;
 
-        // The identity has only a checksum of the placement. Without a configuration, the candidates are the
-        // placement in the file `layout`, and the default one for each number of nodes.
+        // Find the node's initial placement. The log stores only its checksum, and no configuration is at
+        // hand. So try the placement in the file `layout`, then the default one for each cluster size.
         let layout = layout_file::read(dir);
         node.has_changed = !matches!(layout, Ok(None));
         let saved = layout.ok().flatten().map(|saved| saved.initialized_under);
@@ -142,7 +142,7 @@ impl StoppedNode {
                 continue;
             }
             let checked = recovery.check_store(store);
-            // To the core, a table that cannot be read looks like missing data.
+            // Report a failed read of the store first, since `check_store` mistakes it for missing data.
             if let Some(failure) = stores.failure() {
                 return Err(failure.into());
             }
@@ -154,8 +154,9 @@ impl StoppedNode {
         Ok(())
     }
 
-    /// Whether anything shows that the node has a replica of `partition`. A partition that has moved away
-    /// still counts, because its emptied replica must remember its epoch. Emptying a store raises its generation.
+    /// Whether the placement, the log or the store shows that the node has a replica of `partition`. A
+    /// partition that has moved away still counts, because its emptied replica must remember its epoch. An
+    /// emptied store differs from an unused one by a generation number above 0.
     fn holds(&self, partition: Partition, store: &PartitionStore) -> bool {
         let (_, node) = self.owner();
         self.placement
@@ -169,8 +170,9 @@ impl StoppedNode {
         self.identity
     }
 
-    /// Whether the two nodes were initialized under placements that cannot be of one cluster. Nodes that are added
-    /// later have other placements, so this is `false` as soon as either node knows of a change.
+    /// Whether the two nodes' initial placements differ, which shows that they belong to different clusters.
+    /// Always `false` if either node has seen the cluster's layout change, because a node that is added later
+    /// rightly starts with a different placement.
     #[doc(hidden)]
     pub fn has_other_placement_than(&self, other: &StoppedNode) -> bool {
         !self.has_changed && !other.has_changed && self.placement_checksum() != other.placement_checksum()

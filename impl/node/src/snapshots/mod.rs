@@ -89,7 +89,8 @@ impl SnapshotChannels {
         let _ = self.send.send(send::Event::Page(request, reply_slot));
     }
 
-    /// This node no longer leads `partition`, so its snapshots of that would be ignored.
+    /// Cancels the outgoing snapshots of `partition` once this node no longer leads it, since the receivers
+    /// would ignore them.
     pub(crate) fn cancel(&self, partition: Partition) {
         let _ = self.send.send(send::Event::Cancel(partition));
     }

@@ -47,7 +47,7 @@ struct Transfer {
     last_heard: Instant,
 }
 
-/// How many pages of a transfer are staged.
+/// How many pages of an incoming snapshot are staged: stored, but not yet installed.
 #[derive(Debug, PartialEq, Eq)]
 enum Staged {
     UpTo(u64),
@@ -148,7 +148,8 @@ impl SnapshotReceiver {
         self.transfers.insert((from, partition), transfer);
     }
 
-    /// Stages a page if it is the next one. Any other page is a repetition, or will be repeated.
+    /// Stores a page of a snapshot if it is the next in sequence. Other pages are ignored: an earlier one is
+    /// a duplicate, and the sender will resend a later one.
     async fn stage(
         &mut self,
         (from, partition): (NodeId, Partition),

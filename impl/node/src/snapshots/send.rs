@@ -61,7 +61,8 @@ struct Transfer {
     /// The last entry of the snapshot.
     last: Index,
     peer: Arc<PeerConnection>,
-    /// [`PeerConnection::connections`] when the pages in flight were last sent.
+    /// The value of [`PeerConnection::connections`] when the pages in flight were last sent. A different
+    /// value means that the peer has reconnected, so the pages must be resent.
     connections: u64,
     id: u64,
     pages: Pages,
@@ -241,7 +242,8 @@ impl Transfer {
         !timed_out
     }
 
-    /// Repeats the pages in flight if they, or their acknowledgements, may be lost with a connection.
+    /// Resends the unacknowledged pages after a reconnect, which may have lost them or their
+    /// acknowledgements.
     fn resume(&mut self) {
         let connections = self.peer.connections();
         if std::mem::replace(&mut self.connections, connections) != connections {
@@ -251,7 +253,8 @@ impl Transfer {
         }
     }
 
-    /// Returns `false` if the page cannot be read. Without a connection, the page waits for the next one.
+    /// Reads and sends the snapshot's next page. Returns `false` if the read fails. If the peer is
+    /// disconnected, the page is sent after it reconnects.
     async fn send_page(&mut self, rates: &Rates) -> bool {
         match self.pages.next().await {
             Ok((page, is_last)) => {

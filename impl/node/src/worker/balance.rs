@@ -43,7 +43,8 @@ struct Backoff {
 }
 
 impl Backoff {
-    /// The node has trouble `now`. `after` is the balancer's own delay.
+    /// Records that the node is unhealthy or has a bad link. The balancer then gives it no leadership for
+    /// `STABLE_FOR`, or for the configured balancing delay `after` if that is shorter.
     fn note_trouble(&mut self, now: Instant, after: Duration) {
         self.until = self.until.max(Some(now + after.min(STABLE_FOR)));
     }
@@ -77,10 +78,11 @@ impl Worker {
             let is_free = node.serving()
                 && members.moving.is_none()
                 && node.transfer_target().is_none()
-                // The next leader would have to send a snapshot from its beginning.
+                // Let outgoing snapshots finish, since a new leader would have to start them over.
                 && self.active_transfers.oldest(partition).is_none();
             let due = self.leaders.since(partition) + after;
-            // The target's links are watched for a while before the transfer is due: one of them may flap.
+            // Start watching the target's links `STABLE_FOR` before the transfer is due, to catch a link that
+            // flaps.
             let is_watched = is_free && due <= now + STABLE_FOR;
             if !is_watched || !self.obstacles(partition, to).is_empty() {
                 continue;

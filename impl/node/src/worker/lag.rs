@@ -21,7 +21,7 @@ pub(super) struct Lags {
     has_caught_up: bool,
     /// The id of the connection on which a leader was last heard.
     connection: Option<u64>,
-    /// Until this time, messages on that connection may date from before an outage. Their old commit index
+    /// Until this time, messages on `connection` may have been sent before an outage. Their old commit index
     /// would make the replica look up to date.
     stale_until_ms: u64,
     /// The followers' lags in `epoch`, if the replica leads that epoch.
@@ -30,7 +30,7 @@ pub(super) struct Lags {
 }
 
 impl Lags {
-    /// The replica has to show again that it keeps up, as after a restart.
+    /// Records an outage. As after a restart, the replica counts as behind until it has caught up again.
     fn note_outage(&mut self) {
         self.own = Lag::default();
         self.has_caught_up = false;
@@ -40,8 +40,9 @@ impl Lags {
 impl Worker {
     /// Measures the lag of the replica of `partition`, which is about to get `message`.
     ///
-    /// Lag alone does not make a node unready, or a high load would take all followers out of service. An
-    /// *outage* does, until the replica has caught up. Each of the three kinds is noted below.
+    /// Lag alone does not fail the readiness probe, or a high load would take all followers out of service.
+    /// The probe fails only after an *outage*, until the replica has caught up. This function detects three
+    /// kinds of outage.
     pub(super) fn note_own_lag(
         &mut self,
         partition: Partition,
@@ -51,7 +52,7 @@ impl Worker {
     ) {
         let node = self.driver.node(partition);
         let lags = &mut self.lags[usize::from(partition.0)];
-        // The replica has heard no leader for longer than an election takes.
+        // An outage: the replica has heard from no leader for longer than an election takes.
         if node.leader().is_none() && !self.leaders.had_one_lately(partition) {
             lags.note_outage();
             lags.stale_until_ms = self.health.clock.steady_ms() + CURRENT_FOR_MS;
@@ -64,7 +65,8 @@ impl Worker {
         }
         if lags.connection.replace(connection.id) != Some(connection.id) {
             lags.stale_until_ms = 0;
-            // Entries were committed while the leader had no connection. A paused process notices only this.
+            // An outage: the leader has reconnected, and has committed entries that this replica lacks. For a
+            // process that was paused, this is the only sign of its outage.
             if commit > node.log().last().index {
                 lags.note_outage();
             }
@@ -77,7 +79,8 @@ impl Worker {
             let is_current = !node.is_recalling() && [node.epoch(), node.applied().epoch] == [epoch; 2];
             lags.has_caught_up |= is_current && now_ms >= lags.stale_until_ms;
         } else if self.health.ailment().is_some() || self.health.of(from) == PeerHealth::Silent {
-            // The replica hears its leader, but its disk takes nothing, or its acknowledgements are lost.
+            // An outage: the replica hears its leader, but lags because its disk is unhealthy or its
+            // acknowledgements are lost.
             lags.has_caught_up = false;
         }
     }
@@ -89,7 +92,8 @@ impl Worker {
         !node.serving() && lag.is_late(node.applied().index, self.health.clock.steady_ms())
     }
 
-    /// Whether the replica has caught up since its start or its last outage. A high load cannot undo that.
+    /// Whether the replica has caught up since its start or its last outage. Stays `true` if the replica
+    /// later lags only because of high load.
     pub(super) fn has_caught_up(&self, partition: Partition) -> bool {
         self.lags[usize::from(partition.0)].has_caught_up || self.driver.node(partition).serving()
     }

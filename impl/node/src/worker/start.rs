@@ -105,7 +105,7 @@ pub async fn run(
     let wal = Arc::into_inner(opened.wal).expect("the workers have ended");
     // If the log did not accept records any more, it had failed before, and this is the reason.
     let synced = wal.shutdown().await;
-    // A lost file is the cause of whatever else has failed.
+    // Report a lost file first, since it is the likely cause of any other error.
     if let Some(lost) = opened.directory.lost_file().await {
         return Err(lost.into());
     }

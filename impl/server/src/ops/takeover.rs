@@ -34,7 +34,8 @@ impl<'a> Reports<'a> {
             of.epoch = counted.map(|replica| replica.epoch).max().unwrap_or_default();
             let partition = of.partition;
             let is_out_of_sight = |member| self.is_behind_cut_link(&of, node, member);
-            // A leader that is cut off from `node` already commits without it, so the rest has caught up.
+            // The leader reports which followers cannot take over. If its report is missing because it is cut
+            // off from `node`, it already commits without `node`, so assume that no follower is unfit.
             let unfit = self.unfit_followers(&of).or_else(|| {
                 let current = of
                     .replicas
@@ -60,7 +61,7 @@ impl<'a> Reports<'a> {
         })
     }
 
-    /// How many more nodes may fail without a pause.
+    /// How many more nodes may fail while every partition stays available: 0 or 1.
     pub fn failure_tolerance(self, layout: &Layout) -> u8 {
         self.why_no_tolerance(layout).is_none().into()
     }
@@ -122,7 +123,8 @@ impl<'a> Reports<'a> {
         find(&self.outlook(from)?.peers, to)
     }
 
-    /// Any peer's word is enough, since it only repeats what `node` has said of itself.
+    /// Returns the sickness of `node`, if any peer reports one. One report is enough, because peers only
+    /// relay the diagnosis that `node` has made of itself.
     fn sickness(self, node: NodeId) -> Option<Obstacle> {
         let mut reported = self
             .outlooks
@@ -131,8 +133,8 @@ impl<'a> Reports<'a> {
         reported.find(|obstacle| matches!(obstacle, Obstacle::Sick(_)))
     }
 
-    /// Whether the report of `member` is missing only because its link to `asker` is cut: another replica of
-    /// the partition still hears it. Then what the others say of `member` takes the place of its report.
+    /// Whether the report of `member` is missing only because its link to `asker` is cut, while another
+    /// replica of the partition still hears it. If so, the caller judges `member` by its peers' reports.
     fn is_behind_cut_link(self, of: &PartitionView<'_>, asker: NodeId, member: NodeId) -> bool {
         let is_silent = |from, to| self.of_link(from, to) == Some(Obstacle::Silent);
         let is_witness = |witness| {
@@ -234,7 +236,7 @@ mod tests {
             self.outlooks[1].peers.push((NodeId(2), obstacle));
         }
 
-        /// The reports as n1 gathers them.
+        /// Cuts the link between n1 and n2, and leaves the reports that n1 can still collect.
         fn n1_cannot_reach_n2(&mut self) -> &mut Cluster {
             self.n1_reports(Obstacle::Silent);
             self.status.nodes[2] = None;
@@ -306,7 +308,7 @@ mod tests {
             "n2 is sick",
         );
         check(|it| _ = it.n1_cannot_reach_n2(), &[0], 0, "n2 does not answer");
-        // An older program cannot say whether it hears n2.
+        // n0 runs an older release, which does not report whether it hears n2.
         check(
             |it| _ = it.n1_cannot_reach_n2().outlooks.remove(0),
             &[0, 1],

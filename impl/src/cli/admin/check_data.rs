@@ -28,7 +28,8 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     let failed = |error| failure(error, REBUILD);
     let inspection = inspect(&args.data).map_err(failed)?;
     print::result(report(&inspection))?;
-    // `Driver::open` alone writes a log and a store, and none of the small files.
+    // A program that calls `Driver::open` as a library creates a log and a store, but none of these metadata
+    // files. Its directory also lacks the file `origin`, without being damaged.
     let is_of_library = ["founding", "layout", "version"]
         .iter()
         .all(|name| !args.data.join(name).exists());
@@ -51,7 +52,8 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     Ok(Code::Ok)
 }
 
-/// Damage has its own exit code, and is followed by `advice`. Other errors only keep the check from running.
+/// Converts `error` for the command line. Damaged data gets the exit code `Damaged`, and `advice` is added to
+/// the message. Any other error is an ordinary failure: the check could not run.
 pub(super) fn failure(error: OpenError, advice: &str) -> CliError {
     let has_foreign_file = matches!(error, OpenError::Wal(WalError::WrongIdentity { .. }));
     if error.needs_rebuild() || has_foreign_file {

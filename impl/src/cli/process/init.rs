@@ -52,7 +52,7 @@ pub(crate) struct RebuildArgs {
     credentials: CredentialsArgs,
 }
 
-/// The node's configuration, and the layout if a running node had to be asked for it.
+/// Returns the node's configuration. Also returns the cluster's layout if it was fetched from a running node.
 fn config_of(
     node: &NodeArgs,
     credentials: &CredentialsArgs,

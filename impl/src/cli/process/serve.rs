@@ -107,7 +107,8 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
             after_removal(id, &layout)
         )));
     }
-    // This comes before any use of the addresses, which an added node has only in its file `layout`.
+    // Check the directory before using any address. An added node has the addresses only in its file
+    // `layout`, so the loss of that file must be reported first.
     let checked = match Driver::check_directory(&config.data) {
         Err(lost @ OpenError::MissingPart { .. }) => return result(Err(lost.into()), &rebuild),
         checked => checked.map_err(ServeError::from),

@@ -65,11 +65,12 @@ pub trait Disk: Sync {
 /// How much of each table [`Disk::check_tree`] reads.
 #[derive(Clone, Copy, Debug)]
 pub enum Depth {
-    /// Nothing: the file must only exist.
+    /// Reads nothing, and checks only that the file exists.
     Names,
-    /// The last bytes, which a truncated file lacks. All of it if another program has touched the file.
+    /// Reads the file's trailer, which detects truncation. Reads the whole file if it is newer than the
+    /// manifest.
     Trailers,
-    /// All of it, against the checksum in the manifest.
+    /// Reads the whole file, and verifies it against the checksum in the manifest.
     Contents,
 }
 

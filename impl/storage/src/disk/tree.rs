@@ -28,7 +28,7 @@ pub trait Tree: Send + Sync {
     /// Merges all tables. Then they have nothing that was removed or overwritten.
     fn compact_all(&self) -> io::Result<()>;
 
-    /// Removes the files that a crash has left. Opening a tree deletes nothing, and its first write does this.
+    /// Removes the files that a crash has left. Opening a tree keeps them; the first write calls this method.
     fn remove_leftovers(&self) -> io::Result<()> {
         Ok(())
     }

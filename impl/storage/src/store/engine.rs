@@ -175,7 +175,7 @@ impl Engine {
         self.tree.compact().map_err(self.failed("compact the store"))
     }
 
-    /// Whether a generation has the row that ends a complete snapshot.
+    /// Whether the snapshot stored as `generation` has its receipt, the row that marks it as complete.
     pub(super) fn has_receipt(&self, partition: Partition, generation: u64) -> Result<bool, StoreError> {
         let found = self
             .tree

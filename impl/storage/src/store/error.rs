@@ -102,7 +102,7 @@ impl StoreError {
         StoreError::engine("open the store", dir)(io::Error::new(io::ErrorKind::Unsupported, why))
     }
 
-    /// For `map_err`: the files in `dir` are not those of a whole store.
+    /// For `map_err`: converts an error from opening or checking the store in `dir`.
     pub(super) fn opening(dir: &Path) -> impl FnOnce(io::Error) -> StoreError {
         |error| match error.kind() {
             io::ErrorKind::Unsupported => StoreError::UnknownFormat { dir: dir.to_owned() },

@@ -41,7 +41,8 @@ pub(super) const CLIENT: u8 = 1;
 pub(super) const DEADLINE: u8 = 2;
 pub(super) const CLOCK: u8 = 3;
 pub(super) const KINDS: Range<u8> = VALUE..CLOCK + 1;
-/// Not among `KINDS`, so that no snapshot or backup carries this row.
+/// The kind of the row that marks a received snapshot as complete. `KINDS` excludes it, so that the row is
+/// never copied into a snapshot or a backup.
 pub(super) const RECEIPT: u8 = 255;
 
 /// No partition has this number.

@@ -94,15 +94,16 @@ pub struct Stores {
     tasks: Vec<BackgroundTask>,
 }
 
-/// What the caller knows to be in the directory of a store. If less is found, data is lost.
+/// What the caller expects in a store's directory. Finding less means that data was lost.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expected {
     /// The directory may be vacant. A new store is then created.
     Nothing,
-    /// A store, perhaps of a release whose snapshots have no receipts.
+    /// A store must exist. An older release may have written it, so a complete snapshot may lack its
+    /// *receipt*, the row that marks it as complete.
     Store,
-    /// A store in which each complete snapshot that is not installed yet has its receipt.
+    /// A store must exist, and a snapshot that awaits installation counts as complete only with its receipt.
     StoreWithReceipts,
 }
 
@@ -152,7 +153,8 @@ impl Stores {
         Stores::open_bounded(dir, identity, expected, sizes().memtable_bytes_max)
     }
 
-    /// The caller has validated the store. Removes what a crash has left, and lets deleted keys be reclaimed.
+    /// Removes the files that a crash has left, and allows the space of deleted keys to be reclaimed. Call
+    /// this only after validating the store.
     #[doc(hidden)]
     pub fn accept(&self) -> Result<(), StoreError> {
         let engine = &self.shared.engine;

@@ -216,8 +216,8 @@ impl<'a> Record<'a> {
             .find_map(|at| Some((at, Record::decode(content.get(at..)?, segment, &(lsn.0..=lsn.0))?)))
     }
 
-    /// Whether a record `lsn` after the offset `end` would reach beyond `content`: either there is no room for
-    /// its header, or its header is there and announces more bytes than follow.
+    /// Whether `content` may have been truncated within record `lsn`, which would follow the offset `end`.
+    /// Either the record's header does not fit, or the header announces more bytes than remain.
     pub(super) fn may_be_cut_off(content: &[u8], end: usize, lsn: Lsn) -> bool {
         places_after(end).any(|at| {
             let Some(payload) = content.get(at + RECORD_HEADER_BYTES..) else {
@@ -250,7 +250,8 @@ impl<'a> Record<'a> {
     }
 }
 
-/// Where a record can begin whose predecessor ends at `end`: there, or at the next block of any size.
+/// The offsets at which the next record may begin if the previous one ends at `end`: `end` itself, or the
+/// next block boundary, for each possible block size.
 fn places_after(end: usize) -> impl Iterator<Item = usize> {
     (0..=BLOCK_BYTES.ilog2()).map(move |block| end.next_multiple_of(1 << block))
 }

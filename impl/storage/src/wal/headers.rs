@@ -15,9 +15,9 @@ use crate::disk::{Mode, disk};
 /// The format of a segment, and its header.
 type Versioned = (u32, Header);
 
-/// The segments of a log. From the first one that is not purged to the newest one, none is missing.
+/// The segments of a log, without gaps, from the oldest remaining one to the newest.
 pub(super) struct Segments {
-    /// In order.
+    /// The format version and the header of each segment, oldest first.
     pub headers: Vec<Versioned>,
     /// The number of a last segment that was created and has no header.
     pub headerless: Option<u64>,
@@ -30,7 +30,8 @@ pub(super) fn read_all(directory: &Directory, identity: Identity) -> Result<Segm
     let mut headerless = None;
     for &number in &numbers {
         let file = directory.segment_path(number);
-        // A header is synced before `newest` names its segment, and before the next segment is created.
+        // A segment must have had a header if the file `newest` names it, or if a later segment exists: the
+        // header is synced before either happens.
         let had_header =
             newest.is_some_and(|newest| newest.number == number) || numbers.last() != Some(&number);
         match read(&file, &directory.formats)? {
@@ -60,7 +61,8 @@ pub(super) fn identity(directory: &Directory) -> Result<Identity, WalError> {
     if let Some((_, header)) = read(&file, &directory.formats)? {
         return Ok(header.identity);
     }
-    // The first file may be a preallocated one, whose predecessor is missing. A scan would name that one.
+    // The first file has no valid header. It may be merely preallocated, and the segment before it lost. In
+    // that case `read_all` fails with the better error, which names the lost segment.
     read_all(directory, Identity([0; 16]))?;
     Err(WalError::damaged_header(file))
 }

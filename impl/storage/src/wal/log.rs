@@ -151,8 +151,8 @@ impl Wal {
         self.poison_if_failed(sealed)
     }
 
-    /// Fails if another program has removed a segment, or has replaced the open one by a copy. Records would
-    /// then go to a file without a name.
+    /// Fails if another program has removed a segment, or has replaced the open segment by a copy. The log
+    /// would then be appending to an unlinked file, which a restart cannot recover.
     pub(super) fn check_names(&self) -> Result<(), WalError> {
         for file in (self.first_segment..=self.segment.number).map(|number| self.segment_path(number)) {
             if !disk().exists(&file).map_err(WalError::io("find", &file))? {

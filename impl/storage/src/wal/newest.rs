@@ -1,10 +1,11 @@
-//! The file `newest`: the number and the size of the newest segment in use. A preallocated file may follow that.
+//! The file `newest`, which records the number and size of the newest log segment in use. A preallocated
+//! segment that is still empty does not count.
 //!
-//! A log that has lost its last segments, or the end of one, looks like a valid shorter log. So each segment is
-//! named in this file after its header is synced, and before it gets a record.
+//! Without this file, a log that has lost its last segments, or the end of one, would look like a valid
+//! shorter log. Each segment is recorded here after its header is synced, and before it gets a record.
 //!
-//! Releases up to 0.5.0 neither read nor write the file. After a downgrade it may name an older segment, even a
-//! purged one. So the number is a lower bound.
+//! Releases up to 0.5.0 neither read nor write the file. After a downgrade it may name an older segment, even
+//! a purged one. So the number is a lower bound.
 
 use super::directory::{self, Directory, segment_path};
 use super::error::WalError;
@@ -33,7 +34,7 @@ impl Newest {
         }
     }
 
-    /// Reads the file of the log in `dir`, if the log has one.
+    /// Reads the file `newest` in `dir`. Returns `None` if the file does not exist.
     pub(super) fn read(dir: &Path) -> Result<Option<Newest>, WalError> {
         let file = dir.join(FILE);
         let parse = |text: String| Newest::parse(&text).ok_or(ErrorKind::InvalidData.into());

@@ -40,7 +40,8 @@ impl Wal {
         headers::identity(&Directory::open(dir)?)
     }
 
-    /// Checks the names of the segments in `dir`, and the size of the newest one. The log may be open.
+    /// Checks that the segment numbers in `dir` have no gap, and that the newest segment exists at its full
+    /// size. Safe to call while the log is open.
     #[doc(hidden)]
     pub fn check_files(dir: &Path) -> Result<(), WalError> {
         newest::list_segments(dir).map(drop)
@@ -97,7 +98,8 @@ impl ScannedLog {
         &self.scan.report
     }
 
-    /// The error for a caller that finds no checkpoint in place of the segments before the first one.
+    /// Returns an error that reports the segment before the oldest remaining one as missing. Callers use it
+    /// when the log's beginning is gone, and no checkpoint replaces it.
     #[doc(hidden)]
     pub fn missing_beginning(&self) -> WalError {
         let file = self.directory.segment_path(self.scan.report.first_segment - 1);

@@ -63,7 +63,7 @@ pub(super) struct Tail {
     pub file_bytes: usize,
     /// Whether a seal follows the last record, and nothing else.
     pub is_sealed: bool,
-    /// Whether the file ends where another record could have been. The segment is then full, or truncated.
+    /// Whether the file ends too early to hold the next record. The segment is then either full or truncated.
     pub is_open_ended: bool,
 }
 

@@ -35,7 +35,7 @@ pub(super) fn repair(
         // Also for the process before this one: it may have died after it created a file and before it synced the
         // name.
         directory.sync()?;
-        // Only now are the tail's header and size sure to be on the disk, so that `newest` may name them.
+        // Record the last segment in the file `newest` only now that its header and size are durable.
         if newest != Some(Newest::of(&segment)) {
             Newest::of(&segment).write(directory)?;
         }
@@ -62,7 +62,7 @@ fn repair_tail(directory: &Directory, mut tail: Tail, layout: Layout) -> Result<
     let file_bytes = (disk().preallocated(layout.file_bytes) as usize).max(end);
     if !tail.is_sealed || tail.file_bytes < file_bytes {
         Mechanism::LogRepair.reached();
-        // Not `resize`, which the dev build does byte by byte.
+        // Pad with zeros. `Vec::resize` would be slow in the dev build, where it writes byte by byte.
         tail.kept.extend_from_slice(&vec![0; file_bytes - end]);
         replace(&path, &tail.kept).map_err(WalError::io("repair", &path))?;
     }

@@ -32,7 +32,7 @@ impl Wal {
     /// `UnknownVersion` if the first one is of another format. Damage is left to [`Wal::open`].
     #[doc(hidden)]
     pub fn exists(dir: &Path) -> Result<bool, WalError> {
-        // A folder that may not be listed is an error, and not an empty log.
+        // If the folder exists but cannot be listed, fail instead of reporting that there is no log.
         let numbers = if directory::exists(dir) {
             segments(dir)?
         } else {
@@ -66,12 +66,12 @@ impl Wal {
 }
 
 impl ScannedLog {
-    /// Looks for a lost end in a log whose last segment the file `newest` does not name, because a release up
-    /// to 0.5.0 has written that segment. Such a log has two weaker signs:
+    /// Checks that a log last written by release 0.5.0 or earlier has not lost its end. Those releases do not
+    /// record their last segment in the file `newest`, so the check relies on two weaker signs:
     ///
-    /// - A truncated segment ends among its records, and has an unusual size.
-    /// - 0.5.0 created the file of the next segment before it wrote a record. `is_of_0_5_0` says that this
-    ///   release has written the log last.
+    /// - A segment was truncated if it ends among its records and has an unexpected size.
+    /// - A segment is lost if no preallocated file follows the last records. Only 0.5.0 is known to create
+    ///   that file before writing a record, so this sign counts only if `is_of_0_5_0`.
     #[doc(hidden)]
     pub fn check_end_of_older_log(&self, is_of_0_5_0: bool) -> Result<(), WalError> {
         let named = self.scan.newest.map(|newest| newest.number);

@@ -17,7 +17,7 @@ use tempfile::TempDir;
 /// Small, so that a few dozen writes fill several segments.
 const SEGMENT_BYTES: u64 = 4096;
 
-/// The command that has made a directory.
+/// How a data directory was created.
 #[derive(Clone, Copy, Debug)]
 pub enum Kind {
     Original,
@@ -30,7 +30,7 @@ pub enum Kind {
 pub struct Directory {
     pub name: String,
     pub config: DriverConfig,
-    /// What was committed. `None` for the sample of a release, whose keys other tests compare.
+    /// The committed keys and values. `None` for a release's sample directory, whose keys other tests check.
     pub keys: Option<Keys>,
     /// A copy of the store from before the node's first start.
     pub first_store: Option<Arc<TempDir>>,
@@ -115,7 +115,7 @@ fn layout() -> Layout {
     Layout::of(&nodes)
 }
 
-/// A directory as its command leaves it.
+/// Creates a directory of the given kind, whose node has not started yet.
 fn make(kind: Kind) -> Directory {
     let id = if let Kind::Added = kind { 4 } else { 2 };
     let wal = WalConfig {

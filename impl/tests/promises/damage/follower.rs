@@ -1,4 +1,5 @@
-//! A real driver with its log and its store. The test plays its leader, so no timer decides what the files hold.
+//! A follower with a real driver, log and store. The test acts as the leader, so the contents of the files do
+//! not depend on timing.
 
 use katakv::node::driver::{Driver, DriverConfig, OpenError, Output};
 use katakv::store::Stores;
@@ -39,11 +40,12 @@ impl Follower {
         self.keys
     }
 
-    /// Takes one step, and syncs its record. The replica does not hear of the sync.
+    /// Gives `input` to the replica and syncs the resulting log record, without telling the replica of the
+    /// sync.
     fn persist(&mut self, partition: Partition, input: Input) {
         let mut outputs = Vec::new();
         let handled = self.driver.handle(partition, input, &mut outputs);
-        // The oracle asks for a failure of the store itself.
+        // A step may fail only because the store has failed, which `oracle.rs` checks for afterwards.
         assert!(
             handled.is_ok() || self.driver.stores().failure().is_some(),
             "{handled:?}"

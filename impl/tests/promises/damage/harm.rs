@@ -1,4 +1,5 @@
-//! What can happen to the files of a directory. The cases come from a listing, so a new file gets its own.
+//! The ways to damage a data directory. The cases are derived from a listing of the directory, so a file that
+//! a later release adds is covered automatically.
 
 use super::directories::replace_folder;
 use katakv_test_support::samples::files;
@@ -19,7 +20,7 @@ pub enum Harm {
     Flipped(usize),
     /// The file keeps its length, and has only zeros.
     Zeroed,
-    /// The file gets the content of this one.
+    /// The file is overwritten with the content of the file at the given path.
     Replaced(PathBuf),
     /// The folder loses all its files. Its folders stay, and it gets a `lost+found`.
     Emptied,
@@ -54,13 +55,14 @@ impl Damage {
             change(&mut content);
             fs::write(&path, content).unwrap();
         };
-        // A running node may remove a file first.
+        // The running node may already have removed the file.
         let remove = |file: &Path| assert!(fs::remove_file(file).is_ok() || !file.exists());
         match &self.harm {
             Harm::Deleted => remove(&path),
             Harm::Truncated(length) => edit(&|content| content.truncate(*length)),
             Harm::Flipped(offset) => edit(&|content| {
-                // Each copy of a directory has its own `origin`, which may be a little shorter.
+                // Wrap the offset: the file `origin` is rewritten in each copy of a directory, and may be
+                // shorter than the one for which the offset was chosen.
                 let offset = offset % content.len();
                 content[offset] ^= 1 << (offset % 8);
             }),
@@ -89,7 +91,7 @@ fn names(dir: &Path) -> BTreeSet<PathBuf> {
     found
 }
 
-/// Each file deleted, and each folder emptied.
+/// Returns one damage that deletes each file, and one that empties each folder.
 fn deletions(dir: &Path) -> Vec<Damage> {
     let files = names(dir);
     let folders = BTreeSet::from_iter(files.iter().filter_map(|file| file.parent()));

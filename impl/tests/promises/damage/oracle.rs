@@ -1,6 +1,6 @@
-//! What must follow from damage. Either the node refuses, names a damaged file, asks for a rebuild, and leaves
-//! the files as they are. Or its epoch, vote, log and every key are intact, in every partition. `check-data` and
-//! `recover` must come to the same verdict.
+//! Judges how a node handles damage. Two outcomes are correct. Either the node refuses to run, names a
+//! damaged file, asks for a rebuild, and leaves the files as they are. Or its epoch, vote, log and every key
+//! are intact, in every partition. `check-data` and `recover` must come to the same verdict.
 
 use super::directories::Directory;
 use super::follower::{Follower, Keys};
@@ -16,7 +16,7 @@ pub enum Verdict {
     Intact,
 }
 
-/// All that a replica has promised.
+/// The durable state of a replica, which must survive a restart.
 #[derive(Debug, PartialEq)]
 struct Replica {
     epoch: Epoch,
@@ -81,7 +81,8 @@ pub struct Expected {
 }
 
 impl Expected {
-    /// Also asserts that the directory starts, and has each committed key.
+    /// Reads the expected state from an undamaged `directory`. Asserts that its node starts, and has every
+    /// committed key.
     pub fn of(directory: &Directory) -> Expected {
         let copy = directory.copy();
         let backup = recover(&copy).expect(&copy.name);
@@ -101,7 +102,8 @@ impl Expected {
         Expected { replicas, backup }
     }
 
-    /// Runs the three commands on a directory that has suffered `case`.
+    /// Runs the code of `recover`, `check-data` and `serve` on a directory with the damage `case`, and checks
+    /// their results.
     pub fn judge(&self, directory: &Directory, case: &[Damage]) -> Result<Verdict, String> {
         let path = directory.path();
         let before = files(&path);
@@ -127,7 +129,8 @@ impl Expected {
         )?;
 
         let Err(error) = served else {
-            // `check-data` also verifies the bytes of a table that no read needs.
+            // `check-data` may be stricter than the node, since it also verifies table bytes that no read
+            // uses.
             let is_inside_table = |damage: &Damage| {
                 damage.path.starts_with("store/tables") && matches!(damage.harm, Harm::Flipped(_))
             };
@@ -139,7 +142,8 @@ impl Expected {
         };
         ensure(!passes, &format!("check-data passes, but: {error}"))?;
         ensure(error.needs_rebuild(), &format!("no rebuild is advised: {error}"))?;
-        // If nothing of the log is left, nothing says which files it had. The error then names their folder.
+        // The error must name a damaged file. If the whole log is gone, its file names are unknown, so naming
+        // the folder `wal` is enough.
         let message = error.to_string();
         let is_named = |damage: &Damage| {
             message.contains(damage.path.to_str().unwrap())

@@ -1,4 +1,5 @@
-//! The adapter in `../openraft`, ported to the releases 0.9, whose known bugs measure the search.
+//! The adapter in `../openraft`, ported to openraft 0.9. Those releases have known bugs, so they show how
+//! well the conformance suite finds bugs.
 
 mod network;
 #[path = "../../openraft/src/state.rs"]
@@ -33,7 +34,8 @@ struct Replica {
 
 fn config(limits: Limits, seed: u64) -> Config {
     let tick = Replica::TICK.as_millis() as u64;
-    // The library's random numbers cannot be seeded, so they get no range to choose from.
+    // openraft 0.9 draws election timeouts from a generator that cannot be seeded. To keep runs
+    // deterministic, derive the timeout from `seed`, and configure a range with only that value.
     let timeout = 3 * tick + seed % (3 * tick);
     let config = Config {
         heartbeat_interval: tick,
@@ -120,7 +122,8 @@ impl Node for Replica {
                 _ = self.raft.change_membership(members, false).await;
             }
             Command::Action { name } if name == "compact" => _ = self.raft.trigger().snapshot().await,
-            // 0.9 has no transfers. Only a voter that does not lead may be told to campaign.
+            // openraft 0.9 has no leadership transfer, so the action `elect` triggers an election instead.
+            // Only a voter that is not the leader may be told to campaign.
             Command::Action { .. } if self.leads().is_none() && voters.contains(&self.id) => {
                 _ = self.raft.trigger().elect().await
             }
@@ -128,7 +131,8 @@ impl Node for Replica {
         }
     }
 
-    /// By default openraft lets a term have several leaders, in the order of their ids.
+    /// Returns the replica's epoch if it leads. By default openraft allows several leaders in one term,
+    /// ordered by node id, so the epoch combines the term and the id.
     fn leads(&self) -> Option<u64> {
         let metrics = self.raft.metrics().borrow().clone();
         metrics.running_state.expect("the library has no fatal error");

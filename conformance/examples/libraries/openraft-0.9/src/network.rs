@@ -67,7 +67,8 @@ impl RaftNetwork<Types> for Client {
     }
 }
 
-/// Returns `None` after a fatal error of the library, which `leads` reports.
+/// Handles an RPC from a peer. Returns `None` if openraft has had a fatal error; `Replica::leads` then panics
+/// with that error.
 pub async fn serve(raft: &Raft<Types>, kind: &str, body: &Value) -> Option<Value> {
     Some(match kind {
         "append" => {

@@ -1,4 +1,4 @@
-//! The crate `openraft`, unchanged, on the kit for tokio.
+//! An adapter that lets the conformance suite test the unmodified crate `openraft`, using `../kits/tokio`.
 
 mod network;
 mod state;
@@ -27,7 +27,8 @@ struct Limits {
     pre_vote: bool,
     save_committed: bool,
     timeout_factor: u32,
-    /// Unsafe here, since each replica's clock runs at its own speed.
+    /// Serves reads under a leader lease instead of ReadIndex. Such reads can be stale here, because each
+    /// replica's clock runs at its own speed.
     lease_reads: bool,
     /// A deliberate mistake: reports appended entries as flushed before their sync.
     early_flush: bool,
@@ -36,7 +37,9 @@ struct Limits {
 struct Replica {
     raft: Raft<Types, Store>,
     store: Store,
-    /// The commit index may not be durable, so the library's documentation asks reads to wait for this.
+    /// Completes once the state machine has caught up with the cluster's commit index after a start. Reads
+    /// wait for this future, as openraft's documentation advises, because a restart may lose the commit
+    /// index.
     recovered: Shared<BoxFuture<'static, ()>>,
 }
 
@@ -147,7 +150,8 @@ impl Node for Replica {
         }
     }
 
-    /// By default openraft lets a term have several leaders, in the order of their ids.
+    /// Returns the replica's epoch if it leads. By default openraft allows several leaders in one term,
+    /// ordered by node id, so the epoch combines the term and the id.
     fn leads(&self) -> Option<u64> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         metrics.running_state.expect("the library has no fatal error");

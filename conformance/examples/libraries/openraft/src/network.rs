@@ -83,7 +83,8 @@ impl RaftNetworkV2<Types> for Client {
     }
 }
 
-/// Returns `None` after a fatal error of the library, which `leads` reports.
+/// Handles an RPC from a peer. Returns `None` if openraft has had a fatal error; `Replica::leads` then panics
+/// with that error.
 pub async fn serve(raft: &Raft<Types, Store>, kind: &str, body: &Value) -> Option<Value> {
     Some(match kind {
         "append" => {
@@ -102,7 +103,7 @@ pub async fn serve(raft: &Raft<Types, Store>, kind: &str, body: &Value) -> Optio
     })
 }
 
-/// `AppendError` does not implement serde's traits.
+/// Encodes a rejected append by hand, because `AppendError` does not implement serde's traits.
 fn rejection_to_json(rejection: AppendError<Types>) -> Value {
     match rejection {
         AppendError::HigherVote(vote) => json!({"higher": vote}),

@@ -1,4 +1,5 @@
-//! What a replica stores, as records on the suite's disk. Of the state machine, only snapshots are durable.
+//! A replica's log, vote and state machine, persisted as records on the suite's simulated disk. The state
+//! machine lives in memory, and only its snapshots are durable.
 //!
 //! The adapter for openraft 0.9 shares this file. Each `store.rs` fits it to the traits of its release.
 

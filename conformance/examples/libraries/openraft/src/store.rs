@@ -1,4 +1,4 @@
-//! The library's traits for the log and the state machine.
+//! Implements openraft's traits for the log and the state machine.
 
 use crate::Types;
 use crate::state::{Record, Store};

@@ -242,7 +242,8 @@ fn the_log_keeps_entries_for_a_follower_that_catches_up_but_not_for_a_silent_one
     assert_eq!(compactable(&single), last, "nobody knows when it will return");
 }
 
-/// A snapshot without keys, so that only its receipt shows whether the store has it.
+/// The snapshot has no keys, so its only trace in the store is its receipt, the row that marks a snapshot as
+/// complete. Older releases wrote no receipts.
 #[test]
 fn a_snapshot_that_is_not_in_the_store_is_refused_unless_an_older_release_has_received_it() {
     for (has_receipt, is_older, opens) in [(true, false, true), (false, false, false), (false, true, true)] {
@@ -272,7 +273,7 @@ fn a_snapshot_that_is_not_in_the_store_is_refused_unless_an_older_release_has_re
         if is_older {
             crate::driver::origin::mark_with(dir, None).unwrap();
         }
-        // The first start makes an older directory one of today.
+        // Start twice: the first start upgrades an older release's directory, which must then still open.
         for _ in 0..2 {
             let applied =
                 Driver::start(dir, config(), &mut Vec::new()).map(|(driver, ..)| driver.node(P).applied());
@@ -281,7 +282,7 @@ fn a_snapshot_that_is_not_in_the_store_is_refused_unless_an_older_release_has_re
     }
 }
 
-/// Another worker's checkpoint is still there, so the log as a whole looks like a purged one.
+/// Only one partition's checkpoint is lost. The others remain, so the log as a whole looks properly purged.
 #[test]
 fn a_partition_whose_checkpoint_is_lost_is_not_taken_for_an_unused_one() {
     for evidence in ["nothing", "placement", "log", "store"] {

@@ -35,7 +35,8 @@ fn segment(dir: &Path) -> PathBuf {
     dir.join("wal/wal-00000001.seg")
 }
 
-/// Takes the store back to before its first flush. Without any store, the node must not open.
+/// Resets the store to its state before the first flush. On the way, asserts that the node refuses to open
+/// while the store is missing.
 fn reset_store(dir: &Path) {
     let store = dir.join("store");
     std::fs::remove_dir_all(&store).unwrap();

@@ -111,7 +111,7 @@ async fn unbalanced() -> (SingleWorker, Partition) {
 
 #[tokio::test(start_paused = true)]
 async fn the_balancer_waits_until_its_target_has_reached_all_replicas_for_a_while() {
-    // In each second one end reports a cut link (x), or none (o), or the answer is missing.
+    // Each character is one second: `node` reports a cut link (x), no bad link (o), or nothing (space).
     for reports in ["ooo", "oo   o", "xxxxooo", "oxoxooxooo"] {
         for (node, other_end) in [(TO, NodeId(0)), (TO, FOLLOWERS[0]), (FOLLOWERS[0], TO)] {
             let (mut single, partition) = unbalanced().await;
@@ -182,7 +182,7 @@ async fn a_replica_has_to_catch_up_again_after_each_kind_of_outage() {
         ("", 1, true),
         ("a new connection", 9, false),
         ("", 1, true),
-        // This heartbeat may have waited in the old connection.
+        // After an outage, a heartbeat on the same connection may be stale, so it does not count.
         ("no leader", 1, false),
         ("", 1, true),
         ("no leader", 1, false),
@@ -202,7 +202,7 @@ async fn a_replica_has_to_catch_up_again_after_each_kind_of_outage() {
         single.iterate([on_connection(&connection, partition, heartbeat(1, commit))]);
         assert_eq!(single.worker.has_caught_up(partition), has_caught_up, "{before}");
     }
-    // A new leader is no outage for a replica that has all that is committed.
+    // A replica that has every committed entry still counts as caught up after a change of leader.
     single.iterate([1, 2].map(|epoch| from_peer(partition, heartbeat(epoch, 1))));
     assert!(single.worker.has_caught_up(partition));
 }

@@ -48,13 +48,13 @@ const PAGE_POLICY: &str =
 
 /// How old the reports of the nodes may be for `/status` and `/metrics`. `/stopz` always gets new ones.
 const SURVEY_AGE_MAX: Duration = Duration::from_secs(1);
-/// A scrape that has waited this long for the reports shows a failure tolerance of 0.
+/// How long `/metrics` waits for the nodes' reports. On a timeout it shows a failure tolerance of 0.
 const SCRAPE_WAIT_MAX: Duration = Duration::from_secs(2);
-/// For how long `/readyz` omits a warning that the takeover check has refuted.
+/// How long `/readyz` omits its "must not stop" warning after `why_needed` has found a stop to be safe.
 const REFUTED_FOR: Duration = Duration::from_secs(5);
 /// The longest wait that `/stopz?wait=SECONDS` accepts.
 const STOP_WAIT_SECONDS_MAX: u64 = 3600;
-/// The pause between two checks during that wait.
+/// How often a waiting `/stopz` request checks again whether the node may stop.
 const STOP_CHECKED_EVERY: Duration = Duration::from_millis(500);
 
 /// What the handlers need.
@@ -67,7 +67,7 @@ pub(crate) struct HttpState {
     /// With them, it is HTTPS.
     credentials: Option<Credentials>,
     survey: Arc<LatestSurvey>,
-    /// If the last takeover check has allowed a stop in spite of an unfit peer: that warning, and the time.
+    /// The warning about a sick or silent peer that `why_needed` last found harmless, and when it did.
     refuted: Arc<Mutex<Option<(String, Instant)>>>,
 }
 
@@ -205,8 +205,9 @@ impl HttpState {
         node.unfit_peer(*own, &self.cluster.layout())
     }
 
-    /// What a ready process answers. It warns of an unfit peer, unless the takeover check has just allowed a
-    /// stop anyway. A probe cannot wait for that check, so the check runs in the background for the next one.
+    /// The body of `/readyz` for a ready process. If a peer is sick or silent, the text warns against
+    /// stopping this node, unless `why_needed` has just found a stop to be safe. `why_needed` asks all nodes,
+    /// which is too slow for a probe, so it runs in the background and the next probe uses its result.
     async fn ready_text(&self) -> String {
         let Some(warning) = self.unfit_peer() else {
             return "ready".to_owned();
@@ -219,7 +220,8 @@ impl HttpState {
         }
     }
 
-    /// Why the cluster needs this process, if it still does after `wait`.
+    /// Waits up to `wait` until the cluster can do without this process. Returns `None` once it can, and
+    /// otherwise the reason why the process is still needed.
     async fn why_needed(&self, wait: Duration) -> Option<String> {
         let (own, _) = self.node.as_ref()?;
         let deadline = Instant::now() + wait;
@@ -243,7 +245,7 @@ impl HttpState {
     }
 }
 
-/// For how long a request asks `/stopz` to wait for a yes. `None` if its parameter `wait` is invalid.
+/// Parses `/stopz?wait=SECONDS`: how long to wait until the node may stop. `None` if the value is invalid.
 fn stop_wait(uri: &Uri) -> Option<Duration> {
     let mut parameters = uri.query().unwrap_or_default().split('&');
     let wait = parameters.find_map(|parameter| parameter.strip_prefix("wait="));

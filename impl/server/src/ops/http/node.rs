@@ -25,7 +25,8 @@ impl NodeProbe {
         ailment.map(|ailment| ailment.to_string())
     }
 
-    /// A peer that is sick or silent, if there is one. That only suggests that this node is needed.
+    /// Describes a sick or silent peer that shares a partition with this node, if there is one. Such a peer
+    /// is a hint, and no proof, that stopping this node would cost a quorum.
     pub(super) fn unfit_peer(&self, own: NodeId, layout: &Layout) -> Option<String> {
         let shares = |peer| {
             Partition::all().any(|partition| layout.holds(own, partition) && layout.holds(peer, partition))

@@ -1,7 +1,7 @@
-//! What all nodes report, for `/status`, `/stopz` and `/metrics`.
+//! Collects the status reports of all nodes, for `/status`, `/stopz` and `/metrics`.
 //!
-//! Anybody may ask for those without credentials. So the nodes are asked by one request at a time, and
-//! concurrent requests share the result.
+//! These routes need no credentials. To bound the load that they cause, only one poll of the nodes runs at a
+//! time, and concurrent requests share its result.
 
 use crate::ops::takeover::Reports;
 use katakv_client::client::Cluster;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// The answers to one round of questions.
+/// The reports from one poll of all nodes.
 pub(super) struct Survey {
     began: Instant,
     pub(super) status: ClusterStatus,
@@ -28,7 +28,8 @@ impl Survey {
 pub(super) struct LatestSurvey(Mutex<Option<Arc<Survey>>>);
 
 impl LatestSurvey {
-    /// A survey that began less than `age_max` before this call, or after it.
+    /// Returns the cached survey if it began less than `age_max` before this call, or during the call.
+    /// Otherwise polls the nodes again.
     pub(super) async fn get(&self, cluster: &Cluster, age_max: Duration) -> Arc<Survey> {
         let asked = Instant::now();
         let mut latest = self.0.lock().await;

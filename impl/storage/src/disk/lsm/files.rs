@@ -19,10 +19,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
-/// The end of a table, from the checksum of its table of contents on.
+/// The size of a table file's trailer: the checksum, offset and length of its table of contents.
 const TRAILER_BYTES: i64 = 32;
 
-/// Whether `dir` has no trace of a finished tree.
+/// Whether a new LSM tree may be created in `dir`: it has no tables, no file `current`, and no older store.
 pub(super) fn is_vacant(dir: &Path) -> io::Result<bool> {
     let has_tables = fs::read_dir(dir.join("tables")).is_ok_and(|mut tables| tables.next().is_some());
     Ok(!has_tables && !fs::exists(dir.join("current"))? && !has_journal(dir))
@@ -50,9 +50,9 @@ pub(in crate::disk) fn check(dir: &Path, depth: Depth) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether the file system shows no change of `table` since `manifest` was written. The store never changes a
-/// table. Another program may have replaced it by a valid table of another store, which only the checksum of
-/// the whole file reveals.
+/// Whether the timestamps show that `table` is unchanged since `manifest` was written. Tables are immutable,
+/// so a newer timestamp may mean that another program has replaced the file. The caller then verifies the
+/// whole file's checksum, since even a table of another store has a valid trailer.
 fn is_untouched(table: &Path, manifest: &Path) -> bool {
     let (Ok(table), Ok(manifest)) = (fs::metadata(table), fs::metadata(manifest)) else {
         return false;
@@ -60,7 +60,7 @@ fn is_untouched(table: &Path, manifest: &Path) -> bool {
     (table.ctime(), table.ctime_nsec()) < (manifest.mtime(), manifest.mtime_nsec())
 }
 
-/// Whether a failed read shows that the file is lost or damaged. After other errors the disk may work again.
+/// Whether a read error means that the file is lost or damaged. Other errors may be transient.
 fn is_damage(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -131,8 +131,8 @@ fn listed_tables(dir: &Path, manifest: &[u8]) -> io::Result<Vec<(PathBuf, u128)>
     Ok(tables)
 }
 
-/// Verifies the table of contents. The crate allocates memory by a count in it before it verifies the
-/// checksum, so a flipped bit could abort the process.
+/// Verifies the checksum of a table file's table of contents. `lsm-tree` allocates memory according to a
+/// count in there before it verifies the checksum, so a flipped bit could abort the process.
 fn check_trailer(table: &Path) -> io::Result<()> {
     let mut file = File::open(table)?;
     file.seek(SeekFrom::End(-TRAILER_BYTES))?;

@@ -58,7 +58,8 @@ pub(super) struct LsmTree {
     former: Mutex<Vec<LsmVersion>>,
     compacting: Mutex<()>,
     has_failed: AtomicBool,
-    /// The files that the manifest did not list when the tree was opened. New files may get their names.
+    /// The files that the manifest did not list when the tree was opened. They must be deleted before the
+    /// first write, because new files may reuse their names.
     leftovers: Mutex<Vec<PathBuf>>,
     _lock: Lock,
 }
@@ -192,7 +193,8 @@ fn io_error(error: lsm_tree::Error) -> io::Error {
     }
 }
 
-/// The crate does not say which table it could not open. The checksums of the files show it.
+/// Converts an error from opening the tree, and names the damaged file. `lsm-tree` does not say which table
+/// is damaged, so this function finds it by verifying the files' checksums.
 fn with_damaged_file(dir: &Path, error: lsm_tree::Error) -> io::Error {
     let error = io_error(error);
     if error.kind() != InvalidData {

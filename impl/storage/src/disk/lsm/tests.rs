@@ -224,7 +224,7 @@ fn a_range_has_the_newest_rows_wherever_it_begins_and_ends_in_the_tables_of_a_ru
     }
 }
 
-/// A loop of links stands for any failure of the disk that may pass.
+/// A symlink loop simulates a transient I/O error.
 #[test]
 fn a_file_that_cannot_be_read_is_not_taken_for_a_damaged_one() {
     for name in ["current", "v1", "tables/0"] {
@@ -238,7 +238,8 @@ fn a_file_that_cannot_be_read_is_not_taken_for_a_damaged_one() {
     }
 }
 
-/// After a late date, damage to a table looks like that of the disk, which changes no time.
+/// Sets the manifest's modification time. With a time in the future, a table that the test has overwritten
+/// looks untouched, as it would after silent disk corruption.
 fn date_manifest(manifest: &Path, seconds: u64) {
     let time = std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
     fs::File::open(manifest).unwrap().set_modified(time).unwrap();

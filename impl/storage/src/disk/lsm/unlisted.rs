@@ -1,15 +1,15 @@
-//! Tables and manifests that the current manifest does not list.
+//! Protects the tables and manifests that the current manifest does not list.
 //!
-//! A crash leaves such files, and the crate deletes them when it opens a tree. But if somebody has put an older
-//! manifest back, they are the newest data, and only the node's log can show that. So they are hidden from the
-//! crate while it opens the tree, and deleted only before the first write.
+//! Such files are usually left by a crash, and `lsm-tree` deletes them when it opens a tree. But if somebody
+//! has restored an older manifest, they hold the newest data, and only a comparison with the node's log can
+//! tell. So the files are hidden while `lsm-tree` opens the tree, and deleted only before the first write.
 
 use super::files;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// A hidden file lies in the tree's own folder, with this before its name.
+/// A file is hidden by moving it to the tree's top folder and adding this prefix to its name.
 const HIDDEN: &str = "hidden-";
 
 /// Hides the unlisted files of the tree in `dir`.
@@ -35,7 +35,7 @@ pub(super) fn put_back(dir: &Path) -> io::Result<Vec<PathBuf>> {
             continue;
         };
         let file = usual_path(dir, name);
-        // After a crash and a downgrade, an older release may have used the name again.
+        // Never overwrite a file: after a crash and a downgrade, an older release may have reused the name.
         if fs::exists(&file)? {
             unlisted.push(dir.join(hidden));
         } else {

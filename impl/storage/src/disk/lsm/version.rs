@@ -110,7 +110,7 @@ impl LsmVersion {
     }
 }
 
-/// For `map_err`: a read of `table` has failed.
+/// For `map_err` on a read of `table`: adds the table's path to an error that shows damage.
 fn in_table(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
     |error| files::in_file(&table.path)(io_error(error))
 }

@@ -4,7 +4,7 @@ use super::{IDENTITY, TestDirectory, append_all, records, truncate};
 use crate::wal::{Wal, WalConfig};
 use std::fs;
 
-/// Checks the log as `check-data` does, which does not know the configured size of a segment.
+/// Whether the log passes the check of `check-data`, which runs without knowing the configured segment size.
 fn passes(log: &TestDirectory, is_of_0_5_0: bool) -> bool {
     let scanned = Wal::scan(&log.dir(), IDENTITY, WalConfig::default(), |_, _, _| Ok(()));
     scanned.unwrap().check_end_of_older_log(is_of_0_5_0).is_ok()

@@ -43,7 +43,8 @@ fn a_first_segment_without_records_does_not_replace_purged_ones() {
     for number in 1..last {
         fs::remove_file(test_dir.segment(number)).unwrap();
     }
-    // As in the log of an older release. Otherwise this file would show the damage first.
+    // Remove the file `newest`, which older releases lack. Otherwise its check would catch the damage before
+    // the check under test does.
     fs::remove_file(test_dir.newest()).unwrap();
     let header = fs::read(test_dir.segment(last)).unwrap()[..48].to_vec();
     for bytes in [header, vec![0; 256]] {

@@ -21,7 +21,8 @@ fn cut_before(content: &[u8], location: &Appended, first: &Appended) -> u64 {
     location.start - if location == first { padding as u64 } else { 0 }
 }
 
-/// A crash never changes the size of a preallocated file, and nothing shows what the lost part had.
+/// A crash never shortens a preallocated file. So a short segment is damage, and may have lost synced
+/// records.
 #[test]
 fn a_truncated_segment_is_no_torn_tail() {
     let test_dir = TestDirectory::new(1024);
