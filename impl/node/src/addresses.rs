@@ -5,8 +5,8 @@ use crate::inbox::Inbox;
 use katakv_client::client::Cluster;
 use katakv_common::Address;
 use katakv_common::placement::{LISTING, Layout};
-use katakv_common::wire::LayoutChange;
-use katakv_core::NodeId;
+use katakv_common::wire::{LayoutChange, UpgradeReply};
+use katakv_core::{NodeId, REPLICAS, Refusal};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -29,31 +29,43 @@ pub async fn find_peers(cluster: Cluster, health: Arc<Health>) {
     }
 }
 
-/// While this node keeps the list: if a node answers at its `configured` address, and not at its listed one, an operator has
-/// corrected `nodes`. Then the list follows. Never returns.
-pub async fn correct_list(configured: Vec<Address>, cluster: Cluster, inbox: Inbox) {
+/// Keeps the cluster's list of nodes in step with the `configured` addresses. If a node answers at its
+/// configured address and not at its listed one, an operator has corrected `nodes`, and the list follows.
+/// Never returns.
+///
+/// The leader of the list's partition probes the other nodes, and one follower probes the leader. No node
+/// probes itself: without hairpin NAT, an address that works for all others fails for its owner.
+pub async fn correct_list(
+    own: NodeId,
+    configured: Vec<Address>,
+    cluster: Cluster,
+    inbox: Inbox,
+    health: Arc<Health>,
+) {
     let correct = |found| inbox.change_layout(LISTING, LayoutChange::Correct(found));
+    let is_up = |node| node == own || health.of(node) != PeerHealth::Silent;
     for round in (0..u32::MAX).cycle() {
         cluster
             .known
             .until(|layout| !differences(&configured, layout).is_empty())
             .await;
-        if let Ok(Ok(())) = correct(Vec::new()).await {
-            let mut found = Vec::new();
-            for (node, own, listed) in differences(&configured, &cluster.layout()) {
-                // It is asked before and after, because it may stop or start in between.
-                let answers = [
-                    cluster.node_at(&own).await,
-                    cluster.node_at(&listed).await,
-                    cluster.node_at(&own).await,
-                ];
-                if answers.map(|answer| answer == Some(node)) == [true, false, true] {
-                    tracing::info!(%node, %listed, configured = %own, "a node answers only at its configured address");
-                    found.push((node, own));
+        let layout = cluster.layout();
+        let differences = differences(&configured, &layout);
+        // An empty correction only finds out who leads. The next round repeats a correction that has failed.
+        match correct(Vec::new()).await {
+            Ok(Ok(())) => {
+                let mut found = probe(&cluster, &differences, |node| node != own).await;
+                found.extend(displaced(own, &differences, &found));
+                let _ = correct(found).await;
+            }
+            Ok(Err(UpgradeReply::Refused(Refusal::NotLeader { leader: Some(leader) }))) => {
+                let is_prober = prober_of(leader, layout.replicas(LISTING), is_up) == Some(own);
+                let found = probe(&cluster, &differences, |node| is_prober && node == leader).await;
+                if !found.is_empty() {
+                    let _ = cluster.change_layout(LayoutChange::Correct(found)).await;
                 }
             }
-            // The next round sees whether it was made.
-            let _ = correct(found).await;
+            _ => {}
         }
         sleep(match round {
             ..COMPARED_OFTEN => COMPARED_EVERY,
@@ -63,22 +75,99 @@ pub async fn correct_list(configured: Vec<Address>, cluster: Cluster, inbox: Inb
     }
 }
 
-/// Each node whose configured address might replace its listed one, with both. It must be of use on other machines, too.
-fn differences(configured: &[Address], layout: &Layout) -> Vec<(NodeId, Address, Address)> {
+/// A node whose configured address might replace its listed one.
+struct Difference {
+    node: NodeId,
+    configured: Address,
+    listed: Address,
+}
+
+/// Compares the configuration with the list. Leaves out addresses that are of no use on other machines.
+fn differences(configured: &[Address], layout: &Layout) -> Vec<Difference> {
     let difference = |(node, listed): (NodeId, &Address)| {
         let own = configured.get(usize::from(node.0))?;
         let is_private = matches!(own, Address::Ip(own) if own.ip().is_unspecified())
             || own.is_local() && !listed.is_local();
-        (own != listed && !is_private && !layout.list().is_former(node, own))
-            .then(|| (node, own.clone(), listed.clone()))
+        (own != listed && !is_private && !layout.list().is_former(node, own)).then(|| Difference {
+            node,
+            configured: own.clone(),
+            listed: listed.clone(),
+        })
     };
     layout.list().present().filter_map(difference).collect()
+}
+
+/// The follower that probes `leader`. There is only one, because two followers with different configurations
+/// could undo each other's corrections forever.
+fn prober_of(leader: NodeId, replicas: [NodeId; REPLICAS], is_up: impl Fn(NodeId) -> bool) -> Option<NodeId> {
+    replicas.into_iter().find(|node| *node != leader && is_up(*node))
+}
+
+/// Returns those of the selected nodes that answer only at their configured address, each with that address.
+async fn probe(
+    cluster: &Cluster,
+    differences: &[Difference],
+    is_selected: impl Fn(NodeId) -> bool,
+) -> Vec<(NodeId, Address)> {
+    let mut found = Vec::new();
+    for Difference {
+        node,
+        configured,
+        listed,
+    } in differences
+    {
+        if !is_selected(*node) {
+            continue;
+        }
+        // The configured address is asked before and after, because the node may stop or start in between.
+        let answers = [
+            cluster.node_at(configured).await,
+            cluster.node_at(listed).await,
+            cluster.node_at(configured).await,
+        ];
+        if answers.map(|answer| answer == Some(*node)) == [true, false, true] {
+            tracing::info!(%node, %listed, %configured, "a node answers only at its configured address");
+            found.push((*node, configured.clone()));
+        }
+    }
+    found
+}
+
+/// The leader's own correction, if another node was `found` at the leader's listed address, as after a swap.
+/// Both must then change in one step, because the list refuses two nodes at one address.
+fn displaced(
+    leader: NodeId,
+    differences: &[Difference],
+    found: &[(NodeId, Address)],
+) -> Option<(NodeId, Address)> {
+    let own = differences.iter().find(|difference| difference.node == leader)?;
+    let is_taken = found.iter().any(|(_, address)| *address == own.listed);
+    is_taken.then(|| (leader, own.configured.clone()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use katakv_common::placement::Nodes;
+
+    #[test]
+    fn the_first_follower_that_is_up_probes_the_leader() {
+        let replicas = [0, 1, 2].map(NodeId);
+        for (leader, down, prober) in [(0, 2, 1), (0, 1, 2), (1, 2, 0), (2, 0, 1)] {
+            let found = prober_of(NodeId(leader), replicas, |node| node != NodeId(down));
+            assert_eq!(found, Some(NodeId(prober)));
+        }
+    }
+
+    #[test]
+    fn the_leader_corrects_its_own_address_only_if_another_node_has_taken_it() {
+        let at = |port| Address::Name("db".into(), port);
+        let layout = Layout::of(&Nodes::new([1, 2, 3].map(at).into(), None).unwrap());
+        let differences = differences(&[2, 1, 4].map(at), &layout);
+        let after_finding = |node, port| displaced(NodeId(0), &differences, &[(NodeId(node), at(port))]);
+        assert_eq!(after_finding(1, 1), Some((NodeId(0), at(2))));
+        assert_eq!(after_finding(2, 4), None);
+    }
 
     #[test]
     fn only_an_address_that_others_can_use_replaces_a_listed_one() {

@@ -216,7 +216,7 @@ fn next_address(world: &mut World<'_>, node: NodeId, is_told: bool) -> Command {
 }
 
 /// The command comes while the node still runs, or when it is down already.
-fn one_address_changes(world: &mut World<'_>) -> Lived {
+pub(super) fn one_address_changes(world: &mut World<'_>) -> Lived {
     let (node, is_down) = (world.any_member(), world.rng.random());
     let command = next_address(world, node, is_down);
     if !is_down {
@@ -227,7 +227,7 @@ fn one_address_changes(world: &mut World<'_>) -> Lived {
 }
 
 /// If `nodes` names all of them, it is enough to correct that. Otherwise they find each other by `join`, and are then listed.
-fn all_addresses_change(world: &mut World<'_>) -> Lived {
+pub(super) fn all_addresses_change(world: &mut World<'_>) -> Lived {
     world.tell("all nodes get new addresses".into());
     let members = world.members();
     let are_named = members.iter().all(|node| usize::from(node.0) < REPLICAS);

@@ -15,7 +15,16 @@ const HOOK_WAITS: Duration = Duration::from_secs(30);
 const GRACE_PERIOD: Duration = Duration::from_secs(40);
 
 impl World<'_> {
-    /// Does all that an eviction does before SIGTERM. Returns whether the budget and the hook have agreed.
+    /// From now on, a connection from a machine to its own address hangs, as behind a NAT without hairpinning.
+    pub(super) fn disable_hairpin(&mut self) {
+        self.tell("no node reaches its own address".into());
+        for host in &self.hosts {
+            host.machine.set_reaches_itself(false);
+        }
+    }
+
+    /// Does all that an eviction does before SIGTERM: waits until the other nodes are ready, as the
+    /// PodDisruptionBudget demands, and runs the preStop hook. Returns whether both allow the stop.
     pub(super) fn begin_eviction(&mut self, node: NodeId) -> Lived<bool> {
         self.tell(format!("{node} is to be evicted"));
         for other in self.members() {
@@ -26,7 +35,7 @@ impl World<'_> {
         self.run_pre_stop_hook(node)
     }
 
-    /// Returns whether the hook has agreed. Either way it must end within the grace period.
+    /// Returns whether `/stopz` has allowed the stop. Either way the hook must end within the grace period.
     pub(super) fn run_pre_stop_hook(&mut self, node: NodeId) -> Lived<bool> {
         self.tell(format!("the pod of {node} is deleted"));
         let server = self.address(self.nodes[&node].machine, HTTP_PORT);
@@ -46,10 +55,7 @@ impl World<'_> {
 /// The machines of a partition are drained in turn. No pod can connect to its own published address.
 pub(super) fn pods_without_hairpin_are_evicted(world: &mut World<'_>) -> Lived {
     let (partition, replicas) = world.any_group()?;
-    world.tell("no node reaches its own address".into());
-    for host in &world.hosts {
-        host.machine.set_reaches_itself(false);
-    }
+    world.disable_hairpin();
     for node in replicas {
         if !world.begin_eviction(node)? {
             return Err(format!("{node} may never stop"));

@@ -46,6 +46,9 @@ pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
             world.distance
         ));
     }
+    if seed % 4 == 3 {
+        world.disable_hairpin();
+    }
     let mut read_back = 0;
     let mut live = || {
         if is_bootstrap {
@@ -196,6 +199,20 @@ mod tests {
     #[test]
     fn a_node_that_cannot_reach_its_own_address_may_stop() {
         live_through(kubernetes::pods_without_hairpin_are_evicted, 0..1);
+    }
+
+    #[test]
+    fn the_list_gets_the_new_address_of_a_leader_that_cannot_reach_itself() {
+        let renumber = |world: &mut World<'_>| {
+            world.disable_hairpin();
+            // Until its first change, the list is not stored, and follows the configuration by itself.
+            chapters::one_address_changes(world)?;
+            world.converge()?;
+            // After a leadership transfer, the next leader would correct the address of the first.
+            world.plan.balance_after = None;
+            chapters::all_addresses_change(world)
+        };
+        live_through(renumber, 0..3);
     }
 
     #[test]

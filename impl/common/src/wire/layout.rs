@@ -66,7 +66,7 @@ pub enum LayoutChange {
         /// Where clients of Redis Cluster reach it. `None` leaves that as it is.
         redis: Option<Address>,
     },
-    /// The leader has found these nodes at the addresses of its configuration.
+    /// A replica of the list's partition has found these nodes at the addresses of its configuration.
     #[doc(hidden)]
     Correct(Vec<(NodeId, Address)>),
 }

@@ -3,9 +3,12 @@
 use super::client::{deny, wrong_cluster};
 use super::connection::Shared;
 use super::layout;
+use katakv_common::placement::LISTING;
 use katakv_common::security::Holder;
 use katakv_common::wire::greeting::{Release, SPOKEN};
-use katakv_common::wire::{Error, NodeVersions, Outlook, Role, UpgradeFrame, UpgradeReply, UpgradeRequest};
+use katakv_common::wire::{
+    Error, LayoutChange, NodeVersions, Outlook, Role, UpgradeFrame, UpgradeReply, UpgradeRequest,
+};
 use std::sync::atomic::Ordering;
 
 /// Executes the request. After one about upgrades, the reply has the node's versions.
@@ -42,7 +45,9 @@ pub(super) async fn execute(
         UpgradeRequest::Outlooks => return Ok(UpgradeReply::Outlooks(vec![outlook(shared).await])),
         UpgradeRequest::Layout { later_than } => return Ok(layout::layout(shared, later_than).await),
         UpgradeRequest::Change(change) => {
-            as_admin()?;
+            if !is_correction_by_replica(shared, holder, &change) {
+                as_admin()?;
+            }
             return layout::change(shared, change).await;
         }
         UpgradeRequest::Finish | UpgradeRequest::FinishWithout(_) => {
@@ -62,6 +67,14 @@ pub(super) async fn execute(
             .each_ref()
             .map(|count| count.load(Ordering::Relaxed)),
     )))
+}
+
+/// A replica of the list's partition needs no role to correct addresses: it could do the same as the leader.
+fn is_correction_by_replica(shared: &Shared, holder: Option<Holder>, change: &LayoutChange) -> bool {
+    let (Some(Holder::Node(node)), LayoutChange::Correct(_)) = (holder, change) else {
+        return false;
+    };
+    shared.cluster.known.now().holds(node, LISTING)
 }
 
 /// If the workers do not answer, the node is reported to lead nothing.

@@ -245,9 +245,11 @@ async fn run(
         }
     };
     tasks.spawn(addresses::correct_list(
+        config.id,
         config.nodes.addresses.clone(),
         cluster.clone(),
         inbox.clone(),
+        Arc::clone(&health),
     ));
     if !join.is_empty() {
         tasks.spawn(addresses::find_peers(cluster.clone(), Arc::clone(&health)));

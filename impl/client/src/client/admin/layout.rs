@@ -11,7 +11,8 @@ use katakv_core::NodeId;
 
 impl Cluster {
     /// Asks the leader once for `change`, and returns the layout that is known then.
-    pub(super) async fn change_layout(&self, change: LayoutChange) -> Result<Layout, Error> {
+    #[doc(hidden)]
+    pub async fn change_layout(&self, change: LayoutChange) -> Result<Layout, Error> {
         let partition = change.partition()?;
         let (mut backoff, mut attempts) = (Backoff::new(self.options.timeout), Attempts::default());
         let mut search = LeaderSearch::new(self.known.now().holders(partition), self.leaders.get(partition));

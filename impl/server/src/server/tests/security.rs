@@ -306,6 +306,20 @@ async fn any_client_finds_the_nodes_from_one_and_only_an_admin_changes_them_afte
     cluster.stop_all().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_may_correct_addresses_but_make_no_other_change() {
+    use client::LayoutChange::{Correct, Remove};
+    let cluster = start().await;
+    client(&cluster, "admin").finish_upgrade().await.unwrap();
+    let change = async |name, change| client(&cluster, name).change_layout(change).await.map(drop);
+    let denied = Err(Error::PermissionDenied { needed: Role::Admin });
+    assert_eq!(change("node1", Correct(Vec::new())).await, Ok(()));
+    assert_eq!(change("node1", Remove(NodeId(2))).await, denied);
+    assert_eq!(change("router", Correct(Vec::new())).await, denied);
+    assert_eq!(change("write", Correct(Vec::new())).await, denied);
+    cluster.stop_all().await;
+}
+
 #[tokio::test]
 async fn a_replica_forwards_a_request_with_the_token_of_its_caller_and_no_other_rights() {
     let cluster = start().await;
