@@ -4,8 +4,9 @@ use hdrhistogram::Histogram;
 use rand::rngs::StdRng;
 use rand::{Rng, RngCore, SeedableRng};
 use std::future::Future;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 /// Latencies are recorded with three digits, from 1 µs to this.
 const LATENCY_US_MAX: u64 = 60_000_000;
@@ -185,7 +186,7 @@ mod tests {
         }
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn measures_successes_and_counts_failures() {
         let puts = Arc::new(AtomicU64::new(0));
         let load = Workload {

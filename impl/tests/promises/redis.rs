@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::sync::Mutex;
+use std::time::Duration;
 
 /// Real nodes and a router, with more lines in their configuration.
 async fn start(settings: &str) -> (Nodes, Process, SocketAddr) {
@@ -109,14 +110,18 @@ async fn ask_through_router(node: &FakeNode, commands: &[String]) -> Vec<String>
     answers
 }
 
-/// The keys are read 64 at a time. Each such round outlasts a follower's turn.
-#[tokio::test]
+/// The keys are read 64 at a time. Each such round outlasts a follower's turn, because each read moves the
+/// simulated clock. Nothing else does, so no timeout fires however slow the machine is.
+#[tokio::test(start_paused = true)]
 async fn the_reads_of_one_command_go_to_one_replica_until_that_fails() {
+    // While a blocking task runs, tokio does not skip to the next timer when it waits for a socket.
+    let (_is_running, end) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || end.recv_timeout(TEST_TIMEOUT));
     for (n0_answers, expected) in [(192, [192, 0, 0]), (0, [64, 192, 0])] {
         let mut nodes = Vec::new();
         for id in 0..3 {
             let node = FakeNode::start(id, move |_, before| {
-                std::thread::sleep(std::time::Duration::from_micros(200));
+                tokio::spawn(tokio::time::advance(Duration::from_micros(200)));
                 if id == 0 && before >= n0_answers {
                     let applied = EntryId::ZERO;
                     return Reaction::Reply(Refusal::NotCaughtUp { applied }.into());
@@ -130,12 +135,11 @@ async fn the_reads_of_one_command_go_to_one_replica_until_that_fails() {
         let keys = String::from_iter((0..192).map(|number| format!(" {{a}}{number}")));
         converse(&mut client, &[("READONLY", "OK"), (&format!("MGET{keys}"), "[v")]).await;
         assert_eq!([0, 1, 2].map(|id| nodes[id].seen().len()), expected);
-        // The next command chooses anew.
-        until("another replica has its turn", async || {
+        // Each later command chooses anew. These last for six turns.
+        for _ in 0..300 {
             client.ask("GET a").await;
-            !nodes[2].seen().is_empty()
-        })
-        .await;
+        }
+        assert!(!nodes[2].seen().is_empty(), "n2 has had no turn");
         router.abort();
     }
 }
