@@ -1,4 +1,8 @@
-"""The public paths of the crates, with their signatures, from the pages of `cargo doc`."""
+"""The public paths of the crates, with their signatures, from the pages of `cargo doc`.
+
+cargo-semver-checks cannot replace this. It sees neither a changed type of a field or parameter, nor items that are
+re-exported from another crate, as most of `katakv` is.
+"""
 
 import html
 import re

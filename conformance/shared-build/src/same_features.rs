@@ -6,6 +6,7 @@
 //!
 //! This package is a default member, and names those further dependencies as its own. So both commands get
 //! the same features. Its only target is this test, so `cargo run` and `cargo build` do not compile them.
+//! The package that cargo-hakari generates is a dependency of every member, and so is always compiled.
 //!
 //! `cargo build --release` gets these features, too; `cargo install` and `--package` do not. One of them
 //! changes code that the store runs: `lz4_flex` checks bounds, which costs up to a microsecond for each

@@ -19,7 +19,7 @@ const PROJECT: &str = r#"
 mkdir -p programs project/.ci project/conformance/{python,redis,releases} project/model/core/src project/target/release
 printf %s "$PROGRAM" > program
 chmod +x program
-for name in programs/{actionlint,apt-get,cargo,git,tclsh} project/target/release/katakv \
+for name in programs/{actionlint,apt-get,cargo,git,lychee,tclsh} project/target/release/katakv \
     project/conformance/{python/run,releases/build,releases/client-tests}; do
     ln -s "$PWD/program" "$name"
 done
@@ -80,7 +80,13 @@ impl Project {
 
 #[test]
 fn a_script_fails_if_one_of_its_steps_fails() {
-    for script in [".ci/audit", ".ci/purity", ".ci/promises", ".ci/workflow"] {
+    for script in [
+        ".ci/audit",
+        ".ci/links",
+        ".ci/purity",
+        ".ci/promises",
+        ".ci/workflow",
+    ] {
         let project = Project::new(script);
         let (succeeds, text) = project.run(&[], ("FAILS", ""));
         assert!(succeeds, "{script}: {text}");
@@ -107,19 +113,6 @@ fn a_document_is_followed_until_a_command_fails() {
     assert!(!succeeds && !text.contains("second"), "{text}");
     let (succeeds, text) = follow("```text\nfirst\n```\n");
     assert!(!succeeds && text.contains("nothing would be checked"), "{text}");
-}
-
-#[test]
-fn links_lead_to_files_and_headings() {
-    let project = Project::new(".ci/links");
-    let holds = |text: &str| {
-        std::fs::write(project.path("project/README.md"), text).unwrap();
-        project.run(&[], ("FAILS", "")).0
-    };
-    assert!(holds("# A title\n[here](#a-title), [there](.ci/links)\n"));
-    assert!(!holds("# A title\n[nowhere](#another-title)\n"));
-    assert!(!holds("[nowhere](missing.md), [there](.ci/links)\n"));
-    assert!(!holds("Without a link nothing is checked.\n"));
 }
 
 #[test]
