@@ -77,13 +77,9 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     // Allow one more epoch if the trace needs it. An election timeout is enabled only while an epoch is left
     // in the budget, but a failed pre-vote spends none, so the count above misses it.
     let one_more = scopes::with(larger, &format!("epochs={}", larger.epochs + 1));
-    let allows_trace = |scope: &Scope| taken(&System::new(*scope, rules), &trace.steps).is_ok();
-    let larger = [larger]
-        .into_iter()
-        .chain(one_more)
-        .find(allows_trace)
-        .unwrap_or(larger);
-    taken(&System::new(larger, rules), &trace.steps).map_err(|step| {
+    let replay_in = |scope: Scope| taken(&System::new(scope, rules), &trace.steps).map(|_| scope);
+    let retry = |step| one_more.ok().and_then(|scope| replay_in(scope).ok()).ok_or(step);
+    replay_in(larger).or_else(retry).map_err(|step| {
         format!(
             "step {step} of the trace (“{}”) is not possible in the scope {}, or not under these rules. \
              The trace is of the scope `{}`, and its mutant is {}: search that scope, and change its \
@@ -94,8 +90,7 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
             trace.scope,
             trace.mutant.as_deref().unwrap_or("none")
         )
-    })?;
-    Ok(larger)
+    })
 }
 
 /// The bound of the client actor: the requests that it has sent up to `end`, and then its whole script. A

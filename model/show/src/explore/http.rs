@@ -2,6 +2,7 @@
 //!
 //! Stateright's `tiny_http` has no such bounds. Even to refuse a body, it allocates the announced length.
 
+use super::upload::nested_values;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
@@ -80,22 +81,6 @@ pub(super) fn read(mut stream: &TcpStream) -> Result<Request, Refusal> {
         is_json: header("Content-Type") == Some("application/json"),
         body,
     })
-}
-
-/// Counts the items of all arrays and objects in `json`. An empty array or object counts as one item.
-fn nested_values(json: &str) -> usize {
-    let mut bytes = json.bytes();
-    let mut is_in_string = false;
-    let mut count = 0;
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'\\' => _ = bytes.next(),
-            b'"' => is_in_string = !is_in_string,
-            b',' | b'[' | b'{' if !is_in_string => count += 1,
-            _ => {}
-        }
-    }
-    count
 }
 
 /// Writes an HTTP response. `status` is a code and its reason, as in `200 OK`.

@@ -27,10 +27,26 @@ fn first_json_value(text: &str) -> Result<&str, String> {
         Some(Ok(_)) => &text[..values.byte_offset()],
         _ => text,
     };
-    match first.matches([',', '[', '{']).nth(JSON_VALUES_MAX) {
-        Some(_) => Err("the file is too large for the page: open a file with a single trace".to_owned()),
-        None => Ok(first),
+    if nested_values(first) > JSON_VALUES_MAX {
+        return Err("the file is too large for the page: open a file with a single trace".to_owned());
     }
+    Ok(first)
+}
+
+/// Counts the items of all arrays and objects in `json`. An empty array or object counts as one item.
+pub(super) fn nested_values(json: &str) -> usize {
+    let mut bytes = json.bytes();
+    let mut is_in_string = false;
+    let mut count = 0;
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_string = !is_in_string,
+            b',' | b'[' | b'{' if !is_in_string => count += 1,
+            _ => {}
+        }
+    }
+    count
 }
 
 /// Cuts `text` after its second `scope:` line, where the second trace begins. That line is kept, because it
