@@ -1,11 +1,12 @@
 """Counts the instructions and system calls of one put and of one get. It checks nothing: see specs/performance.md.
 
 Usage: run -m katakv_checks.cost KATAKV... Each KATAKV is a release build, of any version from 0.3.0 on.
-It needs valgrind, and perf with the right to trace system calls, which root has.
+It needs valgrind and perf, and root's rights to trace system calls and to use real-time scheduling.
 The profiles stay in target/cost, for callgrind_annotate.
 """
 
 import json
+import os
 import shlex
 import shutil
 import sys
@@ -16,9 +17,11 @@ from pathlib import Path
 from katakv_checks.cluster import NODES, Cluster, check, run
 
 PROFILES = Path(__file__).parents[3] / "target" / "cost"
+#: Where the nodes keep their data. On a real disk, the time of a sync would decide how many writes share it.
+IN_MEMORY = "/dev/shm"
 #: Callgrind slows a node down. With slower timers, no election starts, and heartbeats keep their small share.
 SLOW_TIMERS = ["--heartbeat-ms", 500, "--election-min-ms", 3000, "--election-max-ms", 5000]
-SHORT_SECONDS, LONG_SECONDS = 1, 4
+SHORT_SECONDS, LONG_SECONDS = 1, 9
 #: Gets come first, or they would be charged for the flushes that puts leave behind.
 LOADS = {
     "get, 1 client": ["--clients", 1, "--reads", 100, "--keys", 100],
@@ -97,10 +100,22 @@ def system_calls(cluster: Cluster) -> Meter:
 
 def per_operation(meter: Meter, load: str) -> float:
     """The difference between a long and a short run leaves out what both have in common, such as connecting."""
+    # A warm-up: the first run also pays for lazy initialisation in the nodes.
+    meter(load, SHORT_SECONDS)
     few, small = meter(load, SHORT_SECONDS)
     many, large = meter(load, LONG_SECONDS)
     check(many > few, "the long run has more operations than the short one")
     return (large - small) / (many - few)
+
+
+def fix_the_schedule() -> None:
+    """Puts this process and its children on one core, where each thread runs until it blocks.
+
+    The cost of an operation depends on how many others share its batch. Without preemption, the sizes of batches
+    depend neither on the speed of the machine nor on its other work.
+    """
+    os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
+    os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
 
 
 def version(katakv: Path) -> str:
@@ -112,7 +127,7 @@ def main(programs: list[Path]) -> None:
     for name, set_up, digits in [("instructions", instructions, 0), ("system calls", system_calls, 1)]:
         for katakv in programs:
             print(f"| {name} | {version(katakv)} |", end="", flush=True)
-            with tempfile.TemporaryDirectory() as place, Cluster(Path(place), katakv) as cluster:
+            with tempfile.TemporaryDirectory(dir=IN_MEMORY) as place, Cluster(Path(place), katakv) as cluster:
                 meter = set_up(cluster)
                 for load in LOADS:
                     print(f" {per_operation(meter, load):,.{digits}f} |", end="", flush=True)
@@ -125,4 +140,8 @@ if __name__ == "__main__":
         sys.exit(__doc__)
     if missing := [name for name in ("valgrind", "perf") if not shutil.which(name)]:
         sys.exit(f"not found: {', '.join(missing)}. On Debian: apt-get install valgrind linux-perf")
+    try:
+        fix_the_schedule()
+    except PermissionError:
+        sys.exit("real-time scheduling is not permitted: run this as root, in a container with CAP_SYS_NICE")
     main(given)
