@@ -6,8 +6,8 @@
 //! 2. The whole state of every node, and its answers to session reads and other queries.
 //! 3. The steps that are possible next.
 //!
-//! If the trace has a client, the real client and router then replay that client's steps: see
-//! `client/mod.rs`.
+//! For a bounded number of the traces that have a client, the real client and router then replay that
+//! client's steps: see `client/mod.rs`.
 //!
 //! A real node cannot take a step back, so every trace runs in an unused partition. A scope may begin in a
 //! later state, for example with an elected leader. The setup steps that lead there from empty disks are the
@@ -19,7 +19,7 @@
 //! reaches a new transition. The harness saves time on this shared prefix in two ways:
 //!
 //! - The nodes execute the prefix again, but only its effects are compared. Comparisons 2 and 3 were already
-//!   made after exactly these steps, so they resume at the last shared step.
+//!   made after exactly these steps, so they resume at the last shared step. Restarts are compared in full.
 //! - Restarting a node is slow. If consecutive traces are equal up to their last crash (*siblings*), they
 //!   take those steps side by side, each in its own partition of the same nodes. One restart then serves all
 //!   of them: see `real/cluster/fork.rs`.
@@ -47,9 +47,9 @@ pub struct Coverage {
     pub(crate) client_requests: usize,
     /// For each trace, its number of steps and the time that its replay took.
     times: Vec<(usize, Duration)>,
-    /// The distinct edges of the state graph that were replayed, each with its class. The key is the scope's
-    /// name, the digest of the source state, and the action. Node ids in the action are canonical, so edges
-    /// that differ only by a permutation of the nodes count once.
+    /// The distinct edges of the state graph that were replayed, each with its kind for the coverage report.
+    /// The key is the scope's name, the digest of the source state, and the action. Node ids in the action
+    /// are canonical, so edges that differ only by a permutation of the nodes count once.
     taken: HashMap<(String, u64, String), EdgeClass>,
 }
 
@@ -295,8 +295,8 @@ impl Harness {
         if let Some(model) = &mut self.model {
             shared = model.follow(trace);
         }
-        // If the reused model rejects a step, try a new one. The trace may be from another release, whose
-        // model starts replicas differently even in the same scope.
+        // If the reused model rejects a step, try a new one. Earlier releases started replicas differently
+        // even in the same scope, and a new model chooses the start that fits the trace.
         self.model.take_if(|model| model.impossible_step(trace).is_some());
         if self.model.is_none() {
             self.cluster = None;

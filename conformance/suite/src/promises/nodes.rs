@@ -25,8 +25,8 @@ const KEPT_BYTES_MAX: usize = 32 << 20;
 /// One path must not print more: 1 GiB.
 const PRINTED_BYTES_MAX: usize = 1 << 30;
 
-/// Replaces the index of a process's last exchange when its state matches no recorded exchange, because it
-/// has answered differently than before.
+/// Replaces the index of a process's last exchange when its state matches no recorded exchange: either the
+/// process has answered differently than before, or `Nodes::forget` has dropped the exchanges.
 const NOWHERE: usize = usize::MAX;
 
 /// Names an exchange: the place of the one before it, and the digest of its input.
@@ -61,7 +61,7 @@ pub struct Nodes {
     bytes: usize,
     keeps_logs: bool,
     /// Whether the node is assumed to answer the same inputs in the same way. Only then are its answers
-    /// cached.
+    /// cached, because a process must repeat a cached answer before a path can continue with a new input.
     is_deterministic: bool,
     /// Whether a process has answered the same inputs differently than before.
     pub has_diverged: bool,

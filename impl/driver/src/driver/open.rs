@@ -113,7 +113,7 @@ impl Driver {
         // check above: if the store has applied entries from that tail, they were synced and later damaged,
         // and truncating would destroy the remains of committed writes.
         //
-        // The repair also syncs the log, which must precede installing a snapshot below. Otherwise a power
+        // The repair also syncs the log, before `recovery.finish` may install a snapshot. Otherwise a power
         // failure could lose the snapshot's log record, and leave the store ahead of the log.
         let (wal, report) = stopped.scanned.repair()?;
 
@@ -137,9 +137,9 @@ impl Driver {
             nodes.insert(partition, node);
         }
 
-        // Delete the rows left by an interrupted snapshot transfer or removal. Each snapshot is stored as a
-        // separate *generation* of rows. Recovery has installed every snapshot that the log refers to, so
-        // only each partition's current generation is still needed.
+        // Delete the rows left by an interrupted snapshot transfer, or removal of a replica. Each snapshot is
+        // stored as a separate *generation* of rows. Recovery has installed every snapshot that the log refers
+        // to, so only each partition's current generation is still needed.
         stores.clean(|partition, generation| {
             let store = nodes
                 .get(partition)

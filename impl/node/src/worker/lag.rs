@@ -41,8 +41,8 @@ impl Worker {
     /// Measures the lag of the replica of `partition`, which is about to get `message`.
     ///
     /// Lag alone does not fail the readiness probe, or a high load would take all followers out of service.
-    /// The probe fails only after an *outage*, until the replica has caught up. This function detects three
-    /// kinds of outage.
+    /// After a start or an *outage*, however, the probe fails until the replica has caught up. This function
+    /// detects three kinds of outage.
     pub(super) fn note_own_lag(
         &mut self,
         partition: Partition,

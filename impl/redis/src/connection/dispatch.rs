@@ -12,7 +12,8 @@ use std::collections::VecDeque;
 impl Connection {
     /// Answers the first requests: those on keys of one partition each, or one other.
     pub(super) async fn answer_first(&mut self, requests: &mut VecDeque<Request>) -> Vec<Answer> {
-        // Two replicas are seldom at the same index, and a key that was read at the older one is read again.
+        // Send all reads of these commands to one replica. A command must see one state, so with answers from
+        // two replicas at different log indexes it would have to read keys again.
         self.client.pin_reads();
         let (mut calls, mut used) = (Vec::new(), Vec::new());
         while let Some(Request { mut words, memory }) = requests.pop_front() {

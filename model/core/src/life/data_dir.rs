@@ -57,11 +57,11 @@ pub struct Survey {
     pub is_copy: bool,
     /// The content of the file `founding`: what the node knows about its cluster's bootstrap.
     pub founding: Option<Origin>,
-    /// Whether the file `version` rules out a downgrade below wire version 14 (`UpgradeState::promised`).
-    /// Every release from that version on writes the file `founding`, so that file must exist.
+    /// Whether the file `version` rules out a downgrade below 0.3.0 (wire version 14).
+    /// Every release from 0.3.0 on writes the file `founding`, so that file must exist.
     pub has_promised_foundings: bool,
-    /// Whether the file `version` rules out a downgrade below wire version 15. Every release from that
-    /// version on rewrites the file `origin` at startup, so `origin` then shows which release ran last.
+    /// Whether the file `version` rules out a downgrade below 0.4.0 (wire version 15). Every release from
+    /// 0.4.0 on rewrites the file `origin` at startup, so `origin` then shows which release ran last.
     pub has_promised_bootstraps: bool,
 }
 
@@ -70,7 +70,7 @@ pub struct Survey {
 pub enum Condition {
     /// No node has run in the directory. `init` and `restore` may fill it.
     Vacant,
-    /// Every part that is known to have existed is intact, so the node may start.
+    /// Every part that is known to have existed and is still needed is intact, so the node may start.
     Whole,
     /// The directory may have lost a vote or an acknowledged entry, so the node must not start from it. The
     /// node has to rejoin as a learner, and get its data from its peers.

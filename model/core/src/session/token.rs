@@ -7,10 +7,10 @@ use crate::{EntryId, Index, LostRange};
 /// One position is enough within an epoch. An epoch has one leader and one log, so a higher index includes
 /// every lower one.
 ///
-/// Across epochs, neither position includes the other. Suppose that only the leader has the acknowledged
-/// write `e1:5`. A failover truncates it, and the next write is acknowledged at `e2:6`. If the token simply
-/// moved to `e2:6`, nobody would report the loss. So `e1:5` stays in the token, *in doubt*, until a read
-/// that carries this position is answered:
+/// Across epochs, the later position need not include the earlier one. Suppose that only the leader has the
+/// acknowledged write `e1:5`. A failover truncates it, and the next write is acknowledged at `e2:6`. If the
+/// token simply moved to `e2:6`, nobody would report the loss. So `e1:5` stays in the token, *in doubt*,
+/// until a read that carries this position is answered:
 ///
 /// - With a value: `e1:5` is committed, so every later leader has it (leader completeness, Raft §5.4.3).
 ///   Then `e2:6` includes `e1:5`, and the token drops the older position.
@@ -93,6 +93,8 @@ impl Token {
         }
         if lost.contains(self.newest) {
             // Go back only to the epoch's last surviving entry: the session may have written that one, too.
+            // A leader serves only once the first entry of its epoch is committed. So within the fault model
+            // there is a survivor, and it includes whatever the token has dropped of earlier epochs.
             self.newest = match lost.first.previous() {
                 // A lost range starts right after the epoch's last surviving entry, or at index 1 if none
                 // survived. So index 0 means no survivor: go back to the earlier epoch's position, if any.
@@ -102,7 +104,7 @@ impl Token {
         }
     }
 
-    /// The positions in the token, oldest first. Together they cover each acknowledged write.
+    /// The positions in the token, oldest first. Together they cover each write that the token tracks.
     pub fn positions(&self) -> impl Iterator<Item = EntryId> + use<> {
         let both = self.in_doubt.into_iter().chain([self.newest]);
         both.filter(|at| *at != EntryId::ZERO)

@@ -1,8 +1,8 @@
 //! The system as Stateright actors. Read `model/check/examples/three_guarantees.rs` first: it is the same
 //! idea without faults, scopes and caches.
 //!
-//! Three replicas, the clients and a router are the actors of one [`ActorModel`], with Stateright's network
-//! and timers. [`Actors`] is a thin [`Model`] around it:
+//! The replicas, and a scope's clients and router if it has any, are the actors of one [`ActorModel`], with
+//! Stateright's network and timers. [`Actors`] is a thin [`Model`] around it:
 //!
 //! - Stateright delivers messages and fires timers.
 //! - An `ActorModel` has no hook for the other events: a disk sync, a crash that keeps some unsynced records,
@@ -163,7 +163,7 @@ impl Actors {
         node(self.system.address(SECOND_CLIENT))
     }
 
-    /// Converts Stateright's state to a `State`. The digests are not computed yet.
+    /// Converts Stateright's state to a `State`. The caller computes the hashes that identify the state.
     fn view(&self, actors: &ProcessStates) -> State {
         let process = |node: NodeId| actors.actor_states.get(usize::from(node.0)).map(|state| &**state);
         let replica = |node| match process(node) {

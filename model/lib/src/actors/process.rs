@@ -19,8 +19,8 @@ use stateright::actor::{Actor, Id, Out, model_timeout};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// The router's id, which follows those of the three initial replicas and the client. A scope with membership
-/// changes has no router, and gives this id to the first node that joins.
+/// The router's id, which follows those of the three initial replicas and the client. A scope without a
+/// router gives this id to the first node that joins, or else to the second client.
 pub(super) const ROUTER: NodeId = NodeId(CLIENT.0 + 1);
 
 /// An actor. Its id determines whether it is a replica, a client or the router.
@@ -44,7 +44,8 @@ pub enum ProcessState {
 pub enum Incident {
     /// An event at a replica, such as a disk sync, a fault, or a client's operation.
     Replica(Event),
-    /// The client sends its next request, to this replica or through the router.
+    /// The client sends its next request, to this replica or through the router. Two ids are special: `CLIENT`
+    /// hands the session to the second client, and `SECOND_CLIENT` lets that client read.
     Request(NodeId),
     /// The router passes the client's request on to this replica.
     Forward(NodeId, Request),

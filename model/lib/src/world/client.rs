@@ -272,7 +272,8 @@ impl Client {
             // The client discards a value that is older than the position in its request. Only a buggy
             // replica sends such a value, so show it to the oracle anyway.
             self.observe_read(reply, write);
-            // Only a session read is retried at another replica. A refused linearizable read just fails.
+            // Only a session read is retried at another replica. A refused linearizable read just fails,
+            // because the model does not search for the leader.
             if is_from_leader {
                 return Some(reply.clone());
             }

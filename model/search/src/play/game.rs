@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// How many of its latest animation frames a game keeps.
 const FRAMES_MAX: usize = 100;
 
-/// The most answers that `Game::ending` returns.
+/// How many answers to the client's requests the summary of a game (`Game::ending`) shows at most.
 const ENDING_MAX: usize = 4;
 
 /// Builds the system for a game that continues `path`: the path's rules and features, with the sandbox's

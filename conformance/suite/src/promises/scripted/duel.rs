@@ -39,7 +39,7 @@ impl Script<'_> {
     /// rival.
     pub fn duel_after(&mut self, partition: &Partition) -> Result<bool, Alarm> {
         // Sometimes restart all replicas, which ends the voters' leases. Usually restart only leaders, since
-        // a restarted voter forgets which entries it could compact.
+        // a restarted voter forgets what is committed, and so cannot compact its log between the two votes.
         if self.chance(0.3) {
             self.world.nodes().try_for_each(|node| self.restart(node))?;
         } else {

@@ -79,7 +79,7 @@ impl Client {
         if session.seen(partition) != EntryId::ZERO {
             self.get(session, key.clone()).await?;
         }
-        // The token is committed now, so the leader's answer includes it, as that of a session read would.
+        // Everything that the session has seen is now known to be committed, so the leader's answer includes it.
         let body = |_: &Read, _: &Token| RequestBody::LinearizableRead { key: key.clone() };
         value(self.read(session, partition, Read::session(), body).await?)
     }
@@ -192,7 +192,8 @@ impl Client {
         }
     }
 
-    /// Finds out whether the position in doubt, if there is one, is committed: the first step of a read.
+    /// If the session has a write from an earlier epoch whose outcome is unknown (a position *in doubt*), asks a
+    /// replica whether that write is committed or lost.
     pub(super) async fn resolve_in_doubt(
         &self,
         session: &mut Session,

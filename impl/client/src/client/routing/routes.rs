@@ -16,7 +16,7 @@ use std::sync::{Arc, OnceLock};
 pub(super) struct Routes {
     pub(super) configured: Vec<Address>,
     pub(super) credentials: Option<Credentials>,
-    /// If this process is a node: its id, and its way to itself.
+    /// If this process is a node: its id, and an in-memory connector to its own server.
     pub(super) own_node: OnceLock<(NodeId, Connector)>,
     known: KnownLayout,
     pub(super) found: Mutex<BTreeMap<NodeId, Address>>,

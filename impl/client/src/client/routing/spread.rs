@@ -6,7 +6,8 @@
 //! one's. Slow replicas are asked last, and get another trial when their measurement expires.
 //!
 //! The other followers take *turns*. A turn spans many reads and all partitions, so that concurrent reads
-//! share a packet and a step of the replica.
+//! share a packet and a step of the replica. Each client keeps its own turns: if all clients took them together,
+//! one node would get most of the load at any moment.
 
 use katakv_core::{NodeId, REPLICAS};
 use std::collections::BTreeMap;
@@ -22,8 +23,8 @@ const NOISE: Duration = Duration::from_millis(2);
 const LEADER_PENALTY: Duration = Duration::from_millis(10);
 /// The latency is a moving average over about this many reads.
 const WINDOW_READS: u64 = 512;
-/// A slow node sits out this many reads for each one that it has answered, and this many times its latency.
-/// That bounds the share of its trials in all reads, and in the client's time.
+/// A slow node is tried again once other nodes have answered this many times as many reads as it has, and this
+/// many times its latency has passed. So its trials take a bounded share of the reads and of the client's time.
 const PAUSE_FACTOR: u32 = 64;
 /// A slow node gets its next trial after this time at the latest.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
@@ -42,7 +43,7 @@ pub(super) struct Spread {
 struct Measurement {
     /// How many reads were timed, up to [`WINDOW_READS`].
     samples: u64,
-    /// In square seconds.
+    /// The moving average of the squared latencies, in square seconds.
     mean_square: f64,
     /// When the node answered last, and [`Spread::reads`] at that time.
     last_at: Instant,
@@ -95,7 +96,8 @@ impl Spread {
             if Some(node) != leader {
                 return latency;
             }
-            // The leader gets no turn, so it is assumed to be fast until slow followers have led to its trial.
+            // The leader gets reads only if both followers are slow. Until it has been measured, assume that
+            // it is fast: otherwise two equally slow followers would never count as slow.
             Some(latency.unwrap_or_default() + LEADER_PENALTY)
         });
         let limit = 2 * to_beat.min().unwrap_or_default() + NOISE;

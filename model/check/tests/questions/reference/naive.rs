@@ -127,8 +127,8 @@ impl LeadsTo {
         is_due && !self.goal.holds(at)
     }
 
-    /// Whether fair steps from the points in `open` reach a cycle in which a timer fires, and the goal is due
-    /// but never reached. Such a cycle violates liveness.
+    /// Whether a fair run from one of the states in `open` violates liveness: it enters a cycle that never
+    /// reaches the goal, although timers keep firing. Returns `None` if a run is stuck, or the graph is too large.
     fn has_owing_cycle(&self, runs: &Runs, mut open: Vec<(Point, bool)>) -> Option<bool> {
         let mut numbers = HashMap::new();
         let mut number = |point: &Point, is_owed: bool| {

@@ -38,7 +38,8 @@ fn a_program_that_is_still_open_for_writing_starts_once_it_is_closed() {
     let program = folder.path().join("program");
     std::fs::copy("/bin/true", &program).unwrap();
     let mut open = Some(std::fs::File::options().append(true).open(&program).unwrap());
-    // The file is closed only when a start has failed. A real child may still have it then.
+    // Keep the file open for writing until one start has failed. Then really sleep, because a child that another
+    // test has just forked may still hold the file descriptor.
     let close = |pause| {
         open = None;
         std::thread::sleep(pause);
