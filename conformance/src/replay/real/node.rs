@@ -41,7 +41,7 @@ pub struct RealNode {
     /// How many further partitions get a copy of each input of partition 0, so that their traces can share a
     /// restart: see `cluster/fork.rs`.
     pub siblings: u8,
-    /// The records of the current partition.
+    /// The WAL records of the partition in which the current trace runs.
     pub records: Records,
     /// The replica as it was last read.
     replica: Option<MemNode>,

@@ -52,7 +52,7 @@ pub struct Path {
     pub replays: Option<Replays>,
 }
 
-/// How often new processes have taken a path, and how often that has raised its alarm again.
+/// How often a failing path was replayed on fresh processes, and how many of those replays failed again.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Replays {
     pub tried: usize,

@@ -98,8 +98,9 @@ impl Read {
         if !may_include(at, token.position()) {
             return Next::Invalid;
         }
-        // The request carried the position in doubt, so the reply proves that entry committed. The value may
-        // predate the token's newest position, so discard the value and read again.
+        // If the token still has a position from an earlier epoch (`in_doubt`), the request asked only for that
+        // one, and the reply proves that it is committed. The value may predate the token's newest position, so
+        // discard the value and read again.
         if token.in_doubt.is_some() {
             token.resolve_in_doubt();
             return Next::Request;

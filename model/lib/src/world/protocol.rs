@@ -127,8 +127,9 @@ pub trait Protocol: Send + Sync {
     }
 }
 
-/// Replaces the core's `reply` to a read-only request by the answer of `protocol`. The core always answers
-/// correctly, so without this a mutant's wrong answer would reach the properties, but no client.
+/// Replaces the `reply` of `step` to a read-only request by the answer of `protocol`, which may be a mutant.
+/// `step` knows no mutants, so without this only the properties, which call `protocol` directly, would see a
+/// mutant's wrong answer, and no client would.
 fn answer_as(protocol: &(impl Protocol + ?Sized), node: &MemNode, question: &RequestBody, reply: &mut Reply) {
     let applied = node.applied();
     match (question, reply) {

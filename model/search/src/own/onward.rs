@@ -55,8 +55,8 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
         // The writes of a client actor are in its script.
         let is_scripted = key == "writes" && scope.client.is_some_and(|script| !script.writes.is_empty());
         if at_end > at_first && !is_scripted && bound != UNBOUNDED {
-            // Raise the bound by what the trace has spent. The setup steps before the initial state also
-            // count, and may already have exceeded the bound.
+            // Raise the bound by what the trace has spent. A scope that starts with, say, an elected leader may
+            // have spent more than its bound in its first state: then start from that amount.
             raised.push(format!(
                 "{key}={}",
                 u16::from(bound.max(at_first)) + u16::from(at_end - at_first)

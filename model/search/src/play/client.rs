@@ -82,8 +82,8 @@ pub struct Client {
     /// An entry of an earlier epoch that the session token has dropped without checking that it survived the
     /// failover.
     unchecked: Option<EntryId>,
-    /// Acknowledged entries that a crash has removed from their leader's log. A write at level `leader` may
-    /// be lost in a failover, but must be on the leader's disk before it is acknowledged.
+    /// Acknowledged entries that a crash has removed from their leader's log. Each one is a violation: even a
+    /// write at level `leader` must be on the leader's disk before it is acknowledged.
     unsynced: Vec<EntryId>,
 }
 

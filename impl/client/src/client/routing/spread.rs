@@ -23,8 +23,8 @@ const NOISE: Duration = Duration::from_millis(2);
 const LEADER_PENALTY: Duration = Duration::from_millis(10);
 /// The latency is a moving average over about this many reads.
 const WINDOW_READS: u64 = 512;
-/// A slow node is tried again once other nodes have answered this many times as many reads as it has, and this
-/// many times its latency has passed. So its trials take a bounded share of the reads and of the client's time.
+/// Keeps retries of a slow node cheap. After `n` reads with latency `t`, the node is skipped until other nodes
+/// have answered `PAUSE_FACTOR * n` reads and the time `PAUSE_FACTOR * t` has passed.
 const PAUSE_FACTOR: u32 = 64;
 /// A slow node gets its next trial after this time at the latest.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
