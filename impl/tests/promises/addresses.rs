@@ -73,8 +73,13 @@ async fn join_leads_to_the_cluster_that_the_file_names_and_to_no_other() {
     }
     let direct = format!("--config {}", nodes.file().display());
     for (way, code) in [(direct, 5), (routed, 1), (format!("--join {running}"), 1)] {
+        // Exit code 5 comes only when the timeout has passed. The other refusals come at once.
+        let timeout_ms = if code == 5 { 2000 } else { 60_000 };
         let refused = Cli::new(&way)
-            .run("put k second --cluster b --timeout-ms 2000", code)
+            .run(
+                &format!("put k second --cluster b --timeout-ms {timeout_ms}"),
+                code,
+            )
             .await;
         refused.notes("000000000000000b");
     }

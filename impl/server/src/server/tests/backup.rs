@@ -1,4 +1,4 @@
-use super::{CLUSTER, Cluster, bind, guarded, value};
+use super::{CLUSTER, Cluster, bind, client_options, guarded, value};
 use crate::ops::backup::{self, BackupError};
 use katakv_client::client::{self, ClientOptions};
 use katakv_common::placement::Placement;
@@ -25,7 +25,7 @@ async fn a_backup_of_a_running_cluster_can_be_restored_and_every_changed_byte_is
     write_all(&cluster, "before").await;
     let data_dir = tempfile::tempdir().unwrap();
     let dir = data_dir.path().join("backup");
-    let nodes = client::Cluster::new(cluster.addrs, ClientOptions::default());
+    let nodes = client::Cluster::new(cluster.addrs, client_options());
     let (manifest, ()) =
         guarded(async { tokio::join!(backup::create(&nodes, &dir), write_all(&cluster, "during")) }).await;
     let manifest = manifest.unwrap();
@@ -94,7 +94,7 @@ async fn a_backup_has_every_page_of_a_partition() {
             .await;
     }
     let data_dir = tempfile::tempdir().unwrap();
-    let nodes = client::Cluster::new(cluster.addrs, ClientOptions::default());
+    let nodes = client::Cluster::new(cluster.addrs, client_options());
     let manifest = guarded(backup::create(&nodes, data_dir.path())).await.unwrap();
     let partition = Partition::of_key(b"{large}0");
     assert_eq!(manifest.partitions[usize::from(partition.0)].items, 8);

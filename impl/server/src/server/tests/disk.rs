@@ -1,9 +1,11 @@
 //! A node ends when its disk fails, and rejects writes before the disk is full.
 
 use super::connections::{node_with, peer_hello};
-use super::{CLUSTER, Cluster, P, bind, delete, framed, guarded, keys_of, put, value, write, written};
+use super::{
+    CLUSTER, Cluster, P, bind, client_options, delete, framed, guarded, keys_of, put, value, write, written,
+};
 use crate::server::{ConnectionBounds, ServeError, ServerConfig, serve};
-use katakv_client::client::{ClientOptions, Session, put_with_ttl};
+use katakv_client::client::{Session, put_with_ttl};
 use katakv_common::Address;
 use katakv_common::placement::Placement;
 use katakv_common::stream::Socket;
@@ -177,7 +179,7 @@ async fn with_a_nearly_full_disk_deletes_and_expiry_go_on_and_make_room() {
         Refusal::DiskFull.into()
     );
     // This is what applications use. It registers itself first, and all replicas must accept the entries.
-    let application = katakv_client::client::Client::with_nodes(cluster.addrs, ClientOptions::default());
+    let application = katakv_client::client::Client::with_nodes(cluster.addrs, client_options());
     for key in &keys {
         let mut session = Session::default();
         let deleted = application.delete(&mut session, key.as_str(), AckLevel::All);
@@ -221,7 +223,7 @@ async fn a_leader_with_space_rejects_writes_for_which_its_followers_have_no_room
         }
     })
     .await;
-    let application = katakv_client::client::Client::with_nodes(cluster.addrs, ClientOptions::default());
+    let application = katakv_client::client::Client::with_nodes(cluster.addrs, client_options());
     let mut session = Session::default();
     let deleted = application.delete(&mut session, key.as_str(), AckLevel::All);
     guarded(deleted).await.unwrap();

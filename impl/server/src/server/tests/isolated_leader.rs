@@ -1,13 +1,12 @@
 //! A leader without followers, configured to keep its leadership: how many writes it acknowledges.
 
-use super::{Cluster, NEVER, P, guarded, keys_of, protocol, put, write};
+use super::{Cluster, NEVER, P, client_options, guarded, keys_of, protocol, put, write};
 use crate::server::ServerConfig;
-use katakv_client::client::{self, ClientOptions};
+use katakv_client::client::{self};
 use katakv_common::session::Session;
 use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_core::{AckLevel, NodeId, Refusal, Reply};
 use katakv_net::bounds::REQUESTS_KIB_MAX;
-use std::time::Duration;
 
 /// How many entries it may acknowledge alone.
 const ALONE_MAX: u32 = 3;
@@ -56,10 +55,7 @@ async fn a_new_client_can_write_to_it_and_registers_when_there_are_followers_aga
     let (mut cluster, leader) = isolate(configure).await;
     let key = keys_of(P).next().unwrap();
     assert_eq!(unreplicated(&cluster, leader).await, Some(0));
-    let options = ClientOptions {
-        timeout: Duration::from_secs(50),
-        ..ClientOptions::default()
-    };
+    let options = client_options();
     let client = client::Client::with_nodes(cluster.addrs, options);
     let mut session = Session::default();
     let put = client.put(&mut session, key.as_str(), "alone", AckLevel::Leader);

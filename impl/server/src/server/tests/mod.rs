@@ -21,6 +21,7 @@ mod workers;
 
 use super::{ServeError, ServerConfig, serve_on};
 use client::{Client, closed, connect, delete, framed, protocol, put, read, value, write, written};
+use katakv_common::options::ClientOptions;
 use katakv_common::wire::ClusterId;
 use katakv_core::{AckLevel, EntryId, NodeId, Origin, Partition, Reply};
 use katakv_node::driver::{Driver, founding_file};
@@ -43,6 +44,14 @@ const P: Partition = Partition(3);
 
 /// Longer than any test. A timer with this time never fires.
 const NEVER: Duration = Duration::from_secs(3600);
+
+/// Options for a real client whose timeout plays no part in the test, even on a busy machine.
+fn client_options() -> ClientOptions {
+    ClientOptions {
+        timeout: Duration::from_secs(50),
+        ..ClientOptions::default()
+    }
+}
 
 /// Fails a test that hangs.
 async fn guarded<T>(future: impl Future<Output = T>) -> T {

@@ -1,11 +1,12 @@
-use super::{CLUSTER, Cluster, P, framed, guarded, keys_of, protocol, put, read, value, write, written};
-use katakv_client::client::{self, ClientOptions, Session};
+use super::{
+    CLUSTER, Cluster, P, client_options, framed, guarded, keys_of, protocol, put, read, value, write, written,
+};
+use katakv_client::client::{self, Session};
 use katakv_common::wire::{ClientFrame, ClientReply, ClientRequest, ClusterId, Error};
 use katakv_core::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use katakv_core::{AckLevel, EntryId, Epoch, Index, NodeId, Partition, Refusal, Reply, RequestBody};
 use katakv_node::bounds;
 use std::collections::BTreeSet;
-use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::task::JoinSet;
 
@@ -174,10 +175,7 @@ async fn writes_that_begin_together_register_their_client_once() {
         status.partitions[usize::from(P.0)].last.index.0
     };
     let before = last().await;
-    let options = ClientOptions {
-        timeout: Duration::from_secs(50),
-        ..ClientOptions::default()
-    };
+    let options = client_options();
     let client = client::Client::with_nodes(cluster.addrs, options);
     let mut writes = JoinSet::new();
     for key in keys_of(P).take(WRITES) {

@@ -1,6 +1,6 @@
-use super::{Cluster, guarded};
+use super::{Cluster, client_options, guarded};
 use crate::server::Timing;
-use katakv_client::client::{Client, ClientOptions};
+use katakv_client::client::Client;
 use katakv_common::session::Session;
 use katakv_core::{AckLevel, NodeId, Partition};
 use std::sync::Arc;
@@ -56,10 +56,7 @@ async fn a_stopping_node_transfers_its_leadership_so_in_a_rolling_restart_no_wri
             election_max: Duration::from_secs(20),
         };
     };
-    let options = ClientOptions {
-        timeout: Duration::from_secs(50),
-        ..ClientOptions::default()
-    };
+    let options = client_options();
     let (done, stop) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
     let client = Client::with_nodes(cluster.addrs, options);
     let writer = tokio::spawn(write_until(client, Arc::clone(&done), Arc::clone(&stop)));

@@ -1,9 +1,9 @@
 //! With credentials, the certificate decides who a node or a client is, and the role what it may do.
 
-use super::{CLUSTER, Cluster, closed, framed, guarded};
+use super::{CLUSTER, Cluster, client_options, closed, framed, guarded};
 use crate::ops::backup::{self, BackupError};
 use crate::router::{ConnectionBounds, Router, RouterConfig};
-use katakv_client::client::{self, ClientOptions, Error};
+use katakv_client::client::{self, Error};
 use katakv_common::security::authority::{self, Wanted};
 use katakv_common::security::{Credentials, Holder, SecuritySettings};
 use katakv_common::session::Session;
@@ -45,14 +45,7 @@ fn dir(cluster: &Cluster, name: &str) -> PathBuf {
 /// A client that asks the nodes, with the credentials of `name`.
 fn client(cluster: &Cluster, name: &str) -> client::Client {
     let credentials = Credentials::open(dir(cluster, name)).unwrap();
-    client::Client::with_nodes(cluster.addrs, options()).with_credentials(credentials)
-}
-
-fn options() -> ClientOptions {
-    ClientOptions {
-        timeout: Duration::from_secs(60),
-        ..ClientOptions::default()
-    }
+    client::Client::with_nodes(cluster.addrs, client_options()).with_credentials(credentials)
 }
 
 async fn put(client: &client::Client) -> Result<(), Error> {
@@ -198,7 +191,7 @@ async fn each_role_may_do_what_it_says_at_a_node_and_through_a_router() {
         redis: None,
         http: None,
         nodes: cluster.addrs.into(),
-        options: options(),
+        options: client_options(),
         security: SecuritySettings {
             credentials: Some(dir(&cluster, "router")),
             insecure: false,
@@ -210,7 +203,7 @@ async fn each_role_may_do_what_it_says_at_a_node_and_through_a_router() {
     let _router = tokio::spawn(router.run(std::future::pending()));
     let routed = |name: &str| {
         let credentials = Credentials::open(dir(&cluster, name)).unwrap();
-        client::Client::with_router(address.clone(), options()).with_credentials(credentials)
+        client::Client::with_router(address.clone(), client_options()).with_credentials(credentials)
     };
     put(&client(&cluster, "admin")).await.unwrap();
     // Without its token, a client has only its certificate, which a router does not pass on.
@@ -240,7 +233,7 @@ async fn each_role_may_do_what_it_says_at_a_node_and_through_a_router() {
 
     // A client that may read each key may not copy everything, and learns at once what is missing.
     let credentials = Credentials::open(dir(&cluster, "write")).unwrap();
-    let nodes = client::Cluster::new(cluster.addrs, options()).with_credentials(credentials);
+    let nodes = client::Cluster::new(cluster.addrs, client_options()).with_credentials(credentials);
     let copied = guarded(backup::create(&nodes, &cluster.data_dir.path().join("backup"))).await;
     let Err(BackupError::Unavailable { source, .. }) = copied else {
         panic!("{copied:?}");
@@ -285,7 +278,13 @@ async fn any_client_finds_the_nodes_from_one_and_only_an_admin_changes_them_afte
     let cluster = start().await;
     let find = async |id| {
         let credentials = Credentials::open(dir(&cluster, "read")).ok();
-        Nodes::find(&[cluster.addrs[2].into()], Some(id), credentials, options()).await
+        Nodes::find(
+            &[cluster.addrs[2].into()],
+            Some(id),
+            credentials,
+            client_options(),
+        )
+        .await
     };
     assert_eq!(
         find(CLUSTER).await.unwrap().addresses,
@@ -332,7 +331,7 @@ async fn a_replica_forwards_a_request_with_the_token_of_its_caller_and_no_other_
         let credentials = Credentials::open(dir(&cluster, name)).unwrap();
         (
             leader,
-            client::Client::with_nodes(addrs, options()).with_credentials(credentials),
+            client::Client::with_nodes(addrs, client_options()).with_credentials(credentials),
         )
     };
     assert_eq!(put(&without_leader("write").await.1).await, Ok(()));

@@ -1,9 +1,9 @@
 //! A peer of another founding changes nothing, whatever it sends.
 
 use super::connections::peer_hello;
-use super::{CLUSTER, Cluster, P, connect, guarded};
+use super::{CLUSTER, Cluster, P, client_options, connect, guarded};
 use crate::ops::layout::{self, Command, Options};
-use katakv_client::client::{Client, ClientOptions};
+use katakv_client::client::Client;
 use katakv_common::placement::{Layout, WholeLayout};
 use katakv_common::wire::greeting::{BOOTSTRAPS, FOUNDINGS, Greeting, OPENING_BYTES_MAX, UPGRADES};
 use katakv_common::wire::health::{ANSWER_FOLLOWS, HealthQuestion};
@@ -94,7 +94,7 @@ async fn speak_as(id: u8, version: WireVersion, origin: Origin, cluster: &Cluste
 async fn a_node_gives_its_layout_neither_to_a_stranger_nor_to_the_clients_of_strangers() {
     let mut cluster = Cluster::start().await;
     cluster.put("k", "v", AckLevel::All).await;
-    let client = Client::with_nodes(cluster.addrs, ClientOptions::default());
+    let client = Client::with_nodes(cluster.addrs, client_options());
     let add = Command::Add {
         address: SocketAddr::from(([127, 0, 0, 1], 1)).into(),
         redis: None,
@@ -141,7 +141,7 @@ async fn no_frame_of_a_stranger_has_an_effect_and_the_others_serve_on_and_name_i
     for (mut cluster, versions) in clusters {
         cluster.put("k", "before", AckLevel::All).await;
         cluster.stop(2).await;
-        let client = Client::with_nodes(cluster.addrs, ClientOptions::default());
+        let client = Client::with_nodes(cluster.addrs, client_options());
         let dir = cluster.data_dir.path().join("0");
         let small_files = || ["founding", "layout", "version"].map(|name| std::fs::read(dir.join(name)).ok());
         let before = small_files();

@@ -1,9 +1,9 @@
 //! Versions: nodes agree on one, and use a new one only after the operator has confirmed it.
 
 use super::connections::peer_hello;
-use super::{CLUSTER, Cluster, bind, closed, connect, guarded};
+use super::{CLUSTER, Cluster, bind, client_options, closed, connect, guarded};
 use crate::server::ServerConfig;
-use katakv_client::client::{Client, ClientOptions, Error, LayoutChange, Session, UpgradeStep};
+use katakv_client::client::{Client, Error, LayoutChange, Session, UpgradeStep};
 use katakv_common::timeout::Timeout;
 use katakv_common::wire::greeting::{FIRST, FOUNDINGS, Greeting, Release, SPOKEN, UPGRADES};
 use katakv_common::wire::{Introduction, frame};
@@ -18,13 +18,6 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
 const NEWEST: WireVersion = SPOKEN.newest;
-
-fn options() -> ClientOptions {
-    ClientOptions {
-        timeout: Duration::from_secs(60),
-        ..ClientOptions::default()
-    }
-}
 
 /// What the disk of each node says.
 fn states(cluster: &Cluster) -> [UpgradeState; 3] {
@@ -89,7 +82,7 @@ async fn the_new_version_is_used_once_the_operator_confirms_it_and_then_for_good
     let mut cluster = Cluster::start_former().await;
     cluster.put("k", "before", AckLevel::All).await;
     assert_eq!(states(&cluster), [UpgradeState::at(FIRST); 3]);
-    let client = Client::with_nodes(cluster.addrs, options());
+    let client = Client::with_nodes(cluster.addrs, client_options());
     finish(&client).await.unwrap();
     assert_eq!(states(&cluster), [UpgradeState::at(NEWEST); 3]);
 
@@ -134,7 +127,7 @@ async fn no_node_promises_while_one_is_old_or_away_or_named_twice() {
     cluster.put("k", "v", AckLevel::All).await;
     let [n0, n1, n2] = cluster.addrs;
     let old = as_first_release(&mut tasks, n1).await;
-    let refused = finish(&Client::with_nodes([n0, old, n2], options()))
+    let refused = finish(&Client::with_nodes([n0, old, n2], client_options()))
         .await
         .unwrap_err();
     assert!(
@@ -142,15 +135,17 @@ async fn no_node_promises_while_one_is_old_or_away_or_named_twice() {
         "{refused}"
     );
 
-    let old_twice = Client::with_nodes([n0, old, old], options());
+    let old_twice = Client::with_nodes([n0, old, old], client_options());
     let has_answered = async |node: usize| old_twice.versions().await.unwrap().nodes[node].is_ok();
     guarded(async { while !has_answered(1).await {} }).await;
     assert!(!has_answered(2).await, "n1 has answered in place of n2");
-    let twice = Client::with_nodes([n0, n1, n1], options()).finish_upgrade().await;
+    let twice = Client::with_nodes([n0, n1, n1], client_options())
+        .finish_upgrade()
+        .await;
     assert!(matches!(twice, Err(Error::Unavailable { .. })), "{twice:?}");
 
     cluster.stop(2).await;
-    let away = Client::with_nodes(cluster.addrs, options())
+    let away = Client::with_nodes(cluster.addrs, client_options())
         .finish_upgrade()
         .await
         .unwrap_err();
@@ -215,8 +210,8 @@ async fn a_client_that_cannot_talk_to_a_server_names_both_versions() {
         (from_the_future.await, "9.0.0 and speaks wire version 99;"),
     ] {
         for client in [
-            Client::with_router(address.into(), options()),
-            Client::with_nodes([address; 3], options()),
+            Client::with_router(address.into(), client_options()),
+            Client::with_nodes([address; 3], client_options()),
         ] {
             let mut session = Session::default();
             let error = guarded(client.put(&mut session, "k", "v", AckLevel::Quorum))
@@ -290,7 +285,7 @@ async fn a_node_promises_only_what_it_speaks_and_uses_only_what_it_has_promised(
             node.ask_about_upgrades(
                 (Some(CLUSTER), None),
                 request.clone(),
-                Timeout::of(options().timeout),
+                Timeout::of(client_options().timeout),
             )
         };
         guarded(async { while ask().await.is_err() {} }).await;
@@ -304,7 +299,7 @@ async fn only_the_node_that_leaves_may_be_away_when_the_layout_first_changes() {
     let mut cluster = Cluster::start_former().await;
     cluster.put("k", "v", AckLevel::All).await;
     cluster.stop(2).await;
-    let client = Client::with_nodes(cluster.addrs, options());
+    let client = Client::with_nodes(cluster.addrs, client_options());
     assert!(client.allow_layout_changes(Some(NodeId(1))).await.is_err());
     assert_eq!(states(&cluster), [UpgradeState::at(FIRST); 3]);
     guarded(async { while client.allow_layout_changes(Some(NodeId(2))).await.is_err() {} }).await;
@@ -347,7 +342,7 @@ async fn a_node_can_be_added_under_the_version_of_0_2_0() {
     cluster.put("k", "v", AckLevel::All).await;
     let (address, redis) = (bind().await.local_addr().unwrap().into(), None);
     let (client, add) = (
-        Client::with_nodes(cluster.addrs, options()),
+        Client::with_nodes(cluster.addrs, client_options()),
         LayoutChange::Add { address, redis },
     );
     guarded(async {
