@@ -56,7 +56,7 @@ pub async fn correct_list(
             Ok(Ok(())) => {
                 let mut found = probe(&cluster, &differences, |node| node != own).await;
                 found.extend(displaced(own, &differences, &found));
-                let _ = correct(found).await;
+                let _ = correct(without_conflicts(found, &layout)).await;
             }
             Ok(Err(UpgradeReply::Refused(Refusal::NotLeader { leader: Some(leader) }))) => {
                 let is_prober = prober_of(leader, layout.replicas(LISTING), is_up) == Some(own);
@@ -145,6 +145,19 @@ fn displaced(
     is_taken.then(|| (leader, own.configured.clone()))
 }
 
+/// Leaves out each correction whose address stays listed for another node, such as one that is down. Otherwise the
+/// list would refuse all corrections together.
+fn without_conflicts(mut found: Vec<(NodeId, Address)>, layout: &Layout) -> Vec<(NodeId, Address)> {
+    loop {
+        let stays = |owner| found.iter().all(|(node, _)| *node != owner);
+        let is_taken = |(_, address): &(NodeId, Address)| layout.node_at(address).is_some_and(stays);
+        let Some(conflict) = found.iter().position(is_taken) else {
+            return found;
+        };
+        found.remove(conflict);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -167,6 +180,16 @@ mod tests {
         let after_finding = |node, port| displaced(NodeId(0), &differences, &[(NodeId(node), at(port))]);
         assert_eq!(after_finding(1, 1), Some((NodeId(0), at(2))));
         assert_eq!(after_finding(2, 4), None);
+    }
+
+    #[test]
+    fn an_address_that_is_still_taken_holds_up_only_the_corrections_that_depend_on_it() {
+        let at = |port| Address::Name("db".into(), port);
+        let layout = Layout::of(&Nodes::new([10, 11, 12, 13, 14, 15].map(at).into(), None).unwrap());
+        // n0 and n1 swap, and n2 gets a new address. n3 wants that of n4, which wants that of the absent n5.
+        let found =
+            [(0, 11), (1, 10), (2, 20), (3, 14), (4, 15)].map(|(node, port)| (NodeId(node), at(port)));
+        assert_eq!(without_conflicts(found.to_vec(), &layout), found[..3]);
     }
 
     #[test]
