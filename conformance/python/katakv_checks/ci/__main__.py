@@ -1,7 +1,8 @@
 """Runs the checks. By default: lints, tests, the main job, the promises to the releases, the parts that the changed paths
 call for, and one of the others in turn. If it cannot tell what has changed, it runs all of them. An optional part
 starts only if twice its estimate fits into the run's 83 minutes. Parts that you name, and `--all`, always start. A part
-that reaches that limit, or takes ten times its estimate, has failed."""
+that reaches that limit, or takes ten times its estimate, has failed. The first optional part of a run, which changes with
+each commit, starts if its estimate fits once. If the limit then stops it, the table says that it was not run."""
 
 import argparse
 import math
@@ -49,7 +50,8 @@ def main() -> int:
     }
     limit = math.inf if options.all or options.parts else LIMIT_SECONDS
     run = Run(plan.in_order(reasons, change.commits), variables, Path("target/ci"), limit)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    for stop in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(stop, signal.default_int_handler)
     try:
         return 0 if run.all() else 1
     except KeyboardInterrupt:

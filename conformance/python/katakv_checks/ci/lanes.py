@@ -21,6 +21,7 @@ LEFT_OUT = re.compile(r"^NOT (?:CHECKED|RUN|INSTALLED):.*", re.MULTILINE)
 #: So much of the end of its output is shown if a part passes.
 TAIL_LINES = 25
 #: An optional part starts only if this many times its estimate is left. So a part that reaches the limit has failed.
+#: On a slow machine the largest parts would never start, so the first optional part of a run needs no margin.
 MARGIN = 2
 #: After this many times its estimate, a part counts as hung, however much time is left.
 HUNG = 10
@@ -31,7 +32,7 @@ class Result:
     verdict: str = "not run"
     seconds: float = 0
     why: str = ""
-    #: The part was not started, because too little time was left. That is no failure.
+    #: Less than `MARGIN` times the estimate was left for the part. That is no failure.
     lacks_time: bool = False
     left_out: list[str] = field(default_factory=list)
     has_ended: threading.Event = field(default_factory=threading.Event)
@@ -40,13 +41,15 @@ class Result:
 class Run:
     """`parts` has all that they need. The output of each goes to a file in `logs`.
 
-    The parts that always run come first, so that no other part can delay them. The others must end within `limit` seconds.
+    The parts that always run come first, so that no other part can delay them. All must end within `limit` seconds.
     """
 
     def __init__(self, parts: Sequence[Part], variables: dict[str, str], logs: Path, limit: float = math.inf) -> None:
         self.parts, self.variables, self.logs = parts, variables, logs
         self.results = {part.name: Result() for part in parts}
         self.required = {name for part in parts if part.is_always_run for name in (part.name, *part.needs)}
+        #: The optional part whose turn it is to go first, and the optional parts that it needs.
+        self.first = next(({part.name, *part.needs} for part in parts if part.paths), set()) - self.required
         self.began = time.monotonic()
         self.limit = limit
         self.groups: set[int] = set()
@@ -85,7 +88,7 @@ class Run:
                     self.results[other].has_ended.wait()
                 if missing := [other for other in part.needs if self.results[other].verdict != "passed"]:
                     result.why, result.lacks_time = f"it needs {missing[0]}", self.results[missing[0]].lacks_time
-                elif MARGIN * part.seconds * self.slowness() > self.seconds_left(part):
+                elif not self.may_start(part):
                     result.why, result.lacks_time = f"it might not end in time: run `.ci/run {part.name}`", True
                 elif not self.is_stopped:
                     self.one(part, result)
@@ -98,20 +101,33 @@ class Run:
         """How many times longer than their estimates the parts take on this machine."""
         return max(1, self.results.get("build", Result()).seconds / BUILD_SECONDS)
 
-    def seconds_left(self, part: Part) -> float:
-        return math.inf if part.name in self.required else self.began + self.limit - time.monotonic()
+    def seconds_left(self) -> float:
+        return self.began + self.limit - time.monotonic()
+
+    def fits(self, part: Part, margin: float) -> bool:
+        return margin * part.seconds * self.slowness() <= self.seconds_left()
+
+    def may_start(self, part: Part) -> bool:
+        return part.name in self.required or self.fits(part, 1 if part.name in self.first else MARGIN)
 
     def one(self, part: Part, result: Result) -> None:
         began, log = time.monotonic(), self.logs / f"{part.name}.log"
         self.say(f"{part.name} begins: {part.about}")
-        allowed = min(self.seconds_left(part), HUNG * part.seconds * self.slowness() or math.inf)
+        result.verdict = "stopped"
+        has_no_margin = part.name in self.first and not self.fits(part, MARGIN)
+        # The parts that always run have no estimate of their own.
+        allowed = min(self.seconds_left(), HUNG * (part.seconds or BUILD_SECONDS) * self.slowness())
         with log.open("w") as output:
             for command in part.commands:
                 code = self.execute(part, command, output, began + allowed - time.monotonic())
                 if self.is_stopped:
                     return
+                if code is None and has_no_margin and not result.why:
+                    result.verdict, result.lacks_time = "not run", True
+                    result.why = f"the run's time ended before twice its estimate: run `.ci/run {part.name}`"
+                    return
                 if code is None:
-                    result.why = f"it was stopped far beyond its estimate of {part.seconds:.0f} s, in: {command}"
+                    result.why = f"it had not ended after {allowed:.0f} s, in: {command}"
                     break
                 if code != 0:
                     result.why = result.why or command
@@ -136,7 +152,7 @@ class Run:
         )
         self.groups.add(process.pid)
         try:
-            return process.wait(None if math.isinf(seconds) else seconds)
+            return process.wait(seconds)
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, signal.SIGKILL)
             process.wait()
@@ -152,7 +168,7 @@ class Run:
         lines = [f"{'part':<10} {'seconds':>7}  {'result':<8} why"]
         for part in known:
             result = self.results.get(part.name, Result(why="nothing calls for it"))
-            seconds = "" if result.verdict == "not run" else f"{result.seconds:.0f}"
+            seconds = "" if result.verdict in ("not run", "stopped") else f"{result.seconds:.0f}"
             lines.append(f"{part.name:<10} {seconds:>7}  {result.verdict:<8} {result.why or reasons[part.name]}")
         lines.append(f"{'in all':<10} {time.monotonic() - self.began:>7.0f}")
         lines += [f"{name}: {line}" for name, result in self.results.items() for line in result.left_out]

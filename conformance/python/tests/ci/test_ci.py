@@ -149,6 +149,39 @@ def test_a_part_that_has_started_and_reaches_the_limit_has_failed(tmp_path):
     assert verdicts(run) == {"endless": "FAILED"}
 
 
+def test_a_part_that_always_runs_fails_at_the_limit(tmp_path):
+    run = Run([Part("endless", "", "waiting", ("sleep 20",), is_always_run=True)], {}, tmp_path, limit=0)
+    assert not run.all()
+    assert verdicts(run) == {"endless": "FAILED"}
+
+
+def test_the_first_optional_part_and_what_it_needs_start_without_a_margin(tmp_path):
+    parts = [
+        Part("needed", "", "waiting", ("true",), seconds=600),
+        Part("first", "", "waiting", ("true",), needs=("needed",), paths=".", seconds=600),
+        Part("second", "", "waiting", ("true",), paths=".", seconds=600),
+    ]
+    run = Run(parts, {}, tmp_path, limit=1000)
+    assert run.all()
+    assert verdicts(run) == {"needed": "passed", "first": "passed", "second": "not run"}
+
+
+@pytest.mark.parametrize(("limit", "verdict"), [(0, "not run"), (1000, "FAILED")])
+def test_the_first_optional_part_is_excused_only_if_it_had_no_time(tmp_path, limit, verdict):
+    part = Part("first", "", "waiting", ("sleep 600",), paths=".", seconds=0.01)
+    run = Run([part], {}, tmp_path, limit)
+    run.one(part, run.results["first"])
+    assert verdicts(run) == {"first": verdict}
+
+
+def test_an_interrupted_part_is_named(tmp_path):
+    part = Part("busy", "", "waiting", ("true",))
+    run = Run([part], {}, tmp_path)
+    run.is_stopped = True
+    run.one(part, run.results["busy"])
+    assert verdicts(run) == {"busy": "stopped"}
+
+
 def test_each_optional_part_is_the_first_in_turn_and_follows_what_it_needs():
     firsts = set()
     for commits in range(len(OTHERS) + 1):
