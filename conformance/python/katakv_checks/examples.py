@@ -2,6 +2,7 @@
 
 Usage: run -m katakv_checks.examples PROGRAMS [PAGE]. PROGRAMS is the folder with the programs. PAGE is a regular
 expression for the pages, as in 'katakv-model find'. examples.toml says what each example needs and how it ends.
+A long example is stopped after one second, or after START_SECONDS if the environment sets that.
 
 The examples name fixed ports and hosts. So each page runs in network and process namespaces of its own.
 """
@@ -12,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import tomllib
+from collections import Counter
 from pathlib import Path
 from typing import Any
 
@@ -66,18 +68,21 @@ def main(programs: Path, only: str) -> None:
     offered = [line for program in PROGRAMS for line in of_help(programs, [program])]
     pages = [line.removeprefix("command ") for line in offered if line.startswith("command ")]
     used: set[str] = set()
-    failed, count = [], 0
+    failed, kinds = [], Counter[str]()
     for page in filter(re.compile(only).search, pages):
         program, *words = page.split()
         commands = examples(run(programs / program, *words, "--help").stdout)
-        count += len(commands)
-        if commands and not passes(programs, script(page, commands, used)):
+        text = script(page, commands, used)
+        kinds.update(line.split()[0] for line in text.splitlines() if line.endswith("<<'EXAMPLE'"))
+        if commands and not passes(programs, text):
             failed.append(page)
+    count = kinds.total()
     if failed or count == 0:
         sys.exit(f"{count} examples; these pages have failed: {failed}")
     if not only and (unused := [key for table in RULES.values() for key in table if key not in used]):
         sys.exit(f"these keys of examples.toml match nothing: {unused}")
     print(f"{count} examples: none has failed")
+    print(f"NOT CHECKED: how {kinds['starts']} long examples end, and more than the arguments of {kinds['parses']}")
 
 
 if __name__ == "__main__":

@@ -338,9 +338,11 @@ JSON:
 Examples:
   katakv-conformance mutate katakv-core                            all of the core, five minutes
   katakv-conformance mutate katakv-storage -- --file '**/wal/**'   the write-ahead log
-  katakv-conformance mutate katakv-node --seconds 20 -- --shard 0/6 --sharding round-robin
+  katakv-conformance mutate katakv-node --seconds 20 \\
+      -- --shard 0/6 --sharding round-robin
                                                                    every sixth mistake in a node
-  git diff main > my.diff; katakv-conformance mutate --budget 300 -- --in-diff my.diff
+  git diff main > my.diff; katakv-conformance mutate --budget 300 \\
+      -- --in-diff my.diff
                                                                    the lines that you have changed
 
 JSON:

@@ -26,6 +26,14 @@ fn listed<'a>(help: &'a str, heading: &str) -> Vec<&'a str> {
         .collect()
 }
 
+/// The first line of each example in a help text, without the description beside it.
+fn examples(help: &str) -> Vec<&str> {
+    help.lines()
+        .filter_map(|line| line.strip_prefix("  ")?.split("  ").next())
+        .filter(|command| command.contains("katakv"))
+        .collect()
+}
+
 #[test]
 fn every_help_wraps_at_100_columns_or_at_the_terminal() {
     let mut commands = Vec::from(["katakv", "katakv-model", "katakv-conformance"].map(str::to_owned));
@@ -37,6 +45,8 @@ fn every_help_wraps_at_100_columns_or_at_the_terminal() {
             assert_eq!(too_long, None, "{command}");
         }
         let text = help(&command, 100);
+        // A wrapped example would run without its last options when it is pasted.
+        assert_eq!(examples(&help(&command, 80)), examples(&text));
         commands.extend(
             listed(&text, "commands")
                 .iter()

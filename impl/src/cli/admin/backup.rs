@@ -26,7 +26,8 @@ use std::path::PathBuf;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
-  katakv backup ./monday --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103")]
+  katakv backup ./monday \\
+      --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103")]
 pub(crate) struct BackupArgs {
     /// The directory for the backup: new or empty
     #[arg(value_name = "DIR")]
@@ -75,7 +76,8 @@ pub(crate) struct RecoverArgs {
 #[command(after_help = "\
 Examples:
   katakv restore ./monday                                   checks the backup
-  katakv restore ./monday --id 0 --data ./node0 --cluster 0000000000000002 --wait-for-all")]
+  katakv restore ./monday --id 0 --data ./node0 \\
+      --cluster 0000000000000002 --wait-for-all")]
 pub(crate) struct RestoreArgs {
     /// The backup
     #[arg(value_name = "DIR")]

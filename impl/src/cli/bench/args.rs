@@ -39,7 +39,8 @@ Examples:
   katakv bench                                  a running cluster, through its router
   katakv bench --local --clients 1,16,64,256    three nodes, started for the run
   katakv bench --local --reads 90 --read linearizable
-  katakv bench --local --value-bytes 256,16,4096,65536 --keys 100000,1000 --charts
+  katakv bench --local --value-bytes 256,16,4096,65536 \\
+      --keys 100000,1000 --charts
   katakv bench --local --nodes 3,5,9            the same load on larger clusters
   katakv bench --local --restart 1,64,1024      how long a start takes after `kill -9`
   katakv bench --local --pairs 1000000          memory, a restart and a rebuild with many keys

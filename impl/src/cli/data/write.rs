@@ -20,7 +20,8 @@ Examples:
   katakv put greeting hello
   katakv put greeting hello --level all --session s.txt
   katakv put greeting hello --ttl 30s
-  katakv put greeting hello --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103")]
+  katakv put greeting hello \\
+      --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103")]
 pub(crate) struct PutArgs {
     #[command(flatten)]
     put: Put,

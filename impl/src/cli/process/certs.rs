@@ -27,7 +27,8 @@ Examples:
   katakv certs ./credentials --renew node1
   katakv certs ./credentials --client billing=write
   katakv certs ./credentials --host db.example.com --host 10.0.0.7
-  katakv serve --credentials ./credentials/node0 --config cluster.toml --id 0 --data ./node0
+  katakv serve --credentials ./credentials/node0 \\
+      --config cluster.toml --id 0 --data ./node0
   katakv get greeting --credentials ./credentials/read")]
 pub(crate) struct Args {
     /// The directory for all of them

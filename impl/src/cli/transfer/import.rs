@@ -30,7 +30,8 @@ Examples:
   katakv import keys.jsonl
   gunzip -c keys.jsonl.gz | katakv import -
   katakv import --from-redis localhost:6379
-  REDISCLI_AUTH=secret katakv import --from-redis rediss://user@cache.example.com:6380/2")]
+  REDISCLI_AUTH=secret katakv import \\
+      --from-redis rediss://user@cache.example.com:6380/2")]
 pub(crate) struct Args {
     /// The file, or - for stdin
     #[arg(required_unless_present = "from_redis", conflicts_with = "from_redis")]

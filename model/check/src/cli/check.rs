@@ -34,9 +34,11 @@ Examples:
   katakv-model check mine.toml                        your own scope; start from `scopes --keys`
   katakv-model check tiny --always 'n0.applied <= n0.commit'
                                                       your own property; see `find --help`
-  katakv-model check tiny --whenever 'crashes > 0' --eventually 'nodes.exists(n, n.serves)'
+  katakv-model check tiny --whenever 'crashes > 0' \\
+      --eventually 'nodes.exists(n, n.serves)'
                                                       something that must happen in every fair run
-  katakv-model check tiny --always 'n0.commit <= n0.synced' --show n0.disk.last -o why.html
+  katakv-model check tiny --always 'n0.commit <= n0.synced' \\
+      --show n0.disk.last -o why.html
                                                       a counterexample as a page; or try --explore
   katakv-model check main --only 'n2.epoch < 2'       a part of a scope
   katakv-model check --from lost.trace                what can follow this trace, with fresh budgets

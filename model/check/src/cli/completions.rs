@@ -8,7 +8,8 @@ use std::process::ExitCode;
 #[derive(clap::Args)]
 #[command(after_help = "\
 Example for bash:
-  katakv-model completions bash > ~/.local/share/bash-completion/completions/katakv-model")]
+  katakv-model completions bash \\
+      > ~/.local/share/bash-completion/completions/katakv-model")]
 pub(crate) struct Args {
     /// The shell.
     shell: Shell,

@@ -29,7 +29,7 @@ Examples:
   katakv-model liveness 'a move ends' --with undos=1  one of them, with other bounds
   katakv-model liveness --mutant waits-for-every-peer --explore
                                                       a counterexample in the Explorer
-  katakv-model liveness --from lost.trace             only the runs that begin with this trace
+  katakv-model liveness failover --from lost.trace    only the runs that begin with this trace
   katakv-model check tiny --eventually 'nodes.exists(n, n.serves)'
                                                       a property of your own
 

@@ -26,7 +26,8 @@ use std::time::Instant;
 Examples:
   katakv status
   katakv status --json
-  katakv status --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103")]
+  katakv status \\
+      --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103")]
 pub(crate) struct Args {
     /// Print JSON
     #[arg(long)]
