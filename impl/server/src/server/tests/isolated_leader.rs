@@ -2,7 +2,7 @@
 
 use super::{Cluster, NEVER, P, client_options, guarded, keys_of, protocol, put, write};
 use crate::server::ServerConfig;
-use katakv_client::client::{self};
+use katakv_client::client;
 use katakv_common::session::Session;
 use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_core::{AckLevel, NodeId, Refusal, Reply};
