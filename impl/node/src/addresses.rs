@@ -154,7 +154,8 @@ fn without_conflicts(mut found: Vec<(NodeId, Address)>, layout: &Layout) -> Vec<
         let Some(conflict) = found.iter().position(is_taken) else {
             return found;
         };
-        found.remove(conflict);
+        let (node, address) = found.remove(conflict);
+        tracing::warn!(%node, %address, "another node is listed at this address: see `katakv node address`");
     }
 }
 
