@@ -21,11 +21,14 @@ PROFILES = Path(__file__).parents[3] / "target" / "cost"
 IN_MEMORY = "/dev/shm"
 #: Callgrind slows a node down. With slower timers, no election starts, and heartbeats keep their small share.
 SLOW_TIMERS = ["--heartbeat-ms", 500, "--election-min-ms", 3000, "--election-max-ms", 5000]
-SHORT_SECONDS, LONG_SECONDS = 1, 9
+#: Even the short run must last until each client has registered with each partition.
+SHORT_SECONDS, LONG_SECONDS = 3, 10
+#: With many keys, the count of a run would depend on whether one of the engine's rare compactions falls into it.
+KEYS = 100
 #: Gets come first, or they would be charged for the flushes that puts leave behind.
 LOADS = {
-    "get, 1 client": ["--clients", 1, "--reads", 100, "--keys", 100],
-    "get, 64 clients": ["--clients", 64, "--reads", 100, "--keys", 100],
+    "get, 1 client": ["--clients", 1, "--reads", 100],
+    "get, 64 clients": ["--clients", 64, "--reads", 100],
     "put, 1 client": ["--clients", 1],
     "put, 64 clients": ["--clients", 64],
 }
@@ -36,7 +39,7 @@ Meter = Callable[[str, int], tuple[int, int]]
 
 def bench(cluster: Cluster, command: list[object], load: str, seconds: int) -> int:
     """Runs a load with `command`, which ends in a katakv program. Returns the number of operations."""
-    options = [*LOADS[load], "--seconds", seconds, "--warm-up", 0, "--timeout-ms", 60_000, "--json"]
+    options = [*LOADS[load], "--keys", KEYS, "--seconds", seconds, "--warm-up", 0, "--timeout-ms", 60_000, "--json"]
     [report] = json.loads(run(*command, "bench", *cluster.by_nodes, *options).stdout)
     check(report["failed"] == 0, "every operation has succeeded")
     return int(report["puts"]["count"] + report["gets"]["count"])
