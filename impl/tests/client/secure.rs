@@ -113,7 +113,12 @@ async fn a_client_works_on_while_certificates_are_renewed_and_until_its_token_is
         .await
         .expect("an open connection loses its rights")
         .unwrap();
-    assert!(matches!(error, Error::PermissionDenied { .. }), "{error}");
+    // If the revocation comes between an unanswered attempt and its retry, the write may have been executed.
+    match error {
+        Error::PermissionDenied { .. } => {}
+        Error::OutcomeUnknown { attempts, .. } if attempts.contains("permission denied") => {}
+        error => panic!("{error}"),
+    }
     let closed = async { while redis_client.is_open().await {} };
     timeout(TEST_TIMEOUT, closed)
         .await
