@@ -32,6 +32,8 @@ def of_help(programs: Path, command: list[str]) -> Iterator[str]:
     """The commands, flags, values of flags and exit codes that `--help` names."""
     text, name = run(programs / command[0], *command[1:], "--help").stdout, " ".join(command)
     yield f"command {name}"
+    # The second line of an example may begin with a flag of another command.
+    text = text.replace("\\\n", "")
     for short, long, rest in re.findall(r"^ {2}(?:(-\w), | {4})(--[\w-]+)(.*(?:\n(?: {8}.*)?$)*)", text, re.MULTILINE):
         yield from (f"flag {name} {flag}" for flag in (short, long) if flag and long != "--help")
         values = re.findall(r"^ +- ([\w-]+):", rest, re.MULTILINE)
