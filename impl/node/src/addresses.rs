@@ -162,7 +162,7 @@ fn without_conflicts(mut found: Vec<(NodeId, Address)>, layout: &Layout) -> Vec<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::placement::Nodes;
+    use katakv_common::placement::{Nodes, Placement};
 
     #[test]
     fn the_first_follower_that_is_up_probes_the_leader() {
@@ -186,7 +186,10 @@ mod tests {
     #[test]
     fn an_address_that_is_still_taken_holds_up_only_the_corrections_that_depend_on_it() {
         let at = |port| Address::Name("db".into(), port);
-        let layout = Layout::of(&Nodes::new([10, 11, 12, 13, 14, 15].map(at).into(), None).unwrap());
+        let layout = Layout::of(&Nodes {
+            addresses: (10..16).map(at).collect(),
+            placement: Placement::spread(6).unwrap(),
+        });
         // n0 and n1 swap, and n2 gets a new address. n3 wants that of n4, which wants that of the absent n5.
         let found =
             [(0, 11), (1, 10), (2, 20), (3, 14), (4, 15)].map(|(node, port)| (NodeId(node), at(port)));
