@@ -3,10 +3,12 @@
 use katakv_common::placement::Layout;
 use katakv_core::takeover::Obstacle;
 use katakv_core::{NodeId, Partition};
+use katakv_node::bounds;
 use katakv_node::health::Health;
 use katakv_node::inbox::{Inbox, Report};
 use katakv_node::metrics::Metrics;
 use std::sync::Arc;
+use tokio::time::{Instant, sleep_until};
 
 #[derive(Clone)]
 pub(crate) struct NodeProbe {
@@ -39,7 +41,14 @@ impl NodeProbe {
 
     /// Resolves when the node has read its data, and serves.
     pub(crate) async fn started(&self) {
-        while self.inbox.reports().await.is_none() {}
+        loop {
+            let next_attempt = Instant::now() + bounds::GATHER_TIMEOUT;
+            if self.inbox.reports().await.is_some() {
+                return;
+            }
+            // If a worker has failed, each attempt fails at once, and the node may take a while to exit.
+            sleep_until(next_attempt).await;
+        }
     }
 
     /// The metrics, if the workers answer in time.
@@ -94,7 +103,6 @@ mod tests {
     use super::*;
     use katakv_common::wire::PartitionStatus;
     use katakv_core::{Epoch, Membership, Partition};
-    use katakv_node::bounds;
     use tokio::time::timeout;
 
     #[test]
@@ -132,6 +140,22 @@ mod tests {
                 .await
                 .is_err()
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiting_for_a_worker_that_has_failed_is_no_busy_loop() {
+        let (inbox, mut workers) = Inbox::new(1);
+        let probe = NodeProbe {
+            inbox,
+            metrics: Arc::default(),
+            health: Arc::default(),
+        };
+        let began = Instant::now();
+        tokio::spawn(async move { probe.started().await });
+        for attempt in 0..3 {
+            drop(workers[0].recv().await);
+            assert_eq!(began.elapsed(), attempt * bounds::GATHER_TIMEOUT);
+        }
     }
 
     #[tokio::test(start_paused = true)]
