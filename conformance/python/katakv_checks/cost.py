@@ -115,7 +115,7 @@ def fix_the_schedule() -> None:
     """Puts this process and its children on one core, where each thread runs until it blocks.
 
     The cost of an operation depends on how many others share its batch. Without preemption, the sizes of batches
-    depend neither on the speed of the machine nor on its other work.
+    depend much less on the speed of the machine and on its other work.
     """
     os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
     os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))

@@ -2,7 +2,7 @@
 
 Usage: run -m katakv_checks.examples PROGRAMS [PAGE]. PROGRAMS is the folder with the programs. PAGE is a regular
 expression for the pages, as in 'katakv-model find'. examples.toml says what each example needs and how it ends.
-A long example is stopped after one second, or after START_SECONDS if the environment sets that.
+A long example is stopped after one second.
 
 The examples name fixed ports and hosts. So each page runs in network and process namespaces of its own.
 """

@@ -50,11 +50,10 @@ serves() {
     [ "${2-}" = on ] || stop
 }
 
-# The example takes minutes or hours, so only its first $START_SECONDS are checked. If it ends that soon, its exit
-# code is $1.
+# The example takes minutes or hours, so only its first second is checked. If it ends that soon, its exit code is $1.
 starts() {
     launch
-    timeout "${START_SECONDS:-1}" tail --pid "$process" --sleep-interval 0.1 --follow /dev/null || true
+    sleep 1
     if is_running; then
         echo "started  $example"
         stop
