@@ -6,9 +6,12 @@
 use super::Obstacle;
 use std::collections::VecDeque;
 
-/// A round trip counts as a stall if it takes this much longer than the fastest recent one. The value is
+/// A round trip counts as a stall if it takes this much longer than one of the last [`COMPARED`]. The value is
 /// below Linux's 200 ms retransmission timeout, so a lost packet shows as a stall.
 const STALL_MS: u64 = 150;
+/// A lasting rise in latency, as after a change of route, counts as at most this many stalls. That is fewer
+/// than [`STALLS`], so a link that has only become slower does not look lossy.
+const COMPARED: usize = 2;
 /// For how long an answer counts.
 const RECENT_MS: u64 = 10_000;
 /// A link counts as lossy if it has at least `2 * n + STALLS` recent stalls, where `n` is the number of
@@ -37,6 +40,7 @@ impl RoundTrips {
         let took_ms = now_ms.saturating_sub(asked_ms);
         let is_slow = self
             .recent(now_ms)
+            .take(COMPARED)
             .any(|other| took_ms >= other.took_ms + STALL_MS);
         // One stall holds up all questions that were on their way.
         let is_counted = self

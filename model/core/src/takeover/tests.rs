@@ -131,10 +131,11 @@ fn a_link_is_lossy_while_it_stalls_far_more_often_than_the_steadiest_one() {
     for (asked_ms, took_ms, has_queued, stalls) in [
         (0, 300, false, 0),
         (1000, 449, false, 0),
+        (1500, 300, false, 0),
         (2000, 450, true, 0),
         (3000, 450, false, 1),
-        (3450, 500, false, 1),
-        (3900, 450, false, 2),
+        (3450, 600, false, 1),
+        (3900, 600, false, 2),
     ] {
         link.note(asked_ms, asked_ms + took_ms, has_queued);
         assert_eq!((link.stalls(5000), link.obstacle(5000, 0)), (stalls, None));
@@ -143,9 +144,22 @@ fn a_link_is_lossy_while_it_stalls_far_more_often_than_the_steadiest_one() {
     assert_eq!(link.obstacle(13_449, 0), Some(Lossy));
     assert_eq!(link.obstacle(13_450, 0), None);
     for (asked_ms, expected) in [(6000, None), (7000, Some(Lossy))] {
-        link.note(asked_ms, asked_ms + 500, false);
+        link.note(asked_ms, asked_ms + 300, false);
+        link.note(asked_ms + 200, asked_ms + 700, false);
         assert_eq!(link.obstacle(8000, 1), expected);
     }
     link.note(8000, 9000, true);
     assert_eq!(link.obstacle(9000, 9), Some(Congested));
+}
+
+#[test]
+fn a_link_that_becomes_slower_for_good_is_not_lossy() {
+    for slow_ms in [160, 380, 900] {
+        let mut link = RoundTrips::default();
+        for asked_ms in (0..20_000).step_by(200) {
+            let now_ms = asked_ms + if asked_ms < 5000 { 1 } else { slow_ms };
+            link.note(asked_ms, now_ms, false);
+            assert_eq!(link.obstacle(now_ms, 0), None, "{slow_ms} ms, at {now_ms}");
+        }
+    }
 }
