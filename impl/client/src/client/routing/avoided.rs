@@ -37,17 +37,19 @@ impl Avoided {
         };
         self.0.lock().insert(node, (standing, Instant::now() + PAUSE));
     }
-
-    /// `node` is out of reach. If that is news, it is asked for its status without a pause: it may only have a new address.
-    pub(super) fn note_out_of_reach(&self, node: NodeId) {
-        let mut avoided = self.0.lock();
-        if !matches!(avoided.get(&node), Some((Standing::Silent, _))) {
-            avoided.insert(node, (Standing::Silent, Instant::now()));
-        }
-    }
 }
 
 impl Cluster {
+    /// Records that this process has failed to reach `node`, which its peers do reach. The node is asked for
+    /// its status without a pause if the failure is its first, or if it has another address to try.
+    pub(super) fn note_out_of_reach(&self, node: NodeId) {
+        let has_other_address = self.routes.addresses(node).len() > 1;
+        let mut avoided = self.avoided.0.lock();
+        if has_other_address || !matches!(avoided.get(&node), Some((Standing::Silent, _))) {
+            avoided.insert(node, (Standing::Silent, Instant::now()));
+        }
+    }
+
     /// How soon `node` is asked. No read waits to find out whether a silent node is back.
     pub(super) fn standing(&self, node: NodeId) -> Standing {
         let mut avoided = self.avoided.0.lock();
@@ -94,13 +96,19 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_the_first_miss_of_a_leader_is_checked_at_once() {
-        let avoided = Avoided::default();
+    async fn a_leader_is_checked_at_once_after_its_first_miss_or_if_it_has_another_address() {
+        let at = |port| std::net::SocketAddr::from(([127, 0, 0, 1], port));
+        let (cluster, node) = (Cluster::new([at(1); 3], Default::default()), NodeId(1));
+        let miss = || {
+            cluster.note_out_of_reach(node);
+            cluster.avoided.0.lock()[&node]
+        };
         let first = Instant::now();
         for _ in 0..2 {
-            avoided.note_out_of_reach(NodeId(1));
-            assert_eq!(avoided.0.lock()[&NodeId(1)], (Standing::Silent, first));
+            assert_eq!(miss(), (Standing::Silent, first));
             tokio::time::advance(PAUSE).await;
         }
+        cluster.routes.found.lock().insert(node, at(2).into());
+        assert_eq!(miss(), (Standing::Silent, Instant::now()));
     }
 }

@@ -150,7 +150,7 @@ impl Cluster {
                         && via.is_none()
                         && out_of_reach.contains(&leader)
                     {
-                        self.avoided.note_out_of_reach(leader);
+                        self.note_out_of_reach(leader);
                         self.detours.set(partition, leader, node);
                         search.ask_again(leader);
                     }
