@@ -6,7 +6,7 @@ use katakv_client::client::Cluster;
 use katakv_common::Address;
 use katakv_common::placement::{LISTING, Layout};
 use katakv_common::wire::{LayoutChange, UpgradeReply};
-use katakv_core::{NodeId, REPLICAS, Refusal};
+use katakv_core::{NodeId, Refusal};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -33,17 +33,11 @@ pub async fn find_peers(cluster: Cluster, health: Arc<Health>) {
 /// configured address and not at its listed one, an operator has corrected `nodes`, and the list follows.
 /// Never returns.
 ///
-/// The leader of the list's partition probes the other nodes, and one follower probes the leader. No node
+/// The leader of the list's partition probes the other nodes, and its followers probe the leader. No node
 /// probes itself: without hairpin NAT, an address that works for all others fails for its owner.
-pub async fn correct_list(
-    own: NodeId,
-    configured: Vec<Address>,
-    cluster: Cluster,
-    inbox: Inbox,
-    health: Arc<Health>,
-) {
+pub async fn correct_list(own: NodeId, configured: Vec<Address>, cluster: Cluster, inbox: Inbox) {
     let correct = |found| inbox.change_layout(LISTING, LayoutChange::Correct(found));
-    let is_up = |node| node == own || health.of(node) != PeerHealth::Silent;
+    let mut corrected = Vec::new();
     for round in (0..u32::MAX).cycle() {
         cluster
             .known
@@ -54,15 +48,19 @@ pub async fn correct_list(
         // An empty correction only finds out who leads. The next round repeats a correction that has failed.
         match correct(Vec::new()).await {
             Ok(Ok(())) => {
-                let mut found = probe(&cluster, &differences, |node| node != own).await;
+                let mut found = Vec::new();
+                for other in differences.iter().filter(|difference| difference.node != own) {
+                    found.extend(probe(&cluster, other).await);
+                }
                 found.extend(displaced(own, &differences, &found));
                 let _ = correct(without_conflicts(found, &layout)).await;
             }
             Ok(Err(UpgradeReply::Refused(Refusal::NotLeader { leader: Some(leader) }))) => {
-                let is_prober = prober_of(leader, layout.replicas(LISTING), is_up) == Some(own);
-                let found = probe(&cluster, &differences, |node| is_prober && node == leader).await;
-                if !found.is_empty() {
-                    let _ = cluster.change_layout(LayoutChange::Correct(found)).await;
+                if let Some(difference) = leaders_difference(differences, leader, &corrected)
+                    && let Some(found) = probe(&cluster, &difference).await
+                    && let Ok(_) = cluster.change_layout(LayoutChange::Correct(vec![found])).await
+                {
+                    corrected.push(difference);
                 }
             }
             _ => {}
@@ -76,6 +74,7 @@ pub async fn correct_list(
 }
 
 /// A node whose configured address might replace its listed one.
+#[derive(PartialEq)]
 struct Difference {
     node: NodeId,
     configured: Address,
@@ -97,40 +96,34 @@ fn differences(configured: &[Address], layout: &Layout) -> Vec<Difference> {
     layout.list().present().filter_map(difference).collect()
 }
 
-/// The follower that probes `leader`. There is only one, because two followers with different configurations
-/// could undo each other's corrections forever.
-fn prober_of(leader: NodeId, replicas: [NodeId; REPLICAS], is_up: impl Fn(NodeId) -> bool) -> Option<NodeId> {
-    replicas.into_iter().find(|node| *node != leader && is_up(*node))
+/// The difference that a follower probes: the leader's, unless the follower has `corrected` the same one
+/// before. Otherwise two followers with different configurations could undo each other's corrections forever.
+fn leaders_difference(
+    differences: Vec<Difference>,
+    leader: NodeId,
+    corrected: &[Difference],
+) -> Option<Difference> {
+    differences
+        .into_iter()
+        .find(|difference| difference.node == leader && !corrected.contains(difference))
 }
 
-/// Returns those of the selected nodes that answer only at their configured address, each with that address.
-async fn probe(
-    cluster: &Cluster,
-    differences: &[Difference],
-    is_selected: impl Fn(NodeId) -> bool,
-) -> Vec<(NodeId, Address)> {
-    let mut found = Vec::new();
-    for Difference {
+/// Returns the node and its configured address, if the node answers only there.
+async fn probe(cluster: &Cluster, difference: &Difference) -> Option<(NodeId, Address)> {
+    let Difference {
         node,
         configured,
         listed,
-    } in differences
-    {
-        if !is_selected(*node) {
-            continue;
-        }
-        // The configured address is asked before and after, because the node may stop or start in between.
-        let answers = [
-            cluster.node_at(configured).await,
-            cluster.node_at(listed).await,
-            cluster.node_at(configured).await,
-        ];
-        if answers.map(|answer| answer == Some(*node)) == [true, false, true] {
-            tracing::info!(%node, %listed, %configured, "a node answers only at its configured address");
-            found.push((*node, configured.clone()));
+    } = difference;
+    // The configured address is asked before and after, because the node may stop or start in between.
+    for (address, must_answer) in [(configured, true), (listed, false), (configured, true)] {
+        let answers = cluster.node_at(address).await == Some(*node);
+        if answers != must_answer {
+            return None;
         }
     }
-    found
+    tracing::info!(%node, %listed, %configured, "a node answers only at its configured address");
+    Some((*node, configured.clone()))
 }
 
 /// The leader's own correction, if another node was `found` at the leader's listed address, as after a swap.
@@ -165,12 +158,16 @@ mod tests {
     use katakv_common::placement::{Nodes, Placement};
 
     #[test]
-    fn the_first_follower_that_is_up_probes_the_leader() {
-        let replicas = [0, 1, 2].map(NodeId);
-        for (leader, down, prober) in [(0, 2, 1), (0, 1, 2), (1, 2, 0), (2, 0, 1)] {
-            let found = prober_of(NodeId(leader), replicas, |node| node != NodeId(down));
-            assert_eq!(found, Some(NodeId(prober)));
-        }
+    fn a_follower_makes_each_correction_of_the_leader_only_once() {
+        let at = |port| Address::Name("db".into(), port);
+        let next = |listed, corrected: &[Difference]| {
+            let layout = Layout::of(&Nodes::new([1, listed, 3].map(at).into(), None).unwrap());
+            leaders_difference(differences(&[4, 5, 6].map(at), &layout), NodeId(1), corrected)
+        };
+        let corrected = [next(2, &[]).unwrap()];
+        assert_eq!(corrected[0].configured, at(5));
+        assert!(next(2, &corrected).is_none());
+        assert!(next(7, &corrected).is_some());
     }
 
     #[test]

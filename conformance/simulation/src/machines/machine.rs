@@ -53,6 +53,8 @@ pub(super) struct State {
     pub(super) has_direct_writes: bool,
     /// Whether a connection to the machine's own address succeeds. Behind a NAT without hairpinning it hangs.
     pub(super) reaches_itself: bool,
+    /// Whether any process has tried such a connection.
+    has_dialed_itself: bool,
     /// Whether snapshot transfers wait as long as those of a real process before they give up.
     pub(super) has_real_transfer_timeout: bool,
     pub(super) reached: BTreeSet<Mechanism>,
@@ -81,7 +83,9 @@ pub(super) fn route_to(server: SocketAddr) -> Option<SocketAddr> {
             return Some(server);
         };
         let address = SocketAddr::new(server.ip(), own.port(server.port()));
-        own.0.state.lock().reaches_itself.then_some(address)
+        let mut state = own.0.state.lock();
+        state.has_dialed_itself = true;
+        state.reaches_itself.then_some(address)
     })
 }
 
@@ -140,6 +144,7 @@ impl Machine {
                 stored: Stored::default(),
                 has_direct_writes: seed.is_multiple_of(2),
                 reaches_itself: true,
+                has_dialed_itself: false,
                 has_real_transfer_timeout: false,
                 reached: BTreeSet::new(),
                 budgets: BTreeMap::new(),
@@ -180,6 +185,11 @@ impl Machine {
 
     pub fn set_reaches_itself(&self, reaches_itself: bool) {
         self.0.state.lock().reaches_itself = reaches_itself;
+    }
+
+    #[cfg(test)]
+    pub fn has_dialed_itself(&self) -> bool {
+        self.0.state.lock().has_dialed_itself
     }
 
     pub fn set_real_transfer_timeout(&self, is_real: bool) {

@@ -7,6 +7,8 @@
 //! - `convergence.rs`: what must be true again after that;
 //! - `beginning.rs`: in place of the chapters, only the bootstrap, with more nodes and more faults.
 
+#[cfg(test)]
+mod address_tests;
 mod beginning;
 mod chapters;
 mod convergence;
@@ -199,20 +201,6 @@ mod tests {
     #[test]
     fn a_node_that_cannot_reach_its_own_address_may_stop() {
         live_through(kubernetes::pods_without_hairpin_are_evicted, 0..1);
-    }
-
-    #[test]
-    fn the_list_gets_the_new_address_of_a_leader_that_cannot_reach_itself() {
-        let renumber = |world: &mut World<'_>| {
-            world.disable_hairpin();
-            // Until its first change, the list is not stored, and follows the configuration by itself.
-            chapters::one_address_changes(world)?;
-            world.converge()?;
-            // After a leadership transfer, the next leader would correct the address of the first.
-            world.plan.balance_after = None;
-            chapters::all_addresses_change(world)
-        };
-        live_through(renumber, 0..3);
     }
 
     #[test]

@@ -101,11 +101,15 @@ pub async fn serve_with(
 pub async fn serve_joining(
     mut config: ServerConfig,
     redis: RedisSettings,
-    join: Vec<Address>,
+    mut join: Vec<Address>,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
     config.read_layout()?;
-    let listeners = Listener::bind_all(config.listen()?).await?;
+    let own = config.listen()?;
+    // Only an address that the node binds is certain to be its own. Its published address may have gone to the
+    // very peer that it is looking for, as when containers get their addresses in another order.
+    join.retain(|address| !own.contains(address));
+    let listeners = Listener::bind_all(own).await?;
     serve_until(stop, |stop| boxed(config, redis, join, listeners, stop)).await
 }
 
@@ -249,7 +253,6 @@ async fn run(
         config.nodes.addresses.clone(),
         cluster.clone(),
         inbox.clone(),
-        Arc::clone(&health),
     ));
     if !join.is_empty() {
         tasks.spawn(addresses::find_peers(cluster.clone(), Arc::clone(&health)));

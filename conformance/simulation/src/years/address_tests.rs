@@ -1,0 +1,116 @@
+//! Tests how the cluster's list of nodes follows the addresses in the configuration files. No node can reach
+//! its own address.
+
+use super::chapters;
+use super::world::{Lived, SECOND, World};
+use crate::plan::{FaultKind, LeftOut, Plan, Seed};
+use katakv_common::placement::LISTING;
+use katakv_core::{NodeId, REPLICAS};
+use katakv_server::ops::layout::Command;
+use std::net::SocketAddr;
+
+const NEW_PORT: u16 = 4;
+
+/// Runs `test` on a new cluster.
+fn with_cluster(seed: u64, nodes: usize, test: impl FnOnce(&mut World<'_>) -> Lived) {
+    let mut plan = Plan::new(&Seed::new(seed).years(), &LeftOut::new());
+    // After a leadership transfer, the next leader would correct the address of the first.
+    plan.balance_after = None;
+    plan.clients.clear();
+    let record = tempfile::tempdir().unwrap();
+    let mut world = World::new(&mut plan, record.path(), nodes);
+    world.disable_hairpin();
+    world.found();
+    world.converge().unwrap();
+    // Until its first change, the list is not stored, and follows the configuration by itself.
+    chapters::one_address_changes(&mut world).unwrap();
+    world.converge().unwrap();
+    assert_eq!(test(&mut world), Ok(()));
+}
+
+fn restart(world: &mut World<'_>, node: NodeId) -> Lived {
+    world.without(node, FaultKind::Stop, |_| Ok(()))?;
+    world.wait(2 * SECOND)
+}
+
+/// Gives `node` another port in `join`, and for its next start. `nodes` stays as it is.
+fn change_port(world: &mut World<'_>, node: NodeId) -> SocketAddr {
+    let changed = world.nodes.get_mut(&node).unwrap();
+    changed.address.set_port(NEW_PORT);
+    changed.is_told_address = true;
+    world.update_join();
+    world.nodes[&node].address
+}
+
+/// Corrects `nodes` for the processes that start from now on.
+fn configure(world: &mut World<'_>, node: NodeId) {
+    world.file.lock().nodes.addresses[usize::from(node.0)] = world.nodes[&node].address.into();
+}
+
+fn is_listed_correctly(world: &mut World<'_>, node: NodeId) -> Lived<bool> {
+    Ok(world.layout()?.address(node) == Some(&world.nodes[&node].address.into()))
+}
+
+#[test]
+fn the_list_follows_when_all_addresses_change() {
+    for seed in 0..3 {
+        with_cluster(seed, REPLICAS, |world| {
+            chapters::all_addresses_change(world)?;
+            world.converge()
+        });
+    }
+}
+
+#[test]
+fn either_follower_corrects_the_address_of_the_leader() {
+    for follower in [1, 2].map(NodeId) {
+        with_cluster(0, REPLICAS, |world| {
+            let leader = NodeId(0);
+            change_port(world, leader);
+            for node in world.members().into_iter().rev() {
+                restart(world, node)?;
+            }
+            world.make_leader(leader, LISTING)?;
+            assert!(!is_listed_correctly(world, leader)?);
+            configure(world, leader);
+            restart(world, follower)?;
+            assert!(is_listed_correctly(world, leader)?, "by {follower}");
+            Ok(())
+        });
+    }
+}
+
+#[test]
+fn an_address_that_is_listed_for_a_stopped_node_blocks_no_other_correction() {
+    with_cluster(0, 5, |world| {
+        let [moved, blocked, stopped] = [2, 3, 4].map(NodeId);
+        world.host(stopped).kill();
+        change_port(world, moved);
+        let (node, address, redis) = (stopped, change_port(world, blocked).into(), None);
+        world.run(&Command::Readdress { node, address, redis })?;
+        change_port(world, stopped);
+        for node in [moved, blocked, stopped] {
+            configure(world, node);
+        }
+        for node in [NodeId(0), NodeId(1), blocked, moved] {
+            restart(world, node)?;
+        }
+        world.wait(5 * SECOND)?;
+        assert!(is_listed_correctly(world, moved)?);
+        assert!(!is_listed_correctly(world, blocked)?);
+        Ok(())
+    });
+}
+
+#[test]
+fn a_node_that_looks_for_a_silent_peer_does_not_connect_to_itself() {
+    with_cluster(0, REPLICAS, |world| {
+        // After the restart, the node's `join` has all three addresses.
+        let [node, peer] = [0, 1].map(NodeId);
+        restart(world, node)?;
+        world.host(peer).kill();
+        assert!(!world.agrees(node, "/stopz", 5 * SECOND)?);
+        assert!(!world.host(node).machine.has_dialed_itself());
+        Ok(())
+    });
+}
