@@ -13,6 +13,7 @@
 //! | `history` | what each of them asked, when, and what came back: one line of text an operation |
 //! | `promises` | finds what the answers contradict, one promise a file |
 //! | `run` | one seed: runs it, and checks everything |
+//! | `watchdog` | names a seed that hangs |
 //! | `search` | many seeds: those that reach something new are continued |
 //! | `shrink` | leaves out of a failing run what it does not need |
 //! | `story`, `picture` | what happened in a failing run, as text and drawn |
@@ -38,5 +39,6 @@ mod saved;
 pub mod search;
 pub mod shrink;
 pub mod story;
+mod watchdog;
 mod workload;
 mod years;

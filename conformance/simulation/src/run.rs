@@ -5,6 +5,7 @@ use super::history::{Operation, RedisOperation};
 use super::plan::{Fault, LeftOut, Plan, Seed};
 use super::promises::{self, Excuses, broken_promises};
 use crate::data_dir::DataDir;
+use crate::watchdog;
 use anyhow::Context;
 use katakv_core::NodeId;
 use katakv_platform::Mechanism;
@@ -48,7 +49,7 @@ const TIME_ERROR: Duration = Duration::from_millis(100);
 /// Only if the machine has no room for the event logs.
 pub fn run(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
     let record = DataDir::in_memory(None)?;
-    let (plan, ended) = simulate(seed, left_out, record.path());
+    let (plan, ended) = watchdog::watch(seed, || simulate(seed, left_out, record.path()));
     examine(plan, ended, record.path())
 }
 

@@ -1,0 +1,50 @@
+//! Ends the process if a seed hangs. Simulated time passes only while all tasks wait, so no simulated timeout
+//! can stop a task that spins.
+
+use crate::plan::Seed;
+use katakv_model_lib::process::terminal::note;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+use std::{process, thread};
+
+/// The longest seeds take a few seconds of real time.
+const SECONDS_MAX: u32 = 600;
+
+/// Runs `work`, which simulates `seed`. If `work` hangs, the process names the seed and exits with code 1.
+pub fn watch<T>(seed: &Seed, work: impl FnOnce() -> T) -> T {
+    with_alarm(Duration::from_secs(1), work, || {
+        note(format_args!(
+            "error: seed {seed} has not ended after {SECONDS_MAX} s, probably because a task spins. \
+             To find the task, run `katakv-conformance simulate --seed {seed}` in a debugger"
+        ));
+        process::exit(1)
+    })
+}
+
+/// Runs `work`, and calls `alarm` on another thread if `work` outlasts [`SECONDS_MAX`] times `second`. The
+/// seconds are counted one by one, so that suspending the process sets off no alarm.
+fn with_alarm<T>(second: Duration, work: impl FnOnce() -> T, alarm: impl FnOnce() + Send) -> T {
+    let (working, done) = mpsc::channel::<()>();
+    thread::scope(|threads| {
+        threads.spawn(move || {
+            if (0..SECONDS_MAX).all(|_| done.recv_timeout(second) == Err(RecvTimeoutError::Timeout)) {
+                alarm();
+            }
+        });
+        let _working = working;
+        work()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_alarm_rings_only_for_work_that_does_not_end() {
+        let (ring, rung) = mpsc::channel();
+        let waited = with_alarm(Duration::ZERO, || rung.recv(), move || ring.send(()).unwrap());
+        assert_eq!(waited, Ok(()));
+        assert_eq!(with_alarm(Duration::MAX, || 7, || panic!("a false alarm")), 7);
+    }
+}
