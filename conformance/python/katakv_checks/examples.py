@@ -41,12 +41,18 @@ def matching(table: str, text: str, used: set[str]) -> list[Any]:
     return [RULES[table][pattern] for pattern in patterns]
 
 
+def how_to_run(command: str, used: set[str]) -> str:
+    """The function of examples.sh that runs `command`, with its arguments."""
+    [how] = matching("how", command, used) or ["ends 0"]
+    return str(how)
+
+
 def script(page: str, commands: list[str], used: set[str]) -> str:
     """The shell script that runs the examples of a page. examples.sh has its functions."""
     lines = [f"source '{HERE / 'examples.sh'}'", *matching("page", page, used)]
     for command in commands:
         lines += matching("before", command, used)
-        [how] = matching("how", command, used) or ["ends 0"]
+        how = how_to_run(command, used)
         for placeholder, value in RULES["placeholder"].items():
             if placeholder in command:
                 used.add(placeholder)
@@ -73,7 +79,7 @@ def main(programs: Path, only: str) -> None:
         program, *words = page.split()
         commands = examples(run(programs / program, *words, "--help").stdout)
         text = script(page, commands, used)
-        kinds.update(line.split()[0] for line in text.splitlines() if line.endswith("<<'EXAMPLE'"))
+        kinds.update(how_to_run(command, used).split()[0] for command in commands)
         if commands and not passes(programs, text):
             failed.append(page)
     count = kinds.total()
