@@ -2,7 +2,7 @@
 //!
 //! Stateright's `tiny_http` has no such bounds. Even to refuse a body, it allocates the announced length.
 
-use super::upload::nested_values;
+use super::json_size::nested_values;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;

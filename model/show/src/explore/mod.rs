@@ -13,7 +13,7 @@
 //! | `sandbox/` | games of high-level actions, the lessons, and "Run on to the harm" |
 //! | `search` | "Find from here" |
 //! | `server`, `explored` | the server in front of Stateright's, and the model that Stateright's gets |
-//! | `http`, `upload` | requests and files of bounded size |
+//! | `http`, `upload`, `json_size` | requests and files of bounded size |
 //! | `page/` | the scripts and styles that are added to Stateright's page |
 
 mod address;
@@ -22,6 +22,7 @@ mod banner;
 mod explored;
 #[cfg(not(target_family = "wasm"))]
 mod http;
+mod json_size;
 mod listed;
 mod sandbox;
 mod search;

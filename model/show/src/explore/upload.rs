@@ -1,11 +1,11 @@
 //! Reads the first trace of a file that the user has opened in the page.
 
+use super::json_size::nested_values;
 use katakv_model_lib::process::text_file;
 use katakv_model_trace::{Claimed, file::ReadError};
 use serde::de::IgnoredAny;
 
-/// The most JSON values in an uploaded trace: enough for the longest one. A parsed value takes far more
-/// memory than its text.
+/// The most JSON values in an uploaded trace: enough for the longest one.
 const JSON_VALUES_MAX: usize = 400_000;
 
 pub(super) fn first_trace(name: &str, text: &str) -> Result<Claimed, String> {
@@ -31,22 +31,6 @@ fn first_json_value(text: &str) -> Result<&str, String> {
         return Err("the file is too large for the page: open a file with a single trace".to_owned());
     }
     Ok(first)
-}
-
-/// Counts the items of all arrays and objects in `json`. An empty array or object counts as one item.
-pub(super) fn nested_values(json: &str) -> usize {
-    let mut bytes = json.bytes();
-    let mut is_in_string = false;
-    let mut count = 0;
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'\\' => _ = bytes.next(),
-            b'"' => is_in_string = !is_in_string,
-            b',' | b'[' | b'{' if !is_in_string => count += 1,
-            _ => {}
-        }
-    }
-    count
 }
 
 /// Cuts `text` after its second `scope:` line, where the second trace begins. That line is kept, because it

@@ -1,0 +1,17 @@
+//! Measures JSON before it is parsed, because a parsed value takes far more memory than its text.
+
+/// Counts the items of all arrays and objects in `json`. An empty array or object counts as one item.
+pub(super) fn nested_values(json: &str) -> usize {
+    let mut bytes = json.bytes();
+    let mut is_in_string = false;
+    let mut count = 0;
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_string = !is_in_string,
+            b',' | b'[' | b'{' if !is_in_string => count += 1,
+            _ => {}
+        }
+    }
+    count
+}
