@@ -41,6 +41,7 @@ pub struct Network {
     last_arrival: BTreeMap<(IpAddr, IpAddr), Duration>,
     /// The connections that stall or trickle, and when their last packet arrives.
     held: BTreeMap<Connection, Duration>,
+    received: Received,
     /// Once a firewall has forgotten its connections: those that were opened since. It drops the packets of all others.
     tracked: Option<BTreeSet<Connection>>,
 }
@@ -67,6 +68,7 @@ impl Network {
             sent: 0,
             last_arrival: BTreeMap::new(),
             held: BTreeMap::new(),
+            received: Received::default(),
             tracked: None,
         };
         (network, machines)
@@ -98,7 +100,7 @@ impl Network {
         let mut arrives = held_until.unwrap_or(now.max(*last));
         match (fate, held_until) {
             (Fate::Lost, _) => return,
-            // The simulated TCP drops a repeated packet together with its new bytes, so it must not repeat one needlessly.
+            // The simulated TCP has a fixed retransmission timeout, so a queued acknowledgement would make it repeat bytes.
             (Fate::Trickles { .. }, _) if only_acknowledges(&packet) => arrives = now,
             (Fate::Trickles { bytes_per_second }, _) => {
                 let takes = |packet: &Packet| Duration::from_secs(bytes(packet) as u64) / bytes_per_second;
@@ -156,8 +158,34 @@ impl Network {
             if let (Transport::Tcp(segment), Some(to)) = (&mut packet.payload, to) {
                 segment.dst_port = to.port(segment.dst_port);
             }
+            if let Some(repeated) = self.received.split_off_repeated(&mut packet) {
+                self.net.deliver(repeated);
+            }
             self.net.deliver(packet);
         }
+    }
+}
+
+/// For each connection, the sequence number of the next byte that its receiver expects.
+#[derive(Default)]
+struct Received(BTreeMap<Connection, u32>);
+
+impl Received {
+    /// Records that `packet` arrives. If it has both retransmitted and new bytes, the retransmitted ones are
+    /// split off. Real TCP accepts the new bytes of such a packet. The simulated TCP would drop them, and so
+    /// lose data on a link that is only slow.
+    fn split_off_repeated(&mut self, packet: &mut Packet) -> Option<Packet> {
+        let Transport::Tcp(segment) = &packet.payload else {
+            return None;
+        };
+        // The first packet of a connection is its SYN, which takes one sequence number.
+        let after_syn = segment.seq.wrapping_add(1);
+        let expected = self.0.entry(connection(packet)).or_insert(after_syn);
+        // After a gap the difference wraps around, and no byte counts as new.
+        let repeated = expected.wrapping_sub(segment.seq) as usize;
+        let new = bytes(packet).saturating_sub(repeated);
+        *expected = expected.wrapping_add(new as u32);
+        split_off(packet, repeated)
     }
 }
 
@@ -197,4 +225,45 @@ fn split_off(packet: &mut Packet, first: usize) -> Option<Packet> {
     head.flags.fin = false;
     rest.seq = rest.seq.wrapping_add(first as u32);
     Some(part)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use turmoil_net::TcpSegment;
+
+    fn packet(seq: u32, bytes: usize) -> Packet {
+        let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
+        Packet {
+            src: address,
+            dst: address,
+            ttl: 1,
+            payload: Transport::Tcp(TcpSegment {
+                src_port: 1,
+                dst_port: 2,
+                seq,
+                ack: 0,
+                flags: TcpFlags::default(),
+                window: 0,
+                payload: vec![0; bytes].into(),
+            }),
+        }
+    }
+
+    #[test]
+    fn only_a_packet_with_both_repeated_and_new_bytes_is_split() {
+        let mut received = Received::default();
+        for (case, seq, length, expected) in [
+            ("SYN", u32::MAX, 0, (None, 0)),
+            ("in order", 0, 10, (None, 10)),
+            ("all repeated", 0, 10, (None, 10)),
+            ("after a gap", 20, 5, (None, 5)),
+            ("overlap", 0, 25, (Some(10), 15)),
+            ("next overlap", 10, 16, (Some(15), 1)),
+        ] {
+            let mut rest = packet(seq, length);
+            let repeated = received.split_off_repeated(&mut rest);
+            assert_eq!((repeated.as_ref().map(bytes), bytes(&rest)), expected, "{case}");
+        }
+    }
 }
