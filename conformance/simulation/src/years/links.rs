@@ -1,6 +1,6 @@
 //! Chapters about real networks: connections that die without a word, and links that are narrow.
 
-use super::world::{APPLICATIONS, File, INSPECTOR, Lived, ROUTER, SECOND, World};
+use super::world::{APPLICATIONS, File, INSPECTOR, Lived, ROUTER, SECOND, Slot, World};
 use crate::cluster::process::PORT;
 use crate::machines::Fate;
 use crate::plan::FaultKind;
@@ -8,6 +8,7 @@ use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterStatus, Erro
 use katakv_core::{Epoch, NodeId, PARTITIONS, Partition};
 use katakv_server::ops::status::partitions;
 use rand::Rng;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -90,12 +91,17 @@ impl World<'_> {
 /// connections that they have opened before.
 pub(super) fn connections_die(world: &mut World<'_>) -> Lived {
     let (clients, cut_for) = (world.both_clients(), world.one_of(&[0, 0, 2, 12]) * SECOND);
-    let warm_up = 2 * SECOND;
+    let warmed_up = Slot::default();
+    let report = Arc::clone(&warmed_up);
     let written = world.begin(INSPECTOR, async move {
-        let (connected, ()) = tokio::join!(biased; put_everywhere(&clients), sleep(warm_up));
-        connected.and(put_everywhere(&clients).await)
+        let (connected, ()) = tokio::join!(biased; put_everywhere(&clients), sleep(2 * SECOND));
+        *report.lock() = Some(connected);
+        // The fault begins during this pause.
+        sleep(SECOND / 10).await;
+        put_everywhere(&clients).await
     });
-    world.wait(warm_up - SECOND / 10)?;
+    let connected = world.finish(&warmed_up)?;
+    connected.map_err(|error| format!("a write fails although all is well: {error}"))?;
     world.tell(format!(
         "all packets are lost for {cut_for:?}, and all connections for good"
     ));
