@@ -49,7 +49,8 @@ const TIME_ERROR: Duration = Duration::from_millis(100);
 /// Only if the machine has no room for the event logs.
 pub fn run(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
     let record = DataDir::in_memory(None)?;
-    let (plan, ended) = watchdog::watch(seed, || simulate(seed, left_out, record.path()));
+    let work = || simulate(seed, left_out, record.path());
+    let (plan, ended) = watchdog::watch(seed, left_out, record.path(), work);
     examine(plan, ended, record.path())
 }
 

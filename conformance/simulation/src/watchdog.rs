@@ -1,8 +1,10 @@
 //! Ends the process if a seed hangs. Simulated time passes only while all tasks wait, so no simulated timeout
 //! can stop a task that spins.
 
-use crate::plan::Seed;
+use crate::plan::{LeftOut, Seed};
+use crate::story::command_for;
 use katakv_model_lib::process::terminal::note;
+use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 use std::{process, thread};
@@ -10,12 +12,14 @@ use std::{process, thread};
 /// The longest seeds take a few seconds of real time.
 const SECONDS_MAX: u32 = 600;
 
-/// Runs `work`, which simulates `seed`. If `work` hangs, the process names the seed and exits with code 1.
-pub fn watch<T>(seed: &Seed, work: impl FnOnce() -> T) -> T {
+/// Runs `work`, which simulates `seed` and writes event logs to `record`. If `work` hangs, the process names
+/// the seed and exits with code 1.
+pub fn watch<T>(seed: &Seed, left_out: &LeftOut, record: &Path, work: impl FnOnce() -> T) -> T {
     with_alarm(Duration::from_secs(1), work, || {
+        let (command, record) = (command_for(seed, left_out), record.display());
         note(format_args!(
             "error: seed {seed} has not ended after {SECONDS_MAX} s, probably because a task spins. \
-             To find the task, run `katakv-conformance simulate --seed {seed}` in a debugger"
+             To find the task, run `{command}` in a debugger. The event logs are kept in {record}"
         ));
         process::exit(1)
     })

@@ -167,7 +167,7 @@ pub struct SeedSelection {
     /// Every seed is a bootstrap: nodes first start at different times, and lose disks. Otherwise one in eight is.
     #[arg(long, conflicts_with_all = ["seed", "lasting", "years"])]
     pub bootstraps: bool,
-    /// Only this one, and tell what happens.
+    /// Only this one, and tell what happens. L17, Y17 and B17 are seed 17 with --lasting, --years and --bootstraps.
     #[arg(long, conflicts_with_all = ["seeds", "first", "shard"])]
     pub seed: Option<Seed>,
     /// Draw that one, too.
@@ -177,6 +177,7 @@ pub struct SeedSelection {
     #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED, conflicts_with = "seed")]
     pub scopes: Vec<Scope>,
     /// Leave out a kind of fault, or of one seed a fault or a chapter (3) or a client (c4). Separate several by commas.
+    /// A part that the seed does not have changes nothing.
     #[arg(long, value_name = "PART", value_delimiter = ',')]
     pub without: Vec<Part>,
 }
