@@ -41,7 +41,7 @@ impl Avoided {
 
 impl Cluster {
     /// Records that this process has failed to reach `node`, which its peers do reach. The node is asked for
-    /// its status without a pause if the failure is its first, or if it has another address to try.
+    /// its status immediately if the failure is its first, or if it has another address to try.
     pub(super) fn note_out_of_reach(&self, node: NodeId) {
         let has_other_address = self.routes.addresses(node).len() > 1;
         let mut avoided = self.avoided.0.lock();

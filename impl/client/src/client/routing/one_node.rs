@@ -174,7 +174,10 @@ impl Cluster {
     where
         F: Future<Output = Result<T, AttemptError>>,
     {
-        for _ in 1..self.routes.addresses(node).len() {
+        // The address in use may no longer be a known one, if the list has been corrected since.
+        let (in_use, mut others) = (self.endpoint(node)?, self.routes.addresses(node));
+        others.retain(|address| address != in_use.address());
+        for _ in others {
             match ask().await {
                 Err(AttemptError::Failed(CallError::Unreachable(_))) => {}
                 answer => return answer,

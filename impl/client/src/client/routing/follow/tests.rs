@@ -172,3 +172,15 @@ async fn a_refused_promise_has_changed_nothing_only_if_it_was_the_first() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_node_is_found_although_the_address_in_use_is_no_longer_known() {
+    let (cluster, node) = (behind(3).await, NodeId(2));
+    let obsolete = Address::from(SocketAddr::from(([127, 0, 0, 1], 1)));
+    cluster.routes.found.lock().insert(node, obsolete.clone());
+    cluster.routes.missed(node, &cluster.endpoint(node).unwrap());
+    assert_eq!(cluster.endpoint(node).unwrap().address(), &obsolete);
+    cluster.routes.found.lock().clear();
+    let within = Timeout::of(Duration::from_secs(60));
+    assert_eq!(cluster.ask_for_layout(node, None, within).await, Ok(()));
+}
