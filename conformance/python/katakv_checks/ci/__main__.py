@@ -2,7 +2,7 @@
 call for, and one of the others in turn. If it cannot tell what has changed, it runs all of them. An optional part
 starts only if twice its estimate fits into the run's 83 minutes. Parts that you name, and `--all`, always start. A part
 that reaches that limit, or takes ten times its estimate, has failed. The first optional part of a run, which changes with
-each commit, starts if its estimate fits once. If the limit then stops it, the table says that it was not run."""
+each commit, starts if its estimate fits once. If the limit stops it before twice its estimate, it is "cut off"."""
 
 import argparse
 import math

@@ -123,7 +123,7 @@ class Run:
                 if self.is_stopped:
                     return
                 if code is None and has_no_margin and not result.why:
-                    result.verdict, result.lacks_time = "not run", True
+                    result.verdict, result.lacks_time, result.seconds = "cut off", True, time.monotonic() - began
                     result.why = f"the run's time ended before twice its estimate: run `.ci/run {part.name}`"
                     return
                 if code is None:

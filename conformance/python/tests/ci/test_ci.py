@@ -166,7 +166,7 @@ def test_the_first_optional_part_and_what_it_needs_start_without_a_margin(tmp_pa
     assert verdicts(run) == {"needed": "passed", "first": "passed", "second": "not run"}
 
 
-@pytest.mark.parametrize(("limit", "verdict"), [(0, "not run"), (1000, "FAILED")])
+@pytest.mark.parametrize(("limit", "verdict"), [(0, "cut off"), (1000, "FAILED")])
 def test_the_first_optional_part_is_excused_only_if_it_had_no_time(tmp_path, limit, verdict):
     part = Part("first", "", "waiting", ("sleep 600",), paths=".", seconds=0.01)
     run = Run([part], {}, tmp_path, limit)
