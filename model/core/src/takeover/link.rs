@@ -6,8 +6,8 @@
 use super::Obstacle;
 use std::collections::VecDeque;
 
-/// A round trip counts as a stall if it takes this much longer than one of the last [`COMPARED`]. The value is
-/// below Linux's 200 ms retransmission timeout, so a lost packet shows as a stall.
+/// A round trip counts as a stall if it takes this much longer than one of the last [`COMPARED`] round trips.
+/// The value is below Linux's 200 ms retransmission timeout, so a lost packet shows as a stall.
 const STALL_MS: u64 = 150;
 /// A lasting rise in latency, as after a change of route, counts as at most this many stalls. That is fewer
 /// than [`STALLS`], so a link that has only become slower does not look lossy.

@@ -130,7 +130,7 @@ pub(super) struct World<'a> {
     pub(super) language: &'a dyn Language,
     /// The user's conditions, and the claim if that is an invariant.
     pub(super) own: Own,
-    /// The system without those conditions.
+    /// The system without the conditions in `own`.
     pub(super) plain: System,
 }
 

@@ -26,7 +26,7 @@ const HEADS: i32 = 18;
 pub(crate) struct Sight<'a> {
     /// The number of the selected step. Later ones are pale.
     pub(crate) now: usize,
-    /// The steps that can follow that one. See [`SentMessage::delivery`].
+    /// The steps that can follow the selected step. See [`SentMessage::delivery`].
     pub(crate) next: &'a [String],
     /// In pixels.
     pub(crate) width: i32,
