@@ -2,7 +2,7 @@
 
 use super::cluster::name;
 use super::history::Operation;
-use super::plan::{LeftOut, Seed, describe};
+use super::plan::{LeftOut, describe};
 use super::run::Run;
 use std::fmt::Write;
 use std::time::Duration;
@@ -89,15 +89,5 @@ pub fn story(run: &Run, left_out: &LeftOut) -> String {
 
 /// The command that runs it again.
 pub fn command(run: &Run, left_out: &LeftOut) -> String {
-    command_for(&run.plan.seed, left_out)
-}
-
-/// The command that runs `seed`.
-pub(crate) fn command_for(seed: &Seed, left_out: &LeftOut) -> String {
-    let mut command = format!("katakv-conformance simulate --seed {seed}");
-    if !left_out.is_empty() {
-        let parts: Vec<String> = left_out.iter().map(ToString::to_string).collect();
-        let _ = write!(command, " --without {}", parts.join(","));
-    }
-    command
+    run.plan.seed.command(left_out)
 }

@@ -2,7 +2,6 @@
 //! can stop a task that spins.
 
 use crate::plan::{LeftOut, Seed};
-use crate::story::command_for;
 use katakv_model_lib::process::terminal::note;
 use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -16,7 +15,7 @@ const SECONDS_MAX: u32 = 600;
 /// the seed and exits with code 1.
 pub fn watch<T>(seed: &Seed, left_out: &LeftOut, record: &Path, work: impl FnOnce() -> T) -> T {
     with_alarm(Duration::from_secs(1), work, || {
-        let (command, record) = (command_for(seed, left_out), record.display());
+        let (command, record) = (seed.command(left_out), record.display());
         note(format_args!(
             "error: seed {seed} has not ended after {SECONDS_MAX} s, probably because a task spins. \
              To find the task, run `{command}` in a debugger. The event logs are kept in {record}"

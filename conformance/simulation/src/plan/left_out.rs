@@ -1,6 +1,7 @@
 //! What can be left out of a run: so a failing one becomes short enough to understand.
 
 use super::fault::{Fault, FaultKind};
+use super::seed::Seed;
 use clap::ValueEnum;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -18,6 +19,18 @@ pub enum Part {
 
 /// What is left out.
 pub type LeftOut = BTreeSet<Part>;
+
+impl Seed {
+    /// The command that runs this seed without the parts that are `left_out`.
+    pub(crate) fn command(&self, left_out: &LeftOut) -> String {
+        let command = format!("katakv-conformance simulate --seed {self}");
+        if left_out.is_empty() {
+            return command;
+        }
+        let parts: Vec<String> = left_out.iter().map(ToString::to_string).collect();
+        format!("{command} --without {}", parts.join(","))
+    }
+}
 
 /// The text names no part of a run.
 #[derive(Debug, thiserror::Error)]
