@@ -6,7 +6,7 @@ use katakv_client::client::Cluster;
 use katakv_common::Address;
 use katakv_common::placement::{LISTING, Layout};
 use katakv_common::wire::{LayoutChange, UpgradeReply};
-use katakv_core::{NodeId, Refusal};
+use katakv_core::{Epoch, NodeId, Refusal};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -37,7 +37,9 @@ pub async fn find_peers(cluster: Cluster, health: Arc<Health>) {
 /// probes itself: without hairpin NAT, an address that works for all others fails for its owner.
 pub async fn correct_list(own: NodeId, configured: Vec<Address>, cluster: Cluster, inbox: Inbox) {
     let correct = |found| inbox.change_layout(LISTING, LayoutChange::Correct(found));
-    let mut corrected = Vec::new();
+    // A follower corrects the leader's address at most once in each epoch. Otherwise two followers with
+    // different configurations could undo each other's corrections forever.
+    let mut corrected_in = None;
     for round in (0..u32::MAX).cycle() {
         cluster
             .known
@@ -56,11 +58,13 @@ pub async fn correct_list(own: NodeId, configured: Vec<Address>, cluster: Cluste
                 let _ = correct(without_conflicts(found, &layout)).await;
             }
             Ok(Err(UpgradeReply::Refused(Refusal::NotLeader { leader: Some(leader) }))) => {
-                if let Some(difference) = leaders_difference(differences, leader, &corrected)
-                    && let Some(found) = probe(&cluster, &difference).await
+                if let Some(difference) = differences.iter().find(|difference| difference.node == leader)
+                    && let Some(epoch) = listing_epoch(&inbox).await
+                    && corrected_in != Some(epoch)
+                    && let Some(found) = probe(&cluster, difference).await
                     && let Ok(_) = cluster.change_layout(LayoutChange::Correct(vec![found])).await
                 {
-                    corrected.push(difference);
+                    corrected_in = Some(epoch);
                 }
             }
             _ => {}
@@ -74,7 +78,6 @@ pub async fn correct_list(own: NodeId, configured: Vec<Address>, cluster: Cluste
 }
 
 /// A node whose configured address might replace its listed one.
-#[derive(PartialEq)]
 struct Difference {
     node: NodeId,
     configured: Address,
@@ -96,16 +99,11 @@ fn differences(configured: &[Address], layout: &Layout) -> Vec<Difference> {
     layout.list().present().filter_map(difference).collect()
 }
 
-/// The difference that a follower probes: the leader's, unless the follower has `corrected` the same one
-/// before. Otherwise two followers with different configurations could undo each other's corrections forever.
-fn leaders_difference(
-    differences: Vec<Difference>,
-    leader: NodeId,
-    corrected: &[Difference],
-) -> Option<Difference> {
-    differences
-        .into_iter()
-        .find(|difference| difference.node == leader && !corrected.contains(difference))
+/// The epoch of this node's replica of the list's partition.
+async fn listing_epoch(inbox: &Inbox) -> Option<Epoch> {
+    let reports = inbox.reports().await?;
+    let own = reports.iter().find(|report| report.status.partition == LISTING)?;
+    Some(own.status.epoch)
 }
 
 /// Returns the node and its configured address, if the node answers only there.
@@ -156,19 +154,6 @@ fn without_conflicts(mut found: Vec<(NodeId, Address)>, layout: &Layout) -> Vec<
 mod tests {
     use super::*;
     use katakv_common::placement::{Nodes, Placement};
-
-    #[test]
-    fn a_follower_makes_each_correction_of_the_leader_only_once() {
-        let at = |port| Address::Name("db".into(), port);
-        let next = |listed, corrected: &[Difference]| {
-            let layout = Layout::of(&Nodes::new([1, listed, 3].map(at).into(), None).unwrap());
-            leaders_difference(differences(&[4, 5, 6].map(at), &layout), NodeId(1), corrected)
-        };
-        let corrected = [next(2, &[]).unwrap()];
-        assert_eq!(corrected[0].configured, at(5));
-        assert!(next(2, &corrected).is_none());
-        assert!(next(7, &corrected).is_some());
-    }
 
     #[test]
     fn the_leader_corrects_its_own_address_only_if_another_node_has_taken_it() {

@@ -5,6 +5,7 @@ use super::chapters;
 use super::world::{Lived, SECOND, World};
 use crate::plan::{FaultKind, LeftOut, Plan, Seed};
 use katakv_common::placement::LISTING;
+use katakv_common::wire::LayoutChange;
 use katakv_core::{NodeId, REPLICAS};
 use katakv_server::ops::layout::Command;
 use std::net::SocketAddr;
@@ -62,10 +63,11 @@ fn the_list_follows_when_all_addresses_change() {
 }
 
 #[test]
-fn either_follower_corrects_the_address_of_the_leader() {
-    for follower in [1, 2].map(NodeId) {
+fn either_follower_corrects_the_address_of_the_leader_once_in_each_epoch() {
+    for [follower, other] in [[1, 2], [2, 1]].map(|nodes| nodes.map(NodeId)) {
         with_cluster(0, REPLICAS, |world| {
             let leader = NodeId(0);
+            let old = world.nodes[&leader].address.into();
             change_port(world, leader);
             for node in world.members().into_iter().rev() {
                 restart(world, node)?;
@@ -75,6 +77,19 @@ fn either_follower_corrects_the_address_of_the_leader() {
             configure(world, leader);
             restart(world, follower)?;
             assert!(is_listed_correctly(world, leader)?, "by {follower}");
+
+            // Undo the correction, as a follower with another configuration might.
+            let undo = LayoutChange::Correct(vec![(leader, old)]);
+            world
+                .ask_all_nodes(async |client| client.change_layout(undo).await)?
+                .unwrap();
+            world.wait(2 * SECOND)?;
+            assert!(!is_listed_correctly(world, leader)?, "the list flaps");
+
+            world.make_leader(other, LISTING)?;
+            world.make_leader(leader, LISTING)?;
+            world.wait(2 * SECOND)?;
+            assert!(is_listed_correctly(world, leader)?, "in a later epoch");
             Ok(())
         });
     }
