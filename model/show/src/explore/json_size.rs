@@ -15,3 +15,14 @@ pub(super) fn nested_values(json: &str) -> usize {
     }
     count
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn items_count_at_every_depth_but_not_inside_strings() {
+        assert_eq!(nested_values(r#"{"a": [1, 2], "b": {}}"#), 5);
+        assert_eq!(nested_values(r#"["[{,", "\",,,"]"#), 2);
+    }
+}
