@@ -17,7 +17,6 @@ fn with_cluster(seed: u64, nodes: usize, test: impl FnOnce(&mut World<'_>) -> Li
     let mut plan = Plan::new(&Seed::new(seed).years(), &LeftOut::new());
     // After a leadership transfer, the next leader would correct the address of the first.
     plan.balance_after = None;
-    plan.clients.clear();
     let record = tempfile::tempdir().unwrap();
     let mut world = World::new(&mut plan, record.path(), nodes);
     world.disable_hairpin();
