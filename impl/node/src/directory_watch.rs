@@ -4,6 +4,7 @@
 //! survive that, and vouch for the old log beside it. So a node replaces `origin` when it starts, when it stops, and at
 //! intervals while it writes its log. A restored `origin` then names a file that no longer exists.
 
+use crate::dir_lock::DirWriter;
 use crate::driver::{OpenError, origin, survey};
 use katakv_platform::blocking;
 use std::path::PathBuf;
@@ -20,16 +21,18 @@ const LOOKS_UNTIL_RENEWAL: u64 = 5;
 pub(crate) struct DirectoryWatch {
     /// `None` if the directory has no valid `origin`. A program that embeds a node need not use one.
     dir: Option<PathBuf>,
+    writer: DirWriter,
     has_written: AtomicBool,
 }
 
 impl DirectoryWatch {
     /// The node has started from `dir`, which has replaced `origin`. This blocks.
-    pub(crate) fn begin(dir: PathBuf) -> DirectoryWatch {
+    pub(crate) fn begin(dir: PathBuf, writer: DirWriter) -> DirectoryWatch {
         DirectoryWatch {
             dir: origin::is_marked(&dir)
                 .is_ok_and(|is_marked| is_marked)
                 .then_some(dir),
+            writer,
             has_written: AtomicBool::new(false),
         }
     }
@@ -61,10 +64,13 @@ impl DirectoryWatch {
 
     /// Replaces `origin` if the log has changed since the last time.
     pub(crate) async fn renew_if_written(&self) {
-        if let Some(dir) = self.dir.clone()
-            && self.has_written.swap(false, Ordering::Relaxed)
-        {
-            blocking(move || origin::renew(&dir)).await;
+        if self.dir.is_some() && self.has_written.swap(false, Ordering::Relaxed) {
+            // `renew` logs its own errors, and a node that has stopped has nothing to renew.
+            let renewed = self.writer.write(|dir| {
+                origin::renew(dir);
+                Ok(())
+            });
+            let _ = renewed.await;
         }
     }
 }
@@ -73,6 +79,7 @@ impl DirectoryWatch {
 mod tests {
     use super::*;
     use crate::config::ServerConfig;
+    use crate::dir_lock::DirLock;
     use crate::driver::Driver;
     use katakv_common::wire::ClusterId;
     use katakv_core::NodeId;
@@ -99,7 +106,7 @@ mod tests {
         ] {
             let dir = tempfile::tempdir().unwrap();
             init(dir.path());
-            let watch = DirectoryWatch::begin(dir.path().to_owned());
+            let watch = DirectoryWatch::begin(dir.path().to_owned(), DirWriter::default());
             fs::remove_file(dir.path().join(name)).unwrap();
             let lost = timeout(2 * LOOKS_EVERY, watch.run()).await.expect(name);
             assert!(lost.needs_rebuild() && lost.to_string().contains(name), "{lost}");
@@ -121,7 +128,8 @@ mod tests {
         init(dir.path());
         let before_the_start = fs::read(&file).unwrap();
         origin::renew(dir.path());
-        let watch = DirectoryWatch::begin(dir.path().to_owned());
+        let lock = DirLock::of(dir.path());
+        let watch = DirectoryWatch::begin(dir.path().to_owned(), lock.writer());
         assert!(!passes(&before_the_start));
 
         let while_it_runs = fs::read(&file).unwrap();
@@ -146,9 +154,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_node_notices_that_its_directory_was_deleted() {
         let dir = tempfile::tempdir().unwrap();
-        let unmarked = DirectoryWatch::begin(dir.path().to_owned());
+        let unmarked = DirectoryWatch::begin(dir.path().to_owned(), DirWriter::default());
         origin::mark(dir.path()).unwrap();
-        let watch = DirectoryWatch::begin(dir.path().to_owned());
+        let watch = DirectoryWatch::begin(dir.path().to_owned(), DirWriter::default());
         dir.close().unwrap();
         let ended = timeout(2 * LOOKS_EVERY, watch.run()).await;
         assert!(matches!(ended, Ok(OpenError::MissingPart { .. })), "{ended:?}");

@@ -10,6 +10,7 @@
 //! - `health` knows whether this node and its peers can do their duty, and `peer_outlooks` whom the peers reach.
 //! - `peers` follows the layout of the cluster, `addresses` finds peers that have other ones, and `rates` limits how fast a partition moves.
 //! - `standing` knows how its cluster was founded, and stops partitions that meet another history.
+//! - `dir_lock` keeps the data directory locked until the node's last write has ended.
 //! - `directory_watch` keeps the data directory distinct from its copies, and notices if it is deleted.
 //! - `upgrade` has the version that the node uses.
 //! - `config`, `timing`, `bounds` and `disk_space` are its limits, `error` says why it ends.
@@ -20,6 +21,7 @@ pub mod addresses;
 pub mod bounds;
 pub mod config;
 pub mod dial;
+pub mod dir_lock;
 mod directory_watch;
 pub mod disk_space;
 pub mod error;

@@ -4,13 +4,13 @@
 //! changed, each connection begins with it. So news reaches a node that holds nothing, or that knows none of today's nodes.
 
 use super::config::ServerConfig;
+use super::dir_lock::DirWriter;
 use super::driver::layout_file;
 use super::peer_connection::PeerConnection;
 use katakv_client::client::Cluster;
 use katakv_common::placement::Layout;
 use katakv_core::{NodeId, Partition};
 use katakv_platform::Tasks;
-use katakv_platform::blocking;
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,6 +43,7 @@ impl Peers {
     pub async fn follow<F>(
         self,
         config: ServerConfig,
+        dir: DirWriter,
         cluster: Cluster,
         connect: impl Fn(Arc<PeerConnection>) -> F,
         forget: impl Fn(NodeId),
@@ -68,9 +69,10 @@ impl Peers {
                 forget(peer);
             }
             if std::mem::replace(&mut saved, layout.clone()) != layout {
-                let (dir, placement) = (config.data.clone(), config.nodes.placement);
+                let placement = config.nodes.placement;
+                let written = dir.write(move |dir| layout_file::write(dir, placement, layout));
                 // The peers have it, too. The next change tries again.
-                if let Err(error) = blocking(move || layout_file::write(&dir, placement, layout)).await {
+                if let Err(error) = written.await {
                     tracing::warn!(%error, "cannot keep the layout");
                 }
             }

@@ -1,13 +1,14 @@
 //! The version that this node uses. [`UpgradeState`] decides; this makes it durable, and asks the other nodes.
 
+use super::dir_lock::DirWriter;
 use super::driver::version_file;
 use katakv_client::client::Cluster;
 use katakv_common::wire::greeting::{Greeting, SPOKEN};
 use katakv_core::{UpgradeState, WireVersion};
-use katakv_platform::{Watched, blocking};
-use katakv_storage::wal::{Identity, WalError};
-use parking_lot::Mutex;
-use std::path::PathBuf;
+use katakv_platform::Watched;
+use katakv_storage::wal::Identity;
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,22 +20,19 @@ const ASK_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How far this node is in an upgrade.
 #[derive(Debug)]
 pub struct Upgrade {
-    dir: PathBuf,
+    dir: DirWriter,
     identity: Identity,
     /// What the disk has.
     state: Watched<UpgradeState>,
-    /// Locked from reading the state until the new one is there.
-    changing: Mutex<()>,
 }
 
 impl Upgrade {
     /// Of the node in `dir`, whose disk has `state`.
-    pub fn new(dir: PathBuf, identity: Identity, state: UpgradeState) -> Arc<Upgrade> {
+    pub fn new(dir: DirWriter, identity: Identity, state: UpgradeState) -> Arc<Upgrade> {
         Arc::new(Upgrade {
             dir,
             identity,
             state: Watched::new(state),
-            changing: Mutex::default(),
         })
     }
 
@@ -60,23 +58,22 @@ impl Upgrade {
     pub(crate) async fn change(
         self: &Arc<Self>,
         next: impl Fn(UpgradeState) -> UpgradeState + Send + 'static,
-    ) -> Result<(), WalError> {
+    ) -> io::Result<()> {
         if next(self.state()) == self.state() {
             return Ok(());
         }
         let upgrade = Arc::clone(self);
-        // All of it runs to its end, even if nobody waits for it any more.
-        blocking(move || {
-            let _one_at_a_time = upgrade.changing.lock();
+        // Writes run one at a time, so no other change comes between reading the state and replacing it.
+        let write = move |dir: &Path| {
             let state @ UpgradeState { promised, active } = next(upgrade.state());
-            version_file::write(&upgrade.dir, upgrade.identity, state)?;
+            version_file::write(dir, upgrade.identity, state).map_err(io::Error::other)?;
             upgrade
                 .state
                 .change(|known| std::mem::replace(known, state) != state);
             tracing::info!(%promised, %active, "the node's version has changed");
             Ok(())
-        })
-        .await
+        };
+        self.dir.write(write).await
     }
 
     /// Runs for ever. After each promise, it asks all nodes until the version is active.
@@ -105,19 +102,21 @@ impl Upgrade {
 impl Upgrade {
     /// A node at `version` that cannot change it.
     pub fn fixed_at(version: WireVersion) -> Arc<Upgrade> {
-        Upgrade::new("/dev/null".into(), Identity([0; 16]), UpgradeState::at(version))
+        Upgrade::new(DirWriter::default(), Identity([0; 16]), UpgradeState::at(version))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::dir_lock::DirLock;
     use katakv_common::wire::greeting::FIRST;
 
     #[tokio::test(start_paused = true)]
     async fn a_promise_is_known_only_when_it_is_on_the_disk_and_keeps_the_first_release_out() {
         let (dir, first) = (tempfile::tempdir().unwrap(), UpgradeState::at(FIRST));
-        let upgrade = Upgrade::new(dir.path().to_owned(), Identity([0; 16]), first);
+        let lock = DirLock::of(dir.path());
+        let upgrade = Upgrade::new(lock.writer(), Identity([0; 16]), first);
         let promise = |state: UpgradeState| state.promise(SPOKEN.newest);
         let states = || [upgrade.state(), version_file::read(dir.path()).unwrap()];
         assert!(upgrade.change(promise).await.is_err(), "there is no log to fence");

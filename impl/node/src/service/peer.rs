@@ -128,8 +128,7 @@ async fn meet(
     if standing.is_stranger(peer.id) {
         return Ok(());
     }
-    let adopted = shared.upgrade.change(move |state| state.adopt(peer.uses)).await;
-    adopted.map_err(io::Error::other)
+    shared.upgrade.change(move |state| state.adopt(peer.uses)).await
 }
 
 async fn read_frames(

@@ -5,6 +5,7 @@
 mod words;
 
 use crate::config::ServerConfig;
+use crate::dir_lock::DirWriter;
 use crate::driver::{Driver, founding_file};
 use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
@@ -14,12 +15,11 @@ use katakv_common::placement::KnownLayout;
 use katakv_common::wire::Introduction;
 use katakv_common::wire::greeting::BOOTSTRAPS;
 use katakv_core::{Bootstrap, Founding, Joined, NodeId, Origin, Partition};
-use katakv_platform::{Watched, blocking};
+use katakv_platform::Watched;
 use parking_lot::Mutex;
 use rand::Rng;
 use std::collections::BTreeMap;
 use std::io;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -45,7 +45,7 @@ pub struct Standing {
 #[derive(Debug)]
 struct Opened {
     own: NodeId,
-    dir: PathBuf,
+    dir: DirWriter,
     inbox: Inbox,
     peers: Peers,
     layout: KnownLayout,
@@ -59,6 +59,7 @@ impl Standing {
     pub(crate) fn open(
         &self,
         config: &ServerConfig,
+        dir: DirWriter,
         origin: Origin,
         (inbox, peers, layout): (Inbox, Peers, KnownLayout),
     ) {
@@ -70,7 +71,7 @@ impl Standing {
         let founding = Founding::new(origin, bootstrap);
         self.opened.get_or_init(|| Opened {
             own: config.id,
-            dir: config.data.clone(),
+            dir,
             inbox,
             peers,
             layout,
@@ -200,11 +201,13 @@ impl Standing {
             if next.origin() != before.origin() {
                 // First the version, so that no older program ever meets a committed founding.
                 if let (Origin::Committed { .. }, Some(upgrade)) = (next.origin(), standing.upgrade.get()) {
-                    let adopted = upgrade.change(|state| state.adopt(BOOTSTRAPS)).await;
-                    adopted.map_err(io::Error::other)?;
+                    upgrade.change(|state| state.adopt(BOOTSTRAPS)).await?;
                 }
-                let (dir, origin) = (opened.dir.clone(), next.origin().clone());
-                blocking(move || founding_file::write(&dir, &origin)).await?;
+                let origin = next.origin().clone();
+                opened
+                    .dir
+                    .write(move |dir| founding_file::write(dir, &origin))
+                    .await?;
             }
             standing.update(change);
             if before.origin().is_decided() != next.origin().is_decided() {

@@ -10,6 +10,7 @@ use super::scans::Scans;
 use super::timers::{Pace, Timers};
 use super::{Backpressure, Balance, LogSpans, PacedTimers, RepeatedAcks, Worker, scans};
 use crate::config::ServerConfig;
+use crate::dir_lock::{DirLock, DirWriter};
 use crate::directory_watch::DirectoryWatch;
 use crate::disk_space::DiskSpace;
 use crate::driver::{Driver, Output};
@@ -49,6 +50,7 @@ pub struct WorkerContext {
 pub(super) struct Opened {
     pub(super) workers: Vec<Worker>,
     wal: Arc<WalHandle>,
+    pub(super) lock: DirLock,
     directory: Arc<DirectoryWatch>,
     staging: Staging,
     active_transfers: Arc<ActiveTransfers>,
@@ -57,14 +59,15 @@ pub(super) struct Opened {
 }
 
 /// Runs one worker for each receiver of `events`. When one of them ends, for whatever reason, all do. The
-/// result is the first error. It sends to `has_opened` once the node has locked and read its data.
+/// result is the first error. It sends to `has_opened` once the node has locked and read its data, and returns
+/// only when the data directory is unlocked again.
 pub async fn run(
     config: ServerConfig,
     inbox: Inbox,
     events: Vec<UnboundedReceiver<Event>>,
     context: WorkerContext,
     snapshots: SnapshotQueues,
-    has_opened: oneshot::Sender<()>,
+    has_opened: oneshot::Sender<DirWriter>,
 ) -> Result<(), ServeError> {
     let peer_connections = context.peer_connections.clone();
     let opened = {
@@ -72,7 +75,7 @@ pub async fn run(
         blocking(move || open(config, &inbox, events, context)).await?
     };
     // A test may not wait for it.
-    let _ = has_opened.send(());
+    let _ = has_opened.send(opened.lock.writer());
     // Dropping the set ends these. They use the store, as the workers do.
     let mut helpers = JoinSet::new();
     helpers.spawn(scans::read(opened.scan_pages, inbox.clone()));
@@ -101,17 +104,23 @@ pub async fn run(
         }
     };
     helpers.shutdown().await;
-    // Syncs all appended records. The store has only entries that are in the log.
     let wal = Arc::into_inner(opened.wal).expect("the workers have ended");
+    let closed = close(wal, &opened.directory).await;
+    opened.lock.release().await;
+    closed.and(ran)
+}
+
+/// Syncs all appended records, and checks the directory a last time. The store has only entries that are in the log.
+async fn close(wal: WalHandle, directory: &DirectoryWatch) -> Result<(), ServeError> {
     // If the log did not accept records any more, it had failed before, and this is the reason.
     let synced = wal.shutdown().await;
     // Report a lost file first, since it is the likely cause of any other error.
-    if let Some(lost) = opened.directory.lost_file().await {
+    if let Some(lost) = directory.lost_file().await {
         return Err(lost.into());
     }
     synced?;
-    opened.directory.renew_if_written().await;
-    ran
+    directory.renew_if_written().await;
+    Ok(())
 }
 
 /// Waits until all workers have ended. Calls `stop` when one of them ends, or when a helper panics: without
@@ -161,9 +170,11 @@ pub(super) fn open(
     let count = inbox.workers();
     let mut outputs = Vec::new();
     let (driver, wal, origin) = Driver::start(&config.data, config.driver(), &mut outputs)?;
+    let lock = DirLock::new(config.data.clone(), wal.share_lock());
+    driver.stores().hold(lock.share());
     let links = (inbox.clone(), peer_connections.clone(), layout.clone());
-    health.standing.open(&config, origin, links);
-    let directory = Arc::new(DirectoryWatch::begin(config.data.clone()));
+    health.standing.open(&config, lock.writer(), origin, links);
+    let directory = Arc::new(DirectoryWatch::begin(config.data.clone(), lock.writer()));
     let incarnation = Incarnation(platform::rng().random());
     let usage = Arc::new(WalUsage::new(count, config.checkpoint_bytes, wal.bytes()));
     let mut recorder = match &config.record {
@@ -239,6 +250,7 @@ pub(super) fn open(
     Ok(Opened {
         workers: parts.enumerate().map(worker).collect(),
         wal,
+        lock,
         directory,
         staging,
         active_transfers,

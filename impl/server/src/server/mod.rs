@@ -79,7 +79,10 @@ use tokio::time::timeout;
 ///
 /// After `stop` the node transfers its leadership to other nodes, answers the requests in flight, sends
 /// `GoAway` to its clients, and syncs all records. Each step has a time limit, so the node also stops if its
-/// peers are away. If this future is dropped, the node ends as if it was killed.
+/// peers are away. It returns when its last write has ended, and the data directory is unlocked.
+///
+/// If this future is dropped, the node ends as if it was killed. The directory then stays locked until the writes
+/// in progress have ended.
 ///
 /// # Errors
 /// [`ServeError`], which says what to do.
@@ -217,12 +220,12 @@ async fn run(
         tasks.spawn(http::run(listener, http_state.clone()));
     }
     // Only then it connects: if it is started twice, the first process has the data, and must keep its connections.
-    if opened.await.is_err() {
+    let Ok(dir) = opened.await else {
         let ended = workers.join_next().await.expect("there is one task");
         return ended.map_err(|_| ServeError::Panicked)?;
-    }
+    };
     let state = version_file::read(&config.data)?;
-    let upgrade = Upgrade::new(config.data.clone(), config.driver().identity(), state);
+    let upgrade = Upgrade::new(dir.clone(), config.driver().identity(), state);
     tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));
     tasks.spawn(Arc::clone(&health.standing).start(Arc::clone(&upgrade)));
     tasks.spawn({
@@ -261,7 +264,7 @@ async fn run(
     let forget = move |peer| standing.forget(peer);
     let followed = peer_connections
         .clone()
-        .follow(config.clone(), cluster.clone(), connect, forget);
+        .follow(config.clone(), dir, cluster.clone(), connect, forget);
     let (is_removed, removed) = oneshot::channel();
     tasks.spawn(async move {
         followed.await;

@@ -64,7 +64,7 @@ pub use scan::ScanView;
 pub use snapshot::{Page, SnapshotCheck, StoreSnapshot};
 pub use staging::Staging;
 
-use crate::disk::{Depth, disk};
+use crate::disk::{Depth, Lock, disk};
 use crate::stopwatch::Stopwatch;
 use crate::wal::Identity;
 use engine::{Engine, Position};
@@ -126,6 +126,8 @@ struct Shared {
     gathering: Gathering,
     /// The last number that a generation got.
     last_generation: AtomicU64,
+    /// See [`Stores::hold`]. Fields drop in order, so this one must follow `engine`.
+    held: Mutex<Option<Lock>>,
 }
 
 impl Stores {
@@ -200,6 +202,7 @@ impl Stores {
             stopwatch: Arc::default(),
             gathering: Gathering::default(),
             last_generation: AtomicU64::new(last_generation),
+            held: Mutex::default(),
         });
         let mut stores = Stores {
             staging: Staging(Arc::clone(&shared)),
@@ -287,6 +290,13 @@ impl Stores {
     #[doc(hidden)]
     pub fn stopwatch(&self) -> Arc<Stopwatch> {
         Arc::clone(&self.shared.stopwatch)
+    }
+
+    /// Holds `lock` until the engine has closed its files. Snapshots and [`Staging`] keep the engine open
+    /// after `self` is dropped.
+    #[doc(hidden)]
+    pub fn hold(&self, lock: Lock) {
+        *self.shared.held.lock() = Some(lock);
     }
 
     /// The engine's failure, if it has failed.

@@ -56,6 +56,12 @@ impl Wal {
         Directory::open(dir)
     }
 
+    /// Returns a guard that keeps the log's directory locked, even after the log is closed.
+    #[doc(hidden)]
+    pub fn share_lock(&self) -> crate::disk::Lock {
+        Box::new(Arc::clone(&self.directory))
+    }
+
     /// The first half of [`Wal::open`]: reads the whole log and changes nothing. For a caller that has more
     /// to check before a torn tail is cut. The directory is locked from here on.
     ///

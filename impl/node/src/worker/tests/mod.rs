@@ -28,7 +28,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::sync::Semaphore;
-use tokio::time::advance;
+use tokio::time::{advance, timeout};
 
 const P: Partition = Partition(3);
 const FOLLOWERS: [NodeId; 2] = [NodeId(1), NodeId(2)];
@@ -38,6 +38,7 @@ const NEVER: Duration = Duration::from_secs(3600);
 struct SingleWorker {
     worker: Worker,
     scan_pages: UnboundedReceiver<scans::Page>,
+    lock: crate::dir_lock::DirLock,
     _data_dir: TempDir,
 }
 
@@ -73,6 +74,7 @@ impl SingleWorker {
         let mut single = SingleWorker {
             worker: opened.workers.remove(0),
             scan_pages: opened.scan_pages,
+            lock: opened.lock,
             _data_dir: data_dir,
         };
         single.lead(P).await;
@@ -224,4 +226,16 @@ fn reply(answer: &mut Answer) -> Option<Reply> {
         ClientReply::Partition(response) => Some(response.reply),
         other => panic!("{other:?}"),
     }
+}
+
+/// The blocking jobs of scans and snapshots keep the store open, so a restart would find the store locked.
+#[tokio::test(start_paused = true)]
+async fn a_node_has_stopped_only_when_no_job_uses_its_store() {
+    let single = SingleWorker::leading().await;
+    let job = single.worker.driver.stores().staging().clone();
+    drop(single.worker);
+    let mut released = std::pin::pin!(single.lock.release());
+    assert!(timeout(NEVER, &mut released).await.is_err());
+    drop(job);
+    assert!(timeout(NEVER, released).await.is_ok());
 }

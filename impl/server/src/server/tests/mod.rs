@@ -6,6 +6,7 @@ mod client;
 mod closing;
 mod compaction;
 mod connections;
+mod dir_lock;
 mod disk;
 mod failover;
 mod http;
