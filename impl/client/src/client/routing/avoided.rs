@@ -20,9 +20,13 @@ pub(super) enum Standing {
     Silent,
 }
 
-/// Each with the end of its pause.
 #[derive(Debug, Default)]
-pub(super) struct Avoided(Mutex<BTreeMap<NodeId, (Standing, Instant)>>);
+pub(super) struct Avoided {
+    /// The avoided nodes, each with the end of its pause.
+    nodes: Mutex<BTreeMap<NodeId, (Standing, Instant)>>,
+    /// When the latest status probe of each node began.
+    probed: Mutex<BTreeMap<NodeId, Instant>>,
+}
 
 impl Avoided {
     /// Keeps what became of a request to `node`.
@@ -31,20 +35,25 @@ impl Avoided {
             Some(AttemptError::Failed(_)) => Standing::Silent,
             Some(AttemptError::Refused(Refusal::Busy)) => Standing::HasRefused,
             _ => {
-                self.0.lock().remove(&node);
+                self.nodes.lock().remove(&node);
                 return;
             }
         };
-        self.0.lock().insert(node, (standing, Instant::now() + PAUSE));
+        self.nodes.lock().insert(node, (standing, Instant::now() + PAUSE));
     }
 }
 
 impl Cluster {
     /// Records that this process has failed to reach `node`, which its peers do reach. The node is asked for
     /// its status immediately if the failure is its first, or if it has another address to try.
-    pub(super) fn note_out_of_reach(&self, node: NodeId) {
+    ///
+    /// Many operations fail together. If a probe has begun since `failed_at`, its result counts for all of them.
+    pub(super) fn note_out_of_reach(&self, node: NodeId, failed_at: Instant) {
+        if self.avoided.probed.lock().get(&node) > Some(&failed_at) {
+            return;
+        }
         let has_other_address = self.routes.addresses(node).len() > 1;
-        let mut avoided = self.avoided.0.lock();
+        let mut avoided = self.avoided.nodes.lock();
         if has_other_address || !matches!(avoided.get(&node), Some((Standing::Silent, _))) {
             avoided.insert(node, (Standing::Silent, Instant::now()));
         }
@@ -52,7 +61,7 @@ impl Cluster {
 
     /// How soon `node` is asked. No read waits to find out whether a silent node is back.
     pub(super) fn standing(&self, node: NodeId) -> Standing {
-        let mut avoided = self.avoided.0.lock();
+        let mut avoided = self.avoided.nodes.lock();
         let Some((standing, until)) = avoided.get_mut(&node) else {
             return Standing::Good;
         };
@@ -60,6 +69,7 @@ impl Cluster {
             (standing, now) if now < *until => standing,
             (Standing::Silent, now) => {
                 *until = now + PAUSE;
+                self.avoided.probed.lock().insert(node, now);
                 let cluster = self.clone();
                 tokio::spawn(async move {
                     let status = cluster.status(node).await;
@@ -100,8 +110,8 @@ mod tests {
         let at = |port| std::net::SocketAddr::from(([127, 0, 0, 1], port));
         let (cluster, node) = (Cluster::new([at(1); 3], Default::default()), NodeId(1));
         let miss = || {
-            cluster.note_out_of_reach(node);
-            cluster.avoided.0.lock()[&node]
+            cluster.note_out_of_reach(node, Instant::now());
+            cluster.avoided.nodes.lock()[&node]
         };
         let first = Instant::now();
         for _ in 0..2 {
@@ -110,5 +120,22 @@ mod tests {
         }
         cluster.routes.found.lock().insert(node, at(2).into());
         assert_eq!(miss(), (Standing::Silent, Instant::now()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_probe_overrules_only_the_failures_before_it() {
+        let nodes = [std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3];
+        let (cluster, node) = (Cluster::new(nodes, Default::default()), NodeId(1));
+        let standing_after_failure = |at| {
+            cluster.note_out_of_reach(node, at);
+            cluster.standing(node)
+        };
+        let earlier = Instant::now();
+        tokio::time::advance(PAUSE).await;
+        assert_eq!(standing_after_failure(earlier), Standing::Silent);
+        // The probe succeeds.
+        cluster.avoided.note(node, None);
+        assert_eq!(standing_after_failure(earlier), Standing::Good);
+        assert_eq!(standing_after_failure(Instant::now()), Standing::Silent);
     }
 }

@@ -22,7 +22,8 @@ use katakv_common::connection::calls::CallError;
 use katakv_common::wire::{Error, Response, forward};
 use katakv_core::{Partition, Refusal, Reply, RequestBody};
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use tokio::time::Instant;
 
 impl Cluster {
     /// Has the leader of `partition` answer.
@@ -51,8 +52,8 @@ impl Cluster {
             search
         });
         let mut is_heard = false;
-        // The nodes that this process has just failed to reach.
-        let mut out_of_reach = BTreeSet::new();
+        // The nodes that this process has just failed to reach, each with the time of the failure.
+        let mut out_of_reach = BTreeMap::new();
         let wait_ms = forward::wait_ms(wait_ms, None);
         let mut attempts = Attempts::default();
         // What the attempts so far have left behind.
@@ -91,7 +92,7 @@ impl Cluster {
                 self.avoided.note(node, Some(&silence));
                 self.leaders.set(partition, None);
                 self.detours.forget(partition, node);
-                out_of_reach.insert(node);
+                out_of_reach.insert(node, Instant::now());
                 attempts.record(node, silence);
                 continue;
             }
@@ -135,7 +136,7 @@ impl Cluster {
             if let AttemptError::Failed(failure) = &error
                 && (!failure.maybe_applied() || backoff.silence_of(node) > SILENCE)
             {
-                out_of_reach.insert(node);
+                out_of_reach.insert(node, Instant::now());
             }
             match &error {
                 AttemptError::Refused(refusal) => {
@@ -148,9 +149,9 @@ impl Cluster {
                     }
                     if let Refusal::NotLeader { leader: Some(leader) } = *refusal
                         && via.is_none()
-                        && out_of_reach.contains(&leader)
+                        && let Some(failed_at) = out_of_reach.get(&leader)
                     {
-                        self.note_out_of_reach(leader);
+                        self.note_out_of_reach(leader, *failed_at);
                         self.detours.set(partition, leader, node);
                         search.ask_again(leader);
                     }
