@@ -83,11 +83,6 @@ pub fn story(run: &Run, left_out: &LeftOut) -> String {
     {
         let _ = writeln!(text, "{:>8.3} s  {event}", time.as_secs_f64());
     }
-    let _ = writeln!(text, "\nAgain: {}", command(run, left_out));
+    let _ = writeln!(text, "\nAgain: {}", run.plan.seed.command(left_out));
     text
-}
-
-/// The command that runs it again.
-pub fn command(run: &Run, left_out: &LeftOut) -> String {
-    run.plan.seed.command(left_out)
 }

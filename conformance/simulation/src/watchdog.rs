@@ -3,10 +3,10 @@
 
 use crate::plan::{LeftOut, Seed};
 use katakv_model_lib::process::terminal::note;
+use katakv_model_search::watchdog::poll_during;
 use std::path::Path;
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::process;
 use std::time::Duration;
-use std::{process, thread};
 
 /// The longest seeds take a few seconds of real time.
 const SECONDS_MAX: u32 = 600;
@@ -26,22 +26,19 @@ pub fn watch<T>(seed: &Seed, left_out: &LeftOut, record: &Path, work: impl FnOnc
 
 /// Runs `work`, and calls `alarm` on another thread if `work` outlasts [`SECONDS_MAX`] times `second`. The
 /// seconds are counted one by one, so that suspending the process sets off no alarm.
-fn with_alarm<T>(second: Duration, work: impl FnOnce() -> T, alarm: impl FnOnce() + Send) -> T {
-    let (working, done) = mpsc::channel::<()>();
-    thread::scope(|threads| {
-        threads.spawn(move || {
-            if (0..SECONDS_MAX).all(|_| done.recv_timeout(second) == Err(RecvTimeoutError::Timeout)) {
-                alarm();
-            }
-        });
-        let _working = working;
-        work()
+fn with_alarm<T>(second: Duration, work: impl FnOnce() -> T, mut alarm: impl FnMut() + Send) -> T {
+    let mut seconds_left = 1..SECONDS_MAX;
+    poll_during(second, work, || {
+        if seconds_left.next().is_none() {
+            alarm();
+        }
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::mpsc;
 
     #[test]
     fn the_alarm_rings_only_for_work_that_does_not_end() {

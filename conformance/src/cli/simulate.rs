@@ -12,7 +12,7 @@ use katakv_simulation::plan::{LeftOut, Seed};
 use katakv_simulation::run::{Run, run_twice};
 use katakv_simulation::search::{Findings, mixed, search, search_with};
 use katakv_simulation::shrink::{promise, shrink};
-use katakv_simulation::story::{command, story};
+use katakv_simulation::story::story;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -154,7 +154,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
                 "\nSeed {} fails, too: {}\n  {}",
                 run.plan.seed,
                 promise(&run),
-                command(&run, left_out)
+                run.plan.seed.command(left_out)
             );
         }
     }

@@ -111,17 +111,25 @@ pub fn is_exceeded(stop: &Stop, started: Instant) -> bool {
 
 /// Runs `work`. If it exceeds the time or the memory of `stop`, this says so of `what`, and ends the process with `code`.
 pub fn within<T>(stop: Stop, what: &str, code: u8, work: impl FnOnce() -> T) -> T {
-    let (started, (working, done)) = (Instant::now(), mpsc::channel::<()>());
+    let started = Instant::now();
+    poll_during(POLL, work, || {
+        if is_exceeded(&stop, started) {
+            let (seconds, mib) = (stop.seconds_max, memory_mib_max(&stop));
+            note(format_args!(
+                "error: {what} needs more than {seconds} s or {mib} MiB. Allow more, or split it"
+            ));
+            process::exit(code.into());
+        }
+    })
+}
+
+/// Runs `work`. Until it ends, another thread calls `poll` after each `interval`.
+pub fn poll_during<T>(interval: Duration, work: impl FnOnce() -> T, mut poll: impl FnMut() + Send) -> T {
+    let (working, done) = mpsc::channel::<()>();
     thread::scope(|threads| {
         threads.spawn(move || {
-            while done.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
-                if is_exceeded(&stop, started) {
-                    let (seconds, mib) = (stop.seconds_max, memory_mib_max(&stop));
-                    note(format_args!(
-                        "error: {what} needs more than {seconds} s or {mib} MiB. Allow more, or split it"
-                    ));
-                    process::exit(code.into());
-                }
+            while done.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+                poll();
             }
         });
         let _working = working;

@@ -22,7 +22,7 @@ pub type LeftOut = BTreeSet<Part>;
 
 impl Seed {
     /// The command that runs this seed without the parts that are `left_out`.
-    pub(crate) fn command(&self, left_out: &LeftOut) -> String {
+    pub fn command(&self, left_out: &LeftOut) -> String {
         let command = format!("katakv-conformance simulate --seed {self}");
         if left_out.is_empty() {
             return command;

@@ -8,9 +8,6 @@ use katakv_common::placement::LISTING;
 use katakv_common::wire::LayoutChange;
 use katakv_core::{NodeId, REPLICAS};
 use katakv_server::ops::layout::Command;
-use std::net::SocketAddr;
-
-const NEW_PORT: u16 = 4;
 
 /// Runs `test` on a new cluster.
 fn with_cluster(seed: u64, nodes: usize, test: impl FnOnce(&mut World<'_>) -> Lived) {
@@ -31,15 +28,6 @@ fn with_cluster(seed: u64, nodes: usize, test: impl FnOnce(&mut World<'_>) -> Li
 fn restart(world: &mut World<'_>, node: NodeId) -> Lived {
     world.without(node, FaultKind::Stop, |_| Ok(()))?;
     world.wait(2 * SECOND)
-}
-
-/// Gives `node` another port in `join`, and for its next start. `nodes` stays as it is.
-fn change_port(world: &mut World<'_>, node: NodeId) -> SocketAddr {
-    let changed = world.nodes.get_mut(&node).unwrap();
-    changed.address.set_port(NEW_PORT);
-    changed.is_told_address = true;
-    world.update_join();
-    world.nodes[&node].address
 }
 
 /// Corrects `nodes` for the processes that start from now on.
@@ -67,7 +55,7 @@ fn either_follower_corrects_the_address_of_the_leader_once_in_each_epoch() {
         with_cluster(0, REPLICAS, |world| {
             let leader = NodeId(0);
             let old = world.nodes[&leader].address.into();
-            change_port(world, leader);
+            chapters::next_address(world, leader, true);
             for node in world.members().into_iter().rev() {
                 restart(world, node)?;
             }
@@ -99,10 +87,11 @@ fn an_address_that_is_listed_for_a_stopped_node_blocks_no_other_correction() {
     with_cluster(0, 5, |world| {
         let [moved, blocked, stopped] = [2, 3, 4].map(NodeId);
         world.host(stopped).kill();
-        change_port(world, moved);
-        let (node, address, redis) = (stopped, change_port(world, blocked).into(), None);
+        chapters::next_address(world, moved, true);
+        chapters::next_address(world, blocked, true);
+        let (node, address, redis) = (stopped, world.nodes[&blocked].address.into(), None);
         world.run(&Command::Readdress { node, address, redis })?;
-        change_port(world, stopped);
+        chapters::next_address(world, stopped, true);
         for node in [moved, blocked, stopped] {
             configure(world, node);
         }

@@ -202,7 +202,7 @@ fn long_sleep(world: &mut World<'_>) -> Lived {
 }
 
 /// Gives `node` the next port of its machine, and returns the command that says so.
-fn next_address(world: &mut World<'_>, node: NodeId, is_told: bool) -> Command {
+pub(super) fn next_address(world: &mut World<'_>, node: NodeId, is_told: bool) -> Command {
     let changed = world.nodes.get_mut(&node).expect("it is a member");
     changed.address.set_port(changed.address.port() - 1);
     changed.is_told_address = is_told;
