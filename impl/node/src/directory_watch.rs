@@ -7,7 +7,8 @@
 use crate::dir_lock::DirWriter;
 use crate::driver::{OpenError, origin, survey};
 use katakv_platform::blocking;
-use std::path::PathBuf;
+use katakv_storage::disk::disk;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -21,6 +22,8 @@ const LOOKS_UNTIL_RENEWAL: u64 = 5;
 pub(crate) struct DirectoryWatch {
     /// `None` if the directory has no valid `origin`. A program that embeds a node need not use one.
     dir: Option<PathBuf>,
+    /// The inode of the log's directory. The node's lock keeps that directory open, so no other gets its number.
+    log_inode: Option<u64>,
     writer: DirWriter,
     has_written: AtomicBool,
 }
@@ -29,6 +32,7 @@ impl DirectoryWatch {
     /// The node has started from `dir`, which has replaced `origin`. This blocks.
     pub(crate) fn begin(dir: PathBuf, writer: DirWriter) -> DirectoryWatch {
         DirectoryWatch {
+            log_inode: inode(&dir.join("wal")),
             dir: origin::is_marked(&dir)
                 .is_ok_and(|is_marked| is_marked)
                 .then_some(dir),
@@ -56,10 +60,11 @@ impl DirectoryWatch {
         }
     }
 
-    /// Looks once whether a file is lost.
+    /// Looks once whether a file is lost, or another directory has taken the place of the node's own.
     pub(crate) async fn lost_file(&self) -> Option<OpenError> {
         let dir = self.dir.clone()?;
-        blocking(move || survey::lost_file(&dir)).await
+        let log_inode = self.log_inode;
+        blocking(move || survey::lost_file(&dir).or_else(|| replaced(dir.join("wal"), log_inode?))).await
     }
 
     /// Replaces `origin` if the log has changed since the last time.
@@ -75,6 +80,15 @@ impl DirectoryWatch {
     }
 }
 
+fn inode(path: &Path) -> Option<u64> {
+    Some(disk().metadata(path).ok()?.inode)
+}
+
+/// Returns an error if the path `part` now leads to another inode than the `original` one.
+fn replaced(part: PathBuf, original: u64) -> Option<OpenError> {
+    (inode(&part)? != original).then_some(OpenError::MissingPart { part })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -85,7 +99,6 @@ mod tests {
     use katakv_core::NodeId;
     use std::fs;
     use std::net::SocketAddr;
-    use std::path::Path;
     use tokio::time::timeout;
 
     const RENEWED_EVERY: Duration = LOOKS_EVERY.saturating_mul(LOOKS_UNTIL_RENEWAL as u32);
@@ -161,5 +174,21 @@ mod tests {
         let ended = timeout(2 * LOOKS_EVERY, watch.run()).await;
         assert!(matches!(ended, Ok(OpenError::MissingPart { .. })), "{ended:?}");
         assert!(timeout(RENEWED_EVERY, unmarked.run()).await.is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_notices_that_a_complete_directory_has_replaced_its_own() {
+        let parent = tempfile::tempdir().unwrap();
+        let dir = parent.path().join("data");
+        init(&dir);
+        let _lock = DirLock::of(&dir.join("wal"));
+        let watch = DirectoryWatch::begin(dir.clone(), DirWriter::default());
+        fs::remove_dir_all(&dir).unwrap();
+        init(&dir);
+        let lost = timeout(2 * LOOKS_EVERY, watch.run()).await.unwrap();
+        assert!(
+            lost.needs_rebuild() && lost.to_string().contains("data/wal"),
+            "{lost}"
+        );
     }
 }
