@@ -94,6 +94,8 @@ pub(crate) const FILES_MEASURED_EVERY: Duration = Duration::from_secs(2);
 pub const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long it then waits for its requests in flight, and for the clients to read the replies and close.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a node that has failed waits for its background writes. A hung write must not hide the error.
+pub(crate) const LAST_WRITES_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The largest `ServerConfig::workers`. With more than one for each partition, some would have nothing to
 /// do.

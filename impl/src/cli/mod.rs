@@ -245,14 +245,19 @@ fn block_on(threads: usize, command: impl Future<Output = Result<Code, CliError>
         .enable_all()
         .build();
     let runtime = runtime.map_err(|error| CliError::failed(format!("cannot start: {error}")))?;
-    runtime.block_on(async {
+    let ended = runtime.block_on(async {
         let reporting = Reporting::start()?;
         let code = command.await;
         if let Some(reporting) = reporting {
             reporting.finish().await;
         }
         code
-    })
+    });
+    // Dropping the runtime would wait for all blocking jobs, so a hung disk would keep the error from the user.
+    if ended.is_err() {
+        runtime.shutdown_timeout(Duration::from_secs(1));
+    }
+    ended
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use katakv_test_support::cli::{Cli, katakv, words};
 use katakv_test_support::nodes::signal;
 use katakv_test_support::redis_client::RedisClient;
 use std::fs;
+use std::process::Command;
 
 #[tokio::test]
 async fn a_server_goes_on_after_the_signals_of_log_rotation_and_stops_in_good_order_after_others() {
@@ -67,4 +68,27 @@ async fn init_on_a_lost_disk_makes_a_node_that_is_rebuilt() {
             true
         })
         .await;
+}
+
+#[tokio::test]
+async fn a_node_that_has_failed_exits_with_the_cause_although_a_write_hangs() {
+    let (mut nodes, node) = (settled().await, NodeId(0));
+    nodes.kill(node);
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let serve = nodes.command("serve --exit-with-parent", node);
+    let mut process = Child::start(katakv(&words(&serve)), log.path()).unwrap();
+    nodes.wait_for_voter(node).await;
+
+    // Opening a named pipe blocks while it has no reader.
+    let pipe = nodes.data(node).join("layout.unfinished");
+    assert!(Command::new("mkfifo").arg(pipe).status().unwrap().success());
+    nodes
+        .cli()
+        .run(&format!("node add {}", unused_address()), 0)
+        .await;
+    fs::remove_file(nodes.data(node).join("origin")).unwrap();
+    until("the node has exited", async || process.ended().is_some()).await;
+    let said = fs::read_to_string(&log).unwrap();
+    assert_eq!(process.ended().unwrap().code(), Some(7), "{said}");
+    assert!(said.contains("origin is missing"), "{said}");
 }

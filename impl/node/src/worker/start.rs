@@ -9,6 +9,7 @@ use super::requests::Requests;
 use super::scans::Scans;
 use super::timers::{Pace, Timers};
 use super::{Backpressure, Balance, LogSpans, PacedTimers, RepeatedAcks, Worker, scans};
+use crate::bounds;
 use crate::config::ServerConfig;
 use crate::dir_lock::{DirLock, DirWriter};
 use crate::directory_watch::DirectoryWatch;
@@ -34,7 +35,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 
 /// What the workers share with the rest of the server.
 pub struct WorkerContext {
@@ -59,8 +60,8 @@ pub(super) struct Opened {
 }
 
 /// Runs one worker for each receiver of `events`. When one of them ends, for whatever reason, all do. The
-/// result is the first error. It sends to `has_opened` once the node has locked and read its data, and returns
-/// only when the data directory is unlocked again.
+/// result is the first error. It sends to `has_opened` once the node has locked and read its data. After a
+/// graceful stop, it returns only when the data directory is unlocked again.
 pub async fn run(
     config: ServerConfig,
     inbox: Inbox,
@@ -104,22 +105,27 @@ pub async fn run(
         }
     };
     helpers.shutdown().await;
+    // Syncs all appended records. The store has only entries that are in the log.
     let wal = Arc::into_inner(opened.wal).expect("the workers have ended");
-    let closed = close(wal, &opened.directory).await;
-    opened.lock.release().await;
-    closed.and(ran)
-}
-
-/// Syncs all appended records, and checks the directory a last time. The store has only entries that are in the log.
-async fn close(wal: WalHandle, directory: &DirectoryWatch) -> Result<(), ServeError> {
     // If the log did not accept records any more, it had failed before, and this is the reason.
     let synced = wal.shutdown().await;
     // Report a lost file first, since it is the likely cause of any other error.
-    if let Some(lost) = directory.lost_file().await {
-        return Err(lost.into());
+    let closed = match opened.directory.lost_file().await {
+        Some(lost) => Err(lost.into()),
+        None => synced.map_err(ServeError::from),
+    };
+    let is_intact = closed.is_ok();
+    let last_writes = async {
+        if is_intact {
+            opened.directory.renew_if_written().await;
+        }
+        opened.lock.release().await;
+    };
+    if let Err(error) = closed.and(ran) {
+        let _ = timeout(bounds::LAST_WRITES_TIMEOUT, last_writes).await;
+        return Err(error);
     }
-    synced?;
-    directory.renew_if_written().await;
+    last_writes.await;
     Ok(())
 }
 

@@ -81,8 +81,8 @@ use tokio::time::timeout;
 /// `GoAway` to its clients, and syncs all records. Each step has a time limit, so the node also stops if its
 /// peers are away. It returns when its last write has ended, and the data directory is unlocked.
 ///
-/// If this future is dropped, the node ends as if it was killed. The directory then stays locked until the writes
-/// in progress have ended.
+/// If this future is dropped, the node ends as if it was killed. Then, and after an error, writes may still be in
+/// progress. The directory stays locked until they have ended.
 ///
 /// # Errors
 /// [`ServeError`], which says what to do.
