@@ -90,6 +90,8 @@ pub const MEMTABLE_BYTES_MAX: usize = Sizes::REAL.memtable_bytes_max;
 #[derive(Debug)]
 pub struct Stores {
     shared: Arc<Shared>,
+    /// Not a part of `shared`: its snapshots refer to `shared`, and that cycle would keep the store open forever.
+    pending: Arc<Pending>,
     staging: Staging,
     tasks: Vec<BackgroundTask>,
 }
@@ -115,7 +117,6 @@ struct Shared {
     memtable: Memtable,
     /// Locked during a flush.
     flushing: Mutex<()>,
-    pending: Pending,
     garbage: UnboundedSender<Garbage>,
     /// Whether [`Garbage::DeletedKeys`] waits for the garbage collector.
     deleted_keys_wait: AtomicBool,
@@ -195,7 +196,6 @@ impl Stores {
             engine,
             memtable: Memtable::new(bytes_max, &positions),
             flushing: Mutex::default(),
-            pending: Pending::default(),
             garbage,
             deleted_keys_wait: AtomicBool::new(false),
             has_removed_keys: AtomicBool::new(false),
@@ -204,9 +204,11 @@ impl Stores {
             last_generation: AtomicU64::new(last_generation),
             held: Mutex::default(),
         });
+        let pending = Arc::<Pending>::default();
         let mut stores = Stores {
             staging: Staging(Arc::clone(&shared)),
             shared: Arc::clone(&shared),
+            pending: Arc::clone(&pending),
             tasks: Vec::new(),
         };
         let flusher = flusher::run(Arc::clone(&shared));
@@ -216,7 +218,7 @@ impl Stores {
         let collector = BackgroundTask::spawn("store-gc", collector).map_err(StoreError::Thread)?;
         stores.tasks.push(collector);
         let open = |(partition, position): (Partition, Position)| {
-            PartitionStore::open(Arc::clone(&shared), partition, position)
+            PartitionStore::open(Arc::clone(&shared), Arc::clone(&pending), partition, position)
         };
         let partitions = Partition::all().zip(positions).map(open);
         Ok((stores, partitions.collect::<Result<_, _>>()?))
@@ -229,12 +231,12 @@ impl Stores {
 
     /// Returns the snapshot to which a replica's store has given this name, once.
     pub fn take_snapshot(&self, name: u64) -> Option<StoreSnapshot> {
-        self.shared.pending.take_snapshot(name)
+        self.pending.take_snapshot(name)
     }
 
     /// Returns the oldest view that the store of `partition` has made for a scan, once.
     pub fn take_view(&self, partition: Partition) -> Option<ScanView> {
-        self.shared.pending.take_view(partition)
+        self.pending.take_view(partition)
     }
 
     /// A snapshot of all that a partition has applied.

@@ -4,7 +4,7 @@ use super::engine::Position;
 use super::error::StoreError;
 use super::layout::{decode_value, decode_version};
 use super::recent_reads::RecentReads;
-use super::{Expected, ScanView, Shared, Staging, StoreSnapshot};
+use super::{Expected, Pending, ScanView, Shared, Staging, StoreSnapshot};
 use katakv_core::{
     Bytes, Change, ClientTable, ClientUpdate, Deadlines, Entry, EntryId, Partition, Scan, ScanPage,
     SnapshotData, Store, Versioned, bounded,
@@ -31,11 +31,13 @@ pub struct PartitionStore {
     clock_ms: u64,
     recent: RecentReads,
     shared: Arc<Shared>,
+    pending: Arc<Pending>,
 }
 
 impl PartitionStore {
     pub(super) fn open(
         shared: Arc<Shared>,
+        pending: Arc<Pending>,
         partition: Partition,
         position: Position,
     ) -> Result<PartitionStore, StoreError> {
@@ -47,6 +49,7 @@ impl PartitionStore {
             clock_ms: 0,
             recent: RecentReads::default(),
             shared,
+            pending,
         };
         store.load_metadata()?;
         Ok(store)
@@ -142,7 +145,7 @@ impl Store for PartitionStore {
     /// `scan.rs`.
     fn scan(&self, scan: &Scan) -> ScanPage {
         let view = ScanView::new(&self.shared, self.partition, scan.clone());
-        self.shared.pending.put_view(self.partition, view);
+        self.pending.put_view(self.partition, view);
         ScanPage::default()
     }
 
@@ -161,7 +164,7 @@ impl Store for PartitionStore {
     /// Returns the name by which the driver fetches the snapshot.
     fn snapshot(&self) -> SnapshotData {
         let snapshot = StoreSnapshot::newest(&self.shared, self.partition);
-        SnapshotData::Stored(self.shared.pending.put_snapshot(snapshot))
+        SnapshotData::Stored(self.pending.put_snapshot(snapshot))
     }
 
     /// The snapshot was staged as this generation, and is synced. That of a dismissed replica is a generation without rows.

@@ -1,6 +1,6 @@
-use super::{P, delete, get, id, open, put, runs};
+use super::{IDENTITY, P, delete, get, id, open, put, runs};
 use crate::store::snapshot::COPIED_CHANGES_MAX;
-use crate::store::{KEY_BYTES_MAX, PartitionStore, StoreError, StoreSnapshot};
+use crate::store::{KEY_BYTES_MAX, PartitionStore, StoreError, StoreSnapshot, Stores};
 use katakv_codec::Items;
 use katakv_core::{Bytes, Change, ClientUpdate, Scan, SnapshotData, Store};
 use katakv_platform::sizes;
@@ -283,4 +283,21 @@ fn a_snapshot_may_have_the_longest_key() {
         .staging()
         .put(P, stores.staging().begin(), &items_of(&items))
         .unwrap();
+}
+
+/// When a step fails, the driver does not fetch what the step has taken.
+#[test]
+fn a_store_closes_although_a_snapshot_and_a_scan_were_never_fetched() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let (stores, partitions) = open(&data_dir);
+    partitions[3].snapshot();
+    partitions[3].scan(&Scan {
+        prefix: "".into(),
+        after: None,
+        keys_max: 1,
+        bytes_max: 1,
+    });
+    drop((stores, partitions));
+    let reopened = Stores::open(&data_dir.path().join("store"), IDENTITY);
+    assert!(reopened.is_ok(), "{reopened:?}");
 }
