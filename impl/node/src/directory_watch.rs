@@ -50,14 +50,27 @@ impl DirectoryWatch {
     /// could still write to its open files, but would acknowledge writes that no restart can recover.
     pub(crate) async fn run(&self) -> OpenError {
         loop {
-            for _ in 0..LOOKS_UNTIL_RENEWAL {
-                tokio::time::sleep(LOOKS_EVERY).await;
-                if let Some(lost) = self.lost_file().await {
-                    return lost;
-                }
+            if let Some(lost) = self.look_repeatedly(LOOKS_UNTIL_RENEWAL).await {
+                return lost;
             }
-            self.renew_if_written().await;
+            // The renewal can hang, or wait behind another write that hangs, so the watch keeps looking.
+            tokio::select! {
+                biased;
+                () = self.renew_if_written() => {}
+                Some(lost) = self.look_repeatedly(u64::MAX) => return lost,
+            }
         }
+    }
+
+    /// Looks for a lost file up to `looks` times, with a pause before each look.
+    async fn look_repeatedly(&self, looks: u64) -> Option<OpenError> {
+        for _ in 0..looks {
+            tokio::time::sleep(LOOKS_EVERY).await;
+            if let Some(lost) = self.lost_file().await {
+                return Some(lost);
+            }
+        }
+        None
     }
 
     /// Looks once whether a file is lost, or another directory has taken the place of the node's own.
@@ -99,7 +112,10 @@ mod tests {
     use katakv_core::NodeId;
     use std::fs;
     use std::net::SocketAddr;
-    use tokio::time::timeout;
+    use std::pin::pin;
+    use std::sync::mpsc;
+    use tokio::sync::oneshot;
+    use tokio::time::{advance, resume, timeout};
 
     const RENEWED_EVERY: Duration = LOOKS_EVERY.saturating_mul(LOOKS_UNTIL_RENEWAL as u32);
 
@@ -162,6 +178,39 @@ mod tests {
         watch.note_write();
         watch.renew_if_written().await;
         assert!(!origin::is_marked(dir.path()).unwrap(), "a copy stays one");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_notices_a_lost_file_while_its_renewal_waits_behind_a_hung_write() {
+        let dir = tempfile::tempdir().unwrap();
+        init(dir.path());
+        let lock = DirLock::of(dir.path());
+        let (began, has_begun) = oneshot::channel();
+        let (_hangs_until_dropped, gate) = mpsc::channel::<()>();
+        let hang = move |_: &Path| {
+            began.send(()).unwrap();
+            gate.recv().map_err(std::io::Error::other)
+        };
+        let writer = lock.writer();
+        tokio::spawn(async move { writer.write(hang).await });
+        has_begun.await.unwrap();
+
+        let watch = DirectoryWatch::begin(dir.path().to_owned(), lock.writer());
+        watch.note_write();
+        let mut running = pin!(watch.run());
+        // The renewal clears the flag when it begins. While a thread blocks, the paused clock moves only by hand.
+        while watch.has_written.load(Ordering::Relaxed) {
+            tokio::select! {
+                lost = &mut running => panic!("nothing is lost yet: {lost}"),
+                () = advance(LOOKS_EVERY) => {}
+            }
+        }
+        fs::remove_file(dir.path().join("wal/newest")).unwrap();
+        advance(LOOKS_EVERY).await;
+        // The real clock only ends the test if the watch has stopped looking.
+        resume();
+        let lost = timeout(Duration::from_secs(60), running).await.unwrap();
+        assert!(lost.to_string().contains("wal/newest"), "{lost}");
     }
 
     #[tokio::test(start_paused = true)]

@@ -86,9 +86,10 @@ async fn a_node_that_has_failed_exits_with_the_cause_although_a_write_hangs() {
         .cli()
         .run(&format!("node add {}", unused_address()), 0)
         .await;
-    fs::remove_file(nodes.data(node).join("origin")).unwrap();
+    // The whole log goes, because a write in progress could put a single file back.
+    fs::rename(nodes.data(node).join("wal"), nodes.data(node).join("moved")).unwrap();
     until("the node has exited", async || process.ended().is_some()).await;
     let said = fs::read_to_string(&log).unwrap();
     assert_eq!(process.ended().unwrap().code(), Some(7), "{said}");
-    assert!(said.contains("origin is missing"), "{said}");
+    assert!(said.contains("wal/newest is missing"), "{said}");
 }
