@@ -81,6 +81,20 @@ impl DirLock {
         let lock = katakv_storage::disk::disk().lock(dir).unwrap().unwrap();
         DirLock::new(dir.to_owned(), lock)
     }
+
+    /// Begins a write that hangs until the returned guard is dropped. All later writes wait behind it.
+    pub(crate) async fn hang(&self) -> impl Sized + use<> {
+        let (began, has_begun) = oneshot::channel();
+        let (guard, gate) = oneshot::channel::<()>();
+        let write = move |_: &Path| {
+            began.send(()).unwrap();
+            gate.blocking_recv().map_err(io::Error::other)
+        };
+        let writer = self.writer();
+        tokio::spawn(async move { writer.write(write).await });
+        has_begun.await.unwrap();
+        guard
+    }
 }
 
 #[cfg(test)]

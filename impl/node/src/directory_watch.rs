@@ -113,8 +113,6 @@ mod tests {
     use std::fs;
     use std::net::SocketAddr;
     use std::pin::pin;
-    use std::sync::mpsc;
-    use tokio::sync::oneshot;
     use tokio::time::{advance, resume, timeout};
 
     const RENEWED_EVERY: Duration = LOOKS_EVERY.saturating_mul(LOOKS_UNTIL_RENEWAL as u32);
@@ -185,16 +183,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         init(dir.path());
         let lock = DirLock::of(dir.path());
-        let (began, has_begun) = oneshot::channel();
-        let (_hangs_until_dropped, gate) = mpsc::channel::<()>();
-        let hang = move |_: &Path| {
-            began.send(()).unwrap();
-            gate.recv().map_err(std::io::Error::other)
-        };
-        let writer = lock.writer();
-        tokio::spawn(async move { writer.write(hang).await });
-        has_begun.await.unwrap();
-
+        let _hung_write = lock.hang().await;
         let watch = DirectoryWatch::begin(dir.path().to_owned(), lock.writer());
         watch.note_write();
         let mut running = pin!(watch.run());

@@ -13,6 +13,7 @@ use katakv_core::{NodeId, Partition};
 use katakv_platform::Tasks;
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 
 /// See the module. Clones share them.
@@ -38,23 +39,48 @@ impl Peers {
         self.0.read().values().cloned().collect()
     }
 
-    /// Keeps the connections and the file `layout` as `cluster` knows the layout. `connect` runs one connection, and
-    /// `forget` gets each peer that is removed. Returns when this node is.
+    /// Keeps the connections and the file `layout` up to date with the layout that `cluster` knows. Returns when
+    /// this node has been removed.
+    ///
+    /// `saved` is the layout from before the workers started, which may since have recovered a later one from
+    /// the log. `connect` runs one connection, and `forget` gets each peer that is removed.
     pub async fn follow<F>(
         self,
         config: ServerConfig,
         dir: DirWriter,
+        saved: Layout,
         cluster: Cluster,
         connect: impl Fn(Arc<PeerConnection>) -> F,
         forget: impl Fn(NodeId),
     ) where
         F: Future<Output = ()> + Send + 'static,
     {
+        // The two loops are separate so that a hung write cannot keep the node from connecting to a new peer.
+        tokio::select! {
+            biased;
+            never = self.keep_connected(&config, &cluster, connect, forget) => match never {},
+            last = save_until_removed(&config, &cluster, dir, saved) => {
+                let next = after_removal(config.id, &last);
+                tracing::error!("this node was removed from its cluster, and stops. {next}");
+            }
+        }
+    }
+
+    /// Runs one connection to each peer, and tells the peers about each change of the layout.
+    async fn keep_connected<F>(
+        self,
+        config: &ServerConfig,
+        cluster: &Cluster,
+        connect: impl Fn(Arc<PeerConnection>) -> F,
+        forget: impl Fn(NodeId),
+    ) -> Infallible
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
         let mut tasks = Tasks::default();
-        let mut saved = cluster.layout();
         loop {
             let layout = cluster.layout();
-            let wanted = peers_of(&config, &layout);
+            let wanted = peers_of(config, &layout);
             for &peer in &wanted {
                 let new = || Arc::new(PeerConnection::new(peer));
                 let connection = Arc::clone(self.0.write().entry(peer).or_insert_with(new));
@@ -68,22 +94,31 @@ impl Peers {
                 self.0.write().remove(&peer);
                 forget(peer);
             }
-            if std::mem::replace(&mut saved, layout.clone()) != layout {
-                let placement = config.nodes.placement;
-                let written = dir.write(move |dir| layout_file::write(dir, placement, layout));
-                // The peers have it, too. The next change tries again.
-                if let Err(error) = written.await {
-                    tracing::warn!(%error, "cannot keep the layout");
-                }
-            }
-            if saved.is_removed(config.id) {
-                let next = after_removal(config.id, &saved);
-                return tracing::error!("this node was removed from its cluster, and stops. {next}");
-            }
-            let change = cluster.known.until(|layout| *layout != saved);
+            let change = cluster.known.until(|known| *known != layout);
             tasks.run_until(change).await;
         }
     }
+}
+
+/// Writes the file `layout` after each change. Returns the layout that removes this node, once its write has
+/// ended: the file then keeps the node from running again.
+async fn save_until_removed(
+    config: &ServerConfig,
+    cluster: &Cluster,
+    dir: DirWriter,
+    mut saved: Layout,
+) -> Layout {
+    while !saved.is_removed(config.id) {
+        cluster.known.until(|known| *known != saved).await;
+        saved = cluster.layout();
+        let (placement, layout) = (config.nodes.placement, saved.clone());
+        let written = dir.write(move |dir| layout_file::write(dir, placement, layout));
+        // The peers have the layout, too. The next change or the next start tries again.
+        if let Err(error) = written.await {
+            tracing::warn!(%error, "cannot keep the layout");
+        }
+    }
+    saved
 }
 
 /// The nodes to which the node of `config` connects.
@@ -99,5 +134,63 @@ pub fn after_removal(own: NodeId, layout: &Layout) -> String {
             own.0
         ),
         None => "Its data directory can be deleted".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dir_lock::DirLock;
+    use katakv_client::client::ClientOptions;
+    use katakv_common::wire::ClusterId;
+    use katakv_core::node_list::ListedNode;
+    use std::future::pending;
+    use std::net::SocketAddr;
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
+    #[tokio::test]
+    async fn a_node_connects_to_new_peers_while_a_write_hangs_and_saves_its_removal_before_it_stops() {
+        let dir = tempfile::tempdir().unwrap();
+        let address = |port| SocketAddr::from(([127, 0, 0, 1], port));
+        let config = ServerConfig::new(
+            ClusterId(1),
+            NodeId(0),
+            [1, 2, 3].map(address),
+            dir.path().to_owned(),
+        );
+        let cluster = Cluster::new(config.nodes.clone(), ClientOptions::default());
+        let (peers, lock) = (Peers::default(), DirLock::of(dir.path()));
+        let hung_write = lock.hang().await;
+        let mut layout = cluster.layout();
+        let following = peers.clone().follow(
+            config,
+            lock.writer(),
+            layout.clone(),
+            cluster.clone(),
+            |_| pending(),
+            |_| {},
+        );
+        let mut following = pin!(following);
+        let mut announce = |layout: &mut Layout| {
+            layout.imagine().version += 1;
+            cluster.known.merge(layout);
+            let context = &mut Context::from_waker(Waker::noop());
+            assert!(following.as_mut().poll(context).is_pending());
+        };
+
+        for added in 3..6 {
+            layout.imagine().nodes.push(ListedNode {
+                address: Some(address(u16::from(added) + 1).into()),
+                redis: None,
+            });
+            announce(&mut layout);
+            assert!(peers.get(NodeId(added)).is_some(), "no connection to n{added}");
+        }
+        layout.imagine().nodes[0].address = None;
+        announce(&mut layout);
+        drop(hung_write);
+        following.await;
+        assert_eq!(layout_file::read(dir.path()).unwrap().unwrap().layout, layout);
     }
 }

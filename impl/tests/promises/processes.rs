@@ -1,11 +1,11 @@
 //! What a server does about signals, its environment, and a disk that was lost.
 
-use crate::{settled, until, unused_address};
+use crate::{key_in, settled, until, unused_address};
 use katakv::wire::PartitionStatus;
 use katakv_core::{Membership, NodeId};
 use katakv_server::child::Child;
 use katakv_test_support::cli::{Cli, katakv, words};
-use katakv_test_support::nodes::signal;
+use katakv_test_support::nodes::{Nodes, signal};
 use katakv_test_support::redis_client::RedisClient;
 use std::fs;
 use std::process::Command;
@@ -70,14 +70,20 @@ async fn init_on_a_lost_disk_makes_a_node_that_is_rebuilt() {
         .await;
 }
 
-#[tokio::test]
-async fn a_node_that_has_failed_exits_with_the_cause_although_a_write_hangs() {
-    let (mut nodes, node) = (settled().await, NodeId(0));
+/// Restarts `node` as a process that the test controls. Returns the process and the file with its output.
+async fn restart_as_child(nodes: &mut Nodes, node: NodeId) -> (Child, tempfile::NamedTempFile) {
     nodes.kill(node);
     let log = tempfile::NamedTempFile::new().unwrap();
     let serve = nodes.command("serve --exit-with-parent", node);
-    let mut process = Child::start(katakv(&words(&serve)), log.path()).unwrap();
+    let process = Child::start(katakv(&words(&serve)), log.path()).unwrap();
     nodes.wait_for_voter(node).await;
+    (process, log)
+}
+
+#[tokio::test]
+async fn a_node_that_has_failed_exits_with_the_cause_although_a_write_hangs() {
+    let (mut nodes, node) = (settled().await, NodeId(0));
+    let (mut process, log) = restart_as_child(&mut nodes, node).await;
 
     // Opening a named pipe blocks while it has no reader.
     let pipe = nodes.data(node).join("layout.unfinished");
@@ -92,4 +98,28 @@ async fn a_node_that_has_failed_exits_with_the_cause_although_a_write_hangs() {
     let said = fs::read_to_string(&log).unwrap();
     assert_eq!(process.ended().unwrap().code(), Some(7), "{said}");
     assert!(said.contains("wal/newest is missing"), "{said}");
+}
+
+#[tokio::test]
+async fn a_node_that_could_not_save_the_layout_saves_it_at_its_next_start() {
+    let (mut nodes, node) = (settled().await, NodeId(0));
+    let (mut process, _log) = restart_as_child(&mut nodes, node).await;
+    let [file, obstacle] = ["layout", "layout.unfinished"].map(|name| nodes.data(node).join(name));
+    fs::create_dir(&obstacle).unwrap();
+    let add = format!("node add {}", unused_address());
+    nodes.cli().run(&add, 0).await;
+
+    // The node applies the change, which is in the log of p0, and flushes its store when it stops. So it
+    // recovers the new layout from its own disk, and no peer has news for it.
+    let later = nodes.put(&key_in(0), "later").await.at;
+    nodes
+        .wait_for(node, |all| all[0].applied.index >= later.index)
+        .await;
+    signal("-TERM", process.pid());
+    until("the node has exited", async || process.ended().is_some()).await;
+    assert!(!file.exists());
+
+    fs::remove_dir(&obstacle).unwrap();
+    nodes.restart(node);
+    until("the layout is saved", async || file.exists()).await;
 }

@@ -165,6 +165,7 @@ async fn run(
     // For the probes, forwarded requests and clients of Redis. What the node asks on its own account needs no role.
     let cluster = cluster.with_credentials(credentials.clone()).for_client(None);
     cluster.known.merge(&layout);
+    let saved = cluster.layout();
     listeners.push(Listener::InProcess(cluster.connect_in_process(config.id)));
     let disk_space = DiskSpace::of(&config.data, config.disk_reserve_bytes);
     let health = Arc::new(Health::new(peer_connections.clone(), Arc::clone(&disk_space)));
@@ -262,9 +263,10 @@ async fn run(
     }
     let standing = Arc::clone(&health.standing);
     let forget = move |peer| standing.forget(peer);
-    let followed = peer_connections
-        .clone()
-        .follow(config.clone(), dir, cluster.clone(), connect, forget);
+    let followed =
+        peer_connections
+            .clone()
+            .follow(config.clone(), dir, saved, cluster.clone(), connect, forget);
     let (is_removed, removed) = oneshot::channel();
     tasks.spawn(async move {
         followed.await;
