@@ -143,7 +143,6 @@ mod tests {
     use crate::dir_lock::DirLock;
     use katakv_client::client::ClientOptions;
     use katakv_common::wire::ClusterId;
-    use katakv_core::node_list::ListedNode;
     use std::future::pending;
     use std::net::SocketAddr;
     use std::pin::pin;
@@ -180,10 +179,8 @@ mod tests {
         };
 
         for added in 3..6 {
-            layout.imagine().nodes.push(ListedNode {
-                address: Some(address(u16::from(added) + 1).into()),
-                redis: None,
-            });
+            let at = address(u16::from(added) + 1);
+            layout.imagine().add(at.into(), None).unwrap();
             announce(&mut layout);
             assert!(peers.get(NodeId(added)).is_some(), "no connection to n{added}");
         }
