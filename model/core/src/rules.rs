@@ -134,14 +134,26 @@ pub trait Rules {
     /// - a vote, because a replica that forgets its vote votes again;
     /// - a vote request, because it names the end of the candidate's log, which a crash could still truncate.
     fn waits_for_sync(&self, message: &Message) -> bool {
-        matches!(
-            message,
+        match message {
             Message::Appended { .. }
-                | Message::LearnerAppended { .. }
-                | Message::Vote { .. }
-                | Message::VoteFor { .. }
-                | Message::RequestVote { .. }
-        )
+            | Message::LearnerAppended { .. }
+            | Message::Vote { .. }
+            | Message::VoteFor { .. }
+            | Message::RequestVote { .. } => true,
+            Message::PreVote { .. }
+            | Message::PreVoted { .. }
+            | Message::Append { .. }
+            | Message::Rejected { .. }
+            | Message::LearnerRejected { .. }
+            | Message::Snapshot { .. }
+            | Message::Confirm { .. }
+            | Message::Confirmed { .. }
+            | Message::TimeoutNow { .. }
+            | Message::Restarted { .. }
+            | Message::Promised { .. }
+            | Message::PromisedAmong { .. }
+            | Message::Dismissed { .. } => false,
+        }
     }
 
     /// Whether a follower has the entry before an append: the follower's entry at that index must be of the

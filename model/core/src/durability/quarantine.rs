@@ -93,11 +93,9 @@ pub(crate) fn missing_in(snapshot: &EpochHistory, log: &impl Log) -> Vec<Entry> 
 
 /// Puts those of the entries into quarantine that a client has asked for.
 pub(crate) fn quarantine(store: &mut impl Store, entries: impl IntoIterator<Item = Entry>) {
-    let is_operation = |entry: &Entry| {
-        !matches!(
-            entry.payload,
-            Payload::Barrier | Payload::Promote { .. } | Payload::Expire { .. } | Payload::Group(_)
-        )
+    let is_operation = |entry: &Entry| match entry.payload {
+        Payload::Op(_) | Payload::Transaction(_) | Payload::Idempotent(_) | Payload::Register { .. } => true,
+        Payload::Barrier | Payload::Promote { .. } | Payload::Expire { .. } | Payload::Group(_) => false,
     };
     let operations: Vec<Entry> = entries.into_iter().filter(is_operation).collect();
     if !operations.is_empty() {

@@ -86,7 +86,10 @@ impl Op {
 
     /// Whether only applying it shows what it does.
     pub(crate) fn is_decided_when_applied(&self) -> bool {
-        matches!(self, Op::Increment { .. } | Op::Extend { .. })
+        match self {
+            Op::Increment { .. } | Op::Extend { .. } => true,
+            Op::Put { .. } | Op::PutWithTtl { .. } | Op::Delete { .. } | Op::Replace { .. } => false,
+        }
     }
 
     /// How many bytes of keys and values it carries.
@@ -213,9 +216,9 @@ impl Payload {
         match self {
             Payload::Register { .. } => true,
             Payload::Op(op) => op.is_decided_when_applied(),
-            _ => self
-                .transaction()
-                .is_some_and(Transaction::is_decided_when_applied),
+            Payload::Transaction(transaction) => transaction.is_decided_when_applied(),
+            Payload::Idempotent(write) => write.transaction.is_decided_when_applied(),
+            Payload::Barrier | Payload::Promote { .. } | Payload::Expire { .. } | Payload::Group(_) => false,
         }
     }
 }

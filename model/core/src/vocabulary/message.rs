@@ -184,14 +184,26 @@ impl Message {
     /// §5.1). There are two exceptions. The questions and answers after a restart count in any epoch, because
     /// a restarted replica may be behind. `Dismissed` does, too, because a dismissed replica may be ahead.
     pub fn is_stale(&self, own: Epoch) -> bool {
-        let is_about_the_past = matches!(
-            self,
+        match self {
             Message::Restarted { .. }
-                | Message::Promised { .. }
-                | Message::PromisedAmong { .. }
-                | Message::Dismissed { .. }
-        );
-        self.epoch() < own && !is_about_the_past
+            | Message::Promised { .. }
+            | Message::PromisedAmong { .. }
+            | Message::Dismissed { .. } => false,
+            Message::PreVote { .. }
+            | Message::PreVoted { .. }
+            | Message::RequestVote { .. }
+            | Message::Vote { .. }
+            | Message::VoteFor { .. }
+            | Message::Append { .. }
+            | Message::Appended { .. }
+            | Message::Rejected { .. }
+            | Message::LearnerAppended { .. }
+            | Message::LearnerRejected { .. }
+            | Message::Snapshot { .. }
+            | Message::Confirm { .. }
+            | Message::Confirmed { .. }
+            | Message::TimeoutNow { .. } => self.epoch() < own,
+        }
     }
 }
 

@@ -37,7 +37,10 @@ pub enum Membership {
 impl Membership {
     /// Whether its votes and copies count.
     pub fn is_voter(self) -> bool {
-        !matches!(self, Membership::Learner { .. })
+        match self {
+            Membership::Original | Membership::Rebuilt { .. } => true,
+            Membership::Learner { .. } => false,
+        }
     }
 }
 

@@ -163,7 +163,12 @@ impl RequestBody {
             | RequestBody::Transact { level, .. }
             | RequestBody::Idempotent { level, .. } => Some(*level),
             RequestBody::Register => Some(AckLevel::Quorum),
-            _ => None,
+            RequestBody::Read { .. }
+            | RequestBody::Scan { .. }
+            | RequestBody::LinearizableRead { .. }
+            | RequestBody::StaleRead { .. }
+            | RequestBody::Fate { .. }
+            | RequestBody::AwaitLevel { .. } => None,
         }
     }
 
@@ -177,17 +182,34 @@ impl RequestBody {
 
     /// Whether only the leader can answer it.
     pub fn needs_leader(&self) -> bool {
-        let asks_leader = matches!(
-            self,
-            RequestBody::LinearizableRead { .. } | RequestBody::AwaitLevel { .. }
-        );
-        asks_leader || self.write_level().is_some()
+        match self {
+            RequestBody::Write { .. }
+            | RequestBody::Transact { .. }
+            | RequestBody::Idempotent { .. }
+            | RequestBody::Register
+            | RequestBody::LinearizableRead { .. }
+            | RequestBody::AwaitLevel { .. } => true,
+            RequestBody::Read { .. }
+            | RequestBody::Scan { .. }
+            | RequestBody::StaleRead { .. }
+            | RequestBody::Fate { .. } => false,
+        }
     }
 
     /// Whether it may be sent again when it is unknown whether it was executed. A write may not, unless it
     /// is idempotent: a second copy could overwrite what another client wrote in between.
     pub fn is_repeatable(&self) -> bool {
-        !matches!(self, RequestBody::Write { .. } | RequestBody::Transact { .. })
+        match self {
+            RequestBody::Write { .. } | RequestBody::Transact { .. } => false,
+            RequestBody::Idempotent { .. }
+            | RequestBody::Register
+            | RequestBody::Read { .. }
+            | RequestBody::Scan { .. }
+            | RequestBody::LinearizableRead { .. }
+            | RequestBody::StaleRead { .. }
+            | RequestBody::Fate { .. }
+            | RequestBody::AwaitLevel { .. } => true,
+        }
     }
 }
 

@@ -154,10 +154,13 @@ pub enum Outcome {
 impl Outcome {
     /// Whether the changes were made.
     pub fn is_done(self) -> bool {
-        matches!(
-            self,
-            Outcome::Done | Outcome::Incremented { .. } | Outcome::Extended { .. }
-        )
+        match self {
+            Outcome::Done | Outcome::Incremented { .. } | Outcome::Extended { .. } => true,
+            Outcome::Conflict { .. }
+            | Outcome::NotANumber { .. }
+            | Outcome::Overflow { .. }
+            | Outcome::TooLong { .. } => false,
+        }
     }
 }
 
