@@ -1,15 +1,16 @@
 //! The caches of a search change nothing: each step and each verdict is that of a system which has seen no other.
 
 use katakv_core::Sound;
-use katakv_model::{DynRules, System, mutants, properties, scopes};
-use std::collections::{HashMap, HashSet};
+use katakv_model::{DynRules, System, mutants, scopes};
+use katakv_model_lib::properties;
+use std::collections::HashSet;
 
 /// Visits the first states of a scope. Returns how many of them violate a property.
 fn compare(scope: &str, rules: &'static DynRules) -> usize {
     let scope = scopes::find(scope).expect("it is a scope");
     let cached = System::new(scope, rules);
     let mut states = vec![cached.initial()];
-    let (mut seen, mut verdicts, mut violations) = (HashSet::new(), HashMap::new(), 0);
+    let (mut seen, mut keys, mut violations) = (HashSet::new(), HashSet::new(), 0);
     while let Some(state) = states.pop().filter(|_| seen.len() < 20_000) {
         let mut actions = Vec::new();
         cached.enabled(&state, &mut actions);
@@ -27,15 +28,12 @@ fn compare(scope: &str, rules: &'static DynRules) -> usize {
             let Some(next) = again.map(|next| next.state) else {
                 continue;
             };
-            // A search evaluates the properties of only one of the states that have this digest.
-            let holds = properties::ALL
-                .iter()
-                .all(|property| property.holds(&cached, &next));
-            assert_eq!(
-                *verdicts.entry(next.property_digest()).or_insert(holds),
-                holds,
-                "{action}"
-            );
+            let violated = properties::ALL.iter().filter(|it| !it.holds(&cached, &next));
+            let violated = Vec::from_iter(violated.map(|property| property.name));
+            let by_cache = properties::names(properties::violated(&cached, &next));
+            assert_eq!(by_cache, violated, "the cache hides a violation after: {action}");
+            keys.insert(next.property_digest());
+            let holds = violated.is_empty();
             violations += usize::from(!holds);
             if holds && seen.insert(next.digest()) {
                 states.push(next);
@@ -43,7 +41,7 @@ fn compare(scope: &str, rules: &'static DynRules) -> usize {
         }
     }
     assert!(
-        verdicts.len() > 20 && verdicts.len() < seen.len(),
+        keys.len() > 20 && keys.len() < seen.len(),
         "some states share a verdict"
     );
     violations

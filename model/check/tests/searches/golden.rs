@@ -74,7 +74,7 @@ fn every_mutants_trace_ends_with_the_first_violation() {
             mutant.name
         );
         assert!(!before.iter().any(is_violated), "{}", mutant.name);
-        // A search does not evaluate the properties again where only the network, the router or what is spent
+        // A search does not evaluate cached properties again where only the network, the router or what is spent
         // of budgets differs.
         let (initial, mut elsewhere) = (system.initial(), last.clone());
         (elsewhere.network, elsewhere.router) = (initial.network, initial.router);
@@ -91,7 +91,10 @@ fn every_mutants_trace_ends_with_the_first_violation() {
         ] {
             *spent += 1;
         }
-        assert_eq!(is_violated(&elsewhere), is_violated(last), "{}", mutant.name);
+        for state in [&elsewhere, last, &elsewhere] {
+            let by_cache = katakv_model_lib::properties::violated(&system, state) != 0;
+            assert_eq!(by_cache, is_violated(state), "{}", mutant.name);
+        }
         for property in properties::ALL {
             let why = (property.why)(&system, last);
             let reason = why.map(|why| format!("“{}” is violated: {why}.", property.name));

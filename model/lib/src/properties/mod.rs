@@ -3,6 +3,7 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `steps.rs` | properties of steps, and how a search of states sees them |
+//! | `cached.rs` | the properties that a search need not evaluate in every state |
 //! | `oracle.rs` | a second, naive implementation of applying a log, to compare the protocol's with |
 //! | `queries.rs` | what properties and witnesses ask of a state |
 //! | `wrong_value.rs` | what a reader notices of a violation |
@@ -10,6 +11,7 @@
 //! | `witnesses/` | what must happen somewhere, so that no property holds only because nothing happens |
 
 mod applied_as_specified;
+mod cached;
 mod client_reads_its_writes;
 mod compaction_keeps_epoch_history;
 mod connected_leader_stays;
@@ -67,7 +69,7 @@ use crate::world::state::State;
 pub(crate) use forgotten_promises_never_count::lacks_promise;
 pub(crate) use queries::{entry_at, is_recovering};
 pub use queries::{holds_write, is_member};
-pub(crate) use steps::{broken, demands_effect, reasons_after};
+pub(crate) use steps::{demands_effect, violations_after};
 pub use wrong_value::wrong_value;
 
 /// What must hold in every state.
@@ -141,16 +143,18 @@ pub const ALL: &[Property] = &[
     steps_refine::PROPERTY,
 ];
 
+const _: () = assert!(
+    ALL.len() < 64,
+    "sets of properties are a `u64`, whose highest bit is taken"
+);
+
 /// The properties that `state` violates, as bits in the order of [`ALL`].
 pub fn violated(system: &System, state: &State) -> u64 {
+    let bit = |index: usize| u64::from(!ALL[index].holds(system, state)) << index;
     if system.property_cache.contains(state.property_digest) {
-        return 0;
+        return cached::UNCACHED.iter().copied().map(bit).sum();
     }
-    let is_violated = |property: &Property| u64::from(!property.holds(system, state));
-    let violated = ALL
-        .iter()
-        .rev()
-        .fold(0, |bits, property| bits << 1 | is_violated(property));
+    let violated = (0..ALL.len()).map(bit).sum();
     if violated == 0 {
         system.property_cache.insert(state.property_digest);
     }

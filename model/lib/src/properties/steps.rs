@@ -1,7 +1,7 @@
 //! Properties of steps.
 //!
-//! Searches check states, not steps. So a step that violates one of these properties sets a bit in the ledger
-//! of the state that it leads to, and the property holds in every state without that bit.
+//! Searches check states, not steps. So a step that violates one of these properties records that in the
+//! state that it leads to, and the property holds in every state without such a record.
 
 use super::{
     Property, deposed_never_acknowledges, dismissed_stays_out, forgotten_promises_never_count,
@@ -12,8 +12,7 @@ use super::{
 use crate::system::System;
 use crate::system::action::Action;
 use crate::system::step::Step;
-use crate::world::state::State;
-use std::sync::Arc;
+use crate::world::state::{State, StepViolations};
 
 /// What must hold of every step.
 pub(super) struct StepProperty {
@@ -28,7 +27,7 @@ pub(super) struct StepProperty {
     pub(super) holds: fn(&System, &Step<'_>) -> bool,
 }
 
-/// Every one of them, in the order of the ledger's bits.
+/// Every step property. Add a new one at the end: the first sixteen are the bits of `Ledger::broken`.
 pub(super) const ALL: [StepProperty; 16] = [
     pre_vote_predicts_vote::PROPERTY,
     transfer_target_caught_up::PROPERTY,
@@ -48,35 +47,25 @@ pub(super) const ALL: [StepProperty; 16] = [
     dismissed_stays_out::PROPERTY,
 ];
 
-/// The properties that a step violates, as the ledger's bits.
-pub(crate) fn broken(system: &System, step: &Step<'_>) -> u16 {
-    let violated = |property: &StepProperty| u16::from(!(property.holds)(system, step));
-    ALL.iter()
-        .rev()
-        .fold(0, |bits, property| bits << 1 | violated(property))
+const NO_REASON: &str = "a step on the way here has violated it";
+
+/// The violations of `step` and of the steps before it, or `None` if there are none.
+pub(crate) fn violations_after(system: &System, step: &Step<'_>) -> Option<StepViolations> {
+    let mut violations = step.before.step_violations.as_deref().cloned();
+    for (index, property) in ALL.iter().enumerate() {
+        if !(property.holds)(system, step) {
+            let why = || (property.why)(system, step).unwrap_or_else(|| NO_REASON.to_owned());
+            violations
+                .get_or_insert_default()
+                .entry(index)
+                .or_insert_with(why);
+        }
+    }
+    violations
 }
 
-/// The sentences on what a step has `broken`, after those on earlier steps.
-pub(crate) fn reasons_after(system: &System, step: &Step<'_>, broken: u16) -> Arc<Vec<(usize, String)>> {
-    let mut reasons = step
-        .before
-        .step_violations
-        .as_deref()
-        .cloned()
-        .unwrap_or_default();
-    let places = (0..ALL.len()).filter(|place| (broken & !step.before.ledger.broken) >> place & 1 == 1);
-    reasons.extend(places.filter_map(|place| Some((place, (ALL[place].why)(system, step)?))));
-    Arc::new(reasons)
-}
-
-fn why_broken(state: &State, place: usize) -> Option<String> {
-    (state.ledger.broken >> place & 1 == 1).then(|| {
-        let mut reasons = state.step_violations.iter().flat_map(|reasons| reasons.iter());
-        let reason = reasons.find(|(of, _)| *of == place);
-        reason.map_or("a step on the way here has violated it".to_owned(), |(_, why)| {
-            why.clone()
-        })
-    })
+fn why_broken(state: &State, index: usize) -> Option<String> {
+    state.step_violations.as_ref()?.get(&index).cloned()
 }
 
 /// Whether a step property is violated if `action` delivers a message and nothing happens.
@@ -134,6 +123,29 @@ mod tests {
     fn after(system: &System, before: &State, action: Action) -> State {
         let transition = system.perform(before, &action);
         transition.expect("it is possible").state
+    }
+
+    #[test]
+    fn every_step_property_is_in_the_list_of_properties() {
+        for StepProperty { name, .. } in ALL {
+            let is_listed = crate::properties::ALL.iter().any(|it| it.name == name);
+            assert!(is_listed, "“{name}” needs a line `Property::of_step` in mod.rs");
+        }
+    }
+
+    #[test]
+    fn a_state_records_more_step_properties_than_the_ledger_has_bits() {
+        let initial = System::new(Scope::BASE, &Sound).initial();
+        let mut digests = vec![initial.property_digest()];
+        for (index, bits) in [(3, 8), (16, 0), (17, 0)] {
+            let mut state = initial.clone();
+            state.record_step_violations([(index, "why".to_owned())].into());
+            state.update_digest(true);
+            assert_eq!(why_broken(&state, index).as_deref(), Some("why"));
+            assert_eq!(state.ledger.broken, bits);
+            assert!(!digests.contains(&state.property_digest()), "{index}");
+            digests.push(state.property_digest());
+        }
     }
 
     #[test]

@@ -257,7 +257,7 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
     ]
 });
 
-/// The subjects that a search of `scope` looks for, as bits.
+/// The subjects that a search of `scope` looks for, as bits. They fit, because each has a property of its own.
 pub(crate) fn possible(scope: &Scope) -> u128 {
     let subjects = ALL.iter().rev();
     subjects.fold(0, |bits, subject| {

@@ -5,8 +5,9 @@ use super::action::Action;
 use super::step::{Arrival, Step, Transition};
 use crate::world::state::State;
 use katakv_model_proof::refinement;
-use std::sync::OnceLock;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Mutex, OnceLock};
 
 /// What looks on during a search, to learn more than whether properties hold.
 pub trait Watcher: Send + Sync {
@@ -42,7 +43,7 @@ pub struct Observed {
     /// The subjects of properties that have occurred.
     pub subjects: AtomicBits,
     /// The actions of the proved protocol that were taken.
-    actions: AtomicBits,
+    actions: Mutex<BTreeSet<&'static str>>,
     /// Whether a step was taken that the proof does not cover.
     has_unchecked: AtomicBool,
     /// How many unique states were expanded: asked for their actions.
@@ -56,10 +57,11 @@ pub struct Observed {
 }
 
 impl Observed {
-    pub(crate) fn note_actions(&self, taken: &[&str]) {
-        let all = Vec::from_iter(refinement::actions());
+    pub(crate) fn note_actions(&self, taken: &[&'static str]) {
         self.actions
-            .set_where((1 << all.len()) - 1, |place| taken.contains(&all[place]));
+            .lock()
+            .expect("nothing panics while it is locked")
+            .extend(taken);
     }
 
     pub(crate) fn note_unchecked(&self) {
@@ -72,9 +74,9 @@ impl Observed {
     }
 
     pub(crate) fn actions(&self) -> Vec<&'static str> {
-        let all = refinement::actions().enumerate();
-        all.filter(|(place, _)| self.actions.bits() >> place & 1 == 1)
-            .map(|(_, name)| name)
+        let taken = self.actions.lock().expect("nothing panics while it is locked");
+        refinement::actions()
+            .filter(|name| taken.contains(name))
             .collect()
     }
 

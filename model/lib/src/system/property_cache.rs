@@ -1,4 +1,4 @@
-//! Where every property holds, so that a search does not evaluate the properties there again.
+//! Where every property holds, so that a search does not evaluate those of `properties/cached.rs` there again.
 //!
 //! This is a cache, not a reduction: it may forget any digest at any time. It mixes up two states only if their 64-bit
 //! digests are equal, as the search does with the states that it has visited.

@@ -167,10 +167,8 @@ impl System {
             transition: &transition,
         };
         self.watchers.iter().for_each(|watcher| watcher.stepped(&step));
-        let broken = properties::broken(self, &step);
-        if broken | before.ledger.broken != 0 {
-            transition.state.step_violations = Some(properties::reasons_after(self, &step, broken));
-            transition.state.ledger_mut().broken |= broken;
+        if let Some(violations) = properties::violations_after(self, &step) {
+            transition.state.record_step_violations(violations);
         }
         transition.state.update_digest_after(before, self.scope.symmetry);
         transition

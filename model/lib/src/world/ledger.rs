@@ -85,7 +85,7 @@ pub struct Ledger {
     /// Whether it did so between the client's acknowledged write and its first read.
     pub reset_within_session: bool,
 
-    /// The step properties that were violated, as bits. Sound rules violate none.
+    /// Which of the first sixteen step properties were violated, as bits. Sound rules violate none.
     pub broken: u16,
     /// The replicas that have had a reason to suspect that nobody leads, as bits by id. Only kept with
     /// `Limits::pre_vote`.
@@ -201,7 +201,7 @@ impl Ledger {
         }
     }
 
-    /// What is spent of most budgets, as one word. No property of states reads it.
+    /// What is spent of most budgets, as one word. No cached property reads it.
     #[doc(hidden)]
     pub fn spent(&self) -> u64 {
         u64::from_le_bytes([

@@ -13,3 +13,5 @@ pub const NODES: [NodeId; 6] = [NodeId(0), NodeId(1), NodeId(2), NEWCOMER, NodeI
 
 /// How long an array is that has a place for each of them, by id.
 pub(crate) const IDS: usize = NODES.len() + 1;
+
+const _: () = assert!(IDS <= 8, "sets of replicas are a `u8`");

@@ -16,11 +16,15 @@ use crate::world::renaming::Renaming;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
 use katakv_core::{NodeId, REPLICAS};
+use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 /// The digest of a state that is [flagged](State::flag).
 const FLAGGED: u64 = u64::MAX;
+
+/// Why step properties are violated, by their index.
+pub(crate) type StepViolations = BTreeMap<usize, String>;
 
 /// Everything at one moment. Clones share what a step does not change.
 #[derive(Clone, PartialEq, Eq)]
@@ -41,14 +45,13 @@ pub struct State {
     pub(crate) second_client: Option<Box<Client>>,
     /// The router, in scopes that have one.
     pub router: Option<Router>,
-    /// Why each step property of [`Ledger::broken`] is violated, by its place. The digest leaves these words
-    /// out.
-    pub(crate) step_violations: Option<Arc<Vec<(usize, String)>>>,
+    /// The step properties that were violated on the way here. The digest leaves out the reasons.
+    pub(crate) step_violations: Option<Arc<StepViolations>>,
     pub(crate) digest: u64,
-    /// Of what properties read: everything but the network, the router and what is spent of budgets.
+    /// The digest of what cached properties read: everything but the network, the router and what is spent of budgets.
     #[doc(hidden)]
     pub property_digest: u64,
-    /// [`Ledger::digest_without_names`].
+    /// [`Ledger::digest_without_names`], mixed with the step violations.
     pub(crate) ledger_digest: u64,
 }
 
@@ -93,6 +96,14 @@ impl State {
         Arc::make_mut(&mut self.ledger)
     }
 
+    pub(crate) fn record_step_violations(&mut self, violations: StepViolations) {
+        let bits = violations
+            .keys()
+            .filter_map(|index| 1_u16.checked_shl(*index as u32));
+        self.ledger_mut().broken = bits.sum();
+        self.step_violations = Some(Arc::new(violations));
+    }
+
     /// Identifies the state, up to renaming if the scope says so.
     pub fn digest(&self) -> u64 {
         self.digest
@@ -109,7 +120,7 @@ impl State {
         self.digest == FLAGGED
     }
 
-    /// The digest of what properties read. It is the key of their cache.
+    /// The digest of what cached properties read. It is the key of their cache.
     #[doc(hidden)]
     pub fn property_digest(&self) -> u64 {
         self.property_digest
@@ -117,7 +128,9 @@ impl State {
 
     #[doc(hidden)]
     pub fn update_digest(&mut self, symmetry: bool) {
-        self.update_digest_with(self.ledger.digest_without_names(), symmetry);
+        let violated = self.step_violations.iter().flat_map(|it| it.keys());
+        let add = |digest, index: &usize| mix([digest, *index as u64]);
+        self.update_digest_with(violated.fold(self.ledger.digest_without_names(), add), symmetry);
     }
 
     /// The same after a step from `before`. Most steps leave the ledger as it is.

@@ -98,6 +98,8 @@ pub(super) const OTHER_LIMITS: &[(usize, &[&str])] = &[
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Features(pub(super) u32);
 
+const _: () = assert!(FEATURES.len() < 32, "sets of features are a `u32`");
+
 impl Features {
     /// Those at these places.
     pub fn of(places: impl IntoIterator<Item = usize>) -> Features {

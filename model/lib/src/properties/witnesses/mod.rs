@@ -75,6 +75,16 @@ pub const THEMES: &[(&str, &[Witness])] = &[
     ("Moves", moves::WITNESSES),
 ];
 
+const _: () = {
+    let mut count = 0;
+    let mut themes = THEMES;
+    while let [(_, witnesses), rest @ ..] = themes {
+        count += witnesses.len();
+        themes = rest;
+    }
+    assert!(count <= 128, "sets of witnesses are a `u128`");
+};
+
 /// Every witness, in the order of their bits.
 static ALL: LazyLock<Vec<&'static Witness>> =
     LazyLock::new(|| THEMES.iter().flat_map(|(_, witnesses)| *witnesses).collect());
