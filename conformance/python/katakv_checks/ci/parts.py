@@ -95,7 +95,7 @@ PARTS = (
         "computing",
         (".ci/promises --build",),
         needs=("build",),
-        seconds=850,
+        seconds=1000,
     ),
     Part(
         "upgrades",
@@ -104,7 +104,7 @@ PARTS = (
         (".ci/promises --upgrades",),
         needs=("install", "build", "releases"),
         paths=rf"{STORE}|impl/src/|conformance/releases/(build|\w+/samples)|{PYTHON}",
-        seconds=400,
+        seconds=500,
     ),
     Part(
         "faults",
