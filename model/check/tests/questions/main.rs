@@ -10,6 +10,7 @@ mod one_graph;
 mod onward;
 mod phrases;
 mod reference;
+mod rollbacks;
 mod sentences;
 mod steps;
 mod suggested;

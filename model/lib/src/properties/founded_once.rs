@@ -1,3 +1,4 @@
+use super::forgotten_promises_never_count::has_forgotten;
 use super::queries::{MemNode, nodes};
 use super::{Property, State, System};
 use crate::world::scope::Start;
@@ -17,11 +18,17 @@ fn why(system: &System, state: &State) -> Option<String> {
             && node.log().last() == EntryId::ZERO
             && !node.is_recalling()
     };
-    // Unless the scope begins with a leader, one founder may never have had an entry.
+    // One founder may lag with an empty log, because the other two are a quorum. In a scope that begins with a leader, that
+    // founder must still have its first directory, and every promise that a peer remembers. A rollback can leave the first
+    // leader so, as a crash before its barrier is synced does.
+    let may_lag = |id| {
+        system.scope.start == Start::Fresh
+            || (state.replica(id).past().is_founder && !has_forgotten(state, id))
+    };
     let founds = |node: &&MemNode| {
         state.ledger.has_lost_disk(node.id())
             && is_empty(node)
-            && (system.scope.start != Start::Fresh || nodes(state).filter(is_empty).count() > 1)
+            && (!may_lag(node.id()) || nodes(state).filter(is_empty).count() > 1)
     };
     let witness = nodes(state).find(|node| node.committed_group().is_some())?;
     let founder = nodes(state).find(founds)?.id();
