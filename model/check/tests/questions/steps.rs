@@ -113,6 +113,29 @@ fn a_search_with_before_finds_what_one_without_reductions_and_caches_finds() {
 }
 
 #[test]
+fn the_state_before_has_an_absence_only_after_a_fair_step() {
+    for [whenever, eventually, code] in rows(
+        r#"
+        before.n0.serves && !n0.serves                     ¦ n0.role != "leader" ¦ 1
+        n0.is_away && !before.n0.is_away                   ¦ before.n0.is_away   ¦ 0
+        n0.is_away && before.nodes.all(n, !n.is_away)      ¦ false               ¦ 1
+        n0.is_away && before.members.exists(n, n.serves && n.id == "n0") ¦ false ¦ 1
+        last.kind == "" && before.n1 != n1                 ¦ false               ¦ 1
+        last.kind == "" && before.n0.is_away               ¦ false               ¦ 3
+        last.kind == "timeout" && before.n0.serves         ¦ false               ¦ 3
+    "#,
+    ) {
+        let search = ["check", "base with start=leading,disks=immediate", "--one-away"];
+        let property = ["--whenever", whenever, "--eventually", eventually];
+        let printed = run(&[&search[..], &property].concat(), code.parse().unwrap());
+        assert!(
+            code != "1" || explained(&printed).failure().is_some(),
+            "{printed}"
+        );
+    }
+}
+
+#[test]
 fn every_search_sees_the_state_before() {
     let scope = "base with start=leading,crashes=1,stores=lost";
     let (kept, lost) = (

@@ -76,6 +76,7 @@ impl Point {
             last: self.last.as_ref(),
             before: self.before.as_deref().unwrap_or(&self.state),
             away: self.away(),
+            is_end_of_faults: self.is_fair() && !self.is_step,
             ..Moment::new(system, &self.state, None)
         }
     }

@@ -22,6 +22,8 @@ pub struct Moment<'a> {
     pub before: &'a State,
     /// The node that stays away for good, in a search for liveness.
     pub away: Option<NodeId>,
+    /// Whether the faults have ended since the last step. Then no node was away in `before`.
+    pub is_end_of_faults: bool,
     /// How long the evaluation may take.
     pub time: Duration,
 }
@@ -36,7 +38,21 @@ impl<'a> Moment<'a> {
             last,
             before: before.unwrap_or(state),
             away: None,
+            is_end_of_faults: false,
             time: crate::watchdog::shortened(EVALUATION_TIMEOUT),
+        }
+    }
+
+    /// The moment just before the last step, without the step that has led there.
+    pub fn earlier(&self) -> Moment<'a> {
+        Moment {
+            system: self.system,
+            state: self.before,
+            last: None,
+            before: self.before,
+            away: self.away.filter(|_| !self.is_end_of_faults),
+            is_end_of_faults: false,
+            time: self.time,
         }
     }
 }

@@ -19,7 +19,7 @@ use cel::parser::Parser;
 use cel::{Context, IdedExpr, Value};
 use katakv_model_lib::process::{interrupt, panic_guard::guard_panic, suggest};
 use katakv_model_lib::world::digest::{digest, mix};
-use katakv_model_lib::{Action, Scope, State, scopes};
+use katakv_model_lib::{Action, Scope, scopes};
 use katakv_model_search::find::Goal;
 use katakv_model_search::own::{Condition, Language, Moment, Shown, Trouble};
 use std::collections::HashMap;
@@ -190,19 +190,10 @@ impl Expression {
     }
 
     /// The digest of all that it can see.
-    fn digest(
-        &self,
-        Moment {
-            system,
-            state,
-            last,
-            before,
-            away,
-            ..
-        }: &Moment<'_>,
-    ) -> u64 {
+    fn digest(&self, moment: &Moment<'_>) -> u64 {
+        let system = moment.system;
         let sees_messages = self.text.contains("messages");
-        let of_state = |state: &State| {
+        let of_state = |Moment { state, away, .. }: &Moment<'_>| {
             let in_flight = sees_messages.then(|| {
                 // The digest of a flagged state says nothing about it.
                 let whole = state
@@ -210,7 +201,8 @@ impl Expression {
                     .then(|| Vec::from_iter(state.network.envelopes().map(ToString::to_string)));
                 digest(&(state.digest(), whole))
             });
-            (state.property_digest(), state.ledger.spent(), in_flight)
+            let away = away.map(|away| state.canonical_renaming(system.scope.symmetry).name(away));
+            (state.property_digest(), state.ledger.spent(), in_flight, away)
         };
         digest(&(
             // The rules are part of the key, because a mutant can give other `answers` about a write in the
@@ -218,11 +210,10 @@ impl Expression {
             (
                 system.scope.name,
                 std::ptr::from_ref(system.rules),
-                of_state(state),
+                of_state(moment),
             ),
-            self.sees_before().then(|| of_state(before)),
-            self.sees_of(*last),
-            away.map(|away| state.canonical_renaming(system.scope.symmetry).name(away)),
+            self.sees_before().then(|| of_state(&moment.earlier())),
+            self.sees_of(moment.last),
         ))
     }
 

@@ -215,10 +215,7 @@ pub(super) fn value(name: &str, at: &Moment<'_>, is_wanted: &impl Fn(&str) -> bo
     };
     match name {
         BEFORE => {
-            let earlier = Moment {
-                state: at.before,
-                ..*at
-            };
+            let earlier = at.earlier();
             let names = NODE_NAMES
                 .into_iter()
                 .chain(OTHER_NAMES)
