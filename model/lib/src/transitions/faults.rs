@@ -9,7 +9,9 @@ use crate::world::nodes::NEWCOMER;
 use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::state::State;
-use katakv_core::{EntryId, Epoch, HardState, Index, Log, MemStore, Mishap, NodeId, Timer, survives};
+use katakv_core::{
+    EntryId, Epoch, HardState, Index, Log, MemStore, Mishap, NodeId, Regroup, Timer, survives,
+};
 
 const ONE_DISK: &str =
     "no disk is lost or goes back until the replica that lost the last one is a voter again";
@@ -62,6 +64,12 @@ impl System {
                 Loss::Latest(_) if overlaps(node, Mishap::OldDisk) => Some(ONE_DISK),
                 Loss::Latest(records) => (!had_its_peers(state, node, records)).then_some(PEERS_RUN),
             },
+            // The model leaves open whether an older release has founded the cluster, where an empty directory can
+            // go on as a voter. This step decides against that, so the directory has been a lost disk all along.
+            Action::Regroup {
+                node,
+                wish: Regroup::Successor,
+            } => overlaps(node, Mishap::LostDisk).then_some(ONE_DISK),
             Action::Timeout {
                 node,
                 timer: Timer::Election,
