@@ -1,11 +1,12 @@
 //! Every trace of the scope `takeover` as a test of its own: `cargo test -p katakv-conformance --test traces
-//! takeover/0042`. So is every file in `specs/traces/saved`.
+//! takeover/0042`. So is every file in `specs/traces/saved`, and every scenario of a guarantee.
 
 use katakv_conformance::replay::harness::Harness;
 use katakv_conformance::replay::traces::{Suite, load};
 use katakv_conformance::temporary_in_memory;
 use katakv_model::Trace;
 use katakv_model::trace::file;
+use katakv_model_search::{find, scenarios};
 use libtest_mimic::{Arguments, Failed, Trial};
 use std::path::Path;
 use std::process::ExitCode;
@@ -68,5 +69,16 @@ fn main() -> ExitCode {
             let name = format!("saved/{}", file.file_name().unwrap_or_default().display());
             Trial::test(name, move || saved(&file))
         });
-    libtest_mimic::run(&Arguments::from_args(), tests.chain(files).collect()).exit_code()
+    let scenarios = scenarios::ALL.iter().map(|scenario| {
+        let name = format!("{}::{}", scenario.guarantee, scenario.name).replace([' ', '-'], "_");
+        Trial::test(name, move || {
+            let trace = find::trace_of(scenario).ok_or("the model has no run of this scenario")?;
+            replay(&Pool::default(), 0, &trace)
+        })
+    });
+    libtest_mimic::run(
+        &Arguments::from_args(),
+        tests.chain(files).chain(scenarios).collect(),
+    )
+    .exit_code()
 }

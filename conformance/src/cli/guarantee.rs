@@ -1,51 +1,33 @@
 //! One guarantee in the main job: its safety and liveness in the model, and a sample of the same graphs on the
 //! real code.
 
-use super::main_job::found;
-use super::model::{liveness, liveness_summary, text, threads, unless_cut_off};
+use super::model::{self, liveness, liveness_summary, unless_cut_off, worst_of};
 use super::part::{Part, number};
 use super::replay::diverged;
 use crate::replay::harness;
 use katakv_core::Sound;
 use katakv_model_lib::System;
-use katakv_model_lib::process::terminal::Progress;
-use katakv_model_lib::scopes::Guarantee;
-use katakv_model_search::check::{self, ScopeReport, SearchOptions, Verdict};
-use katakv_model_search::verdicts::PropertyVerdict;
+use katakv_model_lib::scopes::{Guarantee, Selection};
+use katakv_model_search::check::Verdict;
+use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::{random_walks, watchdog};
-use katakv_model_show::{json, outcomes};
+use katakv_model_show::report::Report;
+use katakv_model_show::{guarantee as show, json, outcomes};
 use katakv_model_trace::Trace;
 use serde_json::json;
 use std::path::Path;
 
-/// How many of a guarantee's scopes are searched without `--long`. The first scope has the server's settings,
-/// and the second has an unordered network.
-const SCOPES_SHORT: usize = 2;
-
 /// How many random paths through each scope are replayed. Random paths need no graph in memory.
-const PATHS_SHORT: u64 = 30;
-const PATHS_LONG: u64 = 1_000;
+const PATHS_SHORT: u64 = 8;
+const PATHS_LONG: u64 = 250;
 
-/// What the main job leaves out of `guarantee`.
-pub fn left_out(guarantee: &Guarantee, is_long: bool) -> String {
-    let replay = "the replay of all other transitions";
-    match &guarantee.scopes[searched(guarantee, is_long).len()..] {
-        [] => replay.to_owned(),
-        others => format!("{replay}, and the search of {}", others.join(", ")),
-    }
-}
-
-fn searched(guarantee: &Guarantee, is_long: bool) -> &'static [&'static str] {
-    match guarantee.scopes.get(..SCOPES_SHORT) {
-        Some(first) if !is_long => first,
-        _ => guarantee.scopes,
-    }
-}
+/// What the main job leaves out of each guarantee.
+pub const LEFT_OUT: &str = "the replay of all other transitions";
 
 /// Replays random paths through each scope of `guarantee`, on real nodes and the real client.
 pub fn replay_sample(guarantee: &Guarantee, is_long: bool, data_dir: &Path) -> anyhow::Result<Part> {
     let mut traces = Vec::new();
-    for scope in found(guarantee.scopes) {
+    for scope in guarantee.all_scopes() {
         let system = System::new(scope, &Sound);
         for number in 0..if is_long { PATHS_LONG } else { PATHS_SHORT } {
             let steps = random_walks::path(&system, 0, number, usize::MAX);
@@ -72,35 +54,37 @@ pub fn replay_sample(guarantee: &Guarantee, is_long: bool, data_dir: &Path) -> a
 }
 
 /// Checks safety and liveness exhaustively, and reports them together with the `replayed` sample.
-pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part) -> Part {
-    let reports = search(guarantee, is_long);
-    let holds = |name: &&str| PropertyVerdict::of(name, &reports) == PropertyVerdict::Holds;
-    let is_safe = reports.iter().all(ScopeReport::passes) && guarantee.properties.iter().all(holds);
-    let states = number(reports.iter().map(|report| report.unique).sum());
-    let safety = if is_safe {
-        format!("In the model, safety holds in all {states} states")
+///
+/// `--long` searches every scope as Stateright actors. The short run does so only for the scope with a server's
+/// settings, and otherwise uses the plain model, which has the same states and is twice as fast.
+pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part, report: &mut Report) -> Part {
+    let scopes = guarantee.all_scopes();
+    model::search(&scopes[..1], true, report, false);
+    model::search(&scopes[1..], is_long, report, false);
+    let safety = GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Sound);
+    let summary = if safety.verdict() == Verdict::Holds {
+        format!(
+            "In the model, safety holds in all {} states of {} scopes, and all {} scenarios occur.",
+            number(safety.scopes.iter().map(|report| report.unique).sum()),
+            safety.scopes.len(),
+            safety.scenarios.len()
+        )
     } else {
-        format!("Safety is NOT SHOWN after {states} states")
+        show::conclusion(&safety)
     };
-    let live = [liveness(guarantee.liveness)];
-    let [outcome] = &live;
-    let mut json = json::check_report(&reports);
+    let live = liveness(guarantee.liveness);
+    let worst = safety.verdict().max(worst_of(&live));
+    let mut json = json::check_report_of(&safety.scopes);
+    json["guarantees"] = json!([show::json(&safety)]);
     json["eventually"] = outcomes::json(&live);
     json["replay"] = replayed.json;
+    let path = safety.violated().and_then(model::path).unwrap_or_default();
     let part = Part {
-        text: text(&reports, false) + &outcomes::text(&live) + &replayed.text,
-        summary: format!(
-            "{safety}, with one failover: with a server's settings, and on a network that reorders.\n{}\n{}",
-            liveness_summary(outcome),
-            replayed.summary
-        ),
-        holds: is_safe && outcome.verdict == Verdict::Holds && replayed.holds,
+        text: show::text(&safety) + &path + &outcomes::text(&live) + &replayed.text,
+        summary: format!("{summary}\n{}\n{}", liveness_summary(&live), replayed.summary),
+        holds: worst == Verdict::Holds && replayed.holds,
         json,
     };
-    let worst = reports
-        .iter()
-        .map(ScopeReport::verdict)
-        .fold(outcome.verdict, Ord::max);
     unless_cut_off(
         part,
         replayed.holds.then_some(worst),
@@ -108,23 +92,27 @@ pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part) -> Part {
     )
 }
 
-/// Searches the scopes of `guarantee` as Stateright actors. Without `--long`, only the scope with the
-/// server's settings uses actors. The other uses the plain model, which has the same states and is twice as
-/// fast.
-fn search(guarantee: &Guarantee, is_long: bool) -> Vec<ScopeReport> {
-    let mut progress = Progress::new();
-    let mut reports = Vec::new();
-    for scope in found(searched(guarantee, is_long)) {
-        let options = SearchOptions {
-            actors: is_long || reports.is_empty(),
-            ..SearchOptions::with_threads(threads())
-        };
-        reports.push(check::run(scope, options, |stage| {
-            progress.show(|| format!("{}: {stage}", scope.name));
-        }));
+/// The command `check`: the safety of the chosen scopes, and the verdict on each guarantee among them.
+pub fn check_selection(selection: &Selection, report: &mut Report, verbose: bool) -> Part {
+    let is_brief = selection.has_only_guarantees();
+    let mut part = model::check(&selection.scopes, report, verbose && !is_brief);
+    if is_brief {
+        part.text = report.checked.iter().find_map(model::path).unwrap_or_default();
     }
-    progress.clear();
-    reports
+    let judge = |guarantee: &&'static Guarantee| {
+        GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Sound)
+    };
+    let guarantees = Vec::from_iter(selection.guarantees.iter().map(judge));
+    part.text
+        .insert_str(0, &Vec::from_iter(guarantees.iter().map(show::text)).join("\n"));
+    part.json["guarantees"] = guarantees.iter().map(show::json).collect();
+    let of_scopes = report.checked.iter().map(|scope| scope.verdict());
+    let worst = of_scopes
+        .chain(guarantees.iter().map(GuaranteeReport::verdict))
+        .fold(Verdict::Holds, Ord::max);
+    part.json["verdict"] = json::verdict_text(worst).into();
+    part.holds = worst == Verdict::Holds;
+    part
 }
 
 #[cfg(test)]
@@ -136,13 +124,14 @@ mod tests {
     #[test]
     fn a_guarantee_needs_all_its_checks_and_lack_of_memory_excuses_no_violation() {
         let guarantee = Guarantee {
-            scopes: &["client with crashes=0,epochs=1"],
+            scopes: &["overwrite"],
             properties: &[],
             ..GUARANTEES[2]
         };
         let data_dir = crate::temporary_in_memory().unwrap();
         let replayed = || replay_sample(&guarantee, false, data_dir.path()).unwrap();
-        let mut part = check(&guarantee, false, replayed());
+        let report = &mut Report::default();
+        let mut part = check(&guarantee, false, replayed(), report);
         assert!(part.holds, "{}", part.text);
         for said in ["\nLiveness holds ", "\nReal nodes match "] {
             assert!(part.summary.contains(said), "{}", part.summary);
@@ -151,15 +140,18 @@ mod tests {
             holds: false,
             ..replayed()
         };
-        assert!(!check(&guarantee, false, diverged).holds);
+        assert!(!check(&guarantee, false, diverged, report).holds);
+        assert_eq!(report.checked.len(), 1, "no scope is searched twice");
         let unexercised = Guarantee {
             properties: &["linearizable"],
             ..guarantee
         };
-        let unexercised = check(&unexercised, false, replayed());
+        let unexercised = check(&unexercised, false, replayed(), report);
         assert!(!unexercised.holds);
         assert!(
-            unexercised.summary.starts_with("Safety is NOT SHOWN"),
+            unexercised
+                .summary
+                .contains("NOT SHOWN: “linearizable” was not exercised"),
             "{}",
             unexercised.summary
         );

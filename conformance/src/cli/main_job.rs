@@ -154,10 +154,12 @@ impl Runner {
         let is_long = self.flags.all;
         for (guarantee, replayed) in GUARANTEES.iter().zip(samples) {
             let task = Task {
-                left_out: Some(guarantee::left_out(guarantee, is_long)),
+                left_out: Some(guarantee::LEFT_OUT.to_owned()),
                 ..Task::whole(guarantee.name, guarantee.says)
             };
-            self.run(task, |_| Ok(guarantee::check(guarantee, is_long, replayed?)));
+            self.run(task, |report| {
+                Ok(guarantee::check(guarantee, is_long, replayed?, report))
+            });
         }
         let checks = "Membership changes end: once the faults stop, the replacement of a replica is finished \
                       or undone. Their safety is checked by `check`, `mix` and `prove`.";
@@ -386,11 +388,11 @@ pub fn run(
     job.finish(has_proof, page_dir, junit)
 }
 
-/// The scopes that could be exhausted, and are not in `set`.
+/// The scopes that could be exhausted, and are neither in `set` nor of a guarantee.
 fn larger_scopes(set: ScopeSet) -> String {
     let larger = scopes::of(ScopeSet::Full)
         .into_iter()
-        .filter(|scope| scope.set > set);
+        .filter(|scope| scope.set > set && !GUARANTEES.iter().any(|it| it.has(scope)));
     format!("{} larger scopes", larger.count())
 }
 

@@ -135,11 +135,11 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
             guarantee,
             json,
         } => {
-            let names = guarantee.map_or(what, scopes::Guarantee::scope_names);
-            (
-                model::check(&scopes::all_chosen(&names, "")?, report, !json),
-                json,
-            )
+            scopes::Guarantee::namesake_hint(&what, "katakv-conformance check")
+                .into_iter()
+                .for_each(note);
+            let selection = scopes::Selection::new(guarantee, &what)?;
+            (guarantee::check_selection(&selection, report, !json), json)
         }
         Command::Mutants { json } => (model::mutants(&scopes::all(), report), json),
         Command::Generate { scope, output } => (replay::generate(scope, &output)?, false),

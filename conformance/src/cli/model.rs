@@ -5,6 +5,7 @@ use katakv_model_lib::Scope;
 use katakv_model_lib::process::terminal::{ParallelProgress, Progress, say};
 use katakv_model_mutants::{self as mutants, Mutant};
 use katakv_model_proof as proof;
+use katakv_model_proof::threads::side_by_side;
 use katakv_model_search::check::{ScopeReport, SearchOptions, Verdict};
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::matrix::Matrix;
@@ -15,14 +16,17 @@ use katakv_model_show::report::{PartResult, Report};
 use katakv_model_show::{json, live_check, outcomes, table};
 use serde_json::json;
 
-/// Checks `scopes` exhaustively. Prints the line of a scope as soon as it is done, with `verbose`.
-pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
-    if verbose {
-        say(table::scope_titles());
-    }
+/// Searches those of `scopes` that `report` has no result for, and adds the results to it. With `verbose`, prints
+/// the line of each scope as soon as it is done.
+pub fn search(scopes: &[Scope], actors: bool, report: &mut Report, verbose: bool) {
+    let is_new = |scope: &Scope| report.checked.iter().all(|known| known.scope.name != scope.name);
+    let scopes = Vec::from_iter(scopes.iter().copied().filter(is_new));
     let reports = live_check::check(
-        scopes,
-        SearchOptions::with_threads(threads()),
+        &scopes,
+        SearchOptions {
+            actors,
+            ..SearchOptions::with_threads(threads())
+        },
         |scope, stage| report.sample(scope, stage),
         |report| {
             if verbose {
@@ -30,14 +34,24 @@ pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
             }
         },
     );
+    report.checked.extend(reports);
+}
+
+/// Checks `scopes` exhaustively. The result also covers the scopes that earlier parts have searched.
+pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
+    if verbose {
+        say(table::scope_titles());
+        report.checked.iter().map(table::scope).for_each(say);
+    }
+    search(scopes, false, report, verbose);
+    let reports = &report.checked;
     let part = Part {
-        text: format!("{}\n{}", refinement(&reports), text(&reports, verbose)),
-        summary: summary(&reports),
+        text: format!("{}\n{}", refinement(reports), text(reports, verbose)),
+        summary: summary(reports),
         holds: reports.iter().all(ScopeReport::passes),
-        json: json::check_report(&reports),
+        json: json::check_report(reports),
     };
     let worst = reports.iter().map(ScopeReport::verdict).max();
-    report.checked = reports;
     unless_cut_off(part, worst, watchdog::has_lacked_memory())
 }
 
@@ -91,49 +105,57 @@ fn refinement(reports: &[ScopeReport]) -> String {
 }
 
 /// The scopes that fail, unless they are printed already; the verdict on each property; and the counterexamples.
-pub fn text(reports: &[ScopeReport], are_printed: bool) -> String {
+fn text(reports: &[ScopeReport], are_printed: bool) -> String {
     let failed = reports.iter().filter(|report| !are_printed && !report.passes());
     let failed: String = failed.map(|report| table::scope(report) + "\n").collect();
-    let paths = reports
-        .iter()
-        .filter_map(|report| report.counterexample.as_ref()?.with_violations().ok());
-    let paths: String = paths
-        .map(|path| format!("\nA path to the violation:\n{path}"))
-        .collect();
-    failed + &table::scopes_summary(reports) + &paths
+    failed + &table::scopes_summary(reports) + &String::from_iter(reports.iter().filter_map(path))
+}
+
+/// The counterexample of a scope, below a title.
+pub fn path(report: &ScopeReport) -> Option<String> {
+    let path = report.counterexample.as_ref()?.with_violations().ok()?;
+    Some(format!("\nA path to the violation:\n{path}"))
 }
 
 /// Checks that every membership change eventually ends. This liveness property belongs to none of the three
 /// guarantees.
 pub fn moves_end() -> Part {
-    let live = [liveness("a move ends")];
-    let [outcome] = &live;
+    let live = liveness("a move ends");
     let part = Part {
         text: outcomes::text(&live),
-        summary: liveness_summary(outcome),
-        holds: outcome.verdict == Verdict::Holds,
+        summary: liveness_summary(&live),
+        holds: worst_of(&live) == Verdict::Holds,
         json: json!({"eventually": outcomes::json(&live)}),
     };
-    unless_cut_off(part, Some(outcome.verdict), watchdog::has_lacked_memory())
+    unless_cut_off(part, Some(worst_of(&live)), watchdog::has_lacked_memory())
 }
 
-/// Checks the built-in liveness property called `name`.
-pub fn liveness(name: &str) -> Outcome {
+/// Checks the built-in liveness property called `name`, in each of its scopes.
+pub fn liveness(name: &str) -> Vec<Outcome> {
     let property = BuiltIn::find(name).expect("it is built in");
-    let mut progress = Progress::new();
-    let outcome = property.check(property.scope(), None, |so_far| {
-        progress.show(|| format!("{name}: {so_far}"));
-    });
-    progress.clear();
-    outcome
+    side_by_side(&property.scopes(), threads(), |_, scope| {
+        let mut progress = Progress::new();
+        let outcome = property.check(*scope, None, |so_far| {
+            progress.show(|| format!("{name}: {so_far}"));
+        });
+        progress.clear();
+        Some(outcome)
+    })
 }
 
-pub fn liveness_summary(outcome: &Outcome) -> String {
-    let states = number(outcome.unique);
-    match outcome.verdict {
+pub fn worst_of(outcomes: &[Outcome]) -> Verdict {
+    outcomes
+        .iter()
+        .map(|outcome| outcome.verdict)
+        .fold(Verdict::Holds, Ord::max)
+}
+
+pub fn liveness_summary(outcomes: &[Outcome]) -> String {
+    let states = number(outcomes.iter().map(|outcome| outcome.unique).sum());
+    match worst_of(outcomes) {
         Verdict::Holds => format!(
             "Liveness holds in every fair run of the model, where messages arrive and timers fire \
-             ({states} states of a scope of its own)."
+             ({states} states, with bounds of its own)."
         ),
         Verdict::NotExhausted => format!("Liveness is NOT SHOWN after {states} states."),
         Verdict::Fails => "Liveness is VIOLATED: a fair run waits for ever.".to_owned(),

@@ -11,7 +11,7 @@ use crate::replay::shrink::shrink_on;
 use crate::replay::traces::{Suite, load_with_claims, save};
 use anyhow::{Context, ensure};
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
-use katakv_model_lib::scopes::Guarantee;
+use katakv_model_lib::scopes::{Guarantee, Selection};
 use katakv_model_lib::{Scope, scopes};
 use katakv_model_search::watchdog;
 use katakv_model_show::report::{Edges, Report};
@@ -74,13 +74,12 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     let scopes = match &from_file {
         Some(traces) => counted_scopes(traces)?,
         None => {
-            let names = selection
-                .guarantee
-                .map_or(selection.scopes, Guarantee::scope_names);
-            let chosen = |name: String| scopes::chosen(&name, &selection.with.join(","));
-            scopes::without_guarantees(&names)
-                .map(chosen)
-                .collect::<Result<_, _>>()?
+            Guarantee::namesake_hint(&selection.scopes, "katakv-conformance replay")
+                .into_iter()
+                .for_each(note);
+            Selection::in_order(selection.guarantee, &selection.scopes)?
+                .with(&selection.with.join(","))?
+                .announced()
         }
     };
     let mut suites = Vec::new();

@@ -7,6 +7,7 @@ use katakv_model::show::table::grouped;
 use katakv_model::{ScopeSet, mutants, properties, scopes};
 use katakv_model_lib::scopes::Guarantee;
 use katakv_model_search::mix::{FEATURES, Features};
+use katakv_model_search::scenarios::{self, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -275,22 +276,16 @@ fn figures_are_those_of_the_code() {
 fn each_question_of_the_protocol_has_a_command_that_finds_its_answer() {
     let protocol = std::fs::read_to_string(root().join("specs/protocol.md")).unwrap();
     let program = Path::new(env!("CARGO_BIN_EXE_katakv-conformance")).with_file_name("katakv-model");
-    let rows = protocol
+    let mut rows = protocol
         .lines()
         .filter(|line| line.starts_with("| ") && line.contains("? |"));
-    let mut asked = 0;
-    for row in rows.take(7) {
-        let commands: Vec<&str> = inline_code(row)
-            .filter_map(|code| code.strip_prefix("katakv-model find "))
-            .collect();
-        assert!(!commands.is_empty(), "{row}");
-        for (scope, question) in commands.iter().filter_map(|command| command.split_once(' ')) {
-            let found = Command::new(&program)
-                .args(["find", scope, question.trim_matches('\'')])
-                .output();
-            assert!(found.unwrap().status.success(), "{scope} {question}");
-            asked += 1;
-        }
+    for Scenario { scope, name, .. } in &scenarios::ALL {
+        let row = rows.next().unwrap();
+        assert!(
+            row.contains(&format!("`katakv-model find {scope} '{name}'`")),
+            "{row}"
+        );
+        let found = Command::new(&program).args(["find", scope, name]).output();
+        assert!(found.unwrap().status.success(), "{name}");
     }
-    assert!(asked >= 7, "{asked}");
 }

@@ -54,7 +54,11 @@ properties! {
 }
 
 /// The model's other properties, and why a recording does not show whether they hold.
-pub const NOT_CHECKED: [(&str, &str); 10] = [
+pub const NOT_CHECKED: [(&str, &str); 11] = [
+    (
+        "the durable index is synced",
+        "an event log has what the node was told of its disk, and not the disk",
+    ),
     (
         "a partition is founded once",
         "it compares two replicas at the same moment, and event logs have no moment in common",

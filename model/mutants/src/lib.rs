@@ -2,11 +2,13 @@
 //! to be needed, and each decision of the protocol to be checked.
 //!
 //! - `protocol.rs`: what a mutant can break: a decision of the core, or what is around it
+//! - `guarantees.rs`: which of the three guarantees must catch each mutant
 //! - one folder for each part of the protocol, and one file for each mutant
 
 mod durability;
 mod expiry;
 mod fates;
+pub mod guarantees;
 mod leadership;
 mod liveness;
 mod moves;
@@ -169,6 +171,7 @@ pub const ALL: &[Mutant] = &[
     reads::client::FALLBACK_DROPS_TOKEN,
     reads::client::LOST_RESETS_SESSION,
     reads::client::LATER_LEADER_IS_TRUSTED,
+    reads::client::DEPOSED_WRITE_UNTRACKED,
     reads::reads_before_barrier::MUTANT,
     reads::reads_without_round::MUTANT,
     reads::reads_join_a_round::MUTANT,
@@ -199,6 +202,7 @@ pub const ALL: &[Mutant] = &[
     expiry::time_before_barrier::MUTANT,
     expiry::expiries_pile_up::MUTANT,
     liveness::WAITS_FOR_EVERY_PEER,
+    liveness::FRESHER_MUST_BE_LONGER,
     liveness::HEARTBEAT_HIDES_A_GAP,
     liveness::TOKEN_MUST_BE_PASSED,
     liveness::NEWCOMER_ASKED_ONCE,

@@ -21,6 +21,23 @@ impl Rules for WaitsForEveryPeer {
     }
 }
 
+pub(super) const FRESHER_MUST_BE_LONGER: Mutant = Mutant {
+    name: "fresher-must-be-longer",
+    description: "a voter refuses a candidate whose log is shorter, even if that log ends in a later epoch",
+    source: "Raft §5.4.1: the length decides only between logs that end in the same term",
+    scope: "production with batches=[2],client=none,disks=Immediate,writes=2",
+    rules: &FresherMustBeLonger,
+    killed_by: Killer::Properties(&["after a leader dies, another serves"]),
+};
+
+struct FresherMustBeLonger;
+
+impl Rules for FresherMustBeLonger {
+    fn fresh_enough(&self, candidate: EntryId, own: EntryId) -> bool {
+        candidate.epoch >= own.epoch && candidate.index >= own.index
+    }
+}
+
 pub(super) const HEARTBEAT_HIDES_A_GAP: Mutant = Mutant {
     name: "heartbeat-hides-a-gap",
     description: "a heartbeat names the last acknowledged entry and not the last one sent, so a lost append is never noticed",

@@ -92,7 +92,7 @@ fn search_and_explain(
         }
         return report;
     }
-    let drains = (scope.recoverability && !options.actors).then(Drains::default);
+    let drains = scope.recoverability.then(Drains::default);
     if let Some(drains) = &drains {
         system.watchers.push(Box::new(drains.clone()));
     }
@@ -109,6 +109,15 @@ fn search_and_explain(
     });
     if !report.violated.is_empty() {
         let shortest = shortest::counterexample(&afterwards, None, |_| {});
+        // The shortest path may end in another violation than the one that the search has met first.
+        if let Some(end) = shortest
+            .as_ref()
+            .and_then(|path| path.replay(&afterwards).ok()?.pop())
+        {
+            let nearest = properties::names(properties::violated(&afterwards, &end));
+            report.violated.retain(|name| !nearest.contains(name));
+            report.violated.splice(..0, nearest);
+        }
         report.counterexample = shortest.or(report.counterexample);
     } else if let Some(recovery) = recovery {
         report.counterexample.clone_from(&recovery.nearest);

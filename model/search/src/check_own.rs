@@ -52,8 +52,7 @@ pub fn run(
             options,
             &mut progress,
         )?;
-        // With `--actors` or a constraint, the main search does not look for stuck states, so look for them
-        // now.
+        // With a constraint, the main search does not look for stuck states, so look for them now.
         if may_be_stuck && report.exhausted && report.recovery.is_none() && report.counterexample.is_none() {
             let plain = own.constraints().watch(system(), None)?;
             report.recovery = check::find_stuck_states(&plain, report.unique, &mut progress);

@@ -3,12 +3,15 @@
 use crate::liveness::BuiltIn;
 use crate::progress::{POLL, Progress};
 use crate::recoverability;
+use crate::scenarios::{self, Scenario};
 use crate::shortest::{self, Visit};
+use katakv_core::Sound;
 use katakv_model_lib::process::memory;
 use katakv_model_lib::properties::witnesses::{self, Seen, Witness};
 use katakv_model_lib::properties::{Property, steps_refine};
 use katakv_model_lib::system::step::Step;
-use katakv_model_lib::{Action, State, System, properties};
+use katakv_model_lib::{Action, State, System, properties, scopes};
+use katakv_model_trace::Trace;
 use std::collections::HashSet;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
@@ -30,6 +33,20 @@ pub fn witness(system: &System, witness: &Witness, progress: impl FnMut(&Progres
     let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(met.state.is_flagged() || met.shows(system, witness));
     let Ok(answer) = first(system, is_it, progress);
     answer
+}
+
+/// Looks for a path that passes every milestone of a scenario.
+pub(crate) fn scenario(system: System, scenario: &'static Scenario) -> Answer {
+    let goal = Goal::Scenario(scenario);
+    until_stopped(&goal.prepare(system), &goal, &mut |_| true)
+}
+
+/// The shortest run of a scenario in its own scope. `None` if the protocol has no such run.
+pub fn trace_of(wanted: &'static Scenario) -> Option<Trace> {
+    match scenario(System::new(scopes::find(wanted.scope)?, &Sound), wanted) {
+        Answer::Found(steps) => Some(Trace::new(wanted.scope, None, steps)),
+        Answer::Unreachable(_) | Answer::NotExhausted(_) => None,
+    }
 }
 
 /// Looks for a state. Of those that have the same [facts](katakv_model_trace::facts), `is_it` sees only one.
@@ -55,6 +72,8 @@ pub enum Goal {
     Flagged,
     /// A state or a step that shows the witness.
     Witness(&'static Witness),
+    /// The last milestone of a scenario.
+    Scenario(&'static Scenario),
     /// A state that violates any property.
     Violation,
     /// A state that violates this property.
@@ -62,11 +81,12 @@ pub enum Goal {
 }
 
 impl Goal {
-    /// The names of all witnesses and safety properties.
+    /// The names of all witnesses, scenarios and safety properties.
     pub fn names() -> Vec<&'static str> {
         let properties = properties::ALL.iter().map(|property| property.name);
         witnesses::all()
             .map(|witness| witness.name)
+            .chain(scenarios::ALL.iter().map(|scenario| scenario.name))
             .chain(properties)
             .collect()
     }
@@ -76,10 +96,13 @@ impl Goal {
         let is_meant = |name: &str| name.eq_ignore_ascii_case(text.trim());
         let witness = witnesses::all().find(|witness| is_meant(witness.name));
         let property = properties::ALL.iter().find(|property| is_meant(property.name));
-        witness.map(Goal::Witness).or(property.map(Goal::ViolationOf))
+        witness
+            .map(Goal::Witness)
+            .or(property.map(Goal::ViolationOf))
+            .or(scenarios::named(text).map(Goal::Scenario))
     }
 
-    /// Parses a user's query. The name of a witness or a safety property gives that goal. Any other text is
+    /// Parses a user's query. The name of a witness, a scenario or a safety property gives that goal. Any other text is
     /// taken as an expression, and gives `Goal::Flagged`.
     ///
     /// # Errors
@@ -103,11 +126,25 @@ impl Goal {
         matches!(self, Goal::ViolationOf(property) if property.name == steps_refine::PROPERTY.name)
     }
 
+    /// Adds to `system` what a search needs to detect the goal.
+    pub fn prepare(self, mut system: System) -> System {
+        if let Goal::Scenario(scenario) = self {
+            // Milestones name replicas.
+            system.scope.symmetry = false;
+            system.watchers.push(Box::new(scenario));
+        }
+        if self.needs_refinement() {
+            system.with_refinement()
+        } else {
+            system
+        }
+    }
+
     /// Whether the goal is reached in `state`, or by the `step` that has led there.
     pub(crate) fn is_reached(self, system: &System, state: &State, step: Option<&Step<'_>>) -> bool {
         match self {
             _ if state.is_flagged() => true,
-            Goal::Flagged => false,
+            Goal::Flagged | Goal::Scenario(_) => false,
             Goal::Witness(witness) => match witness.seen {
                 Seen::InState(seen) => seen(system, state),
                 Seen::InStep(seen) => step.is_some_and(seen),

@@ -11,6 +11,9 @@
 //! | `graph`, `edge_class` | a scope's state graph, and paths that cover every edge; classes of edges |
 //! | `shard` | one of several shares of the work |
 //! | `verdicts` | the verdict on a property over several scopes |
+//! | `scenarios` | the runs that answer the protocol's seven questions |
+//! | `guarantee` | the verdict on one of the three guarantees |
+//! | `trigger` | whether a mutant has changed anything in a search |
 //! | `random_walks` | random walks that a seed reproduces |
 //! | `mix` | features together, in scopes that it draws |
 //! | `shrink`, `outline` | shortens a path; which steps are similar |
@@ -34,6 +37,7 @@ pub mod explain;
 pub mod find;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod graph;
+pub mod guarantee;
 pub mod liveness;
 pub mod matrix;
 pub mod mix;
@@ -45,10 +49,12 @@ pub mod play;
 mod progress;
 pub mod random_walks;
 pub mod recoverability;
+pub mod scenarios;
 mod scope_report;
 pub mod shard;
 pub mod shortest;
 pub mod shrink;
+pub mod trigger;
 pub mod unseen;
 pub mod verdicts;
 pub mod watchdog;

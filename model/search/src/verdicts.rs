@@ -21,6 +21,12 @@ pub enum PropertyVerdict {
 impl PropertyVerdict {
     /// The verdict on the property called `name`.
     pub fn of(name: &str, reports: &[ScopeReport]) -> PropertyVerdict {
+        PropertyVerdict::among(name, &Vec::from_iter(reports))
+    }
+
+    /// As [`PropertyVerdict::of`], for some of the results.
+    #[doc(hidden)]
+    pub fn among(name: &str, reports: &[&ScopeReport]) -> PropertyVerdict {
         if let Some(report) = reports.iter().find(|report| report.violated.contains(&name)) {
             PropertyVerdict::Violated(report.scope.name)
         } else if let Some(report) = reports.iter().find(|report| !report.exhausted) {

@@ -3,6 +3,7 @@
 //! | file | what it makes |
 //! |---|---|
 //! | `table.rs`, `json.rs`, `junit.rs` | the results of `check`: as tables, as JSON, and for CI systems |
+//! | `guarantee.rs` | the verdict on a guarantee, on one screen |
 //! | `mix.rs`, `outcomes.rs` | the results of `mix`; those of liveness, and of a user's own properties |
 //! | [`diagram`], [`report`] | pictures of traces, and the page of a run |
 //! | `live_check.rs` | a check that shows its progress, and each result as soon as there is one |
@@ -13,6 +14,7 @@
 pub mod diagram;
 pub mod explore;
 pub mod golden;
+pub mod guarantee;
 pub mod json;
 pub mod junit;
 pub mod live_check;

@@ -32,6 +32,11 @@ pub fn scope_titles() -> String {
 /// The result of one scope in a line. It can be printed before those of other scopes are known: the columns
 /// have a fixed width.
 pub fn scope(report: &ScopeReport) -> String {
+    scope_with_verdict(report, &verdict(report))
+}
+
+/// The line of a scope, with the caller's words in the last column.
+pub fn scope_with_verdict(report: &ScopeReport, verdict: &str) -> String {
     scope_line([
         report.scope.name.to_owned(),
         grouped(report.states),
@@ -42,7 +47,7 @@ pub fn scope(report: &ScopeReport) -> String {
         report.memory_mib.to_string(),
         format!("{:.0e}", report.collision_probability()),
         recovers(report),
-        verdict(report),
+        verdict.to_owned(),
     ])
 }
 

@@ -1,25 +1,30 @@
-//! `check`.
+//! `check`: its flags and its searches. `check/results.rs` prints what they have found.
+
+mod results;
 
 use super::onward::Prefix;
 use super::output::Then;
-use super::own_args::{LivenessArgs, OwnArgs};
+use super::own_args::{LivenessArgs, OwnArgs, client_steps_hint};
 use super::scope_args::{Limits, With};
 use super::{FAILURE, USAGE, code, error, interrupt};
+use katakv_core::Sound;
 use katakv_model::process::terminal::{Progress, note, say};
-use katakv_model::search::check::{ScopeReport, SearchOptions, Stage, Verdict};
+use katakv_model::search::check::{ScopeReport, SearchOptions, Stage};
 use katakv_model::search::shard::Shard;
 use katakv_model::search::{coverage, recoverability};
-use katakv_model::show::{json, junit, table};
-use katakv_model::{Scope, ScopeSet};
-use katakv_model_lib::scopes::Guarantee;
+use katakv_model::{Scope, ScopeSet, scopes};
+use katakv_model_lib::scopes::{Guarantee, Selection};
 use katakv_model_search::check_own::{self, OwnReport};
+use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::own::onward::keep_budgets;
 use katakv_model_search::own::{Outcome, Own};
-use katakv_model_show::{live_check, outcomes};
+use katakv_model_search::trigger::Trigger;
+use katakv_model_show::{junit, live_check, table};
 use katakv_model_trace::{Claimed, Question, comment};
-use serde_json::json;
+use results::Results;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -52,14 +57,15 @@ Examples:
 
 Exit codes:
   0    no property is violated in any state; the table says which were not exercised
-  1    a property is violated, or a witness is missing
+  1    a property is violated, or a witness or a scenario is missing
   2    wrong usage, or an expression cannot be evaluated
   3    nothing was found, but not every state was seen, or --whenever was never true, or no node had
-       to stay away
+       to stay away, or the mutant was never triggered, or a guarantee's own property was not
+       exercised
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
-    /// What to check: a set (quick, standard, full, deep) or scopes by name, or TOML files [default: quick,
-    /// or the scope of the trace of --from].
+    /// What to check: a guarantee, a set (quick, standard, full, deep), scopes by name, or TOML files
+    /// [default: quick, or the scope of the trace of --from].
     #[arg(value_name = "SET|SCOPE")]
     what: Vec<String>,
     /// Check the scopes of a guarantee, as Stateright actors: replication, failover or read-your-writes.
@@ -102,6 +108,10 @@ pub(crate) struct Args {
     /// fail if something is never covered and has no documented reason.
     #[arg(long)]
     coverage: bool,
+    /// For a guarantee: also print the statistics and all bounds of each scope, and every property. Search
+    /// the remaining scopes after a violation, too.
+    #[arg(long)]
+    verbose: bool,
     /// Print the result as JSON.
     #[arg(long, conflicts_with = "coverage")]
     json: bool,
@@ -130,47 +140,64 @@ impl Args {
         ))
     }
 
-    fn names_guarantee(&self) -> bool {
-        let is_guarantee = |name: &String| Guarantee::in_place_of_scope(name).is_some();
-        self.guarantee.is_some() || self.what.iter().any(is_guarantee)
-    }
-
     /// The scopes to search, before `--from` raises their budgets.
-    fn scopes(&self, prefix: &Prefix) -> Result<Vec<Scope>, ExitCode> {
-        let default = vec![prefix.scope_name().unwrap_or("quick").to_owned()];
-        let default = self.guarantee.map_or(default, Guarantee::scope_names);
-        let mut scopes = self.with.scopes(if self.what.is_empty() {
+    fn selection(&self, prefix: &Prefix) -> Result<Selection, ExitCode> {
+        let default = [prefix.scope_name().unwrap_or("quick").to_owned()];
+        let names = if self.what.is_empty() {
             &default
         } else {
-            &self.what
-        })?;
-        if self.names_guarantee() {
-            if let Some(scope) = prefix.scope_name() {
-                let problem =
-                    format!("a trace belongs to one scope. Leave out the guarantee, to search `{scope}`");
-                return Err(error(USAGE, problem));
-            }
-            scopes = scopes.into_iter().map(Guarantee::with_failover).collect();
-        }
-        let except = self.with.scopes(&self.except)?;
-        scopes.retain(|scope| except.iter().all(|other| other.name != scope.name));
-        if scopes.is_empty() {
+            &self.what[..]
+        };
+        let mut selection = Selection::new(self.guarantee, names).map_err(|problem| error(USAGE, problem))?;
+        let except = scopes::all_chosen(&self.except, "").map_err(|problem| error(USAGE, problem))?;
+        selection
+            .scopes
+            .retain(|scope| except.iter().all(|other| other.name != scope.name));
+        if selection.scopes.is_empty() {
             return Err(error(
                 USAGE,
                 "`--except` leaves no scope: nothing would be checked",
             ));
         }
-        if let Some(shard) = self.shard {
-            scopes = share(scopes, shard).map_err(|problem| error(USAGE, problem))?;
+        let mut selection = self.with.on(selection)?;
+        if !selection.guarantees.is_empty() {
+            if let Some(scope) = prefix.scope_name() {
+                let problem =
+                    format!("a trace belongs to one scope. Leave out the guarantee, to search `{scope}`");
+                return Err(error(USAGE, problem));
+            }
+            selection.scopes = selection
+                .scopes
+                .into_iter()
+                .map(Guarantee::with_failover)
+                .collect();
         }
-        Ok(scopes.into_iter().map(|scope| self.limits.on(scope)).collect())
+        if let Some(shard) = self.shard {
+            selection.scopes = share(selection.scopes, shard).map_err(|problem| error(USAGE, problem))?;
+            // A share of the scopes allows no verdict on a guarantee.
+            selection.guarantees.clear();
+        }
+        selection.scopes = selection
+            .scopes
+            .into_iter()
+            .map(|scope| self.limits.on(scope))
+            .collect();
+        Ok(selection)
+    }
+
+    /// Whether the screens of the guarantees take the place of the tables of all scopes and properties.
+    fn is_brief(&self, selection: &Selection) -> bool {
+        !self.verbose && selection.has_only_guarantees()
     }
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let (first_walk, trace) = args.beginnings()?;
-    let prefix = Prefix::new(trace, args.mutant.as_deref(), &args.limits)?;
-    let chosen = args.scopes(&prefix)?;
+    let mut prefix = Prefix::new(trace, args.mutant.as_deref(), &args.limits)?;
+    let trigger = prefix.mutant.map(Trigger::watch);
+    prefix.mutant = trigger.map(|it| it.mutant);
+    let selection = args.selection(&prefix)?;
+    let chosen = &selection.scopes;
     let scopes: Vec<_> = Result::from_iter(chosen.iter().map(|scope| prefix.scope(*scope)))?;
     let constraints = Own {
         from: prefix.steps(),
@@ -179,7 +206,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let liveness = args.liveness.properties(&scopes)?;
     let options = SearchOptions {
         threads: usize::from(args.threads),
-        actors: args.actors || args.names_guarantee(),
+        actors: args.actors || !selection.guarantees.is_empty(),
         seed: args.seed,
         from: args
             .shard
@@ -189,11 +216,11 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     };
     args.then.show.check(&scopes)?;
     args.then.handle_interrupts();
-    let (reports, own) = check_safety(args, &scopes, &chosen, &prefix, options)?;
+    let (mut reports, own) = check_safety(args, &scopes, &selection, &prefix, trigger, options)?;
     let (mut outcomes, mut progress) = (own.always, Progress::new());
     let always = outcomes.len();
     for property in &liveness {
-        for (scope, chosen) in scopes.iter().zip(&chosen) {
+        for (scope, chosen) in scopes.iter().zip(chosen) {
             let outcome = property.check(*scope, prefix.mutant, &constraints, |so_far| {
                 progress.show(|| format!("liveness in {}: {so_far}", scope.name))
             });
@@ -206,7 +233,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             outcomes.push(outcome);
         }
     }
-    let violations = reports.iter().zip(&chosen).filter_map(|(report, chosen)| {
+    let violations = reports.iter().zip(chosen).filter_map(|(report, chosen)| {
         let mut path = claimed(report)?;
         keep_budgets(&mut path, chosen);
         Some(path)
@@ -214,52 +241,44 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let violations = violations.map(|claimed| args.then.show.explain(claimed));
     let violations = violations.collect::<Result<Vec<_>, _>>()?;
     let paths = args.then.show.explain_all(&mut outcomes)?;
-    let verdicts = reports.iter().map(ScopeReport::verdict);
-    let worst = verdicts
-        .chain(outcomes.iter().map(|outcome| outcome.verdict))
-        .fold(Verdict::Holds, Ord::max);
-    let restriction = constraints.restriction();
-    if args.json {
-        let mut run = json::check_report(&reports);
-        let failed = (0..reports.len()).filter(|place| reports[*place].counterexample.is_some());
-        for (place, path) in failed.zip(&violations) {
-            run["scopes"][place]["counterexample"] = json!(path.explained.claimed);
+    let never_triggered = trigger.and_then(|it| it.revise(&mut reports, &mut outcomes));
+    let judge = |guarantee: &&'static Guarantee| {
+        let mut report = GuaranteeReport::new(guarantee, &reports);
+        if reports.len() < scopes.len() {
+            report.caveat = Some("the search was interrupted");
+        } else if never_triggered.is_some() {
+            report.caveat = Some("the mutant was never triggered");
         }
-        run["always"] = outcomes::json(&outcomes[..always]);
-        run["eventually"] = outcomes::json(&outcomes[always..]);
-        run["only"] = json!(args.own.only);
-        run["unused_bounds"] = json!(own.unused);
-        run["verdict"] = json::verdict_text(worst).into();
-        say(format_args!("{run:#}"));
+        if args.own.only.is_empty() {
+            report = report.with_scenarios(prefix.mutant.map_or(&Sound, |mutant| mutant.rules));
+        }
+        report
+    };
+    let expressions = args
+        .own
+        .always
+        .iter()
+        .chain(&args.own.only)
+        .chain(args.liveness.texts());
+    let results = Results {
+        reports: &reports,
+        guarantees: selection.guarantees.iter().map(judge).collect(),
+        outcomes: &outcomes,
+        always,
+        violations: &violations,
+        restriction: constraints.restriction(),
+        unused_bounds: [selection.remarks.clone(), own.unused].concat(),
+        hint: client_steps_hint(expressions, &scopes),
+        never_triggered,
+    };
+    if args.json {
+        say(format_args!("{:#}", results.json(&args.own.only)));
     } else {
-        let restricted = (!restriction.is_empty()).then(|| {
-            format!(
-                "The search was restricted: these verdicts apply{}. No witness was required",
-                &restriction[1..]
-            )
-        });
-        let remarks = String::from_iter(
-            restricted
-                .iter()
-                .chain(&own.unused)
-                .map(|remark| format!("\n{remark}.\n")),
-        );
-        // The paths come last, so that the output is a file of traces.
-        let paths = violations.iter().map(|path| path.explained.text());
-        let paths = String::from_iter(paths.map(|path| format!("\nA path to the violation:\n{path}")));
-        say([
-            table::scopes_summary(&reports),
-            remarks,
-            outcomes::text(&outcomes),
-            paths,
-        ]
-        .concat()
-        .trim_end());
+        say(results.text(args.is_brief(&selection)).trim_end());
     }
-    let mut cases = junit::of_check(&reports);
-    cases.iter_mut().for_each(|case| case.name += &restriction);
-    cases.extend(outcomes.iter().map(outcomes::case));
-    junit::write(args.junit.as_deref(), "check", &cases).map_err(|problem| error(FAILURE, problem))?;
+    junit::write(args.junit.as_deref(), "check", &results.cases())
+        .map_err(|problem| error(FAILURE, problem))?;
+    let worst = results.verdict();
     args.then
         .with_first(violations.into_iter().chain(paths), &constraints)?;
     if let Some(code) = interrupt::code() {
@@ -318,24 +337,39 @@ fn tell_early(args: &Args, violation: &Outcome) {
 fn check_safety(
     args: &Args,
     scopes: &[Scope],
-    chosen: &[Scope],
+    selection: &Selection,
     prefix: &Prefix,
+    trigger: Option<Trigger>,
     options: SearchOptions,
 ) -> Result<(Vec<ScopeReport>, OwnReport), ExitCode> {
+    let is_brief = args.is_brief(selection);
     let print_line = |line: String| {
-        if !args.json {
+        if !args.json && !is_brief {
             say(line);
         }
     };
+    Guarantee::namesake_hint(&args.what, "katakv-model check")
+        .into_iter()
+        .for_each(print_line);
     print_line(table::scope_titles());
-    let search = |scope, options, progress: &mut (dyn FnMut(Stage) + Send)| {
+    // One violation decides the verdict on a guarantee, and a broken protocol may make the other scopes huge.
+    let stops_early = is_brief && selection.guarantees.len() == 1;
+    let is_decided = AtomicBool::new(false);
+    let search = |mut scope: Scope, options, progress: &mut (dyn FnMut(Stage) + Send)| {
+        if stops_early && is_decided.load(Ordering::Relaxed) {
+            scope.stop.states_max = 0;
+        }
         // Each scope has to exercise the expressions by itself.
         let mut own = args.own.own(scopes).expect("they were read before");
         own.from = prefix.steps();
         let tell = |violation: &Outcome| tell_early(args, violation);
-        check_own::run(scope, prefix.mutant, own, options, progress, tell).inspect_err(|_| {
-            katakv_model::process::interrupt::request();
-        })
+        check_own::run(scope, prefix.mutant, own, options, progress, tell)
+            .inspect(|(report, _)| {
+                is_decided.fetch_or(!report.violated.is_empty(), Ordering::Relaxed);
+            })
+            .inspect_err(|_| {
+                katakv_model::process::interrupt::request();
+            })
     };
     let restricted = match (args.own.only.is_empty(), prefix.scope_name()) {
         (true, None) => "",
@@ -350,12 +384,18 @@ fn check_safety(
         |_, _| {},
         |result| {
             if let Ok((report, _)) = result {
-                print_line(table::scope(report) + restricted);
+                let is_idle = trigger.is_some_and(|it| !it.has_fired()) && report.passes();
+                let line = if is_idle {
+                    table::scope_with_verdict(report, "exhausted, the mutant was never triggered")
+                } else {
+                    table::scope(report)
+                };
+                print_line(line + restricted);
             }
         },
     );
     let (mut reports, mut all) = (Vec::new(), OwnReport::default());
-    for (result, chosen) in results.into_iter().zip(chosen) {
+    for (result, chosen) in results.into_iter().zip(&selection.scopes) {
         let (report, mut found) = result.map_err(|problem| error(USAGE, problem))?;
         for path in found.always.iter_mut().flat_map(|outcome| &mut outcome.path) {
             keep_budgets(path, chosen);

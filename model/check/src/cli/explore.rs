@@ -5,10 +5,11 @@ use super::own_args::OwnArgs;
 use super::scope_args::{Limits, With};
 use super::{FAILURE, USAGE, error, interrupt};
 use clap::ArgGroup;
-use katakv_model::process::terminal::{ParallelProgress, say};
+use katakv_model::process::terminal::{ParallelProgress, note, say};
 use katakv_model::search::{expression::Cel, shortest};
 use katakv_model::{ScopeSet, System, Trace};
 use katakv_model_lib::scopes::Guarantee;
+use katakv_model_mutants::guarantees::assignments;
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::mutant_search;
 use katakv_model_search::own::Own;
@@ -91,13 +92,13 @@ impl Args {
         let Some(guarantee) = self.guarantee() else {
             return self.scope.as_deref();
         };
-        // Prefer the guarantee's scope that is known to catch the mutant: the other scope may not show the
-        // bug.
+        // Prefer the scope in which the guarantee catches the mutant: the others may not show the bug.
         let mutant = self.mutant.as_deref().and_then(katakv_model::mutants::find);
-        let catching = mutant.and_then(|mutant| mutant.scope.split(' ').next());
-        catching
-            .filter(|scope| guarantee.scopes.contains(scope))
-            .or(Some(guarantee.scopes[0]))
+        let catching = mutant.and_then(|mutant| {
+            let assigned = assignments(mutant).find(|it| it.guarantee == guarantee.name)?;
+            Some(assigned.scope.unwrap_or(mutant.scope))
+        });
+        catching.or(Some(guarantee.scopes[0]))
     }
 }
 
@@ -115,6 +116,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             .map_err(|problem| error(FAILURE, problem))?;
         return Ok(ExitCode::SUCCESS);
     }
+    Guarantee::namesake_hint(args.scope.as_slice(), "katakv-model explore")
+        .into_iter()
+        .for_each(note);
     let (path, about) = target(args)?;
     interrupt::ends_with("the Explorer is stopped");
     let own = args.own.own(&[path.explainer.system().scope])?;

@@ -5,7 +5,7 @@ use super::output::{Path, Then};
 use super::scope_args::{Limits, With};
 use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, interrupt, own_args};
 use katakv_core::Sound;
-use katakv_model::process::terminal::{Progress, say};
+use katakv_model::process::terminal::{Progress, note, say};
 use katakv_model::search::question::{Answer, Question};
 use katakv_model::show::table::{self, grouped};
 use katakv_model::{System, Trace};
@@ -24,6 +24,7 @@ use std::time::Instant;
 Examples:
   katakv-model find failover 'n1.role == \"leader\" && n0.commit > n1.commit'
   katakv-model find takeover 'a session gets LOST' -o lost.trace        a witness, saved as a trace
+  katakv-model find window 'a full window slides'                       a scenario's milestones
   katakv-model find tiny --with crashes=1 'acks.exists(a, a.copies < 2)'
   katakv-model find tiny 'nodes.all(n, n.role == \"candidate\")' --explore
   katakv-model find votes 'election safety' --mutant two-votes-an-epoch   a property's violation
@@ -48,7 +49,7 @@ An expression is in CEL (https://cel.dev). Its variables:
                 TimeoutNow, Restarted, Promised, Dismissed, Request, Reply
   last          the last step: node, the delivered message, and kind: deliver, timeout, heartbeat,
                 sync, write, read, register, request, handover, crash, loss, transfer, compact,
-                move, tick, expire, router, no-op
+                move, tick, expire, router, no-op. A client actor's write or read is a request
   acks          the acknowledged writes: value, level, node, epoch, index, copies (on synced disks),
                 and answers: what its session gets from each replica (value, not caught up, LOST)
   writes, crashes, losses    how many there have been
@@ -66,7 +67,7 @@ Exit codes:
 pub(crate) struct Args {
     /// The scope: a name, or a TOML file. With --from you may leave it out, for the scope of the trace.
     scope: String,
-    /// An expression, the name of a witness, or the name of a property whose violation is looked for.
+    /// An expression, the name of a witness or a scenario, or the name of a property whose violation is looked for.
     #[arg(required_unless_present = "from")]
     question: Option<String>,
     #[command(flatten)]
@@ -105,6 +106,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let chosen = args.with.scope(scope)?;
     let scope = args.limits.on(prefix.scope(chosen)?);
     let question = Question::new(asked).map_err(|problem| error(USAGE, problem))?;
+    if let Some(hint) = own_args::client_steps_hint(args.only.iter().chain([asked]), &[scope]) {
+        note(format_args!("note: {hint}."));
+    }
     args.then.show.check(&[scope])?;
     args.then.handle_interrupts();
     let mut own = own_args::own(&[], &args.only, &[scope])?;

@@ -5,6 +5,9 @@ use katakv_model::mutants::{self, Killer};
 use katakv_model::process::terminal::say;
 use katakv_model::properties::witnesses;
 use katakv_model::{Scope, ScopeSet, properties, scopes};
+use katakv_model_lib::process::text::joined;
+use katakv_model_mutants::guarantees;
+use katakv_model_search::scenarios;
 use std::process::ExitCode;
 
 pub(crate) fn scopes() -> ExitCode {
@@ -57,9 +60,20 @@ pub(crate) fn properties() -> ExitCode {
             property.name,
             &[
                 property.description,
-                &format!("checked in {}", property.scope().name),
+                &format!(
+                    "checked in {}",
+                    joined(property.scopes().iter().map(|scope| scope.name), "; ")
+                ),
             ],
         );
+    }
+    say("Scenarios, which `katakv-model find SCOPE 'NAME'` prints:\n");
+    for scenario in &scenarios::ALL {
+        let required = format!(
+            "required by {}, in the scope {}",
+            scenario.guarantee, scenario.scope
+        );
+        item(scenario.name, &[scenario.question, &required]);
     }
     say("Mutants:\n");
     for mutant in mutants::ALL {
@@ -68,9 +82,13 @@ pub(crate) fn properties() -> ExitCode {
             Killer::Stuck | Killer::Properties(_) => format!("caught in {scope} by: {name}"),
             Killer::Witness(_) => format!("caught in {scope}, because this never happens: {name}"),
         };
+        let guarantee = match guarantees::exemption(mutant) {
+            Some(reason) => format!("none, because {reason}"),
+            None => joined(guarantees::assignments(mutant).map(|it| it.guarantee), ", "),
+        };
         item(
             &format!("{} ({})", mutant.name, mutant.source),
-            &[mutant.description, &caught],
+            &[mutant.description, &caught, &format!("guarantee: {guarantee}")],
         );
     }
     ExitCode::SUCCESS

@@ -7,10 +7,11 @@ use super::{USAGE, code, error, interrupt, no_such};
 use katakv_model::process::terminal::{Progress, say};
 use katakv_model::search::check::Verdict;
 use katakv_model::show::json::verdict_text;
-use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
+use katakv_model_lib::scopes::{GUARANTEES, Guarantee, Selection};
 use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
 use katakv_model_search::own::Own;
 use katakv_model_search::own::onward::keep_budgets;
+use katakv_model_search::trigger::Trigger;
 use katakv_model_show::outcomes;
 use serde_json::json;
 use std::process::ExitCode;
@@ -37,7 +38,8 @@ Exit codes:
   0    each holds in every fair run
   1    a fair run ends in a cycle or a standstill without it
   2    wrong usage
-  3    nothing was found, but not every run was seen, or a property was not exercised
+  3    nothing was found, but not every run was seen, or a property was not exercised, or the
+       mutant was never triggered
   130  ended with Ctrl-C")]
 pub(crate) struct Args {
     /// The properties or guarantees to check; all of them by default. `properties` lists them.
@@ -81,11 +83,17 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             .collect::<Result<_, _>>()?,
     };
     let prefix = Prefix::new(args.from.as_deref(), args.mutant.as_deref(), &args.limits)?;
-    let scope_of = |property: &&BuiltIn| {
-        let name = prefix.scope_name().unwrap_or(property.scope().name);
-        args.with.scope(name)
-    };
-    let originals: Vec<_> = Result::from_iter(chosen.iter().map(scope_of))?;
+    let mut properties = Vec::new();
+    let mut originals = Vec::new();
+    for property in chosen {
+        let scopes = prefix
+            .original_scope()
+            .map_or_else(|| property.scopes(), |scope| vec![scope]);
+        properties.extend(scopes.iter().map(|_| property));
+        originals.extend(scopes);
+    }
+    let originals = args.with.on(Selection::of(originals))?.announced();
+    let trigger = prefix.mutant.map(Trigger::watch);
     let scopes: Vec<_> = Result::from_iter(originals.iter().map(|scope| prefix.scope(*scope)))?;
     let own = Own {
         from: prefix.steps(),
@@ -94,12 +102,13 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     args.then.show.check(&scopes)?;
     args.then.handle_interrupts();
     let (mut progress, mut found) = (Progress::new(), Vec::new());
-    for ((property, scope), original) in chosen.into_iter().zip(scopes).zip(&originals) {
-        let outcome = property
-            .property()
-            .check(args.limits.on(scope), prefix.mutant, &own, |so_far| {
-                progress.show(|| format!("{}: {so_far}", property.name))
-            });
+    for ((property, scope), original) in properties.into_iter().zip(scopes).zip(&originals) {
+        let outcome = property.property().check(
+            args.limits.on(scope),
+            trigger.map(|it| it.mutant),
+            &own,
+            |so_far| progress.show(|| format!("{}: {so_far}", property.name)),
+        );
         let mut outcome = outcome.map_err(|problem| error(USAGE, problem))?;
         outcome
             .path
@@ -108,6 +117,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         found.push(outcome);
     }
     progress.clear();
+    if let Some(trigger) = trigger {
+        trigger.revise(&mut [], &mut found);
+    }
     let paths = args.then.show.explain_all(&mut found)?;
     let worst = found
         .iter()

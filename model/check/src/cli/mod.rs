@@ -92,7 +92,7 @@ enum Command {
         #[arg(long)]
         keys: bool,
     },
-    /// List the properties, their witnesses, and the mutants.
+    /// List the properties, their witnesses, the scenarios, and the mutants.
     Properties,
     /// Print a script that completes the command in a shell.
     Completions(completions::Args),

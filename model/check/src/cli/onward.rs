@@ -46,6 +46,11 @@ impl Prefix {
         Ok(Prefix { trace, scope, mutant })
     }
 
+    /// The scope of the trace, with its original budgets.
+    pub(super) fn original_scope(&self) -> Option<Scope> {
+        self.scope
+    }
+
     /// The name of the scope of the trace.
     pub(super) fn scope_name(&self) -> Option<&str> {
         Some(self.scope?.name)

@@ -26,6 +26,25 @@ pub(super) fn own(always: &[String], only: &[String], scopes: &[Scope]) -> Resul
     })
 }
 
+/// A sentence on an expression that asks for steps of the kind "write" or "read", where a client actor writes.
+pub(super) fn client_steps_hint<'a>(
+    mut texts: impl Iterator<Item = &'a String>,
+    scopes: &[Scope],
+) -> Option<String> {
+    let names_kind = texts.any(|text| {
+        text.split(['"', '\''])
+            .any(|word| ["write", "read"].contains(&word))
+    });
+    let scope = scopes
+        .iter()
+        .find(|scope| names_kind && scope.has_writing_client())?;
+    Some(format!(
+        "In {}, the client actor's writes and reads are messages, and no steps of the kind \"write\" or \"read\". \
+         Ask for `last.kind == \"request\"`, or for `writes > before.writes`",
+        scope.name
+    ))
+}
+
 #[derive(clap::Args)]
 pub(super) struct OwnArgs {
     /// A property of your own: an expression that must be true in every state. `find --help` has the variables.
@@ -57,6 +76,10 @@ pub(super) struct LivenessArgs {
 }
 
 impl LivenessArgs {
+    pub(super) fn texts(&self) -> impl Iterator<Item = &String> {
+        self.eventually.iter().chain(&self.whenever)
+    }
+
     pub(super) fn properties(&self, scopes: &[Scope]) -> Result<Vec<Liveness>, ExitCode> {
         let property = |text: &String| {
             let property = Liveness::new(self.whenever.as_deref(), text, &Cel(scopes));

@@ -2,12 +2,14 @@
 
 use super::{NOT_EXHAUSTED, USAGE, error};
 use katakv_model::{Scope, scopes};
+use katakv_model_lib::scopes::Selection;
 use katakv_model_search::watchdog;
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
 pub(super) struct With {
-    /// Other bounds, such as writes=3,crashes=2. `scopes --keys` lists them.
+    /// Other bounds, such as writes=3,crashes=2. `scopes --keys` lists them. A bound that could have no
+    /// effect is refused.
     #[arg(long, value_name = "KEY=VALUE,...")]
     with: Vec<String>,
 }
@@ -18,11 +20,14 @@ impl With {
     }
 
     pub(super) fn scope(&self, name_or_file: &str) -> Result<Scope, ExitCode> {
-        scopes::chosen(name_or_file, &self.with.join(",")).map_err(|problem| error(USAGE, problem))
+        let scope = scopes::chosen(name_or_file, "").map_err(|problem| error(USAGE, problem))?;
+        Ok(self.on(Selection::of(vec![scope]))?.announced()[0])
     }
 
-    pub(super) fn scopes(&self, names: &[String]) -> Result<Vec<Scope>, ExitCode> {
-        scopes::all_chosen(names, &self.with.join(",")).map_err(|problem| error(USAGE, problem))
+    pub(super) fn on(&self, selection: Selection) -> Result<Selection, ExitCode> {
+        selection
+            .with(&self.with.join(","))
+            .map_err(|problem| error(USAGE, problem))
     }
 }
 

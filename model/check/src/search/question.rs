@@ -72,7 +72,7 @@ impl Question {
     #[doc(hidden)]
     pub fn ask_within(
         &self,
-        mut system: System,
+        system: System,
         mutant: Option<&str>,
         own: &mut Own,
         count: usize,
@@ -91,10 +91,7 @@ impl Question {
             Asks::Named(goal) => goal,
             Asks::Expression { .. } => Goal::Flagged,
         };
-        if goal.needs_refinement() {
-            system = system.with_refinement();
-        }
-        let system = own.watch(system, Some(time)).map_err(QuestionError)?;
+        let system = goal.prepare(own.watch(system, Some(time)).map_err(QuestionError)?);
         let found = distinct::paths(&system, goal, count, progress);
         for steps in &found.paths {
             own.violated(&system, &Trace::new(system.scope.name, mutant, steps.clone()))

@@ -61,7 +61,7 @@ fn each_built_in_property_alone_catches_a_mutant_where_it_holds_for_the_sound_ru
     let found = caught.map(|(mutant, property)| {
         let mut scope = scopes::find(mutant.scope).unwrap();
         assert_eq!(
-            [scope.limits, property.scope().limits],
+            [scope.limits, property.scopes()[0].limits],
             [katakv_core::Limits::of_server(); 2]
         );
         let (sound, wrong) = (property.check(scope, None, |_| {}), mutant_search::run(mutant));

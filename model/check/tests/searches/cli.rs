@@ -4,20 +4,25 @@ use std::fs::File;
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
 
-/// Runs `katakv-model`. Returns its output, after checking the exit code.
-fn run(args: &[&str], code: i32) -> String {
+/// Runs `katakv-model`. Returns its exit code, stdout and stderr.
+pub(crate) fn output(args: &[&str]) -> (Option<i32>, String, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_katakv-model"))
         .args(args)
         .output()
         .expect("the binary runs");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
-    assert_eq!(output.status.code(), Some(code), "{args:?}: {stdout}{stderr}");
+    (output.status.code(), text(&output.stdout), text(&output.stderr))
+}
+
+/// Runs `katakv-model`, and checks the exit code. Returns the result, or else the error.
+pub(crate) fn run(args: &[&str], code: i32) -> String {
+    let (ended, stdout, stderr) = output(args);
+    assert_eq!(ended, Some(code), "{args:?}: {stdout}{stderr}");
     // A verdict goes to stdout, even a bad one.
-    if code == 0 || stderr.is_empty() {
-        stdout
-    } else {
+    if stderr.contains("error: ") {
         stderr
+    } else {
+        stdout
     }
 }
 
@@ -27,54 +32,6 @@ fn check_prints_a_table() {
     assert!(
         table.contains(" properties hold, ") && table.contains("election safety"),
         "{table}"
-    );
-}
-
-#[test]
-fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
-    let searched = |args: &[&str]| {
-        let json = run(
-            &[&["check", "--json", "--with", "epochs=1,crashes=0"], args].concat(),
-            // The expected exit code. A guarantee's check fails unless it sees a failover, which needs a
-            // second epoch.
-            i32::from(args != ["failover"]),
-        );
-        let found: serde_json::Value = serde_json::from_str(&json).expect("it is JSON");
-        let names = found["scopes"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|it| it["scope"].as_str().unwrap());
-        Vec::from_iter(names.map(|name| name.split(' ').next().unwrap().to_owned()))
-    };
-    assert_eq!(
-        searched(&["replication"]),
-        ["replication-server", "replication-unordered"]
-    );
-    assert_eq!(
-        searched(&["--guarantee", "failover"]),
-        ["production", "failover-unordered"]
-    );
-    assert_eq!(searched(&["failover"]), ["failover"]);
-    for name in ["read-your-writes", "--guarantee=read-your-writes"] {
-        let text = run(&["liveness", name, "--with", "epochs=1"], 0);
-        assert!(
-            text.contains("a session's read is answered") && !text.contains("a move ends"),
-            "{text}"
-        );
-    }
-    assert!(run(&["check", "replicaton"], 2).contains("replication"));
-    assert!(run(&["explore", "--guarantee", "tiny"], 2).contains("read-your-writes"));
-}
-
-#[test]
-fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
-    assert!(run(&["find", "read-your-writes", "crashes > 0"], 2).contains("two-clients"));
-    assert!(run(&["check", "replication", "--from", "vote-not-persisted"], 2).contains("one scope"));
-    let without_failover = run(&["check", "replication", "--with", "epochs=1"], 1);
-    assert!(
-        without_failover.contains("a later epoch's leader serves"),
-        "{without_failover}"
     );
 }
 

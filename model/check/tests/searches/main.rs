@@ -9,6 +9,8 @@ mod coverage;
 mod diagram;
 mod founding;
 mod golden;
+mod guarantees;
+mod keys;
 mod mix;
 mod mutants;
 mod node_list;

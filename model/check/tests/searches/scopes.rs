@@ -288,14 +288,15 @@ fn the_settings_of_a_server_meet_each_guarantee_a_lost_disk_and_a_move() {
     assert!(of_server.iter().any(|scope| scope.losses.0 > 0));
     assert!(of_server.iter().any(|scope| scope.moves > 0));
     for guarantee in &GUARANTEES {
-        let [server, unordered] = [0, 1].map(|place| find(guarantee.scopes[place]));
-        assert_eq!(server.limits, Limits::of_server(), "{}", server.name);
-        assert_eq!(unordered.network, NetworkKind::Unordered, "{}", unordered.name);
-        for witness in [
-            "a later epoch's leader serves",
-            "the client reads after its write",
-        ] {
-            assert!(server.shows.contains(&witness) && unordered.shows.contains(&witness));
-        }
+        let scopes = guarantee.all_scopes();
+        assert_eq!(scopes[0].limits, Limits::of_server(), "{}", guarantee.name);
+        let fails_over = |scope: &Scope| scope.shows.contains(&"a later epoch's leader serves");
+        assert!(fails_over(&scopes[0]));
+        assert!(
+            scopes
+                .iter()
+                .any(|it| fails_over(it) && it.network == NetworkKind::Unordered)
+        );
+        assert!(scopes.iter().any(|it| fails_over(it) && it.has_writing_client()));
     }
 }

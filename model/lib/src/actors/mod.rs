@@ -188,6 +188,7 @@ impl Actors {
                 _ => None,
             },
             step_violations: None,
+            milestones: 0,
             digest: 0,
             property_digest: 0,
             ledger_digest: 0,
@@ -242,6 +243,9 @@ impl Model for Actors {
             }
             _ => true,
         });
+        for watcher in &self.system.watchers {
+            watcher.reached(&self.system, &state.view, actions);
+        }
     }
 
     fn next_state(&self, state: &ActorsState, action: Action) -> Option<ActorsState> {

@@ -20,6 +20,7 @@ cached! {
     client_reads_its_writes,
     compaction_keeps_epoch_history,
     connected_leader_stays,
+    durable_index_synced,
     election_safety,
     exactly_once,
     founded_once,

@@ -1,6 +1,6 @@
 //! `read your writes` from outside: what a client with a session token really gets, through messages.
 
-use super::queries::write_text;
+use super::queries::{is_lost, nodes, write_text};
 use super::{Property, State, System};
 
 pub(super) const PROPERTY: Property = Property {
@@ -11,9 +11,28 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(system: &System, state: &State) -> Option<String> {
+    stale_read(system, state).or_else(|| unreported_loss(system, state))
+}
+
+/// A session covers the whole partition, so a read must also report the loss of a write to another key.
+fn unreported_loss(system: &System, state: &State) -> Option<String> {
+    let lost = state.ledger.acks.iter().find(|ack| {
+        state.clients().any(|client| client.relies_on(ack.at))
+            && nodes(state).any(|node| is_lost(system, state, node, ack))
+    })?;
+    Some(format!(
+        "the write {} was acknowledged to the client and is lost, but a later read of its session has \
+         returned a value and not LOST",
+        write_text(lost)
+    ))
+}
+
+fn stale_read(system: &System, state: &State) -> Option<String> {
     state.clients().find(|client| client.stale)?;
-    let write = state.ledger.acks.first().map_or("v0".to_owned(), write_text);
+    let number = system.scope.first_client_write();
+    let ack = state.ledger.acks.iter().find(|ack| ack.write == number);
+    let write = ack.map_or(format!("v{number}"), write_text);
     Some(format!(
         "the write {write} was acknowledged to the client, and a later read of its session has missed it"
     ))

@@ -17,6 +17,7 @@ mod compaction_keeps_epoch_history;
 mod connected_leader_stays;
 mod deposed_never_acknowledges;
 mod dismissed_stays_out;
+mod durable_index_synced;
 mod election_safety;
 mod exactly_once;
 mod forgotten_promises_never_count;
@@ -141,6 +142,7 @@ pub const ALL: &[Property] = &[
     life_ids_unique::PROPERTY,
     founded_once::PROPERTY,
     steps_refine::PROPERTY,
+    durable_index_synced::PROPERTY,
 ];
 
 const _: () = assert!(

@@ -8,10 +8,11 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(system: &System, state: &State) -> Option<String> {
     let client = state.clients().find(|client| client.non_monotonic)?;
     Some(if client.has_read {
-        "the client has read v0, and then got a reply from an older state".to_owned()
+        let write = system.scope.first_client_write();
+        format!("the client has read v{write}, and then got a reply from an older state")
     } else {
         format!(
             "the client has seen {}, and then got a reply from an older state",

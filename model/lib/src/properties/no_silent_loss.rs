@@ -1,9 +1,8 @@
 //! Evaluated for every acknowledged write at every replica: the answer to a session is a function of one
 //! replica.
 
-use super::queries::{MemNode, has_applied, nodes, session_answer, write_text};
+use super::queries::{has_applied, is_lost, nodes, session_answer, write_text};
 use super::{Property, State, System};
-use crate::world::ledger::Ack;
 use katakv_core::SessionRead;
 
 pub(super) const PROPERTY: Property = Property {
@@ -31,11 +30,4 @@ fn why(system: &System, state: &State) -> Option<String> {
             })
         })
     })
-}
-
-/// Whether the replica can tell that the write will never be in its committed log.
-fn is_lost(system: &System, state: &State, node: &MemNode, ack: &Ack) -> bool {
-    let applied = node.applied();
-    let has_passed = applied.index >= ack.at.index || applied.epoch > ack.at.epoch;
-    has_passed && !has_applied(system, state, node, ack)
 }

@@ -123,6 +123,13 @@ pub(super) fn has_applied(system: &System, state: &State, node: &MemNode, ack: &
     node.applied().index >= ack.at.index && holds_write(system, state, node.log(), ack)
 }
 
+/// Whether the replica can tell that the write will never be in its committed log.
+pub(super) fn is_lost(system: &System, state: &State, node: &MemNode, ack: &Ack) -> bool {
+    let applied = node.applied();
+    let has_passed = applied.index >= ack.at.index || applied.epoch > ack.at.epoch;
+    has_passed && !has_applied(system, state, node, ack)
+}
+
 /// What a replica answers a session whose token is the acknowledged write.
 pub(super) fn session_answer(system: &System, node: &MemNode, ack: &Ack) -> SessionRead {
     system.rules.session_read(node.log(), node.applied(), ack.at)

@@ -40,7 +40,11 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
     let ttls: fn(&Scope) -> bool = |scope| scope.ttl.is_some();
     vec![
         subject(
-            &["election safety", "leader completeness"][..],
+            &[
+                "election safety",
+                "leader completeness",
+                "the durable index is synced",
+            ][..],
             always,
             witness("a leader serves"),
         ),

@@ -11,8 +11,8 @@ pub struct Guarantee {
     pub name: &'static str,
     /// The guarantee in words.
     pub says: &'static str,
-    /// The scopes in which safety is checked. Each has a failover and a client. The first has the settings of
-    /// a server, and the second a network that reorders messages.
+    /// The scopes in which safety is checked, in this order. The first has the settings of a server. Each
+    /// is small, and is here for bugs or a scenario that the others cannot show.
     pub scopes: &'static [&'static str],
     /// The safety properties that state the guarantee. A search evaluates all other properties, too.
     pub properties: &'static [&'static str],
@@ -24,12 +24,27 @@ pub struct Guarantee {
 pub static GUARANTEES: [Guarantee; 3] = [
     Guarantee {
         name: "replication",
-        says: "All replicas apply the same log. A write that asks for three copies is acknowledged only once \
-               three disks have it. Once the faults stop, a committed write reaches every running replica.",
-        scopes: &["replication-server", "replication-unordered"],
+        says: "All replicas apply the same log. A write is acknowledged only once it is on as many disks as \
+               its level asks for. Once the faults stop, a committed write reaches every running replica.",
+        scopes: &[
+            "server",
+            "replication-unordered",
+            "figure-8",
+            "window",
+            "slow-disks",
+            "duplicates",
+            "heartbeats",
+            "restart",
+            "bounded",
+            "snapshot-conflict",
+            "snapshot-crash",
+            "snapshot-contents",
+            "compacted-epochs",
+        ],
         properties: &[
             "log matching",
             "state machine safety",
+            "leader acknowledgements durable",
             "quorum acknowledgements durable",
         ],
         liveness: "a committed write reaches every replica",
@@ -38,7 +53,19 @@ pub static GUARANTEES: [Guarantee; 3] = [
         name: "failover",
         says: "An epoch has at most one leader, and a later leader has every committed write. Once the \
                faults stop, a leader serves again, even if any one replica stays down.",
-        scopes: &["production", "failover-unordered"],
+        scopes: &[
+            "server",
+            "election",
+            "candidates",
+            "figure-8",
+            "restart",
+            "detection",
+            "pre-vote",
+            "quorum",
+            "quorum-disks",
+            "unreplicated",
+            "quarantine",
+        ],
         properties: &[
             "election safety",
             "leader completeness",
@@ -53,10 +80,16 @@ pub static GUARANTEES: [Guarantee; 3] = [
                the faults stop, every running replica answers.",
         scopes: &[
             "session-server",
-            "session-unordered",
+            "overwrite",
             "client-writes",
+            "reader",
+            "rerouting",
             "client-newest",
             "two-clients",
+            "election",
+            "reads",
+            "read-rounds",
+            "compaction",
         ],
         properties: &[
             "client reads its writes",
@@ -90,26 +123,35 @@ impl Guarantee {
         Guarantee::named(name).ok().filter(|_| !is_taken)
     }
 
-    /// The guarantee that `scope` belongs to, even if the user has changed the scope's bounds.
-    pub fn of(scope: &Scope) -> Option<&'static Guarantee> {
-        let root = super::root(scope).name;
-        GUARANTEES.iter().find(|it| it.scopes.contains(&root))
+    /// A sentence for a user who has named a scope, and may have meant the guarantee of the same name.
+    pub fn namesake_hint(names: &[String], command: &str) -> Option<String> {
+        let mut scopes = names
+            .iter()
+            .filter(|name| Guarantee::in_place_of_scope(name).is_none());
+        let name = scopes.find_map(|name| Guarantee::named(name).ok())?.name;
+        Some(format!(
+            "`{name}` alone is one scope. For the guarantee, run `{command} --guarantee {name}`."
+        ))
     }
 
-    /// Requires a search of `scope` to reach a failover, if `shows` requires nothing else. Changing a scope's
-    /// bounds clears `shows`, and a search without a failover says little about any guarantee.
-    pub fn with_failover(scope: Scope) -> Scope {
-        if !scope.shows.is_empty() {
-            return scope;
-        }
-        Scope {
-            shows: &["a later epoch's leader serves"],
-            ..scope
-        }
+    /// Whether `scope` is one of the guarantee's, even if the user has changed its bounds.
+    pub fn has(&self, scope: &Scope) -> bool {
+        self.scopes.contains(&scope.root_name())
     }
 
-    /// The names of its scopes, as [`all_chosen`](super::all_chosen) takes them.
-    pub fn scope_names(&self) -> Vec<String> {
-        self.scopes.iter().map(ToString::to_string).collect()
+    /// Changing a scope's bounds clears its witnesses. This puts one back: a scope that was made for a failover
+    /// says little about a guarantee unless it still reaches one.
+    pub fn with_failover(mut scope: Scope) -> Scope {
+        const FAILOVER: &str = "a later epoch's leader serves";
+        if scope.shows.is_empty() && super::root(&scope).shows.contains(&FAILOVER) {
+            scope.shows = &[FAILOVER];
+        }
+        scope
+    }
+
+    /// The guarantee's scopes.
+    pub fn all_scopes(&self) -> Vec<Scope> {
+        let find = |name: &&str| super::find(name).expect("a guarantee names built-in scopes");
+        self.scopes.iter().map(find).collect()
     }
 }

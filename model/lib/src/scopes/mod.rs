@@ -4,10 +4,13 @@ mod bounds;
 mod file;
 mod guarantees;
 mod sandbox;
+mod selection;
+mod unused;
 
 pub use bounds::ScopeError;
 pub use guarantees::{GUARANTEES, Guarantee};
 pub use sandbox::playable;
+pub use selection::{Selection, all_chosen};
 
 use crate::process::suggest;
 use crate::world::scope::Scope;
@@ -39,6 +42,9 @@ const FILES: &[(&str, &str)] = &files! {
     "move-reads" "move-expiry" "move-production" "move-writes" "move-retried" "move-snapshot" "move-cancelled" "move-rivals"
     "production" "two-failovers" "production-storm" "forgetting-storm" "rebuild-production"
     "replication-server" "replication-unordered" "failover-unordered" "session-server" "session-unordered"
+    "server" "figure-8" "restart" "window" "slow-disks" "duplicates" "snapshot-conflict" "snapshot-crash"
+    "snapshot-contents" "compacted-epochs" "candidates" "detection" "election" "unreplicated" "overwrite"
+    "rerouting"
 };
 
 static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {
@@ -154,8 +160,7 @@ pub fn with_value(scope: Scope, key: &str, value: &serde_json::Value) -> Result<
 
 /// The built-in scope that this one comes from.
 fn root(scope: &Scope) -> Scope {
-    let name = scope.name.split(bounds::WITH).next().unwrap_or_default();
-    among(&ALL, name).unwrap_or(Scope::BASE)
+    among(&ALL, scope.root_name()).unwrap_or(Scope::BASE)
 }
 
 /// The scope that a user has named, or written into a file, with other `bounds` if there are any.
@@ -171,20 +176,4 @@ pub fn chosen(name_or_file: &str, bounds: &str) -> Result<Scope, ScopeError> {
     }
     let scope = file::read(path).map_err(|error| ScopeError(format!("{name_or_file}: {error}")))?;
     with(bounds::renamed(scope, &root(&scope)), bounds)
-}
-
-/// Resolves several names of scopes, scope files, sets or guarantees, and applies `bounds` to each scope.
-/// Built-in scopes come first in the result.
-pub fn all_chosen(names: &[String], bounds: &str) -> Result<Vec<Scope>, ScopeError> {
-    let (built_in, own): (Vec<String>, _) = without_guarantees(names).partition(|name| is_built_in(name));
-    let built_in = named(&built_in).expect("they are built in").into_iter();
-    let own = own.iter().map(|name| chosen(name, bounds));
-    built_in.map(|scope| with(scope, bounds)).chain(own).collect()
-}
-
-/// Replaces each guarantee in `names` by the names of its scopes.
-pub fn without_guarantees(names: &[String]) -> impl Iterator<Item = String> {
-    names.iter().flat_map(|name| {
-        Guarantee::in_place_of_scope(name).map_or_else(|| vec![name.clone()], Guarantee::scope_names)
-    })
 }

@@ -150,7 +150,7 @@ impl System {
     pub(crate) fn op(&self, write: u8, since_ms: u64) -> Op {
         // The client actor's later writes change another key. So its reads show what became of the first one.
         let key = match self.scope.client {
-            Some(_) if write > 0 => Bytes::from(OTHER_KEY),
+            Some(_) if write > self.scope.first_client_write() => Bytes::from(OTHER_KEY),
             _ => self.key.clone(),
         };
         let value = self.value(write).clone();
@@ -198,7 +198,8 @@ impl System {
     /// The client actor takes a reply. If that ends an operation, returns what the application gets.
     #[doc(hidden)]
     pub fn give_reply(&self, client: &mut Client, request: RequestId, reply: &Reply) -> Option<Reply> {
-        client.receive(&self.workload(), request, reply, &self.op(0, 0))
+        let workload = self.workload();
+        client.receive(&workload, request, reply, &self.op(workload.first_write, 0))
     }
 
     /// What the client actors do. The scope must have a client.
@@ -206,6 +207,7 @@ impl System {
         Workload {
             rules: self.rules,
             script: self.scope.client.expect("a client has a script"),
+            first_write: self.scope.first_client_write(),
             key: &self.key,
             linearizable_reads: if self.scope.has_writing_client() {
                 self.scope.reads
@@ -229,7 +231,9 @@ impl System {
         let is_read = |first: u64| (first..=first + u64::from(script.reads)).contains(&request.0);
         let is_linearizable =
             (READERS..READERS + u64::from(self.workload().linearizable_reads)).contains(&request.0);
-        if request.0 < script.writes.len() as u64 || is_linearizable || is_read(FIRST_READ) {
+        let first_write = u64::from(self.scope.first_client_write());
+        let is_write = (first_write..first_write + script.writes.len() as u64).contains(&request.0);
+        if is_write || is_linearizable || is_read(FIRST_READ) {
             return Some(CLIENT);
         }
         is_read(SECOND_CLIENTS_READS).then_some(SECOND_CLIENT)

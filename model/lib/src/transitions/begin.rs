@@ -30,8 +30,6 @@ impl System {
     /// If the scope contradicts itself.
     pub fn new(scope: Scope, rules: &'static DynRules) -> System {
         assert_eq!(scope.contradiction(), None, "{}", scope.name);
-        let client_writes = scope.client.map_or(0, |script| script.writes.len() as u8);
-        let writes = scope.writes.max(client_writes) + scope.transactions;
         System {
             scope,
             rules,
@@ -47,7 +45,7 @@ impl System {
             watchers: Vec::new(),
             prefix: Vec::new(),
             key: Bytes::from("k"),
-            values: (0..writes)
+            values: (0..scope.all_writes())
                 .map(|write| Bytes::from(format!("v{write}").as_str()))
                 .collect(),
         }
@@ -145,6 +143,7 @@ impl System {
             second_client: (self.scope.handovers > 0).then(Box::default),
             router: self.scope.router.map(|_| Router::default()),
             step_violations: None,
+            milestones: 0,
             digest: 0,
             property_digest: 0,
             ledger_digest: 0,

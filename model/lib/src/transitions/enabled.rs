@@ -201,6 +201,7 @@ impl System {
         };
         match (client.next_kind(&self.workload()), &state.router) {
             (None, _) => false,
+            _ if state.ledger.writes() < self.scope.first_client_write().into() => false,
             (Some(RequestKind::SessionRead), _) => sent_reads(state) < script.reads,
             (Some(RequestKind::Write), Some(router)) => router.may_send(true, replica.node().id()),
             (Some(RequestKind::Write | RequestKind::LinearizableRead), _) => replica.node().serving(),

@@ -90,7 +90,10 @@ impl System {
             }
             Action::Register { .. } => ledger.idempotent_writes.registrations += 1,
             // A router may make the client send a write again.
-            Action::ClientRequest { .. } if sent_writes > ledger.levels.len() => {
+            Action::ClientRequest { .. }
+                if usize::from(self.scope.first_client_write()) + sent_writes > ledger.levels.len()
+                    && sent_writes > 0 =>
+            {
                 let script = self.scope.client.expect("a client has a script");
                 ledger.levels.push(script.writes[sent_writes - 1]);
             }

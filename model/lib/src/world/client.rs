@@ -7,6 +7,8 @@
 //! - After a refusal, the client falls back: it sends the same request again, to any replica.
 //! - The client may also fall back while it waits, because a slow replica looks like a dead one.
 //!
+//! If the scope has `writes` of other clients, those come first, and the client's first write overwrites them.
+//!
 //! After LOST, the application accepts the loss and continues. With `handovers` there is a second client,
 //! which only reads, and merges the first client's tokens into its own.
 //!
@@ -57,6 +59,8 @@ pub struct Script {
 pub(crate) struct Workload<'a> {
     pub(crate) rules: &'a DynRules,
     pub(crate) script: Script,
+    /// The number of the client's first write, which is the last write of `key`.
+    pub(crate) first_write: u8,
     /// The key that the client reads.
     pub(crate) key: &'a Bytes,
     /// How many reads ask the leader first, as a `GET` at the Redis port does.
@@ -152,22 +156,20 @@ impl Client {
     /// What the client sends next, or `None` if it has to wait or is done.
     pub(crate) fn next_kind(&self, workload: &Workload<'_>) -> Option<RequestKind> {
         let awaits_leader = self.awaited.is_some_and(|request| request.0 < FIRST_READ);
-        if awaits_leader || self.sent_reads >= workload.script.reads {
+        if awaits_leader {
             return None;
         }
         let has_writes_left = self.sent_writes() < workload.script.writes.len();
         let may_ask_leader = self.sent_linearizable_reads < workload.linearizable_reads;
         // If a failover may have truncated an entry in the token (`in_doubt`), a read must check that entry
         // before the next write.
-        Some(
-            if has_writes_left && self.next_token(workload.rules).in_doubt.is_none() {
-                RequestKind::Write
-            } else if !has_writes_left && may_ask_leader && self.reading.is_none() {
-                RequestKind::LinearizableRead
-            } else {
-                RequestKind::SessionRead
-            },
-        )
+        if has_writes_left && self.next_token(workload.rules).in_doubt.is_none() {
+            Some(RequestKind::Write)
+        } else if !has_writes_left && may_ask_leader && self.reading.is_none() {
+            Some(RequestKind::LinearizableRead)
+        } else {
+            (self.sent_reads < workload.script.reads).then_some(RequestKind::SessionRead)
+        }
     }
 
     /// Makes the first client's next request. `op` gives the operation of a write, by the write's number.
@@ -176,9 +178,9 @@ impl Client {
             Some(RequestKind::Write) => {
                 self.accept_loss(workload.rules);
                 self.reading = None;
-                let write = self.sent_writes;
+                let level = workload.script.writes[self.sent_writes()];
+                let write = workload.first_write + self.sent_writes;
                 self.sent_writes += 1;
-                let level = workload.script.writes[usize::from(write)];
                 self.send(write.into(), RequestBody::Write { op: op(write), level })
             }
             Some(RequestKind::LinearizableRead) => {
@@ -227,7 +229,7 @@ impl Client {
     }
 
     /// Handles the reply to the request `id`. If the reply ends an operation, returns the result that the
-    /// application gets. `write` is the only write to the key, and reads are checked against it.
+    /// application gets. `write` is the last write to the key, and reads are checked against it.
     pub(crate) fn receive(
         &mut self,
         workload: &Workload<'_>,
@@ -247,9 +249,9 @@ impl Client {
         match reply {
             Reply::Written { at, .. } => {
                 let mut token = self.token();
-                token.record_write(*at);
+                workload.rules.record_write(&mut token, *at);
                 self.keep_doubt(workload.rules, token);
-                self.observe_write(*at, id.0 == 0);
+                self.observe_write(*at, id.0 == u64::from(workload.first_write));
             }
             // A router sends a refused write again.
             Reply::Refused(_) if workload.has_router => self.sent_writes -= 1,
@@ -371,6 +373,7 @@ mod tests {
                 writes: &[],
                 reads: 2,
             },
+            first_write: 0,
             key: &key,
             linearizable_reads: 0,
             has_router: false,

@@ -111,6 +111,12 @@ pub trait Protocol: Send + Sync {
         read.receive(token, reply)
     }
 
+    /// Adds an acknowledged write to a session token. Calls [`Token::record_write`], unless a mutant overrides it.
+    #[doc(hidden)]
+    fn record_write(&self, token: &mut Token, at: EntryId) {
+        token.record_write(at);
+    }
+
     /// Drops lost entries from a session token. Calls [`Token::forget`], unless a mutant overrides it.
     fn forget(&self, token: &mut Token, lost: &LostRange) {
         token.forget(lost);

@@ -37,7 +37,7 @@ pub struct Scope {
     pub start: Start,
     /// No election begins that would go beyond this epoch.
     pub epochs: u64,
-    /// Writes that are no transactions.
+    /// Writes that are no transactions. A client actor that writes begins after them.
     pub writes: u8,
     /// Whether every other write is a delete.
     pub deletes: bool,
@@ -291,16 +291,35 @@ impl Scope {
         (NEWCOMER.0..NEWCOMER.0 + count).map(NodeId)
     }
 
-    /// Whether the client actor writes. Then no other client writes, or sends linearizable reads.
+    /// Whether the client actor writes. Then other clients write only before it, and send no linearizable reads.
     #[doc(hidden)]
     pub fn has_writing_client(&self) -> bool {
         self.client.is_some_and(|script| !script.writes.is_empty())
     }
 
+    /// The number of the client actor's first write. The scope's `writes` come before it.
+    #[doc(hidden)]
+    pub fn first_client_write(&self) -> u8 {
+        if self.has_writing_client() { self.writes } else { 0 }
+    }
+
+    /// How many writes there are in all: plain ones, transactions, and those of the client actor.
+    #[doc(hidden)]
+    pub fn all_writes(&self) -> usize {
+        let scripted = self.client.map_or(0, |script| script.writes.len());
+        usize::from(self.writes) + usize::from(self.transactions) + scripted
+    }
+
+    /// The name of the built-in scope that this one is, or extends.
+    #[doc(hidden)]
+    pub fn root_name(&self) -> &'static str {
+        self.name.split(' ').next().unwrap_or_default()
+    }
+
     /// Whether this is the sandbox, or extends it. Such a scope may have more writes, and its session reads
     /// may carry any position.
     pub(crate) fn is_sandbox(&self) -> bool {
-        self.name.split(' ').next() == Some(SANDBOX)
+        self.root_name() == SANDBOX
     }
 
     /// The most writes that the scope may allow. Only a sandbox with plain writes can exceed 8: increments

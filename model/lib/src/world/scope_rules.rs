@@ -18,7 +18,7 @@ impl Scope {
         let script = self
             .client
             .map_or((0, 0), |script| (script.writes.len(), script.reads));
-        let writes = script.0.max(self.writes.into()) + usize::from(self.transactions);
+        let writes = self.all_writes();
         let sizes = [
             limits.window,
             limits.append_entries_max,
@@ -49,8 +49,12 @@ impl Scope {
                 "`handovers` need a `client`, and no `router`",
             ),
             (
-                script.0 == 0 || (writes == script.0 && self.writes == 0 && !is_registered),
-                "a `client` that writes is the only writer: its `writes` are a list, as in client={writes=[Quorum],reads=1}",
+                script.0 == 0 || (self.transactions == 0 && !is_registered),
+                "a `client` that writes allows no `transactions` and no start=Registered",
+            ),
+            (
+                self.first_client_write() == 0 || !(self.deletes || self.increments || self.ttl.is_some()),
+                "a `client` overwrites only plain puts: say writes=0, or leave out `deletes`, `increments` and `ttl`",
             ),
             (
                 writes <= self.writes_max().into() && self.reads.max(script.1) <= 8,

@@ -47,6 +47,9 @@ pub struct State {
     pub router: Option<Router>,
     /// The step properties that were violated on the way here. The digest leaves out the reasons.
     pub(crate) step_violations: Option<Arc<StepViolations>>,
+    /// In a search for a scenario: how many of its milestones the path to this state has passed.
+    #[doc(hidden)]
+    pub milestones: u8,
     pub(crate) digest: u64,
     /// The digest of what cached properties read: everything but the network, the router and what is spent of budgets.
     #[doc(hidden)]
@@ -107,6 +110,13 @@ impl State {
     /// Identifies the state, up to renaming if the scope says so.
     pub fn digest(&self) -> u64 {
         self.digest
+    }
+
+    /// Makes a search tell this state from an equal one whose path has passed another number of milestones.
+    #[doc(hidden)]
+    pub fn set_milestones(&mut self, passed: u8) {
+        self.milestones = passed;
+        self.digest = mix([self.digest, passed.into()]);
     }
 
     /// Makes a search end here as at a violation, even if another step has led to the same state before.

@@ -10,9 +10,9 @@ pub(crate) const MUTANT: Mutant = Mutant {
     name: "truncation-keeps-durable",
     description: "a truncation does not lower the durable index",
     source: "a watermark that only ever rises",
-    scope: "catchup",
+    scope: "restart",
     rules: &TruncationKeepsDurable,
-    killed_by: Killer::Properties(&["no valid message is refused"]),
+    killed_by: Killer::Properties(&["the durable index is synced"]),
 };
 
 impl Rules for TruncationKeepsDurable {

@@ -63,3 +63,22 @@ impl Protocol for LaterLeaderIsTrusted {
         read.receive(token, reply)
     }
 }
+
+struct DeposedWriteUntracked;
+
+pub(crate) const DEPOSED_WRITE_UNTRACKED: Mutant = Mutant {
+    name: "deposed-write-untracked",
+    description: "a token ignores a write that a deposed leader acknowledges after the session has seen a later epoch",
+    source: "tokens that only ever move forward",
+    scope: "client-writes",
+    rules: &DeposedWriteUntracked,
+    killed_by: Killer::Properties(&["client reads its writes"]),
+};
+
+impl Protocol for DeposedWriteUntracked {
+    fn record_write(&self, token: &mut Token, at: EntryId) {
+        if at.epoch >= token.newest.epoch {
+            token.record_write(at);
+        }
+    }
+}

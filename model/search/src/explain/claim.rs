@@ -53,6 +53,11 @@ impl Explainer {
                     Some(why) => explained.failures[end] = Some(format!("“{name}” is violated: {why}.")),
                 }
             }
+            Test::Scenario(scenario) => {
+                let missed = scenario.missed_by(self.system(), &explained.claimed.trace.steps);
+                let remark = |sentence| format!("The path has not passed this milestone: {sentence}.");
+                explained.remarks.extend(missed.map(remark));
+            }
             // Only a search can tell that of any other state.
             Test::Recovers if is_whole => {
                 let is_stuck =

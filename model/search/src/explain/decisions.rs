@@ -4,6 +4,7 @@
 //! [`Watched`] stands in for the mutant's rules. It passes each call on, and notes those whose answer is not
 //! the sound one.
 
+use crate::trigger::Comparison;
 use katakv_core::{
     Branch, Bytes, Coverage, EntryId, Epoch, Index, Members, Membership, Message, NodeId, Payload, Rules,
     Sound,
@@ -145,6 +146,12 @@ macro_rules! questions {
             fn reached(&self, branch: Branch) {
                 WATCH.with_borrow_mut(|watch| watch.branches.push(branch));
             }
+        }
+
+        impl Rules for Comparison {
+            $(fn $method(&self, $($name: $type),*) -> $answer {
+                self.answer(|protocol| protocol.rules().$method($(Clone::clone(&$name)),*))
+            })*
         }
     };
 }

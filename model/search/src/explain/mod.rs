@@ -29,6 +29,7 @@ use crate::find::Goal;
 use crate::liveness::{BuiltIn, Liveness, Runs};
 use crate::own::{Condition, Language, Moment, Shown, Trouble};
 use crate::recoverability;
+use crate::scenarios::Scenario;
 use katakv_core::{NodeId, Sound};
 use katakv_model_lib::properties::Property;
 use katakv_model_lib::{Action, State, System};
@@ -58,6 +59,7 @@ enum Test {
     Find(Arc<dyn Condition>),
     /// The violation of this property was looked for.
     Violates(&'static Property),
+    Scenario(&'static Scenario),
     Recovers,
     Eventually(Liveness),
 }
@@ -76,7 +78,7 @@ pub struct Explained {
     pub mistakes: Vec<Mistake>,
     /// If the path is a fair run so far, the steps by which it can go on as one.
     pub fair_next: Option<Vec<Action>>,
-    /// For each state, the values that the user has asked to see.
+    /// For each state, the values that the user has asked to see, and the milestones of a scenario.
     pub values: Vec<Vec<String>>,
 }
 
@@ -104,6 +106,7 @@ impl Explainer {
                     system.checks_refinement |= goal.needs_refinement();
                     Test::Violates(property)
                 }
+                Some(Goal::Scenario(scenario)) => Test::Scenario(scenario),
                 Some(_) => Test::Nothing,
                 None => Test::Find(language.condition(text, &[])?),
             },
@@ -215,6 +218,11 @@ impl Explainer {
 
     fn values(&self, explained: &Explained) -> Vec<Vec<String>> {
         let mut values = vec![Vec::new(); explained.states.len()];
+        if let Test::Scenario(scenario) = self.test {
+            for (step, sentence) in scenario.passed_by(self.system(), &explained.claimed.trace.steps) {
+                values[step].push(format!("Milestone: {sentence}."));
+            }
+        }
         for (text, shown) in self.claimed.claim.shown.iter().zip(&self.shown) {
             for (steps, lines) in values.iter_mut().enumerate() {
                 let value = shown(&self.moment(explained, steps));

@@ -13,8 +13,8 @@ pub struct BuiltIn {
     pub name: &'static str,
     /// What it says, in full sentences.
     pub description: &'static str,
-    /// Where it is checked, with the limits of a server.
-    scope: &'static str,
+    /// The scopes in which the property is checked. The first has the limits of a server.
+    scopes: &'static [&'static str],
     pub(super) one_stays_away: bool,
     goal: fn(&Moment<'_>) -> bool,
     /// What is missing where the goal is false.
@@ -26,7 +26,11 @@ pub static BUILT_IN: [BuiltIn; 4] = [
     BuiltIn {
         name: "after a leader dies, another serves",
         description: "A running replica serves in the latest epoch, even if the leader or another replica stays away.",
-        scope: "production with client=none,disks=Immediate,writes=1",
+        scopes: &[
+            "production with client=none,disks=Immediate,writes=1",
+            // With two writes, the log that ends in the later epoch may be the shorter one.
+            "production with batches=[2],client=none,disks=Immediate,writes=2",
+        ],
         one_stays_away: true,
         goal: |at| {
             running(at)
@@ -42,7 +46,11 @@ pub static BUILT_IN: [BuiltIn; 4] = [
     BuiltIn {
         name: "a committed write reaches every replica",
         description: "Every running replica applies all that any replica has committed, even if that one stays away.",
-        scope: "production with client=none,pre_votes=0,writes=1",
+        scopes: &[
+            "production with client=none,pre_votes=0,writes=1",
+            // A follower catches up through a full window, or by a snapshot.
+            "production with append_entries_max=1,client=none,compactions=1,crashes=0,disks=Immediate,pre_votes=0,window=1,writes=2",
+        ],
         one_stays_away: true,
         goal: |at| {
             running(at).all(|node| {
@@ -56,7 +64,9 @@ pub static BUILT_IN: [BuiltIn; 4] = [
     BuiltIn {
         name: "a session's read is answered",
         description: "Whichever replica stays away, each of the others answers every session, with a value or with LOST.",
-        scope: "production with client=none,crashes=0,disks=Immediate,levels=[Leader,Quorum],pre_votes=3,writes=1",
+        scopes: &[
+            "production with client=none,crashes=0,disks=Immediate,levels=[Leader,Quorum],pre_votes=3,writes=1",
+        ],
         one_stays_away: true,
         goal: |at| running(at).all(|node| at.state.ledger.acks.iter().all(|ack| answers(at, node, ack))),
         missing: unanswered_session,
@@ -64,7 +74,7 @@ pub static BUILT_IN: [BuiltIn; 4] = [
     BuiltIn {
         name: "a move ends",
         description: "If all nodes run, a move is finished or undone at every member.",
-        scope: "move-production with client=none,leaving=[0,2],pre_votes=0,stage=none",
+        scopes: &["move-production with client=none,leaving=[0,2],pre_votes=0,stage=none"],
         one_stays_away: false,
         goal: |at| running(at).all(|node| node.members().moving.is_none()),
         missing: unfinished_move,
@@ -143,9 +153,12 @@ impl BuiltIn {
         BuiltIn::find(mutant.killed_by.name())
     }
 
-    /// The scope in which the main job checks it.
-    pub fn scope(&self) -> Scope {
-        scopes::find(self.scope).expect("it is a scope")
+    /// The scopes in which the main job checks the property.
+    pub fn scopes(&self) -> Vec<Scope> {
+        self.scopes
+            .iter()
+            .map(|name| scopes::find(name).expect("it is a scope"))
+            .collect()
     }
 }
 

@@ -97,7 +97,8 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
 /// client writes before it reads, so one that has read gets only more reads.
 fn longer_script(scope: &Scope, end: &State) -> Option<String> {
     let (script, client) = (scope.client?, end.client.as_ref()?);
-    let sent = end.ledger.levels.iter().take(client.sent_writes());
+    let own = end.ledger.levels.iter().skip(scope.first_client_write().into());
+    let sent = own.take(client.sent_writes());
     let more = if client.sent_reads == 0 {
         script.writes
     } else {

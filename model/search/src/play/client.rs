@@ -192,7 +192,7 @@ impl Client {
                 Reply::Written { .. },
             ) => {}
             (_, Reply::Written { at, .. }) => {
-                self.token.record_write(*at);
+                system.rules.record_write(&mut self.token, *at);
                 let newest = self.token.newest;
                 let is_dropped = |lower: &mut EntryId| !system.rules.leaves_in_doubt(*lower, newest);
                 self.unchecked = self.token.in_doubt.take_if(is_dropped).or(self.unchecked);

@@ -1,20 +1,26 @@
 //! Which properties the Explorer lists by name.
 
 use katakv_model_lib::properties::{self, witnesses};
-use katakv_model_lib::scopes::Guarantee;
+use katakv_model_lib::scopes::GUARANTEES;
 use katakv_model_lib::{State, System};
 
 /// The most properties that the Explorer lists by name. Listing all would be slow: for each possible action
 /// and each property, Stateright replays every path that its search has discovered.
 pub(super) const NAMED_MAX: usize = 6;
 
-/// Chooses the properties to list by name: first those of the scope's guarantee, then those violated in
-/// `last`, the final state of the opened path, then those that the scope is meant to exercise.
+/// Chooses the properties to list by name: first those violated in `last`, the final state of the opened
+/// path, then those of the scope's guarantees, then those that the scope is meant to exercise.
 pub(super) fn properties_of(system: &System, last: &State) -> Vec<&'static str> {
-    let mut names = Guarantee::of(&system.scope).map_or(Vec::new(), |it| it.properties.to_vec());
+    let mut names = Vec::new();
+    let guarantees = GUARANTEES.iter().filter(|it| it.has(&system.scope));
+    let guaranteed = guarantees.flat_map(|it| it.properties).copied();
     let violated = properties::names(properties::violated(system, last));
     let shown = witnesses::all().filter(|witness| system.scope.shows.contains(&witness.name));
-    for name in violated.into_iter().chain(shown.map(|witness| witness.of)) {
+    for name in violated
+        .into_iter()
+        .chain(guaranteed)
+        .chain(shown.map(|witness| witness.of))
+    {
         if !names.contains(&name) {
             names.push(name);
         }

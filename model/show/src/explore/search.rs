@@ -61,9 +61,7 @@ impl Wanted {
         let mut system = world.system(&own)?;
         // As in `find`, only a search for violations checks each step against the proof.
         system.checks_refinement &= text.is_empty();
-        if goal.needs_refinement() {
-            system = system.with_refinement();
-        }
+        system = goal.prepare(system);
         system.scope.stop = watchdog::within_free_memory(system.scope.stop);
         system.scope.stop.states_max = UNIQUE_MAX;
         let mut goes_on =

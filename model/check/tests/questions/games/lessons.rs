@@ -5,6 +5,7 @@ use crate::reference::explorer;
 use katakv_core::NodeId;
 use katakv_model::Action;
 use katakv_model_search::play::Game;
+use katakv_model_search::scenarios;
 use serde_json::json;
 use std::collections::HashMap;
 
@@ -53,6 +54,8 @@ fn lesson(number: usize, events: &[&str], harm: &str) -> Game {
         panic!("the correct protocol comes first")
     };
     assert_eq!((correct.violated_at, &correct.cluster.client.harm), (None, &None));
+    let scenario = &scenarios::ALL[number - 1];
+    assert_eq!(scenario.missed_by(&correct.system, &correct.trace.steps), None);
     let lines = Vec::from_iter(correct.turns.iter().flat_map(|turn| {
         let steps = turn
             .steps
@@ -73,7 +76,7 @@ const GONE: &str = "An acknowledged write is gone";
 
 #[test]
 fn the_leader_crashes_right_after_acknowledging() {
-    let game = lesson(1, &["n0: acknowledged", "n0 crashes", "n1: v0"], GONE);
+    let game = lesson(1, &["n0: acknowledged", "n0 crashes", "n0: v0"], GONE);
     let acknowledged = game.states.iter().position(|state| !state.ledger.acks.is_empty());
     assert!(matches!(
         game.trace.steps[acknowledged.unwrap()],
@@ -103,7 +106,7 @@ fn heartbeats_stop_and_a_timer_fires() {
         "n0 → n1",
         "n1 hears no leader",
         "Vote e2",
-        "e1:2 unknown",
+        "e2:3 unknown",
     ];
     lesson(3, &events, "NoAnswer");
 }
@@ -146,7 +149,7 @@ fn one_write_survives_and_the_client_is_told_of_the_other() {
 fn the_client_asks_a_follower_that_is_behind() {
     lesson(
         6,
-        &["n2: refused: not caught up", "n0: v0", "n2: v0"],
+        &["n2: refused: not caught up", "n0: v1", "n2: v1"],
         "A read is stale",
     );
 }
@@ -155,7 +158,7 @@ fn the_client_asks_a_follower_that_is_behind() {
 fn the_replica_is_down_and_another_answers() {
     lesson(
         7,
-        &["n1: v0", "n1 crashes", "n1 is down", "n0: v0"],
+        &["n0: v1", "n0 crashes", "n0 is down", "n1: refused", "n2: v1"],
         "A read is stale",
     );
 }

@@ -52,6 +52,14 @@ pub(super) const WITNESSES: &[Witness] = &[
                     if record.tail.as_ref().is_some_and(|tail| tail.after < last))
             })
     }),
+    Witness::in_step(
+        "a truncation lowers the durable index",
+        "the durable index is synced",
+        |step| {
+            step.replica()
+                .is_some_and(|(before, after)| after.node().durable() < before.node().durable())
+        },
+    ),
     Witness::in_step("a rejection is answered by a probe", "log matching", |step| {
         matches!(step.delivered(), Some((_, _, Message::Rejected { .. })))
             && step.sends(|message| matches!(message, Message::Append { .. }))

@@ -5,14 +5,15 @@
 
 use super::Client;
 use katakv_core::{EntryId, LostRange, Op, Reply};
+use std::collections::BTreeMap;
 
 /// What the application was told, and may rely on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Told {
     /// The acknowledged write of the key that the client reads.
     key_write: Option<EntryId>,
-    /// The newest acknowledged write, of any key.
-    newest_write: Option<EntryId>,
+    /// The acknowledged writes of all keys, and for each whether a later read has returned a value.
+    writes: BTreeMap<EntryId, bool>,
     /// The newest state that a read has returned.
     newest_read: Option<EntryId>,
 }
@@ -22,7 +23,7 @@ impl Told {
     /// monotonic even after a loss.
     pub(super) fn excuse(&mut self, lost: &LostRange) {
         self.key_write.take_if(|at| lost.contains(*at));
-        self.newest_write.take_if(|at| lost.contains(*at));
+        self.writes.retain(|at, _| !lost.contains(*at));
     }
 }
 
@@ -34,23 +35,25 @@ impl Client {
 
     /// The newest position that the application was told of. No read may return an older state.
     pub(crate) fn newest_told(&self) -> EntryId {
-        let told = &self.told;
-        told.key_write
-            .max(told.newest_write)
-            .max(told.newest_read)
-            .unwrap_or_default()
+        let newest_write = self.told.writes.keys().next_back().copied();
+        newest_write.max(self.told.newest_read).unwrap_or_default()
+    }
+
+    /// Whether the application may conclude from a successful read that its write at `at` has survived.
+    pub(crate) fn relies_on(&self, at: EntryId) -> bool {
+        self.told.writes.get(&at) == Some(&true)
     }
 
     /// Records a write that was acknowledged at `at`.
     pub(super) fn observe_write(&mut self, at: EntryId, is_of_key: bool) {
-        self.told.newest_write = self.told.newest_write.max(Some(at));
+        self.told.writes.entry(at).or_default();
         if is_of_key {
             self.wrote = true;
             self.told.key_write = Some(at);
         }
     }
 
-    /// Judges the result of a read. The key is written only once, by `write`. Once that write is acknowledged
+    /// Judges the result of a read. The key's last write is `write`. Once that write is acknowledged
     /// or was read, every read must return its value. Only a key with a TTL may be gone again.
     pub(super) fn observe_read(&mut self, result: &Reply, write: &Op) {
         let Reply::Value { value, at, .. } = result else {
@@ -71,6 +74,9 @@ impl Client {
         self.non_monotonic |= is_older || (self.has_read && misses_write);
         self.has_read |= has_write;
         self.answered += 1;
+        told.writes
+            .values_mut()
+            .for_each(|is_confirmed| *is_confirmed = true);
         told.newest_read = told.newest_read.max(Some(*at));
     }
 }

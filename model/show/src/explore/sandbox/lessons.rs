@@ -1,11 +1,12 @@
-//! The Explorer's seven lessons: scripted sandbox games with captions. Each shows the correct protocol, and
-//! then a tempting but wrong design, until the client notices a failure.
+//! The Explorer's lessons: one for each of the seven scenarios, as a scripted sandbox game with captions. Each
+//! shows the correct protocol, and then a tempting but wrong design, until the client notices a failure.
 
 use super::board::{self, Extent};
 use crate::diagram::escape;
 use crate::explore::address::Setting;
 use katakv_model_lib::Scope;
 use katakv_model_search::play::{Command, Game};
+use katakv_model_search::scenarios::{self, Scenario};
 use katakv_model_search::watchdog::Deadline;
 use katakv_model_trace::Trace;
 use serde::Deserialize;
@@ -15,9 +16,6 @@ use std::sync::LazyLock;
 
 #[derive(Deserialize)]
 struct Lesson {
-    question: String,
-    /// What happens, in a sentence.
-    event: String,
     scope: String,
     /// The name of the mutant that implements the wrong design.
     mutant: String,
@@ -59,8 +57,9 @@ impl Lesson {
 pub(in crate::explore) fn rows() -> String {
     String::from_iter(
         (1..)
-            .zip(&*LESSONS)
-            .map(|(number, Lesson { question, event, .. })| {
+            .zip(&scenarios::ALL)
+            .map(|(number, Scenario { question, name, .. })| {
+                let event = format!("{}{}.", name[..1].to_uppercase(), &name[1..]);
                 format!(
                     "<tr><th><a href=\"#/play?lesson={number}\">{number}. {question}</a></th>\
              <td>{event}</td></tr>"
@@ -94,7 +93,7 @@ pub(in crate::explore) fn answer(number: usize, place: usize) -> Result<Value, S
         "<div class=\"lesson {class}\"><h2>{number}. {} <small>the {class} design</small></h2>\
          <p>{}{invitation}</p><span><a id=\"onward\" href=\"{next}\">{label}</a> \
          <button id=\"replay\">Replay</button></span></div>",
-        lesson.question,
+        scenarios::ALL[number - 1].question,
         escape(&scene.text)
     );
     let before = Extent {

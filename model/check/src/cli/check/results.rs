@@ -1,0 +1,105 @@
+//! What `check` has found: as text, as JSON, and as tests for CI systems. All three have the same verdict.
+
+use crate::cli::output::Path;
+use katakv_model::search::check::{ScopeReport, Verdict};
+use katakv_model_search::guarantee::GuaranteeReport;
+use katakv_model_search::own::Outcome;
+use katakv_model_show::junit::{self, Case};
+use katakv_model_show::{guarantee, json, outcomes, table};
+use serde_json::{Value, json};
+
+pub(super) struct Results<'a> {
+    pub(super) reports: &'a [ScopeReport],
+    pub(super) guarantees: Vec<GuaranteeReport<'a>>,
+    /// The user's own properties: first those of `--always`, then those of `--eventually`.
+    pub(super) outcomes: &'a [Outcome],
+    /// How many of the outcomes are of `--always`.
+    pub(super) always: usize,
+    /// The path of each report that has a counterexample.
+    pub(super) violations: &'a [Path],
+    /// The constraints of `--only` and `--from`, as the end of a sentence.
+    pub(super) restriction: String,
+    pub(super) unused_bounds: Vec<String>,
+    /// A sentence on an expression that may not mean what the user expects.
+    pub(super) hint: Option<String>,
+    /// The sentence that says so, if the search had a mutant that changed nothing.
+    pub(super) never_triggered: Option<String>,
+}
+
+impl Results<'_> {
+    pub(super) fn verdict(&self) -> Verdict {
+        let scopes = self.reports.iter().map(|report| self.verdict_on(report));
+        scopes
+            .chain(self.outcomes.iter().map(|outcome| outcome.verdict))
+            .chain(self.guarantees.iter().map(GuaranteeReport::verdict))
+            .fold(Verdict::Holds, Ord::max)
+    }
+
+    fn verdict_on(&self, report: &ScopeReport) -> Verdict {
+        match report.verdict() {
+            Verdict::Holds if self.never_triggered.is_some() => Verdict::NotExhausted,
+            verdict => verdict,
+        }
+    }
+
+    /// The paths come last, so that the text is a file of traces. A brief text has one path for each guarantee at most.
+    pub(super) fn text(&self, is_brief: bool) -> String {
+        let mut blocks = Vec::from_iter((!is_brief).then(|| table::scopes_summary(self.reports)));
+        if !is_brief && !self.guarantees.is_empty() {
+            let bounds = |it: &ScopeReport| format!("{} has {}\n", it.scope.name, it.scope.bounds());
+            blocks.push(self.reports.iter().map(bounds).collect());
+        }
+        blocks.extend(self.guarantees.iter().map(guarantee::text));
+        let restricted = self.restriction.strip_prefix(',').map(|restriction| {
+            format!("The search was restricted: these verdicts apply{restriction}. No witness was required")
+        });
+        let remarks = restricted
+            .iter()
+            .chain(&self.unused_bounds)
+            .chain(&self.hint)
+            .chain(&self.never_triggered);
+        blocks.extend(remarks.map(|remark| format!("{remark}.\n")));
+        let count = if is_brief {
+            self.guarantees.len()
+        } else {
+            usize::MAX
+        };
+        let paths = self
+            .violations
+            .iter()
+            .take(count)
+            .map(|path| path.explained.text());
+        let paths = String::from_iter(paths.map(|path| format!("\nA path to the violation:\n{path}")));
+        blocks.join("\n") + &outcomes::text(self.outcomes) + &paths
+    }
+
+    pub(super) fn json(&self, only: &[String]) -> Value {
+        let mut run = json::check_report(self.reports);
+        let mut paths = self.violations.iter();
+        for (index, report) in self.reports.iter().enumerate() {
+            let path = report.counterexample.as_ref().and_then(|_| paths.next());
+            run["scopes"][index]["counterexample"] = json!(path.map(|path| &path.explained.claimed));
+            run["scopes"][index]["verdict"] = json::verdict_text(self.verdict_on(report)).into();
+        }
+        let (always, eventually) = self.outcomes.split_at(self.always);
+        run["always"] = outcomes::json(always);
+        run["eventually"] = outcomes::json(eventually);
+        run["guarantees"] = self.guarantees.iter().map(guarantee::json).collect();
+        run["never_triggered"] = self.never_triggered.is_some().into();
+        run["only"] = json!(only);
+        run["unused_bounds"] = json!(self.unused_bounds);
+        run["verdict"] = json::verdict_text(self.verdict()).into();
+        run
+    }
+
+    pub(super) fn cases(&self) -> Vec<Case> {
+        let mut cases = junit::of_check(self.reports);
+        for (case, report) in cases.iter_mut().zip(self.reports) {
+            case.verdict = self.verdict_on(report);
+        }
+        cases.extend(self.guarantees.iter().map(guarantee::case));
+        cases.iter_mut().for_each(|case| case.name += &self.restriction);
+        cases.extend(self.outcomes.iter().map(outcomes::case));
+        cases
+    }
+}

@@ -1,0 +1,317 @@
+//! The three guarantees: the bugs that they catch, their scenarios, and what `check` says of them.
+
+use crate::cli::{output, run};
+use katakv_core::Sound;
+use katakv_model::search::check::{self, SearchOptions, Verdict};
+use katakv_model::{System, mutants, scopes};
+use katakv_model_lib::properties;
+use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
+use katakv_model_mutants::guarantees::assignments;
+use katakv_model_search::liveness::BuiltIn;
+use katakv_model_search::trigger::Trigger;
+use katakv_model_search::{find, scenarios};
+use katakv_model_show::trace_source;
+use serde_json::Value;
+
+/// Checks `guarantee` in only those of its scopes that are `kept`.
+fn check_in(guarantee: &str, kept: &[&str], flags: &str, code: i32) -> String {
+    let mut args = vec!["check", "--guarantee", guarantee];
+    args.extend(flags.split_whitespace());
+    for scope in Guarantee::named(guarantee).expect("it exists").scopes {
+        if !kept.contains(scope) {
+            args.extend(["--except", scope]);
+        }
+    }
+    run(&args, code)
+}
+
+/// Asserts that `text` has each of the `phrases`, however it is spaced and wrapped.
+fn assert_says(text: &str, phrases: &[&str]) {
+    let words = Vec::from_iter(text.split_whitespace()).join(" ");
+    for phrase in phrases {
+        assert!(words.contains(phrase), "{phrase}:\n{text}");
+    }
+}
+
+fn parsed(json: &str) -> Value {
+    serde_json::from_str(json).expect("it is JSON")
+}
+
+#[test]
+fn each_guarantee_catches_the_mutants_that_are_assigned_to_it() {
+    let mut missed = Vec::new();
+    for mutant in mutants::ALL {
+        for assignment in assignments(mutant) {
+            let guarantee = Guarantee::named(assignment.guarantee).unwrap();
+            let trigger = Trigger::watch(mutant);
+            let is_caught = if let Some(name) = assignment.scope {
+                assert!(guarantee.scopes.contains(&name), "{name}");
+                let system = || System::new(scopes::find(name).unwrap(), trigger.mutant.rules);
+                // Only the second search looks for stuck states, but it also looks for a shortest path.
+                check::exhaust(system(), 1, |_| {}).verdict() == Verdict::Fails
+                    || check::run_system(system(), SearchOptions::with_threads(1), |_| {}).verdict()
+                        == Verdict::Fails
+            } else {
+                let property = BuiltIn::find(guarantee.liveness).unwrap();
+                let fails =
+                    |scope| property.check(scope, Some(trigger.mutant), |_| {}).verdict == Verdict::Fails;
+                property.scopes().into_iter().any(fails)
+            };
+            if !is_caught || !trigger.has_fired() {
+                missed.push((guarantee.name, mutant.name));
+            }
+        }
+    }
+    assert_eq!(missed, []);
+}
+
+#[test]
+fn watching_a_mutant_changes_no_step_of_its_counterexample_and_notices_the_bug() {
+    for mutant in mutants::ALL {
+        let Some(trace) = trace_source::golden_counterexample(mutant) else {
+            continue;
+        };
+        let plain = trace.system().unwrap();
+        let trigger = Trigger::watch(mutant);
+        let [expected, watched] = [&plain, &plain.alike(plain.scope, trigger.mutant.rules)].map(|system| {
+            let end = trace.replay(system).unwrap().pop().unwrap();
+            (end.digest(), properties::violated(system, &end))
+        });
+        assert_eq!(watched, expected, "{}", mutant.name);
+        assert!(trigger.has_fired(), "{}", mutant.name);
+    }
+}
+
+#[test]
+fn a_mutant_that_is_never_triggered_does_not_hold() {
+    let args = [
+        "check",
+        "base",
+        "--mutant",
+        "stale-append-truncates",
+        "--always",
+        "true",
+    ];
+    let text = run(&args, 3);
+    assert_says(
+        &text,
+        &[
+            "exhausted, the mutant was never triggered",
+            "The scope `overtaken` shows",
+        ],
+    );
+    assert!(!text.contains("hold") && !text.contains("true in all"), "{text}");
+    let json = run(&[&args[..], &["--json"]].concat(), 3);
+    assert!(
+        parsed(&json)["never_triggered"] == true && !json.contains("holds"),
+        "{json}"
+    );
+    let text = check_in("read-your-writes", &["overwrite"], "--mutant no-joint-stage", 3);
+    assert_says(&text, &["NOT SHOWN: the mutant was never triggered"]);
+    assert_says(
+        &run(&["liveness", "replication", "--mutant", "no-joint-stage"], 3),
+        &["never triggered"],
+    );
+    // This mutant changes steps, and does no harm without a crash.
+    assert!(!run(&["check", "base", "--mutant", "vote-not-persisted"], 0).contains("triggered"));
+}
+
+#[test]
+fn each_scenario_is_a_path_of_its_guarantee() {
+    let steps_of_milestones: [&[usize]; 7] = [
+        &[2, 3, 14],
+        &[5, 10, 11, 12],
+        &[1, 2, 3, 4, 5],
+        &[4, 5, 6, 7, 10],
+        &[6, 12, 13, 16],
+        &[9, 11, 13, 16],
+        &[7, 10, 11, 14],
+    ];
+    for (scenario, expected) in scenarios::ALL.iter().zip(steps_of_milestones) {
+        assert!(
+            Guarantee::named(scenario.guarantee)
+                .unwrap()
+                .scopes
+                .contains(&scenario.scope)
+        );
+        let steps = find::trace_of(scenario).expect(scenario.name).steps;
+        let system = System::new(scopes::find(scenario.scope).unwrap(), &Sound);
+        let passed = scenario.passed_by(&system, &steps);
+        assert_eq!(
+            Vec::from_iter(passed.iter().map(|(step, _)| *step)),
+            expected,
+            "{}",
+            scenario.name
+        );
+        assert_eq!(
+            scenario.missed_by(&system, &steps[..steps.len() - 1]),
+            passed.last().map(|(_, says)| *says)
+        );
+    }
+}
+
+#[test]
+fn find_marks_the_milestones_and_counts_those_of_a_prefix() {
+    let name = "a follower detects the dead leader";
+    let file = tempfile::NamedTempFile::with_suffix(".trace").unwrap();
+    let from = |steps: &str, code| {
+        std::fs::write(&file, format!("scope: detection\n{steps}")).unwrap();
+        run(&["find", name, "--from", file.path().to_str().unwrap()], code)
+    };
+    assert_says(
+        &from("n0 sends heartbeats", 0),
+        &["has 5 steps", "Milestone: n0 dies"],
+    );
+    assert_says(
+        &run(&["find", "detection", name, "--with", "heartbeats=0"], 1),
+        &["Unreachable"],
+    );
+}
+
+#[test]
+fn a_guarantee_prints_its_bounds_properties_scenarios_and_verdict() {
+    let check = |flags| check_in("read-your-writes", &["overwrite", "election"], flags, 0);
+    let text = check("");
+    assert_says(
+        &text,
+        &[
+            "read-your-writes: A client reads its own write",
+            "exhausted 1 epoch, 2 writes, 2 reads, 1 crash, router, instant sync election",
+            "exhausted 3 epochs, 1 write, 1 crash, reordering, instant sync property",
+            "property monotonic reads holds",
+            "scenario a read passes a stale follower occurs in overwrite",
+            "The guarantee read-your-writes holds within these bounds",
+        ],
+    );
+    assert!(!text.contains("not exercised"), "{text}");
+    assert_says(
+        &check("--verbose"),
+        &["linearizable not exercised", "push_commit: true"],
+    );
+    let json = parsed(&check("--json"));
+    assert_eq!(json["scopes"][1]["bounds"]["epochs"], 3);
+    assert_eq!(json["guarantees"][0]["verdict"], "holds");
+    assert_eq!(
+        json["guarantees"][0]["scenarios"]["a read passes a stale follower"],
+        "occurs"
+    );
+}
+
+#[test]
+fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
+    let kept = ["figure-8", "window"];
+    let text = check_in(
+        "replication",
+        &kept,
+        "--mutant append-without-prev-check --threads 1",
+        1,
+    );
+    let first = "The guarantee replication is VIOLATED: “log matching” does not hold in figure-8.";
+    assert_eq!(text.lines().next(), Some(first));
+    assert_says(
+        &text,
+        &["VIOLATED 3 epochs", "skipped 1 epoch, 3 writes, window 2,"],
+    );
+    assert_eq!(katakv_model::Trace::from_text(&text).unwrap().scope, "figure-8");
+}
+
+#[test]
+fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
+    assert!(run(&["find", "read-your-writes", "crashes > 0"], 2).contains("two-clients"));
+    assert!(run(&["check", "replication", "--from", "vote-not-persisted"], 2).contains("one scope"));
+    for (guarantee, scope, flags, code, says) in [
+        (
+            "replication",
+            "server",
+            "--with epochs=1",
+            1,
+            "“a later epoch's leader serves” must happen in server",
+        ),
+        (
+            "replication",
+            "window",
+            "--with window=1",
+            1,
+            "“a full window slides” must happen in window",
+        ),
+        (
+            "replication",
+            "window",
+            "",
+            3,
+            "“leader acknowledgements durable” was not exercised",
+        ),
+        (
+            "failover",
+            "figure-8",
+            "",
+            3,
+            "“a follower detects the dead leader” was not searched for",
+        ),
+    ] {
+        assert_says(
+            &check_in(guarantee, &[scope], flags, code),
+            &[&format!("NOT SHOWN: {says}")],
+        );
+    }
+}
+
+#[test]
+fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
+    let searched = |name: &str| {
+        let (_, json, _) = output(&[
+            "check",
+            name,
+            "--json",
+            "--with",
+            "epochs=1,crashes=0,heartbeats=0",
+        ]);
+        let scopes = parsed(&json)["scopes"].as_array().unwrap().clone();
+        Vec::from_iter(scopes.iter().map(|it| {
+            it["scope"]
+                .as_str()
+                .unwrap()
+                .split(' ')
+                .next()
+                .unwrap()
+                .to_owned()
+        }))
+    };
+    assert_eq!(searched("replication"), GUARANTEES[0].scopes);
+    assert_eq!(searched("--guarantee=failover"), GUARANTEES[1].scopes);
+    assert_eq!(searched("failover"), ["failover"]);
+    assert_says(
+        &run(&["check", "failover", "--with", "epochs=1,crashes=0"], 0),
+        &["`katakv-model check --guarantee failover`"],
+    );
+    for name in ["read-your-writes", "--guarantee=read-your-writes"] {
+        let text = run(&["liveness", name, "--with", "epochs=1"], 0);
+        assert!(
+            text.contains("a session's read is answered") && !text.contains("a move ends"),
+            "{text}"
+        );
+    }
+    assert!(run(&["check", "replicaton"], 2).contains("replication"));
+    assert!(run(&["explore", "--guarantee", "tiny"], 2).contains("read-your-writes"));
+}
+
+#[test]
+fn a_bound_that_fits_only_some_scopes_of_a_guarantee_is_remarked_on() {
+    let kept = ["replication-unordered", "snapshot-contents"];
+    for (bounds, remark) in [
+        (
+            "levels=[all]",
+            "`levels=[All]` is never used in replication-unordered:",
+        ),
+        ("retries=1", "`--with` is not applied to replication-unordered:"),
+    ] {
+        assert_says(
+            &check_in("replication", &kept, &format!("--with {bounds}"), 3),
+            &[remark],
+        );
+    }
+    assert_says(
+        &check_in("replication", &kept, "--with undos=1", 2),
+        &["need `moves`"],
+    );
+}

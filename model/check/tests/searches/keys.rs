@@ -1,0 +1,172 @@
+//! No key of a scope is silently ignored: `--with` makes it take effect, or refuses it.
+
+use crate::cli::{output, run};
+use katakv_model::Scope;
+use std::collections::BTreeSet;
+
+/// The scope that each case changes.
+const START: &str = "start=leading disks=immediate";
+
+/// A bound | other bounds beside which it takes effect | other bounds beside which it is refused, if there are
+/// such. A dash stands for no other bounds.
+const CASES: &str = "\
+network=ordered             | writes=1 heartbeats=1
+disks=deferred              | writes=1
+start=fresh                 | -
+epochs=2                    | -
+heartbeats=1                | -
+pre_votes=3                 | pre_vote=true epochs=2                  | epochs=2
+writes=1                    | -                                       | batches=[2]
+writes=1                    | CLIENT                                  | CLIENT ttl=1
+levels=[leader]             | writes=2                                | CLIENT
+levels=[all]                | transactions=2                          | -
+batches=[2]                 | writes=2                                | CLIENT
+batches=[1,2]               | writes=2                                | writes=2 start=registered
+deletes=true                | writes=2                                | writes=1
+deletes=true                | client={writes=[all,all],reads=0}       | writes=2 increments=true
+increments=true             | writes=2                                | -
+transactions=1              | -                                       | CLIENT
+reads=1                     | -
+reads=1                     | CLIENT                                  | CLIENT network=duplicating
+retries=1                   | start=registered writes=1               | start=registered
+registrations=1             | start=registered                        | -
+counts=true                 | start=registered writes=1               | start=registered
+CLIENT                      | -                                       | start=registered
+client={writes=[],reads=1}  | writes=1                                | -
+handovers=1                 | CLIENT                                  | -
+router=1                    | CLIENT                                  | -
+ttl=1                       | writes=2                                | -
+ttl=1                       | client={writes=[all,all],reads=0}       | writes=1 increments=true
+ticks=1                     | -
+expiries=1                  | writes=1 ttl=1 ticks=1                  | writes=1 ttl=2 ticks=1
+crashes=1                   | -
+stores=[kept,lost]          | crashes=1                               | -
+losses=1                    | -
+losses_at_once=true         | losses=2                                | -
+unsteady=[1]                | losses=1 symmetry=false                 | -
+unanswered=true             | crashes=1 recall_attempts=1 epochs=2    | crashes=1
+unanswered=true             | crashes=1 recall_attempts=2 epochs=2    | recall_attempts=1
+no_ops=true                 | -
+transfers=1                 | epochs=2                                | -
+sick=true                   | epochs=2 transfers=1                    | epochs=2
+compactions=1               | -
+moves=1                     | symmetry=false network=ordered          | -
+nodes=5                     | MOVE                                    | -
+leaving=[1]                 | MOVE                                    | -
+moved=1                     | MOVE                                    | -
+stage=last                  | MOVE                                    | -
+undos=1                     | MOVE stage=joint                        | -
+window=2                    | writes=2
+append_entries_max=1        | writes=2 batches=[2]
+append_bytes_max=1          | writes=2 batches=[2]
+uncommitted_max=1           | writes=2
+reads_waiting_max=1         | reads=2                                 | -
+leader_acks_max=1           | writes=2 levels=[leader]
+push_commit=true            | writes=1
+pre_vote=true               | epochs=2
+quorum_heartbeats=1         | heartbeats=2
+transfer_heartbeats=2       | transfers=1 epochs=2 heartbeats=1       | heartbeats=1
+quarantine=true             | writes=1 epochs=2
+clients_max=1               | start=registered registrations=1        | -
+expired_max=1               | writes=1 ttl=1 ticks=1 expiries=1       | -
+recall_attempts=1           | crashes=1
+recoverability=true         | -
+symmetry=false              | writes=1
+drop_dead_messages=false    | writes=1 epochs=2
+skip_no_op_deliveries=false | -";
+
+/// The bounds of a cell, with its abbreviations written out.
+fn bounds(cell: &str) -> Vec<String> {
+    let cell = cell.replace("CLIENT", "client={writes=[quorum],reads=0}");
+    let cell = cell.replace("MOVE", "moves=1 symmetry=false network=ordered");
+    cell.split_whitespace()
+        .filter(|word| *word != "-")
+        .map(str::to_owned)
+        .collect()
+}
+
+fn key(bound: &str) -> &str {
+    bound.split('=').next().unwrap_or_default()
+}
+
+fn scope(cell: &str) -> String {
+    let mut all = bounds(cell);
+    let mut start = bounds(START);
+    start.retain(|bound| all.iter().all(|other| key(other) != key(bound)));
+    all.extend(start);
+    format!("base with {}", all.join(","))
+}
+
+/// What a user can see of a scope: the size of its graph, whether it recovers, and a path with two new entries.
+fn behaviour(scope: &str, with: &str) -> Vec<String> {
+    let (_, table, error) = output(&["check", scope, "--with", with, "--threads", "1"]);
+    let row = table
+        .lines()
+        .nth(1)
+        .unwrap_or_else(|| panic!("{scope}, {with}: {error}"));
+    let counts = row.split("  ").filter(|cell| !cell.is_empty()).skip(1).take(2);
+    let (_, path, _) = output(&["find", scope, "--with", with, "n0.last > 2"]);
+    let steps = path.lines().filter(|line| line.starts_with("  "));
+    counts
+        .chain(row.matches("timers"))
+        .chain(steps)
+        .map(str::to_owned)
+        .collect()
+}
+
+#[test]
+fn every_key_takes_effect_or_is_refused() {
+    let mut untested = BTreeSet::from_iter(Scope::BASE.fields().keys().cloned());
+    let mut ignored = Vec::new();
+    for case in CASES.lines() {
+        let cells = Vec::from_iter(case.split('|'));
+        let bound = &bounds(cells[0])[0];
+        untested.remove(key(bound));
+        let effective = scope(cells[1]);
+        if behaviour(&effective, bound) == behaviour(&effective, "") {
+            ignored.push(case);
+        }
+        if let Some(cell) = cells.get(2) {
+            let error = run(&["check", &scope(cell), "--with", bound], 2);
+            assert!(error.contains(key(bound)), "{case}: {error}");
+        }
+    }
+    assert!(
+        ignored.is_empty() && untested.is_empty(),
+        "{ignored:#?} {untested:?}"
+    );
+}
+
+#[test]
+fn a_value_that_can_never_apply_is_refused() {
+    for (scope, bound) in [
+        ("tiny", "client={writes=[],reads=0}"),
+        ("tiny", "losses=[1,[]]"),
+        ("tiny", "losses=[1,[{latest=3}]]"),
+        ("tiny with losses=1,symmetry=false", "unsteady=[9]"),
+        ("client", "levels=[quorum]"),
+        ("move", "leaving=[3]"),
+        ("storm", "recoverability=true"),
+    ] {
+        let error = run(&["find", scope, "true", "--with", bound], 2);
+        assert!(error.contains("is never used"), "{error}");
+    }
+}
+
+#[test]
+fn a_stored_scope_with_an_unused_key_still_opens_and_gets_a_remark() {
+    let text = run(&["check", "base with stores=[lost]", "--with", "sick=false"], 0);
+    assert!(
+        text.contains("`stores=[Lost]` is never used in base: it needs `crashes`."),
+        "{text}"
+    );
+    assert_eq!(text.matches("never used").count(), 1, "{text}");
+}
+
+#[test]
+fn a_question_for_write_steps_learns_what_the_client_actor_takes_instead() {
+    for (other, is_hinted) in [("CLIENT", true), ("writes=1", false)] {
+        let (_, _, notes) = output(&["find", &scope(other), "last.kind == 'write'"]);
+        assert_eq!(notes.contains("last.kind == \"request\""), is_hinted, "{notes}");
+    }
+}

@@ -1,0 +1,32 @@
+//! A replica applies entries, and a leader counts its own copy, up to the durable index. A wrong index does harm
+//! only after a rare order of messages and a crash, so this property checks the index itself.
+
+use super::queries::entry_text;
+use super::{Property, State, System};
+use katakv_core::Log;
+
+pub(super) const PROPERTY: Property = Property {
+    name: "the durable index is synced",
+    description: "A replica's synced disk has the entry up to which the replica takes its log for durable.",
+    source: "Ongaro, thesis, §10.2.1",
+    why,
+};
+
+fn why(_: &System, state: &State) -> Option<String> {
+    // A replica that has failed keeps its last state, whatever has become of its disk.
+    state
+        .all()
+        .filter(|replica| !replica.refused())
+        .find_map(|replica| {
+            let node = replica.node();
+            let entry = node.log().entry(node.durable())?;
+            let disk = replica.disk().log();
+            (disk.epoch_at(entry.id.index) != Some(entry.id.epoch)).then(|| {
+                let synced = entry_text(state, disk, entry.id.index);
+                format!(
+                    "{} takes {entry} for durable, and its synced disk has {synced} at that index",
+                    node.id()
+                )
+            })
+        })
+}

@@ -1,0 +1,185 @@
+//! The scopes that a command names, with the bounds of its `--with`.
+
+use super::bounds::{self, ScopeError};
+use super::{Guarantee, unused};
+use crate::process::terminal::note;
+use crate::world::scope::Scope;
+use katakv_core::Limits;
+use std::collections::BTreeMap;
+
+/// Scopes that a user has chosen.
+#[derive(Default)]
+pub struct Selection {
+    /// The scopes. No built-in one is there twice.
+    pub scopes: Vec<Scope>,
+    /// The guarantees that were named.
+    pub guarantees: Vec<&'static Guarantee>,
+    /// A sentence, without its full stop, for each bound that some of the scopes do not use.
+    pub remarks: Vec<String>,
+    /// Whether a scope that contradicts the new bounds keeps its own. The scopes of a guarantee differ so much
+    /// that few bounds fit them all.
+    is_lenient: bool,
+}
+
+/// Resolves several names of scopes, scope files, sets or guarantees, and applies `bounds` to each scope.
+/// Built-in scopes come first in the result.
+pub fn all_chosen(names: &[String], bounds: &str) -> Result<Vec<Scope>, ScopeError> {
+    let mut selection = Selection::named(names)?;
+    selection.apply(bounds)?;
+    Ok(selection.scopes)
+}
+
+impl Selection {
+    /// Scopes that check one thing together.
+    pub fn of(scopes: Vec<Scope>) -> Selection {
+        Selection {
+            scopes,
+            is_lenient: true,
+            ..Selection::default()
+        }
+    }
+
+    /// The scopes of `guarantee` if there is one, or else those that `names` stand for.
+    pub fn new(guarantee: Option<&'static Guarantee>, names: &[String]) -> Result<Selection, ScopeError> {
+        guarantee.map_or_else(
+            || Selection::named(names),
+            |it| Ok(Selection::of_guarantees(vec![it])),
+        )
+    }
+
+    /// As [`Selection::new`], with the scopes in the order of `names`. The numbers of generated traces depend on it.
+    pub fn in_order(
+        guarantee: Option<&'static Guarantee>,
+        names: &[String],
+    ) -> Result<Selection, ScopeError> {
+        let mut selection = Selection::new(guarantee, names)?;
+        if guarantee.is_none() {
+            selection.scopes.clear();
+            for name in names.chunks(1) {
+                selection.add(Selection::named(name)?.scopes);
+            }
+        }
+        Ok(selection)
+    }
+
+    fn of_guarantees(guarantees: Vec<&'static Guarantee>) -> Selection {
+        let mut selection = Selection {
+            is_lenient: !guarantees.is_empty(),
+            ..Selection::default()
+        };
+        selection.add(guarantees.iter().flat_map(|it| it.all_scopes()));
+        Selection {
+            guarantees,
+            ..selection
+        }
+    }
+
+    fn named(names: &[String]) -> Result<Selection, ScopeError> {
+        let guarantees = names.iter().filter_map(|name| Guarantee::in_place_of_scope(name));
+        let mut selection = Selection::of_guarantees(guarantees.collect());
+        let others = names
+            .iter()
+            .filter(|name| Guarantee::in_place_of_scope(name).is_none());
+        let (built_in, own): (Vec<String>, _) = others.cloned().partition(|name| super::is_built_in(name));
+        selection.add(super::named(&built_in).expect("they are built in"));
+        for name in own {
+            selection.scopes.push(super::chosen(&name, "")?);
+        }
+        Ok(selection)
+    }
+
+    fn add(&mut self, scopes: impl IntoIterator<Item = Scope>) {
+        for scope in scopes {
+            if self.scopes.iter().all(|known| known.name != scope.name) {
+                self.scopes.push(scope);
+            }
+        }
+    }
+
+    /// Applies the bounds of a command line.
+    ///
+    /// # Errors
+    /// If the bounds are invalid, or one of them has no effect in any scope. An unused key in a scope file or
+    /// in the scope of a trace is only remarked on, because those files must stay readable.
+    pub fn with(mut self, bounds: &str) -> Result<Selection, ScopeError> {
+        let changed = self.apply(bounds)?;
+        let given = Vec::from_iter(bounds::parse(bounds)?.keys().map(|key| bounds::plain_key(key)));
+        let mut scopes_by_key = BTreeMap::<_, Vec<&str>>::new();
+        for scope in &changed {
+            let fields = scope.fields();
+            // A scope file that extends a scope, or takes a server's limits, has not chosen these values.
+            let root = super::root(scope);
+            let inherited = [
+                root,
+                Scope {
+                    limits: Limits::of_server(),
+                    ..root
+                },
+            ]
+            .map(|it| it.fields());
+            for (key, needs) in unused::keys(scope) {
+                let value = bounds::text(&fields[key]);
+                let is_given = given.iter().any(|it| it == key);
+                let is_off = ["0", "false", "none", "[]"].contains(&&*value) || value.starts_with("[0,[");
+                if !is_off && (is_given || inherited.iter().all(|other| other[key] != fields[key])) {
+                    scopes_by_key
+                        .entry((key, value, needs, is_given))
+                        .or_default()
+                        .push(scope.root_name());
+                }
+            }
+        }
+        for ((key, value, needs, is_given), scopes) in scopes_by_key {
+            let remark = format!(
+                "`{key}={value}` is never used in {}: it needs {needs}",
+                scopes.join(", ")
+            );
+            if is_given && scopes.len() == changed.len() {
+                return Err(ScopeError(remark));
+            }
+            self.remarks.push(remark);
+        }
+        Ok(self)
+    }
+
+    /// Changes the bounds. Returns the scopes that have accepted them.
+    fn apply(&mut self, bounds: &str) -> Result<Vec<Scope>, ScopeError> {
+        let mut changed = Vec::new();
+        let mut refusals = BTreeMap::<String, Vec<&str>>::new();
+        for scope in &mut self.scopes {
+            match super::with(*scope, bounds) {
+                Ok(other) => {
+                    *scope = other;
+                    changed.push(other);
+                }
+                Err(ScopeError(why)) if self.is_lenient => {
+                    refusals.entry(why).or_default().push(scope.root_name())
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        for (why, scopes) in refusals {
+            if changed.is_empty() {
+                return Err(ScopeError(why));
+            }
+            self.remarks
+                .push(format!("`--with` is not applied to {}: {why}", scopes.join(", ")));
+        }
+        Ok(changed)
+    }
+
+    /// Whether every scope belongs to a guarantee that was named.
+    pub fn has_only_guarantees(&self) -> bool {
+        self.scopes
+            .iter()
+            .all(|scope| self.guarantees.iter().any(|it| it.has(scope)))
+    }
+
+    /// Prints the remarks to stderr, and returns the scopes.
+    pub fn announced(self) -> Vec<Scope> {
+        for remark in &self.remarks {
+            note(format_args!("note: {remark}."));
+        }
+        self.scopes
+    }
+}

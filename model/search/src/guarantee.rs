@@ -1,0 +1,125 @@
+//! The verdict on the safety of a guarantee. `katakv-model check` and the conformance suite both take it from here.
+
+use crate::check::{ScopeReport, Verdict};
+use crate::find::{self, Answer};
+use crate::scenarios::{self, Scenario};
+use crate::verdicts::PropertyVerdict;
+use katakv_model_lib::scopes::Guarantee;
+use katakv_model_lib::{DynRules, System};
+
+/// What is known of a scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Occurrence {
+    /// The scope has a run of the scenario.
+    Occurs,
+    /// No path of the scope is a run of the scenario.
+    Missing,
+    /// The scenario's scope was not searched completely.
+    NotSearched,
+}
+
+/// What the searches of a guarantee's scopes have shown.
+pub struct GuaranteeReport<'a> {
+    /// The guarantee.
+    pub guarantee: &'a Guarantee,
+    /// The results of the guarantee's scopes.
+    pub scopes: Vec<&'a ScopeReport>,
+    /// The properties that state the guarantee.
+    pub properties: Vec<(&'static str, PropertyVerdict)>,
+    /// The scenarios that were required.
+    pub scenarios: Vec<(&'static Scenario, Occurrence)>,
+    /// The caller's reason, if it has one, why even a clean result would not show the guarantee.
+    pub caveat: Option<&'static str>,
+}
+
+impl<'a> GuaranteeReport<'a> {
+    /// Judges `guarantee` by those of `reports` that are of its scopes. No scenario is required yet.
+    pub fn new(guarantee: &'a Guarantee, reports: &'a [ScopeReport]) -> GuaranteeReport<'a> {
+        let scopes = Vec::from_iter(reports.iter().filter(|report| guarantee.has(&report.scope)));
+        let verdict = |name: &&'static str| (*name, PropertyVerdict::among(name, &scopes));
+        GuaranteeReport {
+            guarantee,
+            properties: guarantee.properties.iter().map(verdict).collect(),
+            scopes,
+            scenarios: Vec::new(),
+            caveat: None,
+        }
+    }
+
+    /// Also requires the guarantee's scenarios, and searches for them under `rules`.
+    pub fn with_scenarios(mut self, rules: &'static DynRules) -> GuaranteeReport<'a> {
+        for scenario in scenarios::of(self.guarantee.name) {
+            let mut exhausted = self.scopes.iter().filter(|report| report.exhausted);
+            let report = exhausted.find(|report| report.scope.root_name() == scenario.scope);
+            let occurrence = match report.map(|it| find::scenario(System::new(it.scope, rules), scenario)) {
+                Some(Answer::Found(_)) => Occurrence::Occurs,
+                Some(Answer::Unreachable(_)) => Occurrence::Missing,
+                Some(Answer::NotExhausted(_)) | None => Occurrence::NotSearched,
+            };
+            self.scenarios.push((scenario, occurrence));
+        }
+        self
+    }
+
+    /// The first scope in which a property is violated, or from which the replicas cannot recover.
+    pub fn violated(&self) -> Option<&'a ScopeReport> {
+        let is_violated =
+            |report: &&ScopeReport| !report.violated.is_empty() || report.counterexample.is_some();
+        self.scopes.iter().copied().find(is_violated)
+    }
+
+    /// The verdict that decides the exit code.
+    pub fn verdict(&self) -> Verdict {
+        self.objection().map_or(Verdict::Holds, |(verdict, _)| verdict)
+    }
+
+    /// The gravest reason why the guarantee does not hold, or is not shown. `None` if it holds.
+    pub fn objection(&self) -> Option<(Verdict, String)> {
+        if let Some(report) = self.violated() {
+            let what = match report.violated.first() {
+                Some(property) => format!("“{property}” does not hold"),
+                None => "the replicas cannot always recover".to_owned(),
+            };
+            return Some((Verdict::Fails, format!("{what} in {}", report.scope.name)));
+        }
+        let scenario = |wanted| {
+            self.scenarios
+                .iter()
+                .find(|(_, found)| *found == wanted)
+                .map(|(it, _)| *it)
+        };
+        let never = |name, scope| {
+            Some((
+                Verdict::Fails,
+                format!("“{name}” must happen in {scope}, and never does"),
+            ))
+        };
+        if let Some(report) = self
+            .scopes
+            .iter()
+            .find(|report| report.verdict() == Verdict::Fails)
+        {
+            return never(report.missing[0], report.scope.name);
+        }
+        if let Some(missing) = scenario(Occurrence::Missing) {
+            return never(missing.name, missing.scope);
+        }
+        let why = if let Some(report) = self.scopes.iter().find(|report| !report.exhausted) {
+            format!("{} was not exhausted", report.scope.name)
+        } else if let Some(caveat) = self.caveat {
+            caveat.to_owned()
+        } else if let Some((name, _)) = self
+            .properties
+            .iter()
+            .find(|(_, it)| *it != PropertyVerdict::Holds)
+        {
+            format!("“{name}” was not exercised")
+        } else {
+            format!(
+                "“{}” was not searched for",
+                scenario(Occurrence::NotSearched)?.name
+            )
+        };
+        Some((Verdict::NotExhausted, why))
+    }
+}

@@ -1,0 +1,294 @@
+//! The seven scenarios. Each begins with n0 as the leader of epoch 1, whose barrier is the entry at index 1. So
+//! the writes v0, v1 and v2 get the indexes 2, 3 and 4.
+
+use super::{Edge, Milestone, Scenario};
+use katakv_core::{AckLevel, Effect, Epoch, Index, Log, Message, NodeId, Refusal, Reply, Store, Timer};
+use katakv_model_lib::{Action, CLIENT, MEMBERS, MemNode, Msg};
+
+const N0: NodeId = MEMBERS[0];
+const N1: NodeId = MEMBERS[1];
+const N2: NodeId = MEMBERS[2];
+
+/// Every scenario, in the order of the questions.
+pub static ALL: [Scenario; 7] = [
+    Scenario {
+        name: "an acknowledged write survives a restart",
+        question: "When is a write durable?",
+        guarantee: "replication",
+        scope: "restart",
+        milestones: &[
+            step(
+                "n0 acknowledges v0 at level leader, before any follower has it",
+                |edge| edge.acks() == [AckLevel::Leader] && edge.log_ends() == [2, 1, 1],
+            ),
+            step("n0 crashes, and finds v0 in its log when it restarts", |edge| {
+                edge.crashes(N0) && edge.log_ends() == [2, 1, 1]
+            }),
+            step("n0 is elected again, and applies v0", |edge| {
+                edge.node(N0).serving() && edge.stores(N0, "v0")
+            }),
+        ],
+    },
+    Scenario {
+        name: "a full window slides",
+        question: "How is it replicated?",
+        guarantee: "replication",
+        scope: "window",
+        milestones: &[
+            step("v0 and v1 are in flight to the slow n2, in two appends", |edge| {
+                edge.window(N2) == [2, 3]
+            }),
+            step(
+                "n0 commits v2 with n1, but the full window keeps v2 from n2",
+                |edge| edge.stores(N0, "v2") && edge.window(N2) == [2, 3],
+            ),
+            step(
+                "n2 has acknowledged v0, so the window slides and n0 sends v2",
+                |edge| edge.window(N2) == [3, 4],
+            ),
+            step("n2 has caught up", |edge| edge.log_ends() == [4, 4, 4]),
+        ],
+    },
+    Scenario {
+        name: "a follower detects the dead leader",
+        question: "How is a failure detected?",
+        guarantee: "failover",
+        scope: "detection",
+        milestones: &[
+            step("n0 sends heartbeats", |edge| edge.fires(N0, Timer::Heartbeat)),
+            step("a heartbeat resets the election timer of n1", |edge| {
+                edge.hears_heartbeat(N1)
+            }),
+            step("a heartbeat resets the election timer of n2", |edge| {
+                edge.hears_heartbeat(N2)
+            }),
+            step("n0 dies, and takes no further step", |edge| {
+                edge.crashes(N0) && edge.leaders_of_followers() == [Some(N0); 2]
+            }),
+            step(
+                "no heartbeat arrives, and the election timer of n1 fires",
+                |edge| edge.fires(N1, Timer::Election) && edge.leaders_of_followers() == [None, Some(N0)],
+            )
+            .without(N0),
+        ],
+    },
+    Scenario {
+        name: "only the fresher follower is elected",
+        question: "Who may be elected?",
+        guarantee: "failover",
+        scope: "election",
+        milestones: &[
+            step(
+                "n0 dies, and takes no further step. n1 has the committed v0, and n2 does not",
+                |edge| edge.crashes(N0) && edge.acks() == [AckLevel::Quorum] && edge.log_ends() == [2, 2, 1],
+            ),
+            step("the stale n2 campaigns", |edge| edge.campaigns(N2)).without(N0),
+            step(
+                "n1 is free to vote, but refuses n2, whose log is behind",
+                |edge| {
+                    matches!(edge.delivers(N2, N1), Some(Message::RequestVote { .. }))
+                        && edge.node(N1).hard().vote.is_none()
+                },
+            )
+            .without(N0),
+            step("n1 campaigns", |edge| edge.campaigns(N1)).without(N0),
+            step("n1 has won with the vote of n2, which follows it", |edge| {
+                edge.leaders_of_followers() == [Some(N1); 2]
+            })
+            .without(N0),
+        ],
+    },
+    Scenario {
+        name: "one write survives and one is rolled back",
+        question: "What becomes of unreplicated writes?",
+        guarantee: "failover",
+        scope: "unreplicated",
+        milestones: &[
+            step(
+                "n0 dies, having acknowledged v0 and v1. Only n1 has a copy of v0, and nobody has one of v1",
+                |edge| {
+                    edge.crashes(N0)
+                        && edge.acks() == [AckLevel::Leader; 2]
+                        && edge.log_ends() == [3, 2, 1]
+                        && edge.leaders_of_followers() == [Some(N0); 2]
+                },
+            ),
+            step("n1 leads, and commits v0 along with its barrier", |edge| {
+                edge.node(N1).serving() && edge.stores(N1, "v0")
+            })
+            .without(N0),
+            step("n0 is back, and rolls v1 back", |edge| {
+                edge.node(N0).log().epoch_at(Index(3)) > Some(Epoch(1))
+            }),
+            step(
+                "the client that wrote v1 is told LOST",
+                |edge| matches!(edge.reply_from(N1), Some(Reply::Lost(range)) if range.first == Index(3)),
+            ),
+        ],
+    },
+    Scenario {
+        name: "a read passes a stale follower",
+        question: "How does a client read its own write?",
+        guarantee: "read-your-writes",
+        scope: "overwrite",
+        milestones: &[
+            step("v1 overwrites v0, and is acknowledged", |edge| {
+                edge.acks().len() == 2
+            }),
+            step("the client's read goes to n2, with the token of v1", |edge| {
+                edge.asks(N2)
+            })
+            .by_client_actor(),
+            step("n2 still has v0, so it refuses the read", |edge| {
+                matches!(
+                    edge.reply_from(N2),
+                    Some(Reply::Refused(Refusal::NotCaughtUp { .. }))
+                ) && edge.stores(N2, "v0")
+            }),
+            step("the read goes on to n0, and returns v1", |edge| {
+                edge.returns(N0, "v1")
+            }),
+        ],
+    },
+    Scenario {
+        name: "another replica answers for a dead one",
+        question: "What if its replica is down?",
+        guarantee: "read-your-writes",
+        scope: "overwrite",
+        milestones: &[
+            step("v1 overwrites v0, and is acknowledged", |edge| {
+                edge.acks().len() == 2
+            }),
+            step(
+                "n0, the client's preferred replica, dies and takes no further step",
+                |edge| edge.crashes(N0),
+            ),
+            step("the client's read goes to n0, which never answers", |edge| {
+                edge.asks(N0)
+            })
+            .by_client_actor()
+            .without(N0),
+            step("the read falls back to n2, and returns v1", |edge| {
+                edge.returns(N2, "v1")
+            })
+            .without(N0),
+        ],
+    },
+];
+
+const fn step(says: &'static str, is_passed_by: fn(&Edge<'_>) -> bool) -> Milestone {
+    Milestone {
+        says,
+        is_passed_by,
+        down: None,
+        needs_client_actor: false,
+    }
+}
+
+impl Milestone {
+    const fn without(mut self, down: NodeId) -> Milestone {
+        self.down = Some(down);
+        self
+    }
+
+    const fn by_client_actor(mut self) -> Milestone {
+        self.needs_client_actor = true;
+        self
+    }
+}
+
+/// What the milestones ask of a step. A question about a state is about the state after the step.
+impl Edge<'_> {
+    fn node(&self, id: NodeId) -> &MemNode {
+        self.after.replica(id).node()
+    }
+
+    /// The last index in each log.
+    fn log_ends(&self) -> [u64; 3] {
+        MEMBERS.map(|id| self.node(id).log().last().index.0)
+    }
+
+    /// The levels of the acknowledged writes.
+    fn acks(&self) -> Vec<AckLevel> {
+        self.after.ledger.acks.iter().map(|ack| ack.level).collect()
+    }
+
+    fn stores(&self, id: NodeId, value: &str) -> bool {
+        let found = self.node(id).store().get(self.system.key());
+        found.is_some_and(|found| found.value == value.into())
+    }
+
+    /// The last index of each append that n0 has in flight to `follower`.
+    fn window(&self, follower: NodeId) -> Vec<u64> {
+        let progress = self.node(N0).progress_of(follower);
+        progress
+            .iter()
+            .flat_map(|it| &it.in_flight)
+            .map(|index| index.0)
+            .collect()
+    }
+
+    /// Whom n1 and n2 take for the leader.
+    fn leaders_of_followers(&self) -> [Option<NodeId>; 2] {
+        [N1, N2].map(|id| self.node(id).leader())
+    }
+
+    fn crashes(&self, id: NodeId) -> bool {
+        matches!(self.action, Action::Crash { node, .. } if *node == id)
+    }
+
+    fn fires(&self, node: NodeId, timer: Timer) -> bool {
+        *self.action == Action::Timeout { node, timer }
+    }
+
+    fn campaigns(&self, id: NodeId) -> bool {
+        self.node(id).hard().vote == Some(id)
+            && self.node(id).epoch() > self.before.replica(id).node().epoch()
+    }
+
+    fn delivers(&self, sender: NodeId, receiver: NodeId) -> Option<&Message> {
+        match self.action {
+            Action::Deliver {
+                from,
+                to,
+                msg: Msg::Peer(message),
+            } if [*from, *to] == [sender, receiver] => Some(message),
+            _ => None,
+        }
+    }
+
+    fn hears_heartbeat(&self, id: NodeId) -> bool {
+        matches!(self.delivers(N0, id), Some(Message::Append { entries, .. }) if entries.is_empty())
+            && self.effects().contains(&Effect::Arm(Timer::Election))
+    }
+
+    fn asks(&self, node: NodeId) -> bool {
+        *self.action == Action::ClientRequest { node }
+    }
+
+    /// The reply of replica `id` that reaches the client in this step. The sandbox's client gets its reply in
+    /// the same step in which it asks.
+    fn reply_from(&self, id: NodeId) -> Option<Reply> {
+        match self.action {
+            Action::Deliver {
+                from,
+                to: CLIENT,
+                msg: Msg::Reply(_, reply),
+            } if *from == id => Some(reply.clone()),
+            Action::NoOp { node, .. } if *node == id => match self.effects().pop()? {
+                Effect::Reply { reply, .. } => Some(reply),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    fn returns(&self, id: NodeId, expected: &str) -> bool {
+        matches!(self.reply_from(id), Some(Reply::Value { value, .. }) if value == Some(expected.into()))
+    }
+
+    fn effects(&self) -> Vec<Effect> {
+        let transition = self.system.perform(self.before, self.action);
+        transition.map_or(Vec::new(), |it| it.effects.to_vec())
+    }
+}
