@@ -296,11 +296,13 @@ impl Difference {
     /// The last resort, where no phrase tells two values apart: the first field that does.
     pub fn of_fields(values: [&dyn Debug; 2]) -> Difference {
         let [one, other] = values.map(|value| format!("{value:#?}"));
-        let first = field_paths(&one)
-            .zip(field_paths(&other))
-            .find(|(one, other)| one != other);
-        let phrases = |fields| <[String; 2]>::from(fields).map(|field| vec![format!("ends with `{field}`")]);
-        Difference(Vec::from_iter(first.map(|fields| ("field", phrases(fields)))))
+        let first = one
+            .lines()
+            .zip(other.lines())
+            .position(|(one, other)| one != other);
+        let phrases =
+            |line| [&one, &other].map(|value| vec![format!("ends with `{}`", field_at(value, line))]);
+        Difference(Vec::from_iter(first.map(|line| ("field", phrases(line)))))
     }
 
     /// Whether nothing tells the sides apart.
@@ -325,22 +327,29 @@ impl Difference {
     }
 }
 
-/// Each line of a value that `Debug` has written with indents, after the names of the fields that it is in.
-fn field_paths(value: &str) -> impl Iterator<Item = String> {
+/// Returns `path = value` for the line with index `number` of a value that `Debug` has written with indents.
+fn field_at(value: &str, number: usize) -> String {
+    let depth = |line: &str| (line.len() - line.trim_start().len()) / 4;
+    let mut lines = value.lines();
     let mut open: Vec<&str> = Vec::new();
-    value.lines().map(move |line| {
-        let text = line.trim_start();
-        open.truncate((line.len() - text.len()) / 4);
-        let mut names = Vec::from_iter(open.iter().filter_map(|line| Some(line.split_once(": ")?.0)));
-        open.push(text);
-        let (name, value) = text.split_once(": ").unzip();
-        names.extend(name);
-        format!(
-            "{} = {}",
-            names.join("."),
-            value.unwrap_or(text).trim_end_matches([',', '(', '{', '[', ' '])
-        )
-    })
+    for line in lines.by_ref().take(number + 1) {
+        // A closing bracket still belongs to the field that it closes.
+        let closes = line.trim_start().starts_with([']', '}', ')']);
+        open.truncate(depth(line) + usize::from(closes));
+        open.push(if closes { "nothing more" } else { line.trim_start() });
+    }
+    let names = Vec::from_iter(open.iter().filter_map(|line| Some(line.split_once(": ")?.0)));
+    let text = open.last().copied().unwrap_or_default();
+    let text = text.split_once(": ").map_or(text, |(_, value)| value);
+    let shown = match text.trim_end_matches([',', '(', '{', '[', ' ']) {
+        // A list, map or tuple has no name that could stand for it, so its content is shown.
+        "" => joined(
+            lines.take_while(|line| depth(line) >= open.len()).map(str::trim),
+            " ",
+        ),
+        name => name.to_owned(),
+    };
+    format!("{} = {}", names.join("."), shown.trim_end_matches(','))
 }
 
 /// A crash would leave such a store with more than the log has.
@@ -391,5 +400,22 @@ mod tests {
         let sides = Difference::of_fields([&one, &other]).sides();
         assert_eq!(sides, [["ends with `epoch = 1`"], ["ends with `epoch = 2`"]]);
         assert!(Difference::of_fields([&one, &one]).is_empty());
+    }
+
+    #[test]
+    fn a_list_that_differs_is_shown_with_its_content() {
+        let sides = |one: &[u8], other: &[u8]| {
+            let [one, other] =
+                [one, other].map(|list| std::collections::BTreeMap::from([('a', list), ('b', &[9])]));
+            Difference::of_fields([&one, &other]).sides().concat()
+        };
+        assert_eq!(
+            sides(&[1, 2], &[]),
+            ["ends with `'a' = 1, 2`", "ends with `'a' = []`"]
+        );
+        assert_eq!(
+            sides(&[1], &[1, 2]),
+            ["ends with `'a' = nothing more`", "ends with `'a' = 2`"]
+        );
     }
 }
