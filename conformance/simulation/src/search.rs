@@ -2,7 +2,8 @@
 
 use super::plan::{FaultKind, LeftOut, Seed};
 use super::run::{Run, run, run_twice};
-use katakv_model_lib::process::terminal::ParallelProgress;
+use super::shrink::promise;
+use katakv_model_lib::process::terminal::{ParallelProgress, note};
 use katakv_model_search::shard::Shard;
 use katakv_platform::Mechanism;
 use katakv_validate::coverage::TransitionCounts;
@@ -149,7 +150,15 @@ fn run_all(
                 _ if until_one_fails => {
                     end.fetch_min(place, Ordering::Relaxed);
                 }
-                _ => {}
+                Ok(run) => {
+                    progress.clear();
+                    note(format_args!(
+                        "Seed {seed} fails: {}\n  {}",
+                        promise(run),
+                        seed.command(left_out)
+                    ));
+                }
+                Err(_) => {}
             }
             let mut runs = runs.lock().expect("no thread panics while it holds the results");
             runs.insert(place, run);
