@@ -31,12 +31,13 @@ const TRACES: [(&str, usize); 4] = [
 ];
 
 /// The packages whose tests look for the bugs.
-const TESTED: [&str; 7] = [
+const TESTED: [&str; 8] = [
     "--package=katakv",
     "--package=katakv-client",
     "--package=katakv-driver",
     "--package=katakv-net",
     "--package=katakv-node",
+    "--package=katakv-redis",
     "--package=katakv-server",
     "--package=katakv-storage",
 ];

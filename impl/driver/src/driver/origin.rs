@@ -264,4 +264,14 @@ mod tests {
         mark(&copy).unwrap();
         assert!(is_marked(&copy).unwrap());
     }
+
+    #[test]
+    fn a_renewed_mark_still_lists_a_file_that_was_lost() {
+        let dir = tempfile::tempdir().unwrap();
+        let listed = Some(BTreeSet::from([Part::Founding, Part::Layout]));
+        fs::write(dir.path().join(survey::name(Part::Founding)), "").unwrap();
+        mark_with(dir.path(), listed.clone()).unwrap();
+        renew(dir.path());
+        assert_eq!(read(dir.path()).unwrap().unwrap().listed, listed);
+    }
 }

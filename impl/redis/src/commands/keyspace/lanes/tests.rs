@@ -250,3 +250,16 @@ async fn after_large_values_were_read_in_vain_an_attempt_tries_as_many_jobs_as_d
         assert_eq!(tried.map(attempt), tried, "{bytes}");
     }
 }
+
+#[tokio::test]
+async fn a_write_in_a_later_epoch_puts_the_connections_earlier_write_in_doubt() {
+    let (mut lane, mut waiting) = lane(&["SET a 1"]);
+    let partition = lane.partition;
+    lane.tickets[0].fork.session.record_write(partition, id(1, 5));
+    let (mut executor, _) = connect(None);
+    executor.written.insert(partition, id(2, 5));
+    let (answer, _) = prepare(&lane.tickets[0].jobs).plan.answers.remove(0);
+    lane.answer(vec![answer], &executor, EntryId::ZERO, 0);
+    let (_, connection, _) = waiting[0].try_recv().unwrap();
+    assert_eq!(connection.session.in_doubt(partition), Some(id(1, 5)));
+}
