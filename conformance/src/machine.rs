@@ -4,6 +4,7 @@ use crate::data_dir;
 use katakv_model_show::report::PartResult;
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit, setrlimit};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
@@ -18,6 +19,11 @@ const CLUSTER_BYTES: u64 = 8 << 20;
 #[derive(Debug, thiserror::Error)]
 #[error("{trouble}, and no verdict on the protocol: {0}", trouble = PartResult::TROUBLE)]
 pub struct Trouble(String);
+
+/// Real processes have failed a check, and the machine is not the cause.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Failure(pub String);
 
 impl Trouble {
     /// The trouble that `text` reports. It is text because it may come from the log of another process.
@@ -58,7 +64,8 @@ impl Trouble {
     }
 }
 
-/// Keeps the logs of the processes in `dir`, which have failed with `error`, and looks in them for trouble with the machine.
+/// Keeps the logs of the processes in `dir`, which have failed with `error`, and adds each node's last error.
+/// Returns a [`Failure`], or [`Trouble`] if the logs show that the machine is the cause.
 pub fn with_logs(dir: &Path, error: anyhow::Error) -> anyhow::Error {
     data_dir::keep(dir);
     let files = fs::read_dir(dir)
@@ -66,18 +73,43 @@ pub fn with_logs(dir: &Path, error: anyhow::Error) -> anyhow::Error {
         .flatten()
         .flatten()
         .map(|file| file.path());
-    let logs = String::from_iter(files.flat_map(fs::read_to_string));
+    let logs =
+        BTreeMap::from_iter(files.filter_map(|file| Some((file.clone(), fs::read_to_string(file).ok()?))));
+    let last_errors = String::from_iter(logs.iter().filter_map(|(file, log)| {
+        Some(format!(
+            "\nThe last error of {}: {}",
+            file.file_stem()?.display(),
+            last_error(log)?
+        ))
+    }));
+    let logs = String::from_iter(logs.into_values());
     // What nodes have done wrong counts on any machine.
     let is_wrong = matches!(
         error.downcast_ref(),
         Some(katakv_validate::ValidateError::Rejected(_))
     );
     let trouble = Trouble::below(dir, &format!("{error:#} {logs}")).filter(|_| !is_wrong);
-    let error = anyhow::anyhow!("{error:#}. The nodes' logs are kept in {}", dir.display());
+    let error = anyhow::anyhow!(
+        "{error:#}.{last_errors}\nThe nodes' logs are kept in {}",
+        dir.display()
+    );
     match trouble {
         Some(trouble) => error.context(trouble),
-        None => error,
+        None => Failure(error.to_string()).into(),
     }
+}
+
+/// The last line of a node's `log` that reports an error, or the message of its last panic.
+fn last_error(log: &str) -> Option<&str> {
+    let with_previous = std::iter::once("").chain(log.lines()).zip(log.lines());
+    let errors = with_previous.filter_map(|(previous, line)| {
+        let logged = line.split_once(" ERROR ").map(|(_, message)| message);
+        let fatal = line.strip_prefix("katakv-conformance: ");
+        logged
+            .or(fatal)
+            .or(previous.contains(" panicked at ").then_some(line))
+    });
+    errors.last()
 }
 
 /// Lets this process and its children open more files, as far as the hard limit allows. Returns how many.
@@ -125,5 +157,31 @@ mod tests {
             );
             fs::remove_dir_all(failed).expect("it is kept");
         }
+    }
+
+    #[test]
+    fn a_failure_has_the_last_error_of_each_node() {
+        let dir = tempfile::tempdir().unwrap();
+        for (file, log) in [
+            (
+                "n0.log",
+                "1 ERROR first\nkatakv-conformance: store has lost data\n",
+            ),
+            ("n1.log", "1 ERROR disk fails\n2  INFO stopped\n"),
+            (
+                "n2.log",
+                "thread 'wal' panicked at log.rs:1:\nnot synced\nnote: backtrace\n",
+            ),
+            ("n3.log", "1  INFO opened\n"),
+        ] {
+            fs::write(dir.path().join(file), log).unwrap();
+        }
+        let error = with_logs(dir.path(), anyhow::anyhow!("refused"));
+        let expected = "refused.\nThe last error of n0: store has lost data\nThe last error of n1: disk fails\n\
+                        The last error of n2: not synced\nThe nodes' logs";
+        assert!(
+            error.downcast_ref::<Failure>().unwrap().0.starts_with(expected),
+            "{error}"
+        );
     }
 }

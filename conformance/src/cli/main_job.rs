@@ -13,7 +13,7 @@ use super::args::{COMPARED, JobFlags, REPLAYED, TraceSelection};
 use super::part::{Part, number};
 use super::{guarantee, mix, model, recorded, replay, simulate};
 use crate::data_dir::DataDir;
-use crate::machine::{self, Trouble};
+use crate::machine::{self, Failure, Trouble};
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::matrix::Matrix;
 use anyhow::Context;
@@ -107,6 +107,7 @@ impl Runner {
             text: format!("{error:#}"),
             summary: match Trouble::in_text(&format!("{error:#}")) {
                 Some(trouble) => trouble.to_string(),
+                None if error.is::<Failure>() => error.to_string(),
                 None => format!("could not run: {error}"),
             },
             holds: false,
@@ -251,7 +252,8 @@ impl Runner {
 
     fn replay(&mut self, data_dir: &Path) {
         let checks = "Real nodes, with their log files and wire format, follow paths of the model. After \
-                      each step their whole state must equal the model's.";
+                      each step their whole state must equal the model's. On some paths they also flush, \
+                      checkpoint and lose power between the steps.";
         let rest = format!("{} of every {REPLAYED_ONE_OF} paths", REPLAYED_ONE_OF - 1);
         let selection = TraceSelection {
             binary: None,

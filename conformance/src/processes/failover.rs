@@ -114,7 +114,12 @@ async fn read_from(
         let read = client.get(session, KEY).await;
         if let Ok(got) = &read {
             let found = got.value.as_deref();
-            ensure!(found == Some(value.as_bytes()), "{} returned {found:?}", got.node);
+            ensure!(
+                found == Some(value.as_bytes()),
+                "a read at {}: expected {value:?}, got {:?}",
+                got.node,
+                got.value
+            );
             if got.node == node {
                 return Ok(());
             }

@@ -78,12 +78,16 @@ fn the_conclusion_names_the_parts_that_fail_or_cannot_run() {
     let mut job = with_sample(false);
     job.run(Task::whole("mutants", ""), |_| part(false));
     job.run(Task::whole("replay", ""), |_| anyhow::bail!("no such trace"));
+    job.run(Task::whole("kills", ""), |_| {
+        Err(Failure("wrong answer".into()).into())
+    });
+    assert_eq!(job.finished.last().unwrap().result.summary, "wrong answer");
     let text = text(job, true);
     for said in [
         "mutants: DOES NOT HOLD",
         "replay: DOES NOT HOLD",
         "could not run: no such trace",
-        "NOT everything holds. See above for: mutants, replay.",
+        "NOT everything holds. See above for: mutants, replay, kills.",
     ] {
         assert!(text.contains(said), "{said}: {text}");
     }

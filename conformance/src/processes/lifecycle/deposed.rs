@@ -34,7 +34,11 @@ pub async fn lone_leader(processes: &mut Processes) -> anyhow::Result<EntryId> {
     }
     let client = processes.client(with_long_timeout(ReadPreference::Follower));
     let after = write(&client, &mut Session::default(), KEY, "after").await?;
-    ensure!(after.at.epoch > at.epoch, "{} was written after {at}", after.at);
+    ensure!(
+        after.at.epoch > at.epoch,
+        "a write after the failover: expected a later epoch than {at}, got {}",
+        after.at
+    );
     processes.restart(leader)?;
     wait_until_caught_up(processes, leader).await?;
 
@@ -46,7 +50,10 @@ pub async fn lone_leader(processes: &mut Processes) -> anyhow::Result<EntryId> {
         }
     }
     let fate = client.fate(partition, at).await.context("a fate")?.fate;
-    ensure!(fate == Fate::Truncated, "{at} is lost, and {fate:?}");
+    ensure!(
+        fate == Fate::Truncated,
+        "{at} is lost: expected Truncated, got {fate:?}"
+    );
     match client.await_level(partition, at, AckLevel::All).await {
         Err(Error::Lost { .. }) => {}
         other => bail!("{at} is lost, but waiting for its level returned {other:?}"),
@@ -57,7 +64,7 @@ pub async fn lone_leader(processes: &mut Processes) -> anyhow::Result<EntryId> {
         .context("the quarantine")?;
     ensure!(
         quarantine.entries.first().is_some_and(|entry| entry.id == at),
-        "{quarantine:?}"
+        "the quarantine of {leader}: expected {at} first, got {quarantine:?}"
     );
     Ok(at)
 }

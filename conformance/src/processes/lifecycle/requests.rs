@@ -33,9 +33,13 @@ async fn write(client: &Client, session: &mut Session, key: &str) -> anyhow::Res
         let written = client.put(session, key, level.to_string().as_str(), level).await;
         let at = written.with_context(|| format!("a write at level {level}"))?.at;
         let reached = client.await_level(partition, at, AckLevel::All).await;
-        ensure!(reached.context("waiting for a level")?.at == at);
+        let reached = reached.context("waiting for a level")?.at;
+        ensure!(reached == at, "waiting for the level of {at} returned {reached}");
         let fate = client.fate(partition, at).await.context("a fate")?.fate;
-        ensure!(fate == Fate::Committed, "{at} is on three disks, and {fate:?}");
+        ensure!(
+            fate == Fate::Committed,
+            "{at} is on three disks: expected Committed, got {fate:?}"
+        );
     }
     let version = client.get(session, key).await.context("a read")?.version;
     let swapped = client
@@ -47,12 +51,16 @@ async fn write(client: &Client, session: &mut Session, key: &str) -> anyhow::Res
         .await
     {
         Err(Error::Conflict { version, .. }) if version == Some(at) => {}
-        other => bail!("a write with a false condition returned {other:?}"),
+        other => bail!("a write with a false condition: expected a conflict with {at}, got {other:?}"),
     }
     let counter = format!("{key}, a counter");
     for expected in [1, 2] {
         let sum = client.increment(session, counter.as_str(), 1).await;
-        ensure!(sum.context("an increment")? == expected, "an increment is lost");
+        let sum = sum.context("an increment")?;
+        ensure!(
+            sum == expected,
+            "an increment of {counter:?}: expected {expected}, got {sum}"
+        );
     }
     let deleted = format!("{key}, deleted");
     client
@@ -90,6 +98,10 @@ async fn scan(client: &Client, session: &mut Session) -> anyhow::Result<()> {
         }
     }
     let is_found = |key: &String| found.iter().any(|other| **other == *key.as_bytes());
-    ensure!(keys().iter().all(is_found), "a scan has found only {found:?}");
+    ensure!(
+        keys().iter().all(is_found),
+        "a scan: expected at least {:?}, got {found:?}",
+        keys()
+    );
     Ok(())
 }
