@@ -1,7 +1,9 @@
 //! The limits of the machine that runs the suite. Trouble with them is no verdict on the protocol.
 
 use crate::data_dir;
+use crate::replay::harness::Divergence;
 use katakv_model_show::report::PartResult;
+use katakv_storage::disk::{Mode, disk};
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit, setrlimit};
 use std::collections::BTreeMap;
@@ -61,6 +63,37 @@ impl Trouble {
         let is_full = data_dir::free_bytes(dir) == Some(0);
         Trouble::in_text(error)
             .or_else(|| Trouble::in_text(&io::Error::from(Errno::NOSPC).to_string()).filter(|_| is_full))
+    }
+}
+
+/// Fails if the machine has kept a node from taking its step.
+pub fn ensure_no_trouble(divergence: &Divergence, data_dir: &Path) -> anyhow::Result<()> {
+    match Trouble::below(data_dir, &format!("{:?}", divergence.mismatch)) {
+        Some(trouble) => Err(anyhow::anyhow!("{divergence}").context(trouble)),
+        None => Ok(()),
+    }
+}
+
+/// Checks that each kind of sync of the server reaches the operating system, and says so in a sentence.
+///
+/// No crash of a process shows a missing sync. But Linux refuses to sync `/dev/null`, so a sync that succeeds
+/// there has made no system call.
+pub fn check_syncs() -> Result<&'static str, String> {
+    let path = Path::new("/dev/null");
+    let is_refused = fs::File::open(path).is_ok_and(|file| file.sync_data().is_err());
+    let (true, Ok(file)) = (is_refused, disk().open(path, Mode::Write)) else {
+        return Ok("Left out on this system: whether the log's syncs reach the operating system.");
+    };
+    let calls = [
+        ("File::sync_data", file.sync_data()),
+        ("File::sync_all", file.sync_all()),
+        ("Disk::sync", disk().sync(path)),
+    ];
+    match calls.iter().find(|(_, result)| result.is_ok()) {
+        Some((name, _)) => Err(format!(
+            "NOT SYNCED: the storage's `{name}` does not reach the operating system."
+        )),
+        None => Ok("The log's syncs reach the operating system."),
     }
 }
 
@@ -183,5 +216,11 @@ mod tests {
             error.downcast_ref::<Failure>().unwrap().0.starts_with(expected),
             "{error}"
         );
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn syncs_reach_the_operating_system() {
+        assert_eq!(check_syncs(), Ok("The log's syncs reach the operating system."));
     }
 }

@@ -28,6 +28,7 @@ pub mod part;
 mod promises;
 mod recorded;
 mod replay;
+mod server_steps;
 mod simulate;
 mod test;
 mod visited_edges;

@@ -3,8 +3,9 @@
 use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
 use super::part::{Part, number};
+use super::server_steps;
 use crate::data_dir::free_bytes;
-use crate::machine::{self, Trouble};
+use crate::machine::{self, ensure_no_trouble};
 use crate::replay::harness::{self, Coverage, Divergence, Harness};
 use crate::replay::real::Process;
 use crate::replay::shrink::shrink_on;
@@ -24,6 +25,8 @@ use tabular::{Table, row};
 
 /// So many traces come from `generate`, and not from a person.
 const GENERATED_MIN: usize = 500;
+
+const DIVERGENCE_FILE: &str = "divergence.json";
 
 /// Writes traces that cover every edge of `scope`.
 pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
@@ -135,6 +138,16 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     if traces.iter().any(|trace| trace.mutant.is_some()) {
         text += "Sound nodes take the same steps: the mistake is in nothing that a replay asks them.\n";
     }
+    let schedules = server_steps::schedules(&selection, &traces)?;
+    if !schedules.is_empty() {
+        server_steps::replay(
+            &schedules,
+            data_dir,
+            clusters,
+            Path::new(DIVERGENCE_FILE),
+            &mut part,
+        )?;
+    }
     part.text.insert_str(0, &text);
     part.json["counterexamples"] = json!(ends);
     Ok(part)
@@ -151,14 +164,6 @@ fn claim((number, Claimed { trace, claim }): (usize, &Claimed)) -> Option<String
     Some(text)
 }
 
-/// Fails if the machine has kept a node from taking its step.
-fn ensure_no_trouble(divergence: &Divergence, data_dir: &Path) -> anyhow::Result<()> {
-    match Trouble::below(data_dir, &format!("{:?}", divergence.mismatch)) {
-        Some(trouble) => Err(anyhow::anyhow!("{divergence}").context(trouble)),
-        None => Ok(()),
-    }
-}
-
 /// Shrinks the one of `traces` that diverges, and saves it. What the part says about that follows `text`.
 pub fn diverged(
     binary: Option<&Path>,
@@ -170,7 +175,7 @@ pub fn diverged(
     ensure_no_trouble(divergence, data_dir)?;
     let found = format!("model and real nodes diverge: {divergence}");
     let shortest = shrink_on(binary, &traces[divergence.trace], &data_dir.join("shrink"));
-    let file = PathBuf::from("divergence.json");
+    let file = PathBuf::from(DIVERGENCE_FILE);
     let page = shortest.save_with_page(&file)?;
     let drawn = page.map_or(String::new(), |page| format!(", drawn in {}", page.display()));
     Ok(Part {
@@ -318,6 +323,7 @@ fn result(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::Trouble;
     use katakv_model_search::edge_class::EdgeClass;
 
     #[test]

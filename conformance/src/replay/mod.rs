@@ -7,12 +7,14 @@
 //! | `client` | the real client and router, on a network that belongs to the harness |
 //! | `real` | real nodes whose disk, network and clock belong to the harness |
 //! | `harness` | replays traces, and compares the whole state after each step |
+//! | `interleaved` | replays traces with the server's own steps between the model's |
 //! | `shrink` | finds the shortest trace that still diverges |
 //! | `divergence_page` | draws it, with the states of model and node side by side |
 
 mod client;
 pub mod divergence_page;
 pub mod harness;
+pub(crate) mod interleaved;
 mod model_run;
 pub mod real;
 pub mod shrink;

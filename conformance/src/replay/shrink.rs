@@ -58,6 +58,11 @@ impl ShrunkTrace {
     /// is no path of the model has none.
     pub fn save_with_page(&self, file: &Path) -> anyhow::Result<Option<PathBuf>> {
         save(slice::from_ref(&self.trace), file)?;
+        self.save_page(file)
+    }
+
+    /// Writes only the page that goes beside `file`.
+    pub(super) fn save_page(&self, file: &Path) -> anyhow::Result<Option<PathBuf>> {
         let Ok(drawn) = divergence_page::page(self) else {
             return Ok(None);
         };

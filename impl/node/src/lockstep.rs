@@ -23,6 +23,7 @@ use crate::driver::{Driver, DriverConfig, HandleError, OpenError, OutgoingSnapsh
 use katakv_codec::{self as codec, DecodeError};
 use katakv_common::placement::Placement;
 use katakv_common::wire::{ClusterId, Items, NodeFrame, SnapshotFrame, SnapshotPart, frame};
+use katakv_core::data_dir::Survey;
 use katakv_core::{
     Bytes, Effect, Entry, EntryId, Input, Limits, MemLog, MemStore, Message, Node, NodeId, Partition, Reply,
     RequestId, Snapshot, SnapshotData, Sound, Store, StoreData, Timer, step,
@@ -31,7 +32,7 @@ use katakv_storage::store::StoreError;
 use katakv_storage::wal::{Appended, Lsn, Wal, WalConfig, WalError};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The version of the commands and their answers.
@@ -42,6 +43,8 @@ const SEGMENT_BYTES: u64 = 1 << 17;
 
 /// A page of a snapshot has one item, so that even a small snapshot takes several frames.
 const PAGE_BYTES: usize = 0;
+
+const OWNS_LOG: &str = "the caller syncs the log of a detached node";
 
 /// Each is the function of that name, with its arguments.
 #[derive(Debug, Serialize, Deserialize)]
@@ -75,6 +78,11 @@ pub enum Done {
         record: Bytes,
         at: Appended,
         file: PathBuf,
+    },
+    /// The caller must append the record. Only a node from [`Lockstep::open_detached`] reports this.
+    #[serde(skip)]
+    Submitted {
+        record: Bytes,
     },
     /// `frames` are what a connection would carry. A snapshot in `message` has its data.
     Sent {
@@ -158,22 +166,41 @@ impl Setup {
 
 pub struct Lockstep {
     driver: Driver,
-    wal: Wal,
+    /// `None` if the caller owns the log.
+    wal: Option<Wal>,
     /// What each store holds, as of its last applied entry. Read again only when that has changed.
     dumped: BTreeMap<Partition, (EntryId, StoreData)>,
 }
 
 impl Lockstep {
     pub fn open(setup: &Setup) -> Result<(Lockstep, Vec<Done>), LockstepError> {
-        let mut outputs = Vec::new();
         // The harness simulates a crash before the store's first flush by removing the store. The empty
         // survey makes the driver create a new store instead of reporting a lost one.
-        let (driver, wal) =
-            Driver::open_surveyed(&setup.dir, &Default::default(), setup.config(), &mut outputs)?;
-        let dumped = BTreeMap::new();
-        let mut node = Lockstep { driver, wal, dumped };
-        let done = node.execute(outputs)?;
+        let (mut node, wal, done) = Lockstep::open_detached(&setup.dir, &Survey::default(), setup.config())?;
+        node.wal = Some(wal);
         Ok((node, done))
+    }
+
+    /// Opens a node and hands its log to the caller, who can then run group commit and checkpoints on it.
+    pub fn open_detached(
+        dir: &Path,
+        survey: &Survey,
+        config: DriverConfig,
+    ) -> Result<(Lockstep, Wal, Vec<Done>), LockstepError> {
+        let mut outputs = Vec::new();
+        let (driver, wal) = Driver::open_surveyed(dir, survey, config, &mut outputs)?;
+        let dumped = BTreeMap::new();
+        let mut node = Lockstep {
+            driver,
+            wal: None,
+            dumped,
+        };
+        let done = node.execute(outputs)?;
+        Ok((node, wal, done))
+    }
+
+    pub fn driver(&self) -> &Driver {
+        &self.driver
     }
 
     pub fn handle(&mut self, partition: Partition, input: Input) -> Result<Vec<Done>, LockstepError> {
@@ -198,11 +225,16 @@ impl Lockstep {
         let mut done = Vec::with_capacity(outputs.len());
         for output in outputs {
             done.push(match output {
-                Output::Append { partition, record } => {
-                    let at = self.wal.append(partition.0, &record)?;
-                    let (record, file) = (record.into(), self.wal.segment_path(at.segment));
-                    Done::Appended { record, at, file }
-                }
+                Output::Append { partition, record } => match &mut self.wal {
+                    Some(wal) => {
+                        let at = wal.append(partition.0, &record)?;
+                        let (record, file) = (record.into(), wal.segment_path(at.segment));
+                        Done::Appended { record, at, file }
+                    }
+                    None => Done::Submitted {
+                        record: record.into(),
+                    },
+                },
                 Output::Send { to, frame } => sent(to, frame.message.clone(), [NodeFrame::Message(frame)]),
                 Output::SendSnapshot(snapshot) => snapshot_sent(snapshot)?,
                 Output::Page { request, at, view } => {
@@ -215,7 +247,9 @@ impl Lockstep {
             });
         }
         // The records are in the file, where a crash may leave them.
-        self.wal.flush()?;
+        if let Some(wal) = &mut self.wal {
+            wal.flush()?;
+        }
         Ok(done)
     }
 
@@ -247,6 +281,11 @@ impl Lockstep {
         })
     }
 
+    /// Makes the next [`Lockstep::state`] read the store again, since background work may have changed it.
+    pub fn forget_dumps(&mut self) {
+        self.dumped.clear();
+    }
+
     /// The whole replica. A snapshot that waits for the disk has only its name.
     pub fn state(&mut self, partition: Partition) -> Result<Node<MemLog, MemStore>, LockstepError> {
         let node = self.driver.node(partition);
@@ -262,11 +301,12 @@ impl Lockstep {
 
     /// Syncs the log. The replicas learn of it by `Input::Synced`.
     pub fn sync(&mut self) -> Result<Lsn, LockstepError> {
-        Ok(self.wal.sync()?)
+        Ok(self.wal.as_mut().expect(OWNS_LOG).sync()?)
     }
 
     pub fn is_synced(&self) -> bool {
-        self.wal.synced_through() == self.wal.appended_through()
+        let wal = self.wal.as_ref().expect(OWNS_LOG);
+        wal.synced_through() == wal.appended_through()
     }
 }
 

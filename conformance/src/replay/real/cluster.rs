@@ -1,12 +1,14 @@
 //! Three real nodes, and the newcomers of a scope with moves, stepped in lockstep with the model and compared with it.
 
 pub mod fork;
+pub mod server_steps;
 
 use super::enabled_steps::EnabledSteps;
 use super::mismatch::Mismatch;
 use super::mistake::answer_as;
 use super::network::SimulatedNetwork;
 use super::node::{NodeError, RealNode, place};
+use super::program::Host;
 use super::snapshots;
 use katakv_codec as codec;
 use katakv_core::{
@@ -51,16 +53,27 @@ impl RealCluster {
         system: &System,
         siblings: u8,
     ) -> Result<RealCluster, NodeError> {
+        let host = binary.map_or(Host::Here, |binary| Host::Process(binary.to_owned()));
+        RealCluster::on(&host, data_dir, system, siblings, Partition(0))
+    }
+
+    fn on(
+        host: &Host,
+        data_dir: &Path,
+        system: &System,
+        siblings: u8,
+        partition: Partition,
+    ) -> Result<RealCluster, NodeError> {
         let scope = system.scope;
         if data_dir.exists() {
             fs::remove_dir_all(data_dir)?;
         }
         let ids = || MEMBERS.into_iter().chain(scope.newcomers());
-        let nodes = ids().map(|id| RealNode::new(data_dir, id, scope.limits, binary));
+        let nodes = ids().map(|id| RealNode::new(data_dir, id, scope.limits, host.clone()));
         let mut cluster = RealCluster {
             nodes: nodes.collect::<Result<_, _>>()?,
             unstarted: ids().map(|id| system.unstarted(id)).collect(),
-            partition: Partition(0),
+            partition,
             network: SimulatedNetwork::new(scope.network),
             enabled_steps: EnabledSteps::new(scope),
             has_lost_disk: false,
@@ -124,7 +137,10 @@ impl RealCluster {
         for node in &mut self.nodes {
             compare(node, self.partition, state, node.replica().id())?;
         }
-        self.query_all_replicas(system, state)
+        let bodies = queries(system, state);
+        state
+            .all()
+            .try_for_each(|replica| self.query(system, state, replica.node().id(), bodies.clone()))
     }
 
     /// Takes a step and compares only its effects. In an earlier trace with the same prefix,
@@ -231,36 +247,25 @@ impl RealCluster {
             .compare(&mut self.nodes, self.partition, &mut self.network, enabled)
     }
 
-    /// Asks every replica for a stale read, for a session read, the levels and the fate of each acknowledged write, and
-    /// for the fate of the last entry of each log. In the model these are properties and not steps, since they change
-    /// nothing. So they are asked after every step.
-    fn query_all_replicas(&mut self, system: &System, state: &State) -> Result<(), Mismatch> {
-        let acks = &state.ledger.acks;
-        let last = state.all().map(|replica| replica.node().log().last());
-        let entries: BTreeSet<EntryId> = acks.iter().map(|ack| ack.at).chain(last).collect();
-        let key = system.key().clone();
-        let mut bodies = vec![RequestBody::StaleRead { key }];
-        for ack in acks {
-            let (key, at) = (system.key().clone(), ack.at);
-            bodies.push(RequestBody::Read { key, seen: at });
-            let levels = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All];
-            bodies.extend(levels.map(|level| RequestBody::AwaitLevel { at, level }));
-        }
-        bodies.extend(entries.into_iter().map(|at| RequestBody::Fate { at }));
+    /// Sends `node` requests that change nothing, and compares its answers with the model's.
+    fn query(
+        &mut self,
+        system: &System,
+        state: &State,
+        node: NodeId,
+        bodies: Vec<RequestBody>,
+    ) -> Result<(), Mismatch> {
         let request = |(body, number)| Request {
             id: RequestId(u64::MAX - number),
             body,
         };
         let input = Input::Requests(bodies.into_iter().zip(0..).map(request).collect());
-        for node in state.all().map(|replica| replica.node().id()) {
-            let mut expected = Vec::new();
-            let mut replica = state.replica(node).node().clone();
-            system.rules.step(&mut replica, input.clone(), &mut expected);
-            answer_as(system.rules, &replica, &input, &mut expected);
-            let effects = self.input(node, input.clone())?;
-            same_effects(node, &expected, &effects)?;
-        }
-        Ok(())
+        let mut expected = Vec::new();
+        let mut replica = state.replica(node).node().clone();
+        system.rules.step(&mut replica, input.clone(), &mut expected);
+        answer_as(system.rules, &replica, &input, &mut expected);
+        let effects = self.input(node, input)?;
+        same_effects(node, &expected, &effects)
     }
 
     /// Gives a node an input. Returns its effects in the model's terms, decoded from what it wrote and sent.
@@ -270,7 +275,7 @@ impl RealCluster {
         let mut effects = Vec::new();
         for done in node.handle(partition, input)? {
             effects.push(match done {
-                Done::Appended { record, .. } => {
+                Done::Appended { record, .. } | Done::Submitted { record } => {
                     let mut record: Record = codec::decode(&record)?;
                     if let Some(hard) = record.hard {
                         node.records.set_last_epoch(hard.epoch);
@@ -306,6 +311,24 @@ impl RealCluster {
         let snapshot = Snapshot { epoch_history, state };
         Ok(Message::Snapshot { epoch, snapshot })
     }
+}
+
+/// A stale read; a session read, the levels and the fate of each acknowledged write; and the fate of the last
+/// entry of each log. In the model these are properties and not steps, since they change nothing.
+fn queries(system: &System, state: &State) -> Vec<RequestBody> {
+    let acks = &state.ledger.acks;
+    let last = state.all().map(|replica| replica.node().log().last());
+    let entries: BTreeSet<EntryId> = acks.iter().map(|ack| ack.at).chain(last).collect();
+    let key = system.key().clone();
+    let mut bodies = vec![RequestBody::StaleRead { key }];
+    for ack in acks {
+        let (key, at) = (system.key().clone(), ack.at);
+        bodies.push(RequestBody::Read { key, seen: at });
+        let levels = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All];
+        bodies.extend(levels.map(|level| RequestBody::AwaitLevel { at, level }));
+    }
+    bodies.extend(entries.into_iter().map(|at| RequestBody::Fate { at }));
+    bodies
 }
 
 /// Whether `action` is a step of a client or its router, in which no node takes part.

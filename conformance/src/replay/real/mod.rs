@@ -5,6 +5,8 @@
 //! |---|---|
 //! | `cluster` | three nodes, stepped and compared with the model |
 //! | `cluster/fork` | how several traces share one restart |
+//! | `cluster/server_steps` | the steps that only a server has, and their checks |
+//! | `background` | a node's group commit, flusher and garbage collector, step by step |
 //! | `node` | one node: its input, its crashes, its state in the model's terms |
 //! | `program` | its code: in this process, or in one of its own |
 //! | `mistake` | a mutant's mistake in that code |
@@ -16,6 +18,7 @@
 //! | `budget` | how often the scope still allows each step |
 //! | `mismatch` | the differences that end a replay |
 
+mod background;
 mod budget;
 mod cluster;
 mod crash;
@@ -28,7 +31,9 @@ mod program;
 mod records;
 mod snapshots;
 
+pub(super) use background::stepped;
 pub use cluster::RealCluster;
+pub(super) use cluster::server_steps::{Moment, ServerStep};
 pub(super) use cluster::{fork, is_at_client};
 pub use mismatch::Mismatch;
 pub(crate) use program::Process;

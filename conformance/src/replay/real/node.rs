@@ -1,8 +1,9 @@
 //! One real node: the driver of production, its log and its stores, in a directory of its own.
 
+use super::background::Background;
 use super::crash::{CrashPoint, Tail};
 use super::mistake::with_mistake;
-use super::program::Program;
+use super::program::{Host, Program};
 use super::records::Records;
 use katakv_codec as codec;
 use katakv_common::wire::Items;
@@ -11,6 +12,7 @@ use katakv_core::{
     Store, StoreData, Timer,
 };
 use katakv_model_lib::{DynRules, MemNode, NEWCOMER, Replica, StoreAfterCrash};
+use katakv_node::driver::Driver;
 use katakv_node::lockstep::{Done, Flushed, LockstepError, Setup};
 use katakv_storage::store::Stores;
 use std::collections::BTreeMap;
@@ -28,12 +30,15 @@ pub enum NodeError {
     OtherRecords,
     #[error("the harness cannot change the node's files: {0}")]
     Files(#[from] std::io::Error),
+    #[error("{0}")]
+    Background(#[from] anyhow::Error),
 }
 
 pub struct RealNode {
     setup: Setup,
-    /// The program whose process it is. Without one it runs in this process.
-    binary: Option<PathBuf>,
+    host: Host,
+    /// Fields drop in order, and this one must precede `open`.
+    background: Option<Background>,
     /// `None` only during a crash.
     open: Option<Program>,
     /// The mutant whose mistake it makes, as far as that is in a step of the protocol.
@@ -67,16 +72,12 @@ pub fn place(node: NodeId) -> usize {
 
 impl RealNode {
     /// A node with an empty directory below `data_dir`.
-    pub fn new(
-        data_dir: &Path,
-        id: NodeId,
-        limits: Limits,
-        binary: Option<&Path>,
-    ) -> Result<RealNode, NodeError> {
+    pub fn new(data_dir: &Path, id: NodeId, limits: Limits, host: Host) -> Result<RealNode, NodeError> {
         let dir = data_dir.join(id.to_string());
         let mut node = RealNode {
             setup: Setup { dir, id, limits },
-            binary: binary.map(Path::to_owned),
+            host,
+            background: None,
             open: None,
             mistake: None,
             siblings: 0,
@@ -92,7 +93,15 @@ impl RealNode {
     }
 
     fn start(&mut self) -> Result<(), NodeError> {
-        let (program, done) = Program::open(self.binary.as_deref(), &self.setup)?;
+        let (program, done) = if let Host::WithBackground { segment_bytes } = self.host {
+            let mut config = self.setup.config();
+            config.wal.segment_bytes = segment_bytes;
+            let (node, background, done) = Background::open(&self.setup.dir, config)?;
+            self.background = Some(background);
+            (Program::Here(node.into()), done)
+        } else {
+            Program::open(self.host.binary(), &self.setup)?
+        };
         self.open = Some(program);
         self.timers = [None; PARTITIONS as usize];
         self.note(&done);
@@ -103,11 +112,21 @@ impl RealNode {
         self.open.as_mut().expect(OPEN)
     }
 
+    pub fn background(&mut self) -> Option<(&mut Background, &Driver)> {
+        match (&mut self.background, &self.open) {
+            (Some(background), Some(Program::Here(node))) => Some((background, node.driver())),
+            _ => None,
+        }
+    }
+
     /// Gives the replica of `partition` an input. Returns what the node has done.
     pub fn handle(&mut self, partition: Partition, input: Input) -> Result<Vec<Done>, NodeError> {
         match &input {
-            Input::Synced(count) => self.sync(*count as usize)?,
+            Input::Synced(count) => self.sync(partition, *count)?,
             // As in production, the store is flushed before its log is compacted.
+            Input::Compact { .. } if let Some((background, driver)) = self.background() => {
+                background.sync_store(driver)?;
+            }
             Input::Compact { .. } => {
                 let flushed = self.program().flush(partition)?;
                 self.flushed.insert(partition, flushed);
@@ -142,8 +161,12 @@ impl RealNode {
         for done in done {
             match done {
                 Done::Appended { at, file, .. } => {
-                    self.records.append(*at);
+                    self.records.append(Some(*at));
                     self.segments.insert(at.segment, file.clone());
+                }
+                Done::Submitted { record } => {
+                    self.records.append(None);
+                    self.background.as_mut().expect("it has the log").submit(record);
                 }
                 Done::Armed { partition, timer } => {
                     if let Some(armed) = self.timers.get_mut(usize::from(partition.0)) {
@@ -155,10 +178,12 @@ impl RealNode {
         }
     }
 
-    /// No crash takes the oldest `count` records any more. The log is synced once all are.
-    fn sync(&mut self, count: usize) -> Result<(), NodeError> {
-        self.records.mark_durable(count);
-        if self.records.unsynced() == 0 {
+    /// No crash takes the oldest `count` records any more. Without group commit, the log is synced once all are.
+    fn sync(&mut self, partition: Partition, count: u32) -> Result<(), NodeError> {
+        self.records.mark_durable(count as usize);
+        if let Some(background) = &mut self.background {
+            background.commit(partition, count)?;
+        } else if self.records.unsynced() == 0 {
             self.program().sync()?;
         }
         Ok(())
@@ -227,6 +252,16 @@ impl RealNode {
         keep: usize,
         store: StoreAfterCrash,
     ) -> Result<(), NodeError> {
+        if let Some((background, driver)) = self.background() {
+            if store == StoreAfterCrash::Kept {
+                background.sync_store(driver)?;
+            }
+            self.sync(partition, keep as u32)?;
+            self.records.drop_unsynced();
+            self.background.take().map_or(Ok(()), Background::cut_power)?;
+            self.open = None;
+            return self.start();
+        }
         self.open.take().expect(OPEN).flush(partition)?;
         // Recovery syncs whatever it finds.
         self.records.mark_durable(keep);
@@ -243,7 +278,7 @@ impl RealNode {
         let mut recovered = Vec::new();
         for tail in crash_point.partial_tails() {
             crash_point.leave(&segment, *tail)?;
-            recovered.push(Program::recover(self.binary.as_deref(), &self.setup)?);
+            recovered.push(Program::recover(self.host.binary(), &self.setup)?);
             assert!(crash_point.is_erased(&segment)?, "recovery cuts what is torn");
         }
         if recovered.first() != recovered.last() {
@@ -314,7 +349,7 @@ impl RealNode {
         self.records.rebuild();
         self.flushed.clear();
         fs::remove_dir_all(&self.setup.dir)?;
-        Program::rebuild(self.binary.as_deref(), &self.setup, rebuild_id)?;
+        Program::rebuild(self.host.binary(), &self.setup, rebuild_id)?;
         self.start()
     }
 
@@ -362,7 +397,13 @@ mod tests {
     const P: Partition = Partition(0);
 
     fn node(data_dir: &Path) -> RealNode {
-        RealNode::new(data_dir, NodeId(0), katakv_model_lib::Scope::BASE.limits, None).unwrap()
+        RealNode::new(
+            data_dir,
+            NodeId(0),
+            katakv_model_lib::Scope::BASE.limits,
+            Host::Here,
+        )
+        .unwrap()
     }
 
     /// A later record says which ones were synced before it. Recovery would take a crash among those for damage.

@@ -10,12 +10,33 @@ use serde::de::DeserializeOwned;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{self, Child};
 use std::time::Duration;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 const LINE_BYTES_MAX: u64 = 16 << 20;
+
+/// How a node runs.
+#[derive(Clone)]
+pub enum Host {
+    Here,
+    /// As a process of this program.
+    Process(PathBuf),
+    /// In this process, with background work that the harness steps.
+    WithBackground {
+        segment_bytes: u64,
+    },
+}
+
+impl Host {
+    pub fn binary(&self) -> Option<&Path> {
+        match self {
+            Host::Process(binary) => Some(binary),
+            Host::Here | Host::WithBackground { .. } => None,
+        }
+    }
+}
 
 /// The code of one start of a node. Its methods are those of [`Lockstep`]. Dropping it ends a process as `kill -9` does.
 pub enum Program {

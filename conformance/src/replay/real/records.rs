@@ -8,9 +8,9 @@ use std::collections::VecDeque;
 #[derive(Clone, Default)]
 pub struct Records {
     /// Oldest first. Each with the epoch that it stores, if it stores one.
-    unsynced: VecDeque<(Appended, Option<Epoch>)>,
+    unsynced: VecDeque<(Option<Appended>, Option<Epoch>)>,
     /// Oldest first. Each with the epoch that the disk had then.
-    synced: Vec<(Appended, Epoch)>,
+    synced: Vec<(Option<Appended>, Epoch)>,
     /// The last synced record of an earlier trace.
     earlier: Option<Appended>,
     /// Whether the replica was rebuilt. Its first record was synced before it started.
@@ -20,7 +20,8 @@ pub struct Records {
 }
 
 impl Records {
-    pub fn append(&mut self, position: Appended) {
+    /// A record that waits for group commit has no `position`.
+    pub fn append(&mut self, position: Option<Appended>) {
         self.unsynced.push_back((position, None));
     }
 
@@ -42,13 +43,20 @@ impl Records {
 
     /// A crash takes what is not synced.
     pub fn drop_unsynced(&mut self) -> Vec<Appended> {
-        self.unsynced.drain(..).map(|(position, _)| position).collect()
+        self.unsynced
+            .drain(..)
+            .filter_map(|(position, _)| position)
+            .collect()
     }
 
     /// The disk goes back by so many synced records. Returns all that are lost, oldest first.
     pub fn go_back(&mut self, records: usize) -> Vec<Appended> {
         let kept = self.synced.len().saturating_sub(records);
-        let mut lost: Vec<Appended> = self.synced.drain(kept..).map(|(position, _)| position).collect();
+        let mut lost: Vec<Appended> = self
+            .synced
+            .drain(kept..)
+            .filter_map(|(position, _)| position)
+            .collect();
         lost.extend(self.drop_unsynced());
         self.floor = kept;
         lost
@@ -88,7 +96,10 @@ impl Records {
 
     /// The last synced record, of any partition.
     pub fn last_synced(&self) -> Option<Appended> {
-        self.synced.last().map(|(position, _)| *position).or(self.earlier)
+        self.synced
+            .last()
+            .and_then(|(position, _)| *position)
+            .or(self.earlier)
     }
 
     /// The number of synced records, and the epoch that they store.
@@ -113,7 +124,7 @@ mod tests {
     #[test]
     fn the_last_record_of_an_earlier_trace_is_the_last_synced_one() {
         let mut records = Records::default();
-        records.append(RECORD);
+        records.append(Some(RECORD));
         records.begin();
         assert_eq!((records.last_synced(), records.durable().0), (Some(RECORD), 0));
     }

@@ -1,0 +1,189 @@
+//! A trace with server steps between its own steps, and how a seed chooses them.
+
+use crate::replay::real::{ServerStep, is_at_client};
+use anyhow::Context;
+use katakv_codec as codec;
+use katakv_core::{Log, NodeId, PARTITIONS};
+use katakv_model_lib::{Action, MemNode, State, StoreAfterCrash};
+use katakv_model_trace::{Trace, file};
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::BufReader;
+use std::path::Path;
+
+/// As JSON, a schedule is a trace with three more keys. So every command that reads traces opens it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Schedule {
+    #[serde(flatten)]
+    pub trace: Trace,
+    pub partition: u8,
+    pub segment_bytes: u64,
+    pub server_steps: Vec<Inserted>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Inserted {
+    /// How many steps of the trace come before this one.
+    pub after: usize,
+    pub node: NodeId,
+    pub step: ServerStep,
+}
+
+impl Schedule {
+    /// Inserts server steps into `trace`, whose checksum is the seed.
+    pub fn of(mut trace: Trace) -> anyhow::Result<Schedule> {
+        trace.steps.truncate(realizable(&trace.steps));
+        let states = trace.replay(&trace.system()?)?;
+        let mut random = StdRng::seed_from_u64(crc32c::crc32c(&serde_json::to_vec(&trace)?).into());
+        // One node does little background work, so that changes pile up in its memtable.
+        let lazy = NodeId(random.random_range(0..3));
+        let mut server_steps = Vec::new();
+        for (after, (action, around)) in (1..).zip(trace.steps.iter().zip(states.windows(2))) {
+            if is_at_client(action) {
+                continue;
+            }
+            let node = action.node();
+            let another = burst_probability(
+                around[0].replica(node).node(),
+                around[1].replica(node).node(),
+                node == lazy,
+            );
+            while random.random_bool(another) {
+                server_steps.extend(burst(&mut random).into_iter().map(|step| Inserted {
+                    after,
+                    node,
+                    step,
+                }));
+            }
+        }
+        // A checkpoint has a whole log in one record, which must fit into a segment.
+        let logs = states
+            .iter()
+            .flat_map(State::all)
+            .map(|replica| replica.node().log().all());
+        let log_bytes = logs
+            .map(|log| codec::encode(&log).len() as u64)
+            .max()
+            .unwrap_or(0);
+        Ok(Schedule {
+            trace,
+            partition: random.random_range(0..PARTITIONS),
+            segment_bytes: log_bytes + random.random_range(200..400),
+            server_steps,
+        })
+    }
+
+    /// Reads the schedules of a file or folder. A file that begins with a plain trace has none.
+    pub fn read(path: &Path) -> anyhow::Result<Vec<Schedule>> {
+        let files = if path.is_dir() {
+            file::files(path)?
+        } else {
+            vec![path.to_owned()]
+        };
+        let mut schedules = Vec::new();
+        for path in files.iter().filter(|path| path.is_file()) {
+            let values =
+                serde_json::Deserializer::from_reader(BufReader::new(File::open(path)?)).into_iter::<Value>();
+            for json in values
+                .map_while(Result::ok)
+                .take_while(|json| json.get("server_steps").is_some())
+            {
+                let schedule = serde_json::from_value(json);
+                schedules
+                    .push(schedule.with_context(|| format!("{} has invalid server steps", path.display()))?);
+            }
+        }
+        Ok(schedules)
+    }
+
+    /// Whether `node` is compared right after the first `steps` steps. A read sorts the memtable, so the flusher
+    /// must sometimes come first. The comparison then follows the flusher's step.
+    pub fn reads_first(&self, steps: usize, node: NodeId) -> bool {
+        self.after(steps).next().map(|next| (next.node, next.step)) != Some((node, ServerStep::Store))
+    }
+
+    /// The server steps between the first `steps` steps of the trace and the next one.
+    pub fn after(&self, steps: usize) -> impl Iterator<Item = &Inserted> {
+        self.server_steps
+            .iter()
+            .filter(move |inserted| inserted.after == steps)
+    }
+}
+
+/// How likely each further burst is after a step from `before` to `after`. Background work has the most to get
+/// wrong right after the store has changed, and the rarest changes get the most bursts.
+fn burst_probability(before: &MemNode, after: &MemNode, is_lazy: bool) -> f64 {
+    let has_installed = after.log().compacted().index > before.applied().index;
+    let has_quarantined = before.store().in_quarantine() != after.store().in_quarantine();
+    if has_installed || has_quarantined {
+        0.88
+    } else if before.store() != after.store() && !is_lazy {
+        0.7
+    } else {
+        0.15
+    }
+}
+
+/// A few server steps in a row. Single steps alone would seldom complete a flush or a purge.
+fn burst(random: &mut StdRng) -> Vec<ServerStep> {
+    use ServerStep::{BrokenTransfer, Checkpoint, Log, Merge, PowerFailure, Read, Store};
+    let workers = if random.random() { [0, 1] } else { [1, 0] };
+    let [one, other] = workers.map(|worker| Checkpoint { worker });
+    let [now, earlier] = [0, random.random_range(1..12)].map(|syncs_ago| PowerFailure { syncs_ago });
+    let weighted: [(u32, &[ServerStep]); 12] = [
+        (8, &[Store]),
+        (4, &[Store, Store]),
+        (2, &[Store, Store, Store]),
+        (8, &[Read]),
+        (2, &[one]),
+        (4, &[one, other, Log, now]),
+        (1, &[one, Log, earlier]),
+        (1, &[now]),
+        (1, &[Store, Store, now]),
+        (3, &[one, other, Store, Store, Store]),
+        (1, &[Merge]),
+        (2, &[BrokenTransfer]),
+    ];
+    let chosen = weighted.choose_weighted(random, |(weight, _)| *weight);
+    chosen.expect("the weights are positive").1.to_vec()
+}
+
+/// How many of `steps` can happen by power failures alone. The model also loses synced data: a whole disk, or a
+/// store that an earlier crash has kept. Only the plain replay takes such a step, by editing the files.
+pub(super) fn realizable(steps: &[Action]) -> usize {
+    let mut kept = BTreeSet::new();
+    let is_realizable = |action: &&Action| {
+        match action {
+            Action::Lose { .. } => return false,
+            Action::Crash {
+                node,
+                store: StoreAfterCrash::Lost,
+                ..
+            } => return !kept.contains(node),
+            Action::Crash { node, .. } => kept.insert(*node),
+            Action::Compact { node } => kept.remove(node),
+            _ => false,
+        };
+        true
+    };
+    steps.iter().take_while(is_realizable).count()
+}
+
+/// Whether `node` may write tables before the `later` steps. It may not if its next crash loses the store and
+/// comes before its next compaction: the model then expects the store of the last compaction.
+pub(super) fn may_flush(node: NodeId, later: &[Action]) -> bool {
+    let mut own = later.iter().filter(|action| action.node() == node);
+    let next = own.find(|action| matches!(action, Action::Crash { .. } | Action::Compact { .. }));
+    !matches!(
+        next,
+        Some(Action::Crash {
+            store: StoreAfterCrash::Lost,
+            ..
+        })
+    )
+}

@@ -1,0 +1,94 @@
+//! What a power failure would leave of a log's directory: the synced names, with the synced content.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fs, io};
+
+/// The files of a directory after a power failure.
+pub(super) type Image = BTreeMap<OsString, Arc<[u8]>>;
+
+/// An index into [`Synced::contents`]. Like an inode, it stays when the file is renamed.
+pub(super) type FileId = usize;
+
+#[derive(Debug, Default)]
+pub(super) struct Synced {
+    dir: PathBuf,
+    /// The names that the running node sees.
+    pub names: BTreeMap<PathBuf, FileId>,
+    synced_names: BTreeMap<PathBuf, FileId>,
+    contents: Vec<Arc<[u8]>>,
+    /// For each recent sync, what a power failure during it would have left. The oldest comes first.
+    pub interrupted: Vec<Image>,
+}
+
+impl Synced {
+    /// Begins to track `dir`, whose present files count as synced.
+    pub fn new(dir: PathBuf) -> io::Result<Synced> {
+        let entries = fs::read_dir(&dir).into_iter().flatten();
+        let mut synced = Synced {
+            dir,
+            ..Synced::default()
+        };
+        for entry in entries {
+            let path = entry?.path();
+            synced.names.insert(path.clone(), synced.contents.len());
+            synced.contents.push(fs::read(path)?.into());
+        }
+        synced.synced_names = synced.names.clone();
+        Ok(synced)
+    }
+
+    /// Notes that the file `path` exists. Returns `None` if it is in another directory.
+    pub fn track(&mut self, path: &Path) -> Option<FileId> {
+        let add = || {
+            self.contents.push(Arc::default());
+            self.contents.len() - 1
+        };
+        (path.parent() == Some(&self.dir)).then(|| *self.names.entry(path.to_owned()).or_insert_with(add))
+    }
+
+    /// Notes a sync of the directory or file `path`.
+    pub fn sync(&mut self, path: &Path) -> io::Result<()> {
+        if path == self.dir {
+            self.interrupted.push(self.image(0));
+            self.synced_names = self.names.clone();
+        }
+        self.sync_file(self.names.get(path).copied())
+    }
+
+    pub fn sync_file(&mut self, file: Option<FileId>) -> io::Result<()> {
+        let Some((path, &id)) = self.names.iter().find(|(_, id)| Some(**id) == file) else {
+            return Ok(());
+        };
+        let written = fs::read(path)?;
+        // A file system may persist names before anybody syncs them, and before their files' content.
+        self.contents[id] = torn(&self.contents[id], &written).into();
+        self.interrupted.push(self.with_names(&self.names));
+        self.contents[id] = written.into();
+        Ok(())
+    }
+
+    /// What a power failure leaves now, or during the recent sync that is `syncs_ago`, if there is one.
+    pub fn image(&self, syncs_ago: usize) -> Image {
+        let earlier = self.interrupted.iter().rev().take(syncs_ago).next_back();
+        earlier
+            .cloned()
+            .unwrap_or_else(|| self.with_names(&self.synced_names))
+    }
+
+    fn with_names(&self, names: &BTreeMap<PathBuf, FileId>) -> Image {
+        let files = names
+            .iter()
+            .filter_map(|(path, id)| Some((path.file_name()?.into(), self.contents[*id].clone())));
+        files.collect()
+    }
+}
+
+/// `old` with the first half of the changes that lead to `new`.
+fn torn(old: &[u8], new: &[u8]) -> Vec<u8> {
+    let changed = Vec::from_iter((0..new.len()).filter(|at| old.get(*at) != new.get(*at)));
+    let middle = changed.get(changed.len() / 2).copied().unwrap_or(0);
+    [&new[..middle], old.get(middle..).unwrap_or_default()].concat()
+}

@@ -1,0 +1,264 @@
+//! Steps that a server takes and the model does not have. None of them may change the replica's state.
+
+use super::{RealCluster, compare, queries};
+use crate::replay::real::background::WORKERS;
+use crate::replay::real::mismatch::Mismatch;
+use crate::replay::real::node::{NodeError, place};
+use crate::replay::real::program::{Host, Program};
+use anyhow::ensure;
+use katakv_core::{Bytes, EntryId, Index, NodeId, Partition, RequestBody, Scan, SnapshotData, Store};
+use katakv_model_lib::{MemNode, Replica, State, System};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt::{self, Debug};
+use std::path::Path;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ServerStep {
+    Store,
+    Merge,
+    Checkpoint { worker: usize },
+    Log,
+    Read,
+    BrokenTransfer,
+    PowerFailure { syncs_ago: usize },
+}
+
+/// Words that follow the node's name.
+impl fmt::Display for ServerStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ServerStep::Store => write!(f, "runs its flusher and garbage collector to the next pause"),
+            ServerStep::Merge => write!(f, "asks its store to merge all tables"),
+            ServerStep::Checkpoint { worker } => {
+                write!(f, "begins or finishes a checkpoint of worker {worker}")
+            }
+            ServerStep::Log => write!(
+                f,
+                "writes its waiting checkpoints, purges segments and seals its log"
+            ),
+            ServerStep::Read => write!(f, "answers gets, which fill its read cache"),
+            ServerStep::BrokenTransfer => write!(f, "stores a part of a snapshot whose sender disconnects"),
+            ServerStep::PowerFailure { syncs_ago: 0 } => {
+                write!(f, "is recovered on a copy, as after a power failure")
+            }
+            ServerStep::PowerFailure { syncs_ago } => {
+                write!(
+                    f,
+                    "is recovered on a copy, as after a power failure {syncs_ago} syncs ago"
+                )
+            }
+        }
+    }
+}
+
+/// What the model knows when a node takes a server step.
+pub struct Moment<'a> {
+    pub system: &'a System,
+    pub node: NodeId,
+    /// The states of the trace so far. The last one is the present state.
+    pub states: &'a [&'a State],
+    /// False if the trace will need a crash to take this node's store back to its present tables.
+    pub may_flush: bool,
+}
+
+impl Moment<'_> {
+    fn state(&self) -> &State {
+        self.states[self.states.len() - 1]
+    }
+
+    fn history(&self) -> impl Iterator<Item = &Replica> {
+        self.states
+            .iter()
+            .map(|state| -> &Replica { state.replica(self.node) })
+    }
+
+    /// Every key that the node has ever had, so also the deleted ones.
+    fn keys(&self) -> BTreeSet<&Bytes> {
+        self.history()
+            .flat_map(|replica| replica.node().store().contents().data.keys())
+            .collect()
+    }
+}
+
+impl RealCluster {
+    /// Starts nodes that can take server steps, for one trace in `partition`.
+    pub(crate) fn with_background(
+        data_dir: &Path,
+        system: &System,
+        partition: Partition,
+        segment_bytes: u64,
+    ) -> Result<RealCluster, NodeError> {
+        RealCluster::on(
+            &Host::WithBackground { segment_bytes },
+            data_dir,
+            system,
+            0,
+            partition,
+        )
+    }
+
+    /// Takes `step`. `compactable` is how far the driver has offered to compact this node's log since the
+    /// model's last step: a checkpoint raises it, and a power failure checks it.
+    pub(crate) fn server_step(
+        &mut self,
+        step: ServerStep,
+        now: &Moment<'_>,
+        compactable: &mut Index,
+    ) -> anyhow::Result<()> {
+        let partition = self.partition;
+        let (background, driver) = self.nodes[place(now.node)]
+            .background()
+            .expect("the cluster has one");
+        match step {
+            ServerStep::Store => background.advance_store(now.may_flush),
+            ServerStep::Merge => drop(driver.stores().remove_deleted_keys(u64::MAX)),
+            ServerStep::Checkpoint { worker } => {
+                let offered = background.checkpoint(driver, worker % WORKERS);
+                let own = offered.into_iter().filter(|(of, _)| *of == partition);
+                *compactable = own.map(|(_, to)| to).fold(*compactable, Index::max);
+            }
+            ServerStep::Log => background.advance_log()?,
+            ServerStep::Read => {
+                let mut bodies = queries(now.system, now.state());
+                bodies.extend(
+                    now.keys()
+                        .into_iter()
+                        .map(|key| RequestBody::StaleRead { key: key.clone() }),
+                );
+                self.query(now.system, now.state(), now.node, bodies)?;
+            }
+            ServerStep::BrokenTransfer => {
+                let page = driver.stores().snapshot(partition).page(None, usize::MAX)?;
+                let staging = driver.stores().staging();
+                staging.put(partition, staging.begin(), &page.items)?;
+            }
+            ServerStep::PowerFailure { syncs_ago } => {
+                compare_recovered(&background.recover_copy(partition, syncs_ago)?, now, *compactable)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the node's state. If the last step `has_touched_store`, also compares scans, and the versions that
+    /// conditions would see. None of these fills the read cache, which would hide the memtable from later gets.
+    pub(crate) fn compare_node(&mut self, now: &Moment<'_>, has_touched_store: bool) -> Result<(), Mismatch> {
+        let real = &mut self.nodes[place(now.node)];
+        if !has_touched_store {
+            return compare(real, self.partition, now.state(), now.node);
+        }
+        if let Program::Here(node) = real.program() {
+            node.forget_dumps();
+        }
+        compare(real, self.partition, now.state(), now.node)?;
+        let (_, driver) = real.background().expect("the cluster has one");
+        let scan = |prefix: &Bytes, after: Option<&Bytes>, keys_max| RequestBody::Scan {
+            scan: Scan {
+                prefix: prefix.clone(),
+                after: after.cloned(),
+                keys_max,
+                bytes_max: u32::MAX,
+            },
+            seen: EntryId::ZERO,
+        };
+        let all = Bytes::from("");
+        let mut scans = vec![scan(&all, None, 1)];
+        for key in now.keys() {
+            let model = now.state().replica(now.node).node().store().version(key);
+            let real = driver.node(self.partition).store().version(key);
+            same(format_args!("the version of {key}"), model, real).map_err(NodeError::from)?;
+            scans.extend([scan(key, None, 2), scan(&all, Some(key), 2)]);
+        }
+        self.query(now.system, now.state(), now.node, scans)
+    }
+}
+
+/// Checks that a recovered replica has the model's synced records, and a store that the model has had.
+fn compare_recovered(real: &MemNode, now: &Moment<'_>, compactable: Index) -> anyhow::Result<()> {
+    let model = now.state().replica(now.node);
+    let disk = model.disk();
+    same("the recovered epoch", disk.hard().epoch, real.epoch())?;
+    same("the recovered vote", disk.hard().vote, real.hard().vote)?;
+    same("the recovered log", disk.log(), real.log())?;
+
+    let applied = real.applied();
+    ensure!(
+        applied.index >= compactable,
+        "the driver would compact the log up to index {compactable}, but the recovered store ends at {applied}"
+    );
+    let expected = match disk.staged().map(|snapshot| (snapshot.last(), &snapshot.state)) {
+        Some((last, SnapshotData::Inline(data))) if last == applied => Some(&**data),
+        _ => {
+            let mut stores = now.history().map(|replica| replica.node().store());
+            stores
+                .find(|store| store.applied() == applied)
+                .map(|store| store.contents())
+        }
+    };
+    same(
+        format_args!("the recovered store at {applied}"),
+        expected,
+        Some(real.store().contents()),
+    )?;
+    // An unsynced truncation may or may not have reached the quarantine on the disk.
+    if disk.unsynced().is_empty() {
+        let [model, real] = [model.node(), real].map(|node| node.store().in_quarantine());
+        same("the recovered quarantine", model, real)?;
+    }
+    Ok(())
+}
+
+fn same<T: PartialEq + Debug>(what: impl fmt::Display, model: T, real: T) -> anyhow::Result<()> {
+    ensure!(
+        model == real,
+        "{what} differs\n  model: {model:?}\n  node:  {real:?}"
+    );
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replay::model_run::ModelRun;
+    use crate::replay::real::background::stepped;
+    use katakv_model_show::trace_source;
+
+    #[test]
+    fn background_work_that_removes_live_data_is_noticed() {
+        let dir = crate::temporary_in_memory().unwrap();
+        let trace = trace_source::walk("base with start=Leading,writes=1", 1, 0, 99).unwrap();
+        let mut model = ModelRun::new(&trace).unwrap();
+        model.follow(&trace);
+        let system = &model.system;
+        let now = Moment {
+            system,
+            node: NodeId(0),
+            states: &[model.state_after(model.path.len())],
+            may_flush: true,
+        };
+        assert_eq!(now.keys(), BTreeSet::from([system.key()]));
+        stepped(|| {
+            let mut cluster = RealCluster::with_background(dir.path(), system, Partition(0), 300).unwrap();
+            for step in &model.path {
+                cluster.repeat(system, &step.action, &step.transition).unwrap();
+            }
+            cluster.compare_node(&now, true).unwrap();
+            let (background, driver) = cluster.nodes[0].background().unwrap();
+            driver.stores().staging().discard(Partition(0), 0);
+            (0..9).for_each(|_| background.advance_store(true));
+            let recovered = background.recover_copy(Partition(0), 0).unwrap();
+            let error = compare_recovered(&recovered, &now, Index::ZERO).unwrap_err();
+            assert!(
+                error
+                    .to_string()
+                    .starts_with("the recovered store at e1:2 differs"),
+                "{error}"
+            );
+            assert!(matches!(
+                cluster.compare_node(&now, true),
+                Err(Mismatch::State { .. })
+            ));
+        });
+    }
+}
