@@ -45,7 +45,7 @@ struct Source {
 
 /// Other projects pass these cases, so their replicas start as in the model of 0.4.0: a vote does not name the candidate's log.
 fn as_released(system: System) -> System {
-    let [_today, of_0_4_0, _of_0_3_0] = System::RELEASES;
+    let [_today, of_0_4_0, ..] = System::RELEASES;
     of_0_4_0(system).with_drained_start()
 }
 

@@ -103,22 +103,28 @@ fn a_replica_that_stays_a_learner_has_not_recovered() {
     assert!(0 < recovery.stuck && recovery.stuck < recovery.states);
 }
 
-/// A directory that is no founder becomes a learner. Beside another learner, that is two lost disks at once.
+/// The restart would leave two learners, which no protocol can repair. A stored trace may still have that step.
 #[test]
-fn a_replaced_disk_does_not_become_a_learner_while_another_is_rebuilt() {
-    let path =
-        "scope: base with crashes=1,losses=[2,[Disk,{Latest=255}]],losses_at_once=true,recall_attempts=1
+fn a_replaced_disk_is_a_lost_one_again_if_it_restarts_empty() {
+    let path = "scope: base with crashes=1,losses=[2,[Disk,{Latest=255}]],recall_attempts=1
         n2 loses its disk, and is started as a new replica
         n2 → n0: Restarted e0
         n2 → n1: Restarted e0
         n0 → n2: Promised e0: in e0 durable up to e0:0, last e0:0
         n1 → n2: Promised e0: in e0 durable up to e0:0, last e0:0
         n0 loses its disk, and is rebuilt
-        n2 crashes, with nothing unsynced, and restarts
-        n2 is asked to wait for a promotion, because its directory is no founder";
+        n2 crashes, with nothing unsynced, and restarts";
     let trace = katakv_model::Trace::from_text(path).unwrap();
-    let system = trace.system().unwrap();
-    let states = trace.replay(&system).unwrap();
-    let is_beyond = |after: usize| system.beyond(&states[after], &trace.steps[7]).is_some();
-    assert!(!is_beyond(1) && is_beyond(7));
+    let states = trace.replay(&trace.system().unwrap()).unwrap();
+    let today = System::new(scopes::find(&trace.scope).unwrap(), &katakv_core::Sound);
+    let may_crash = |after: usize, node| {
+        let crash = katakv_model::Action::Crash {
+            node: katakv_core::NodeId(node),
+            keep: 0,
+            of: 0,
+            store: katakv_model::StoreAfterCrash::Kept,
+        };
+        today.assumes(&states[after], &crash)
+    };
+    assert!(may_crash(5, 2) && may_crash(6, 1) && !may_crash(6, 2));
 }

@@ -39,6 +39,7 @@ impl System {
             checks_refinement: false,
             starts: Starts::of(&scope),
             has_former_nodes: false,
+            has_former_crashes: false,
             has_drained_start: false,
             step_cache: StepCache::default(),
             property_cache: PropertyCache::default(),
@@ -57,6 +58,7 @@ impl System {
         System {
             starts: self.starts,
             has_former_nodes: self.has_former_nodes,
+            has_former_crashes: self.has_former_crashes,
             has_drained_start: self.has_drained_start,
             ..System::new(scope, rules)
         }

@@ -9,9 +9,7 @@ use crate::world::nodes::NEWCOMER;
 use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::state::State;
-use katakv_core::{
-    EntryId, Epoch, HardState, Index, Log, MemStore, Mishap, NodeId, Regroup, Timer, survives,
-};
+use katakv_core::{EntryId, Epoch, HardState, Index, Log, MemStore, Mishap, NodeId, Timer, survives};
 
 const ONE_DISK: &str =
     "no disk is lost or goes back until the replica that lost the last one is a voter again";
@@ -56,6 +54,13 @@ impl System {
             })
         };
         match *action {
+            Action::Crash { node, keep: 0, .. }
+                if !self.has_former_crashes
+                    && is_replaced_and_empty(state, node)
+                    && overlaps(node, Mishap::LostDisk) =>
+            {
+                Some(ONE_DISK)
+            }
             Action::Crash { node, .. } => overlaps(node, Mishap::Restart).then_some(PEERS_RUN),
             Action::Lose { node, loss } => match loss {
                 Loss::Disk | Loss::Record | Loss::ALL_RECORDS => {
@@ -64,12 +69,6 @@ impl System {
                 Loss::Latest(_) if overlaps(node, Mishap::OldDisk) => Some(ONE_DISK),
                 Loss::Latest(records) => (!had_its_peers(state, node, records)).then_some(PEERS_RUN),
             },
-            // The model leaves open whether an older release has founded the cluster, where an empty directory can
-            // go on as a voter. This step decides against that, so the directory has been a lost disk all along.
-            Action::Regroup {
-                node,
-                wish: Regroup::Successor,
-            } => overlaps(node, Mishap::LostDisk).then_some(ONE_DISK),
             Action::Timeout {
                 node,
                 timer: Timer::Election,
@@ -89,6 +88,16 @@ impl System {
             _ => None,
         }
     }
+}
+
+/// Whether `node` has a new directory in place of a lost one, and has synced nothing there. Before the first
+/// election of a cluster that an older release has founded, such a replica goes on as a voter, but only in its
+/// memory. A restart makes it a lost disk again.
+fn is_replaced_and_empty(state: &State, node: NodeId) -> bool {
+    let replica = state.replica(node);
+    state.ledger.has_gone_back(node)
+        && !replica.past().is_founder
+        && replica.disk().hard() == HardState::default()
 }
 
 /// Whether the disk of `replica` has gone back, and an answer can still show that after `failing` has lost its memory. The
