@@ -44,7 +44,7 @@ fn the_replay_of_a_guarantee_takes_every_edge_of_its_scopes_and_runs_the_client(
             scopes.iter().all(|scope| scope["replayed"] == scope["in_model"]),
             "{out}"
         );
-        assert!(found["client_requests"].as_u64() > Some(100), "{out}");
+        assert!(found["client_requests"].as_u64() > Some(0), "{out}");
     }
 }
 

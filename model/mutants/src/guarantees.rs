@@ -124,8 +124,12 @@ const ASSIGNMENTS: &[Assignment] = &[
     checked(
         "read-your-writes",
         "election",
-        "fate-committed-from-log fate-truncated-from-log fate-only-higher-truncates level-status-by-index \
-         level-status-lost-from-log level-status-downgraded",
+        "fate-committed-from-log fate-truncated-from-log fate-only-higher-truncates",
+    ),
+    checked(
+        "read-your-writes",
+        "compaction",
+        "level-status-by-index level-status-lost-from-log level-status-downgraded",
     ),
     checked(
         "read-your-writes",

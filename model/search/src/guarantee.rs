@@ -61,11 +61,12 @@ impl<'a> GuaranteeReport<'a> {
         self
     }
 
-    /// The first scope in which a property is violated, or from which the replicas cannot recover.
+    /// The first scope in which a built-in property is violated, or from which the replicas cannot recover.
     pub fn violated(&self) -> Option<&'a ScopeReport> {
-        let is_violated =
-            |report: &&ScopeReport| !report.violated.is_empty() || report.counterexample.is_some();
-        self.scopes.iter().copied().find(is_violated)
+        self.scopes
+            .iter()
+            .copied()
+            .find(|report| report.counterexample.is_some())
     }
 
     /// The verdict that decides the exit code.
@@ -97,12 +98,23 @@ impl<'a> GuaranteeReport<'a> {
         if let Some(report) = self
             .scopes
             .iter()
-            .find(|report| report.verdict() == Verdict::Fails)
+            .find(|report| report.exhausted && !report.missing.is_empty())
         {
             return never(report.missing[0], report.scope.name);
         }
         if let Some(missing) = scenario(Occurrence::Missing) {
-            return never(missing.name, missing.scope);
+            if self
+                .scopes
+                .iter()
+                .any(|report| report.scope.name == missing.scope)
+            {
+                return never(missing.name, missing.scope);
+            }
+            let why = format!(
+                "the new bounds leave no room for “{}” in {}",
+                missing.name, missing.scope
+            );
+            return Some((Verdict::NotExhausted, why));
         }
         let why = if let Some(report) = self.scopes.iter().find(|report| !report.exhausted) {
             format!("{} was not exhausted", report.scope.name)

@@ -11,6 +11,7 @@ use katakv_core::{
 };
 use katakv_model_lib::{DynRules, MemNode, Protocol};
 use katakv_model_mutants::Mutant;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A mutant whose every step and answer is compared with the correct one, until they first differ.
@@ -104,10 +105,12 @@ impl Protocol for Compared {
         }
         let mut correct_node = node.clone();
         let mut correct_effects = effects.clone();
-        self.0.mutant.step(node, input.clone(), effects);
-        Sound.step(&mut correct_node, input, &mut correct_effects);
-        let differs = *node != correct_node || *effects != correct_effects;
+        Sound.step(&mut correct_node, input.clone(), &mut correct_effects);
+        // An assertion that fails only under the mutant is a difference, too.
+        let result = catch_unwind(AssertUnwindSafe(|| self.0.mutant.step(node, input, effects)));
+        let differs = result.is_err() || (&*node, &*effects) != (&correct_node, &correct_effects);
         self.0.has_differed.fetch_or(differs, Ordering::Relaxed);
+        result.unwrap_or_else(|panic| resume_unwind(panic));
     }
 
     fn edit_recovery(&self, found: &mut Recovery<MemLog>) {

@@ -57,9 +57,15 @@ pub fn conclusion(report: &GuaranteeReport<'_>) -> String {
         Some((_, why)) => format!("The guarantee {name} is NOT SHOWN: {why}."),
         None => {
             let states = grouped(report.scopes.iter().map(|scope| scope.unique).sum());
+            let extent = match [report.scopes.len(), report.guarantee.scopes.len()] {
+                [searched, all] if searched < all => {
+                    format!("in the {searched} of its {all} scopes that were searched")
+                }
+                _ => "within these bounds".to_owned(),
+            };
             format!(
-                "The guarantee {name} holds within these bounds: no property is violated in any of {states} states. \
-                 `katakv-model liveness {name}` checks what must happen once the faults stop."
+                "The guarantee {name} holds {extent}: no built-in property is violated in any of {states} \
+                 states. `katakv-model liveness {name}` checks what must happen once the faults stop."
             )
         }
     }

@@ -61,7 +61,7 @@ Exit codes:
   2    wrong usage, or an expression cannot be evaluated
   3    nothing was found, but not every state was seen, or --whenever was never true, or no node had
        to stay away, or the mutant was never triggered, or a guarantee's own property was not
-       exercised
+       exercised, or --with leaves no room for its scenario, or --only has restricted it
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
     /// What to check: a guarantee, a set (quick, standard, full, deep), scopes by name, or TOML files
@@ -174,8 +174,11 @@ impl Args {
         }
         if let Some(shard) = self.shard {
             selection.scopes = share(selection.scopes, shard).map_err(|problem| error(USAGE, problem))?;
-            // A share of the scopes allows no verdict on a guarantee.
-            selection.guarantees.clear();
+            for Guarantee { name, .. } in selection.guarantees.drain(..) {
+                note(format_args!(
+                    "note: a share of its scopes gives no verdict on {name}, and requires no scenario."
+                ));
+            }
         }
         selection.scopes = selection
             .scopes
@@ -249,10 +252,11 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         } else if never_triggered.is_some() {
             report.caveat = Some("the mutant was never triggered");
         }
-        if args.own.only.is_empty() {
-            report = report.with_scenarios(prefix.mutant.map_or(&Sound, |mutant| mutant.rules));
+        if !args.own.only.is_empty() {
+            report.caveat.get_or_insert("--only has restricted the search");
+            return report;
         }
-        report
+        report.with_scenarios(prefix.mutant.map_or(&Sound, |mutant| mutant.rules))
     };
     let expressions = args
         .own
@@ -269,6 +273,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         restriction: constraints.restriction(),
         unused_bounds: [selection.remarks.clone(), own.unused].concat(),
         hint: client_steps_hint(expressions, &scopes),
+        mutant: prefix.mutant,
         never_triggered,
     };
     if args.json {
@@ -386,7 +391,7 @@ fn check_safety(
             if let Ok((report, _)) = result {
                 let is_idle = trigger.is_some_and(|it| !it.has_fired()) && report.passes();
                 let line = if is_idle {
-                    table::scope_with_verdict(report, "exhausted, the mutant was never triggered")
+                    table::scope_with_verdict(report, "exhausted, the mutant was never triggered here")
                 } else {
                     table::scope(report)
                 };

@@ -13,6 +13,7 @@ use katakv_model_lib::process::memory;
 use katakv_model_search::distinct::Paths;
 use katakv_model_search::find::Goal;
 use katakv_model_search::own::onward::keep_budgets;
+use katakv_model_search::trigger::Trigger;
 use katakv_model_search::watchdog;
 use katakv_model_trace::{Claimed, Question::Find};
 use serde_json::json;
@@ -113,7 +114,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     args.then.handle_interrupts();
     let mut own = own_args::own(&[], &args.only, &[scope])?;
     own.from = prefix.steps();
-    let system = System::new(scope, prefix.mutant.map_or(&Sound, |mutant| mutant.rules));
+    let trigger = prefix.mutant.map(Trigger::watch);
+    let system = System::new(scope, trigger.map_or(&Sound, |it| it.mutant.rules));
     let mutant = prefix.mutant.map(|mutant| mutant.name);
     let mut progress = Progress::new();
     let found = question.ask_within(system, mutant, &mut own, args.count.into(), |so_far| {
@@ -152,7 +154,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
                 grouped(*unique),
                 String::from_iter(idle.map(|part| format!("\n`{part}` never applied.")))
             );
-            (FAILURE, "unreachable", text)
+            let never_triggered = trigger.and_then(|it| it.revise(&mut [], &mut []));
+            let remark = String::from_iter(never_triggered.map(|sentence| format!("\n{sentence}.")));
+            (FAILURE, "unreachable", text + &remark)
         }
         Answer::NotExhausted(so_far) if paths.is_empty() => {
             let advice = table::too_large(&scope, so_far.unique, so_far.seconds, so_far.memory_mib);

@@ -5,9 +5,10 @@ use super::output::Then;
 use super::scope_args::{Limits, With};
 use super::{USAGE, code, error, interrupt, no_such};
 use katakv_model::process::terminal::{Progress, say};
-use katakv_model::search::check::Verdict;
+use katakv_model::search::check::{SearchOptions, Verdict};
 use katakv_model::show::json::verdict_text;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee, Selection};
+use katakv_model_search::check_own;
 use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
 use katakv_model_search::own::Own;
 use katakv_model_search::own::onward::keep_budgets;
@@ -114,6 +115,21 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             .path
             .iter_mut()
             .for_each(|path| keep_budgets(path, original));
+        if args.with.is_given() && outcome.verdict == Verdict::Holds {
+            // The budgets bound only the phase with faults, whose graph is the much smaller one of `check`.
+            let options = SearchOptions::with_threads(1);
+            let searched = check_own::run(
+                args.limits.on(scope),
+                prefix.mutant,
+                own.clone(),
+                options,
+                |_| {},
+                |_| {},
+            );
+            for bound in searched.map_err(|problem| error(USAGE, problem))?.1.unused {
+                outcome.text += &format!(". Before the faults end, {bound}");
+            }
+        }
         found.push(outcome);
     }
     progress.clear();

@@ -78,7 +78,9 @@ fn each_built_in_property_alone_catches_a_mutant_where_it_holds_for_the_sound_ru
         assert_eq!(property.check(scope, None, |_| {}).verdict, Verdict::NotExhausted);
         property.name
     });
-    assert!(found.eq(BUILT_IN.iter().map(|property| property.name)));
+    let mut found = Vec::from_iter(found);
+    found.dedup();
+    assert_eq!(found, BUILT_IN.each_ref().map(|property| property.name));
     assert!(
         run(&["liveness", "a move ends", "--with", "moves=0", "--json"], 3).contains("\"not exercised\"")
     );

@@ -110,7 +110,7 @@ fn advice_of_the_explorer() -> String {
         "explore",
         "production",
         "--with",
-        "levels=[leader,all],client=none",
+        "levels=[leader,all],writes=1,client=none",
         "--port",
         "0",
     ]);

@@ -7,6 +7,7 @@ use katakv_model::{System, mutants, scopes};
 use katakv_model_lib::properties;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
 use katakv_model_mutants::guarantees::assignments;
+use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::trigger::Trigger;
 use katakv_model_search::{find, scenarios};
@@ -78,7 +79,12 @@ fn watching_a_mutant_changes_no_step_of_its_counterexample_and_notices_the_bug()
             (end.digest(), properties::violated(system, &end))
         });
         assert_eq!(watched, expected, "{}", mutant.name);
-        assert!(trigger.has_fired(), "{}", mutant.name);
+        // A stuck state may be an ordinary one, whose mutant errs only in the attempts to recover.
+        assert!(
+            trigger.has_fired() || mutant.killed_by == mutants::Killer::Stuck,
+            "{}",
+            mutant.name
+        );
     }
 }
 
@@ -113,7 +119,14 @@ fn a_mutant_that_is_never_triggered_does_not_hold() {
         &["never triggered"],
     );
     // This mutant changes steps, and does no harm without a crash.
-    assert!(!run(&["check", "base", "--mutant", "vote-not-persisted"], 0).contains("triggered"));
+    assert_says(
+        &run(&["check", "base", "--mutant", "vote-not-persisted"], 0),
+        &["survives this search"],
+    );
+    assert_says(
+        &run(&["find", "base", "false", "--mutant", "no-joint-stage"], 1),
+        &["never triggered"],
+    );
 }
 
 #[test]
@@ -123,7 +136,7 @@ fn each_scenario_is_a_path_of_its_guarantee() {
         &[5, 10, 11, 12],
         &[1, 2, 3, 4, 5],
         &[4, 5, 6, 7, 10],
-        &[6, 12, 13, 16],
+        &[6, 12, 14, 17],
         &[9, 11, 13, 16],
         &[7, 10, 11, 14],
     ];
@@ -151,6 +164,34 @@ fn each_scenario_is_a_path_of_its_guarantee() {
 }
 
 #[test]
+fn a_scenario_still_occurs_with_larger_bounds() {
+    for (index, bounds) in [
+        (1, "window=3,writes=4,network=ordered"),
+        (5, "writes=2"),
+        (6, "writes=2"),
+    ] {
+        let scenario = &scenarios::ALL[index];
+        run(&["find", scenario.scope, scenario.name, "--with", bounds], 0);
+    }
+}
+
+#[test]
+fn a_protocol_without_a_scenario_fails_its_guarantee() {
+    struct EndlessWindow;
+    impl katakv_core::Rules for EndlessWindow {
+        fn limit_reached(&self, count: u64, max: u64) -> bool {
+            count >= max && max != 2
+        }
+    }
+    let mut scope = scopes::find("window").unwrap();
+    scope.network = katakv_model::NetworkKind::Ordered;
+    let reports = [check::exhaust(System::new(scope, &EndlessWindow), 1, |_| {})];
+    let report = GuaranteeReport::new(&GUARANTEES[0], &reports).with_scenarios(&EndlessWindow);
+    let why = "“a full window slides” must happen in window, and never does";
+    assert_eq!(report.objection(), Some((Verdict::Fails, why.to_owned())));
+}
+
+#[test]
 fn find_marks_the_milestones_and_counts_those_of_a_prefix() {
     let name = "a follower detects the dead leader";
     let file = tempfile::NamedTempFile::with_suffix(".trace").unwrap();
@@ -170,17 +211,17 @@ fn find_marks_the_milestones_and_counts_those_of_a_prefix() {
 
 #[test]
 fn a_guarantee_prints_its_bounds_properties_scenarios_and_verdict() {
-    let check = |flags| check_in("read-your-writes", &["overwrite", "election"], flags, 0);
+    let check = |flags| check_in("read-your-writes", &["overwrite", "compaction"], flags, 0);
     let text = check("");
     assert_says(
         &text,
         &[
             "read-your-writes: A client reads its own write",
-            "exhausted 1 epoch, 2 writes, 2 reads, 1 crash, router, instant sync election",
-            "exhausted 3 epochs, 1 write, 1 crash, reordering, instant sync property",
+            "exhausted 1 epoch, 2 writes, 2 reads, 1 crash, router, instant sync compaction",
+            "exhausted 2 epochs, 1 write, 1 compaction, reordering property",
             "property monotonic reads holds",
             "scenario a read passes a stale follower occurs in overwrite",
-            "The guarantee read-your-writes holds within these bounds",
+            "The guarantee read-your-writes holds in the 2 of its 12 scopes",
         ],
     );
     assert!(!text.contains("not exercised"), "{text}");
@@ -189,7 +230,7 @@ fn a_guarantee_prints_its_bounds_properties_scenarios_and_verdict() {
         &["linearizable not exercised", "push_commit: true"],
     );
     let json = parsed(&check("--json"));
-    assert_eq!(json["scopes"][1]["bounds"]["epochs"], 3);
+    assert_eq!(json["scopes"][1]["bounds"]["epochs"], 2);
     assert_eq!(json["guarantees"][0]["verdict"], "holds");
     assert_eq!(
         json["guarantees"][0]["scenarios"]["a read passes a stale follower"],
@@ -221,6 +262,20 @@ fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
     assert!(run(&["check", "replication", "--from", "vote-not-persisted"], 2).contains("one scope"));
     for (guarantee, scope, flags, code, says) in [
         (
+            "failover",
+            "server",
+            "--with epochs=1 --only true",
+            3,
+            "--only has restricted",
+        ),
+        (
+            "replication",
+            "window",
+            "--always writes<2",
+            1,
+            "window was not exhausted",
+        ),
+        (
             "replication",
             "server",
             "--with epochs=1",
@@ -231,8 +286,8 @@ fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
             "replication",
             "window",
             "--with window=1",
-            1,
-            "“a full window slides” must happen in window",
+            3,
+            "the new bounds leave no room for “a full window slides”",
         ),
         (
             "replication",

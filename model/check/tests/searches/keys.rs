@@ -18,6 +18,8 @@ heartbeats=1                | -
 pre_votes=3                 | pre_vote=true epochs=2                  | epochs=2
 writes=1                    | -                                       | batches=[2]
 writes=1                    | CLIENT                                  | CLIENT ttl=1
+writes=2                    | CLIENT batches=[2]                      | CLIENT batches=[3]
+batches=[1,3]               | writes=3                                | writes=2
 levels=[leader]             | writes=2                                | CLIENT
 levels=[all]                | transactions=2                          | -
 batches=[2]                 | writes=2                                | CLIENT
@@ -66,12 +68,12 @@ push_commit=true            | writes=1
 pre_vote=true               | epochs=2
 quorum_heartbeats=1         | heartbeats=2
 transfer_heartbeats=2       | transfers=1 epochs=2 heartbeats=1       | heartbeats=1
-quarantine=true             | writes=1 epochs=2
+quarantine=true             | writes=1 epochs=3
 clients_max=1               | start=registered registrations=1        | -
 expired_max=1               | writes=1 ttl=1 ticks=1 expiries=1       | -
 recall_attempts=1           | crashes=1
 recoverability=true         | -
-symmetry=false              | writes=1
+symmetry=false              | start=fresh
 drop_dead_messages=false    | writes=1 epochs=2
 skip_no_op_deliveries=false | -";
 
@@ -168,5 +170,22 @@ fn a_question_for_write_steps_learns_what_the_client_actor_takes_instead() {
     for (other, is_hinted) in [("CLIENT", true), ("writes=1", false)] {
         let (_, _, notes) = output(&["find", &scope(other), "last.kind == 'write'"]);
         assert_eq!(notes.contains("last.kind == \"request\""), is_hinted, "{notes}");
+    }
+}
+
+#[test]
+fn a_bound_that_the_search_has_not_reached_gets_a_remark() {
+    for (args, remark) in [
+        (
+            ["check", "base", "--with", "quorum_heartbeats=2"],
+            "`quorum_heartbeats=2` was never used",
+        ),
+        (
+            ["liveness", "replication", "--with", "epochs=4"],
+            "`epochs=4` was never used beyond 1",
+        ),
+    ] {
+        let text = run(&args, 0);
+        assert!(text.contains(remark), "{text}");
     }
 }

@@ -90,6 +90,7 @@ pub static GUARANTEES: [Guarantee; 3] = [
             "reads",
             "read-rounds",
             "compaction",
+            "snapshot-overwrite",
         ],
         properties: &[
             "client reads its writes",

@@ -34,7 +34,7 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
         ),
         (
             "batches",
-            !is_registered && scope.batches.iter().any(fits),
+            !is_registered && scope.batches.iter().all(fits),
             "that many `writes`, and no start=Registered",
         ),
         (

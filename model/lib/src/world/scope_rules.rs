@@ -57,6 +57,14 @@ impl Scope {
                 "a `client` overwrites only plain puts: say writes=0, or leave out `deletes`, `increments` and `ttl`",
             ),
             (
+                self.first_client_write() == 0
+                    || self
+                        .batches
+                        .iter()
+                        .any(|batch| self.writes.is_multiple_of(*batch)),
+                "a `client` waits for all other `writes`, so one of the `batches` must divide them",
+            ),
+            (
                 writes <= self.writes_max().into() && self.reads.max(script.1) <= 8,
                 "a scope has at most 8 writes and 8 reads",
             ),

@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft figure 2: persistent state is updated first; etcd saves a snapshot before it applies it",
     scope: "compaction-crash",
     rules: &SnapshotBeforeSync,
-    killed_by: Killer::Properties(&["no valid message is refused"]),
+    killed_by: Killer::Properties(&["the durable index is synced", "no valid message is refused"]),
 };
 
 impl Protocol for SnapshotBeforeSync {

@@ -64,7 +64,6 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
             "lost disk",
             "damaged record",
             "disk that goes back",
-            "repeated messages",
             "compaction",
             "leadership transfer",
             "leader that steps down",

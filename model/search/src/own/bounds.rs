@@ -1,5 +1,6 @@
 //! Which bounds of a scope no path has used up.
 
+use katakv_core::Limits;
 use katakv_model_lib::system::observed::Watcher;
 use katakv_model_lib::system::step::Arrival;
 use katakv_model_lib::{Scope, State, System};
@@ -83,6 +84,12 @@ impl Spent {
             0 => Some(format!("`{key}={bound}` was never used")),
             most => Some(format!("`{key}={bound}` was never used beyond {most}")),
         });
-        unused.collect()
+        // Liveness has heartbeats without a budget, so `--with` cannot refuse this limit.
+        let limit = system.scope.limits.quorum_heartbeats;
+        let is_idle =
+            ![0, Limits::of_server().quorum_heartbeats].contains(&limit) && system.scope.heartbeats == 0;
+        let check_quorum =
+            is_idle.then(|| format!("`quorum_heartbeats={limit}` was never used: it needs `heartbeats`"));
+        unused.chain(check_quorum).collect()
     }
 }

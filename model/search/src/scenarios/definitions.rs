@@ -2,7 +2,9 @@
 //! the writes v0, v1 and v2 get the indexes 2, 3 and 4.
 
 use super::{Edge, Milestone, Scenario};
-use katakv_core::{AckLevel, Effect, Epoch, Index, Log, Message, NodeId, Refusal, Reply, Store, Timer};
+use katakv_core::{
+    AckLevel, Bytes, Effect, Epoch, Index, Log, Message, NodeId, Refusal, Reply, Store, Timer,
+};
 use katakv_model_lib::{Action, CLIENT, MEMBERS, MemNode, Msg};
 
 const N0: NodeId = MEMBERS[0];
@@ -25,7 +27,7 @@ pub static ALL: [Scenario; 7] = [
                 edge.crashes(N0) && edge.log_ends() == [2, 1, 1]
             }),
             step("n0 is elected again, and applies v0", |edge| {
-                edge.node(N0).serving() && edge.stores(N0, "v0")
+                edge.node(N0).serving() && edge.stores(N0, 0)
             }),
         ],
     },
@@ -35,18 +37,21 @@ pub static ALL: [Scenario; 7] = [
         guarantee: "replication",
         scope: "window",
         milestones: &[
-            step("v0 and v1 are in flight to the slow n2, in two appends", |edge| {
-                edge.window(N2) == [2, 3]
+            step(
+                "the window of the slow n2 is full of unacknowledged appends",
+                |edge| edge.has_full_window(N2, 2),
+            ),
+            step(
+                "n0 commits one more write with n1, but cannot send it to n2",
+                |edge| edge.stores(N0, edge.window()) && edge.has_full_window(N2, 2),
+            ),
+            step(
+                "n2 has acknowledged v0, so the window slides and n0 sends that write",
+                |edge| edge.has_full_window(N2, 3),
+            ),
+            step("n2 has caught up", |edge| {
+                edge.log_ends() == [edge.window() + 2; 3]
             }),
-            step(
-                "n0 commits v2 with n1, but the full window keeps v2 from n2",
-                |edge| edge.stores(N0, "v2") && edge.window(N2) == [2, 3],
-            ),
-            step(
-                "n2 has acknowledged v0, so the window slides and n0 sends v2",
-                |edge| edge.window(N2) == [3, 4],
-            ),
-            step("n2 has caught up", |edge| edge.log_ends() == [4, 4, 4]),
         ],
     },
     Scenario {
@@ -105,24 +110,25 @@ pub static ALL: [Scenario; 7] = [
         scope: "unreplicated",
         milestones: &[
             step(
-                "n0 dies, having acknowledged v0 and v1. Only n1 has a copy of v0, and nobody has one of v1",
+                "n0 dies, having acknowledged its writes. n1 has all but the last, and n2 has none",
                 |edge| {
                     edge.crashes(N0)
-                        && edge.acks() == [AckLevel::Leader; 2]
-                        && edge.log_ends() == [3, 2, 1]
+                        && edge.is_overwrite_acknowledged()
+                        && edge.log_ends() == [edge.overwrite() + 2, edge.overwrite() + 1, 1]
                         && edge.leaders_of_followers() == [Some(N0); 2]
                 },
             ),
-            step("n1 leads, and commits v0 along with its barrier", |edge| {
-                edge.node(N1).serving() && edge.stores(N1, "v0")
-            })
+            step(
+                "n1 leads, and commits what it has along with its barrier",
+                |edge| edge.node(N1).serving() && edge.has_old_value(N1),
+            )
             .without(N0),
-            step("n0 is back, and rolls v1 back", |edge| {
-                edge.node(N0).log().epoch_at(Index(3)) > Some(Epoch(1))
+            step("n0 is back, and rolls the last write back", |edge| {
+                edge.node(N0).log().epoch_at(Index(edge.overwrite() + 2)) > Some(Epoch(1))
             }),
             step(
-                "the client that wrote v1 is told LOST",
-                |edge| matches!(edge.reply_from(N1), Some(Reply::Lost(range)) if range.first == Index(3)),
+                "the client of that write is told LOST",
+                |edge| matches!(edge.reply_from(N1), Some(Reply::Lost(range)) if range.first == Index(edge.overwrite() + 2)),
             ),
         ],
     },
@@ -132,21 +138,23 @@ pub static ALL: [Scenario; 7] = [
         guarantee: "read-your-writes",
         scope: "overwrite",
         milestones: &[
-            step("v1 overwrites v0, and is acknowledged", |edge| {
-                edge.acks().len() == 2
-            }),
-            step("the client's read goes to n2, with the token of v1", |edge| {
-                edge.asks(N2)
-            })
+            step(
+                "the client overwrites the key, and n0 acknowledges that",
+                |edge| edge.is_overwrite_acknowledged(),
+            ),
+            step(
+                "the client's read goes to n2, with the token of that write",
+                |edge| edge.asks(N2),
+            )
             .by_client_actor(),
-            step("n2 still has v0, so it refuses the read", |edge| {
+            step("n2 still has the old value, so it refuses the read", |edge| {
                 matches!(
                     edge.reply_from(N2),
                     Some(Reply::Refused(Refusal::NotCaughtUp { .. }))
-                ) && edge.stores(N2, "v0")
+                ) && edge.has_old_value(N2)
             }),
-            step("the read goes on to n0, and returns v1", |edge| {
-                edge.returns(N0, "v1")
+            step("the read goes on to n0, and returns the new value", |edge| {
+                edge.returns_new_value(N0)
             }),
         ],
     },
@@ -156,9 +164,10 @@ pub static ALL: [Scenario; 7] = [
         guarantee: "read-your-writes",
         scope: "overwrite",
         milestones: &[
-            step("v1 overwrites v0, and is acknowledged", |edge| {
-                edge.acks().len() == 2
-            }),
+            step(
+                "the client overwrites the key, and n0 acknowledges that",
+                |edge| edge.is_overwrite_acknowledged(),
+            ),
             step(
                 "n0, the client's preferred replica, dies and takes no further step",
                 |edge| edge.crashes(N0),
@@ -168,8 +177,8 @@ pub static ALL: [Scenario; 7] = [
             })
             .by_client_actor()
             .without(N0),
-            step("the read falls back to n2, and returns v1", |edge| {
-                edge.returns(N2, "v1")
+            step("the read falls back to n2, and returns the new value", |edge| {
+                edge.returns_new_value(N2)
             })
             .without(N0),
         ],
@@ -183,6 +192,10 @@ const fn step(says: &'static str, is_passed_by: fn(&Edge<'_>) -> bool) -> Milest
         down: None,
         needs_client_actor: false,
     }
+}
+
+fn value_of(write: u64) -> Bytes {
+    format!("v{write}").into()
 }
 
 impl Milestone {
@@ -213,19 +226,37 @@ impl Edge<'_> {
         self.after.ledger.acks.iter().map(|ack| ack.level).collect()
     }
 
-    fn stores(&self, id: NodeId, value: &str) -> bool {
+    fn stores(&self, id: NodeId, write: u64) -> bool {
         let found = self.node(id).store().get(self.system.key());
-        found.is_some_and(|found| found.value == value.into())
+        found.is_some_and(|found| found.value == value_of(write))
     }
 
-    /// The last index of each append that n0 has in flight to `follower`.
-    fn window(&self, follower: NodeId) -> Vec<u64> {
-        let progress = self.node(N0).progress_of(follower);
-        progress
-            .iter()
-            .flat_map(|it| &it.in_flight)
-            .map(|index| index.0)
-            .collect()
+    /// The number of the write that overwrites the key: the client actor's first, or else v1.
+    fn overwrite(&self) -> u64 {
+        self.system.scope.first_client_write().max(1).into()
+    }
+
+    fn is_overwrite_acknowledged(&self) -> bool {
+        self.acks().len() as u64 > self.overwrite()
+    }
+
+    fn has_old_value(&self, id: NodeId) -> bool {
+        self.stores(id, self.overwrite() - 1)
+    }
+
+    /// How many appends fill a window. A single one would be no pipeline.
+    fn window(&self) -> u64 {
+        self.system.scope.limits.window.max(2).into()
+    }
+
+    /// Whether n0 has a whole window in flight to `follower`, one entry an append, from the index `first` on.
+    fn has_full_window(&self, follower: NodeId, first: u64) -> bool {
+        let in_flight = self
+            .node(N0)
+            .progress_of(follower)
+            .into_iter()
+            .flat_map(|it| &it.in_flight);
+        in_flight.map(|index| index.0).eq(first..first + self.window())
     }
 
     /// Whom n1 and n2 take for the leader.
@@ -283,8 +314,8 @@ impl Edge<'_> {
         }
     }
 
-    fn returns(&self, id: NodeId, expected: &str) -> bool {
-        matches!(self.reply_from(id), Some(Reply::Value { value, .. }) if value == Some(expected.into()))
+    fn returns_new_value(&self, id: NodeId) -> bool {
+        matches!(self.reply_from(id), Some(Reply::Value { value, .. }) if value == Some(value_of(self.overwrite())))
     }
 
     fn effects(&self) -> Vec<Effect> {

@@ -1,6 +1,7 @@
 //! What `check` has found: as text, as JSON, and as tests for CI systems. All three have the same verdict.
 
 use crate::cli::output::Path;
+use katakv_model::mutants::Mutant;
 use katakv_model::search::check::{ScopeReport, Verdict};
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::own::Outcome;
@@ -22,6 +23,7 @@ pub(super) struct Results<'a> {
     pub(super) unused_bounds: Vec<String>,
     /// A sentence on an expression that may not mean what the user expects.
     pub(super) hint: Option<String>,
+    pub(super) mutant: Option<&'static Mutant>,
     /// The sentence that says so, if the search had a mutant that changed nothing.
     pub(super) never_triggered: Option<String>,
 }
@@ -59,6 +61,19 @@ impl Results<'_> {
             .chain(&self.hint)
             .chain(&self.never_triggered);
         blocks.extend(remarks.map(|remark| format!("{remark}.\n")));
+        if let Some(Mutant {
+            name,
+            scope,
+            killed_by,
+            ..
+        }) = self.mutant
+            && self.verdict() == Verdict::Holds
+        {
+            let killer = killed_by.name();
+            blocks.push(format!(
+                "The mutant {name} survives this search. “{killer}” catches it in `{scope}`.\n"
+            ));
+        }
         let count = if is_brief {
             self.guarantees.len()
         } else {
