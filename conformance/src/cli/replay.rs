@@ -81,7 +81,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
                 .into_iter()
                 .for_each(note);
             Selection::in_order(selection.guarantee, &selection.scopes)?
-                .with(&selection.with.join(","))?
+                .with(&selection.with.join(","), |scope| scope)?
                 .announced()
         }
     };

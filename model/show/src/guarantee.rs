@@ -21,7 +21,7 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
     for it in &report.scopes {
         scopes.add_row(row!(
             it.scope.root_name(),
-            grouped(it.unique),
+            grouped(it.unique - it.left),
             result(it),
             bounds(&it.scope)
         ));

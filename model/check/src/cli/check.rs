@@ -159,7 +159,9 @@ impl Args {
                 "`--except` leaves no scope: nothing would be checked",
             ));
         }
-        let mut selection = self.with.on(selection)?;
+        let mut selection = self
+            .with
+            .on(selection, |scope| prefix.raised(scope).unwrap_or(scope))?;
         if !selection.guarantees.is_empty() {
             if let Some(scope) = prefix.scope_name() {
                 let problem =

@@ -104,7 +104,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         Some(question) => (args.scope.as_str(), question),
         None => (prefix.scope_name().expect("clap asks for --from"), &args.scope),
     };
-    let chosen = args.with.scope(scope)?;
+    let chosen = args
+        .with
+        .scope_for(scope, |scope| prefix.raised(scope).unwrap_or(scope))?;
     let scope = args.limits.on(prefix.scope(chosen)?);
     let question = Question::new(asked).map_err(|problem| error(USAGE, problem))?;
     if let Some(hint) = own_args::client_steps_hint(args.only.iter().chain([asked]), &[scope]) {
@@ -149,11 +151,19 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
                 Some(Goal::ViolationOf(property)) => format!("“{}” is violated", property.name),
                 _ => "it is true".to_owned(),
             };
-            let text = format!(
-                "Unreachable in this scope: {wanted} in none of its {} states{restriction}.{}",
-                grouped(*unique),
-                String::from_iter(idle.map(|part| format!("\n`{part}` never applied.")))
-            );
+            let text = if let Some(Goal::Scenario(scenario)) = Goal::named(asked) {
+                format!(
+                    "Unreachable in this scope: no path passes every milestone{restriction}. The milestones are written \
+                     for the scope {}, with start=Leading and plain puts.",
+                    scenario.scope
+                )
+            } else {
+                format!(
+                    "Unreachable in this scope: {wanted} in none of its {} states{restriction}.{}",
+                    grouped(*unique),
+                    String::from_iter(idle.map(|part| format!("\n`{part}` never applied.")))
+                )
+            };
             let never_triggered = trigger.and_then(|it| it.revise(&mut [], &mut []));
             let remark = String::from_iter(never_triggered.map(|sentence| format!("\n{sentence}.")));
             (FAILURE, "unreachable", text + &remark)

@@ -93,7 +93,12 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         properties.extend(scopes.iter().map(|_| property));
         originals.extend(scopes);
     }
-    let originals = args.with.on(Selection::of(originals))?.announced();
+    let originals = args
+        .with
+        .on(Selection::of(originals), |scope| {
+            prefix.raised(scope).unwrap_or(scope)
+        })?
+        .announced();
     let trigger = prefix.mutant.map(Trigger::watch);
     let scopes: Vec<_> = Result::from_iter(originals.iter().map(|scope| prefix.scope(*scope)))?;
     let own = Own {

@@ -65,10 +65,15 @@ impl Prefix {
 
     /// `scope` with budgets that count from the end of the trace.
     pub(super) fn scope(&self, scope: Scope) -> Result<Scope, ExitCode> {
+        self.raised(scope).map_err(|problem| error(USAGE, problem))
+    }
+
+    /// As [`Prefix::scope`], without printing the error.
+    pub(super) fn raised(&self, scope: Scope) -> Result<Scope, String> {
         let Some(trace) = &self.trace else {
             return Ok(scope);
         };
         let rules = self.mutant.map_or(&Sound as _, |mutant| mutant.rules);
-        onward::scope_after(trace, scope, rules).map_err(|problem| error(USAGE, problem))
+        onward::scope_after(trace, scope, rules)
     }
 }

@@ -20,13 +20,26 @@ impl With {
     }
 
     pub(super) fn scope(&self, name_or_file: &str) -> Result<Scope, ExitCode> {
-        let scope = scopes::chosen(name_or_file, "").map_err(|problem| error(USAGE, problem))?;
-        Ok(self.on(Selection::of(vec![scope]))?.announced()[0])
+        self.scope_for(name_or_file, |scope| scope)
     }
 
-    pub(super) fn on(&self, selection: Selection) -> Result<Selection, ExitCode> {
+    /// [`Selection::with`] explains `as_searched`.
+    pub(super) fn scope_for(
+        &self,
+        name_or_file: &str,
+        as_searched: impl Fn(Scope) -> Scope,
+    ) -> Result<Scope, ExitCode> {
+        let scope = scopes::chosen(name_or_file, "").map_err(|problem| error(USAGE, problem))?;
+        Ok(self.on(Selection::of(vec![scope]), as_searched)?.announced()[0])
+    }
+
+    pub(super) fn on(
+        &self,
+        selection: Selection,
+        as_searched: impl Fn(Scope) -> Scope,
+    ) -> Result<Selection, ExitCode> {
         selection
-            .with(&self.with.join(","))
+            .with(&self.with.join(","), as_searched)
             .map_err(|problem| error(USAGE, problem))
     }
 }

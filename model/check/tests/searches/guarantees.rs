@@ -205,7 +205,7 @@ fn find_marks_the_milestones_and_counts_those_of_a_prefix() {
     );
     assert_says(
         &run(&["find", "detection", name, "--with", "heartbeats=0"], 1),
-        &["Unreachable"],
+        &["no path passes every milestone"],
     );
 }
 
@@ -251,7 +251,10 @@ fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
     assert_eq!(text.lines().next(), Some(first));
     assert_says(
         &text,
-        &["VIOLATED 3 epochs", "skipped 1 epoch, 3 writes, window 2,"],
+        &[
+            "VIOLATED 3 epochs",
+            "window 0 skipped 1 epoch, 3 writes, window 2,",
+        ],
     );
     assert_eq!(katakv_model::Trace::from_text(&text).unwrap().scope, "figure-8");
 }
@@ -260,7 +263,18 @@ fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
 fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
     assert!(run(&["find", "read-your-writes", "crashes > 0"], 2).contains("two-clients"));
     assert!(run(&["check", "replication", "--from", "vote-not-persisted"], 2).contains("one scope"));
+    assert_says(
+        &run(&["liveness", "replication", "--with", "writes=0"], 3),
+        &["the scope has no write"],
+    );
     for (guarantee, scope, flags, code, says) in [
+        (
+            "replication",
+            "server",
+            "--mutant held-forever",
+            1,
+            "“a later epoch's leader serves” must happen",
+        ),
         (
             "failover",
             "server",

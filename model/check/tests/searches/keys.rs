@@ -189,3 +189,15 @@ fn a_bound_that_the_search_has_not_reached_gets_a_remark() {
         assert!(text.contains(remark), "{text}");
     }
 }
+
+#[test]
+fn the_write_of_a_trace_counts_for_a_key_that_needs_two() {
+    let file = tempfile::NamedTempFile::with_suffix(".trace").unwrap();
+    let name = file.path().to_str().unwrap();
+    run(&["find", &scope("writes=1"), "writes == 1", "-o", name], 0);
+    let path = run(
+        &["find", "--from", name, "writes == 2", "--with", "deletes=true"],
+        0,
+    );
+    assert!(path.contains("delete k"), "{path}");
+}

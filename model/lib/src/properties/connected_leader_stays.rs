@@ -4,7 +4,7 @@ use super::queries::nodes;
 use super::{Property, State, System};
 use crate::world::nodes::MEMBERS;
 use crate::world::scope::Start;
-use katakv_core::{Epoch, NodeId};
+use katakv_core::{Epoch, Index, Log, NodeId};
 
 pub(super) const PROPERTY: Property = Property {
     name: "a connected leader stays",
@@ -27,6 +27,8 @@ fn why(system: &System, state: &State) -> Option<String> {
     if suspects(&LEADER) || MEMBERS.iter().filter(|member| suspects(member)).count() > 1 {
         return None;
     }
+    // A broken protocol may never elect the scope's first leader. A missing witness reports that.
+    state.replica(LEADER).node().log().epoch_at(Index(1))?;
     let ahead = nodes(state).find(|node| node.epoch() > FIRST_EPOCH)?;
     let (id, epoch) = (ahead.id(), ahead.epoch().0);
     Some(format!(

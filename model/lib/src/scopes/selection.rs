@@ -96,12 +96,17 @@ impl Selection {
         }
     }
 
-    /// Applies the bounds of a command line.
+    /// Applies the bounds of a command line. `as_searched` gives the scope that a search will really have, whose
+    /// budgets `--from` may raise.
     ///
     /// # Errors
     /// If the bounds are invalid, or one of them has no effect in any scope. An unused key in a scope file or
     /// in the scope of a trace is only remarked on, because those files must stay readable.
-    pub fn with(mut self, bounds: &str) -> Result<Selection, ScopeError> {
+    pub fn with(
+        mut self,
+        bounds: &str,
+        as_searched: impl Fn(Scope) -> Scope,
+    ) -> Result<Selection, ScopeError> {
         let changed = self.apply(bounds)?;
         let given = Vec::from_iter(bounds::parse(bounds)?.keys().map(|key| bounds::plain_key(key)));
         let mut scopes_by_key = BTreeMap::<_, Vec<&str>>::new();
@@ -117,7 +122,7 @@ impl Selection {
                 },
             ]
             .map(|it| it.fields());
-            for (key, needs) in unused::keys(scope) {
+            for (key, needs) in unused::keys(&as_searched(*scope)) {
                 let value = bounds::text(&fields[key]);
                 let is_given = given.iter().any(|it| it == key);
                 let is_off = ["0", "false", "none", "[]"].contains(&&*value) || value.starts_with("[0,[");

@@ -9,9 +9,9 @@ pub(crate) const MUTANT: Mutant = Mutant {
     name: "snapshot-before-sync",
     description: "a store installs a snapshot whose record is only in the cache of the disk",
     source: "Raft figure 2: persistent state is updated first; etcd saves a snapshot before it applies it",
-    scope: "compaction-crash",
+    scope: "snapshot-crash with levels=[Quorum]",
     rules: &SnapshotBeforeSync,
-    killed_by: Killer::Properties(&["the durable index is synced", "no valid message is refused"]),
+    killed_by: Killer::Properties(&["no valid message is refused"]),
 };
 
 impl Protocol for SnapshotBeforeSync {

@@ -24,7 +24,6 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
             "damaged record",
             "disk that goes back",
             "repeated messages",
-            "compaction",
             "leadership transfer",
             "leader that steps down",
             "recall",

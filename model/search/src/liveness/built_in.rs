@@ -16,6 +16,7 @@ pub struct BuiltIn {
     /// The scopes in which the property is checked. The first has the limits of a server.
     scopes: &'static [&'static str],
     pub(super) one_stays_away: bool,
+    is_about_writes: bool,
     goal: fn(&Moment<'_>) -> bool,
     /// What is missing where the goal is false.
     missing: fn(&Moment<'_>) -> Option<String>,
@@ -32,6 +33,7 @@ pub static BUILT_IN: [BuiltIn; 4] = [
             "production with batches=[2],client=none,disks=Immediate,writes=2",
         ],
         one_stays_away: true,
+        is_about_writes: false,
         goal: |at| {
             running(at)
                 .any(|leader| leader.serving() && running(at).all(|other| other.epoch() <= leader.epoch()))
@@ -52,6 +54,7 @@ pub static BUILT_IN: [BuiltIn; 4] = [
             "production with append_entries_max=1,client=none,compactions=1,crashes=0,disks=Immediate,pre_votes=0,window=1,writes=2",
         ],
         one_stays_away: true,
+        is_about_writes: true,
         goal: |at| {
             running(at).all(|node| {
                 at.state
@@ -68,6 +71,7 @@ pub static BUILT_IN: [BuiltIn; 4] = [
             "production with client=none,crashes=0,disks=Immediate,levels=[Leader,Quorum],pre_votes=3,writes=1",
         ],
         one_stays_away: true,
+        is_about_writes: true,
         goal: |at| running(at).all(|node| at.state.ledger.acks.iter().all(|ack| answers(at, node, ack))),
         missing: unanswered_session,
     },
@@ -76,6 +80,7 @@ pub static BUILT_IN: [BuiltIn; 4] = [
         description: "If all nodes run, a move is finished or undone at every member.",
         scopes: &["move-production with client=none,leaving=[0,2],pre_votes=0,stage=none"],
         one_stays_away: false,
+        is_about_writes: false,
         goal: |at| running(at).all(|node| node.members().moving.is_none()),
         missing: unfinished_move,
     },
@@ -146,6 +151,11 @@ impl BuiltIn {
         BUILT_IN
             .iter()
             .find(|known| known.name.eq_ignore_ascii_case(name.trim()))
+    }
+
+    /// Whether `scope` lacks the writes that the property is about.
+    pub(super) fn lacks_writes(&self, scope: &Scope) -> bool {
+        self.is_about_writes && scope.all_writes() == 0
     }
 
     /// The one that must catch `mutant`, if it is one of these.
