@@ -211,6 +211,14 @@ PARTS = (
         seconds=300,
     ),
     Part(
+        "recipes",
+        "the worked changes of CONTRIBUTING.md: a counterexample, a fix and a replay",
+        "computing",
+        (".ci/recipes",),
+        paths=r"conformance/recipes/",
+        seconds=600,
+    ),
+    Part(
         "mutate",
         "small mistakes in the changed lines: a test must notice each",
         "computing",

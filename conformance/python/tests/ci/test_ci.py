@@ -23,6 +23,7 @@ OTHERS = {
     "libraries",
     "cvc5",
     "portable",
+    "recipes",
     "scope",
     "long",
 }
