@@ -64,7 +64,7 @@ pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part, report: &mut 
     let safety = GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Sound);
     let summary = if safety.verdict() == Verdict::Holds {
         format!(
-            "In the model, safety holds in all {} states of {} scopes, and all {} scenarios occur.",
+            "In the model, safety holds in all {} states of {} scopes, and its {} scenarios occur.",
             number(safety.scopes.iter().map(|report| report.unique).sum()),
             safety.scopes.len(),
             safety.scenarios.len()

@@ -142,7 +142,7 @@ const ASSIGNMENTS: &[Assignment] = &[
 
 const EXEMPTIONS: &[Exemption] = &[
     Exemption {
-        reason: "only a leadership transfer shows the bug, and a failover has none",
+        reason: "the bug is in leadership transfers, and a failover has none",
         mutants: "pre-vote-on-transfer sick-leader-waits-for-its-disk sick-leader-refuses-its-writes \
                   stale-timeout-now-obeyed transfer-before-caught-up transfer-never-aborted \
                   writes-during-transfer",

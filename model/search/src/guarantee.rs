@@ -111,7 +111,7 @@ impl<'a> GuaranteeReport<'a> {
                 return never(missing.name, missing.scope);
             }
             let why = format!(
-                "the new bounds leave no room for “{}” in {}",
+                "with the new bounds, no path passes the milestones of “{}” in {}",
                 missing.name, missing.scope
             );
             return Some((Verdict::NotExhausted, why));

@@ -301,7 +301,7 @@ fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
             "window",
             "--with window=1",
             3,
-            "the new bounds leave no room for “a full window slides”",
+            "with the new bounds, no path passes the milestones of “a full window slides”",
         ),
         (
             "replication",

@@ -63,7 +63,7 @@ append_entries_max=1        | writes=2 batches=[2]
 append_bytes_max=1          | writes=2 batches=[2]
 uncommitted_max=1           | writes=2
 reads_waiting_max=1         | reads=2                                 | -
-leader_acks_max=1           | writes=2 levels=[leader]
+leader_acks_max=1           | writes=2 levels=[leader]                | writes=2
 push_commit=true            | writes=1
 pre_vote=true               | epochs=2
 quorum_heartbeats=1         | heartbeats=2

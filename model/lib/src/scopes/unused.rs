@@ -6,6 +6,7 @@ use crate::world::network::NetworkKind;
 use crate::world::nodes::MEMBERS;
 use crate::world::scope::{Scope, Start};
 use crate::world::scope_set::ScopeSet;
+use katakv_core::AckLevel;
 
 /// Each key that cannot affect a search of `scope`, and what that key needs.
 pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -21,6 +22,10 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
             .any(|node| node.0 == *id)
     };
     let sends_requests = scope.has_writing_client() || scope.client.is_some_and(|script| script.reads > 0);
+    let mut levels = scope
+        .levels
+        .iter()
+        .chain(scope.client.map_or(&[][..], |script| script.writes));
     let rules = [
         (
             "writes",
@@ -90,6 +95,11 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
             "transfer_heartbeats",
             scope.transfers > 0 || scope.moves > 0,
             "`transfers`",
+        ),
+        (
+            "leader_acks_max",
+            levels.any(|level| *level == AckLevel::Leader),
+            "a write at level leader",
         ),
         ("clients_max", is_registered, "start=Registered"),
         ("expired_max", scope.expiries > 0, "`expiries`"),
