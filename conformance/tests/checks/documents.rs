@@ -52,6 +52,7 @@ fn commands(line: &str) -> Vec<Vec<String>> {
     let line = line
         .replace("cargo run --release ", "cargo run ")
         .replace("cargo run --bin katakv-model -- ", "katakv-model ")
+        .replace("cargo model ", "katakv-model ")
         .replace("cargo run -- ", "katakv-conformance ");
     let simple = line.split(['#', '|', ';', '&', '>', '<', '(', ')']);
     let words = simple.map(|command| {
