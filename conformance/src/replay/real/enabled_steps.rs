@@ -79,13 +79,12 @@ impl EnabledSteps {
                 .1
                 .iter()
                 .map(|loss| Action::Lose { node, loss: *loss });
-            let faults = losses.chain([
-                any_crash(node),
-                Action::Timeout {
-                    node,
-                    timer: Timer::Election,
-                },
-            ]);
+            let unsynced = state.replica(node).disk().unsynced().len() as u8;
+            let crashes = (0..=unsynced).map(|keep| any_crash(node, keep));
+            let faults = losses.chain(crashes).chain([Action::Timeout {
+                node,
+                timer: Timer::Election,
+            }]);
             self.beyond
                 .extend(faults.filter(|fault| !system.assumes(state, fault)));
         }
@@ -112,7 +111,7 @@ impl EnabledSteps {
         real_steps.clear();
         self.add_steps(nodes, partition, &mut real_steps);
         real_steps.retain(|step| match step {
-            Action::Crash { node, .. } => !self.beyond.contains(&any_crash(*node)),
+            Action::Crash { node, keep, .. } => !self.beyond.contains(&any_crash(*node, *keep)),
             step => !self.beyond.contains(step),
         });
         add_idempotent_writes(nodes, enabled, &mut real_steps);
@@ -241,11 +240,11 @@ impl EnabledSteps {
     }
 }
 
-/// Stands for every crash of `node`.
-fn any_crash(node: NodeId) -> Action {
+/// Stands for every crash of `node` that keeps `keep` unsynced records.
+fn any_crash(node: NodeId, keep: u8) -> Action {
     Action::Crash {
         node,
-        keep: 0,
+        keep,
         of: 0,
         store: StoreAfterCrash::Kept,
     }
