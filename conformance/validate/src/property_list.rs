@@ -54,7 +54,7 @@ properties! {
 }
 
 /// The model's other properties, and why a recording does not show whether they hold.
-pub const NOT_CHECKED: [(&str, &str); 11] = [
+pub const NOT_CHECKED: [(&str, &str); 13] = [
     (
         "the durable index is synced",
         "an event log has what the node was told of its disk, and not the disk",
@@ -68,6 +68,11 @@ pub const NOT_CHECKED: [(&str, &str); 11] = [
         "it is one step of the core, and each step is compared with the core's",
     ),
     ("client reads its writes", "clients have no event log"),
+    ("tokens always merge", "clients have no event log"),
+    (
+        "no overdue key is served",
+        "it depends on time, and an event log has no clock",
+    ),
     (
         "monotonic reads",
         "a request has a token, but not whose it is: `read your writes` checks each reply against it",

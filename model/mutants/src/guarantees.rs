@@ -177,7 +177,11 @@ const EXEMPTIONS: &[Exemption] = &[
     Exemption {
         reason: "only the expiry of a key shows the bug",
         mutants: "clock-rounded-up expires-early expiries-pile-up time-before-barrier ttl-from-log-time \
-                  ttl-from-own-clock",
+                  ttl-from-own-clock backlog-is-served",
+    },
+    Exemption {
+        reason: "only a merge of two sessions after two failovers shows the bug",
+        mutants: "merge-refused merge-drops-doubt",
     },
 ];
 

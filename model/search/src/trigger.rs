@@ -4,7 +4,7 @@
 
 use crate::own::Outcome;
 use crate::scope_report::{ScopeReport, Verdict};
-use katakv_core::session::{Next, Read, Token};
+use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{
     AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, NodeId, Recovery,
     Reply, RequestBody, Rules, SessionRead, Sound,
@@ -135,6 +135,15 @@ impl Protocol for Compared {
 
     fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
         self.0.answer(|rules| rules.stale_read(node, key))
+    }
+
+    fn awaits_expiry(&self, node: &MemNode, request: &RequestBody, arrived_ms: u64) -> bool {
+        self.0
+            .answer(|rules| rules.awaits_expiry(node, request, arrived_ms))
+    }
+
+    fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {
+        self.0.answer(|rules| rules.merge(one, other))
     }
 
     fn leaves_in_doubt(&self, lower: EntryId, higher: EntryId) -> bool {

@@ -12,7 +12,7 @@
 //! | which position a request carries | [`Read::request`], [`Token::position`] |
 //! | whether a reply counts, or the next replica is asked | [`is_final`] |
 //! | how a reply changes the token, and whether the read is over | [`Read::receive`], [`Token::record_write`] |
-//! | how two sessions are combined | [`Token::merge`] |
+//! | how two sessions are combined | [`Token::merge`], [`Merge`] |
 //! | where a session continues after LOST | [`Token::forget`] |
 //!
 //! The Rust client, the router, the Redis port and the model's client actor all call this code. The caller
@@ -38,12 +38,14 @@
 //! assert_eq!(token.position(), EntryId::new(Epoch(1), Index(4)));
 //! ```
 
+mod merge;
 mod read;
 mod replies;
 #[cfg(test)]
 mod tests;
 mod token;
 
+pub use merge::Merge;
 pub use read::{Next, Read};
 pub use replies::is_final;
 #[doc(hidden)]

@@ -68,22 +68,6 @@ impl Token {
         self.in_doubt = None;
     }
 
-    /// The token of a session that has seen what both tokens have: the highest position of each epoch.
-    ///
-    /// Returns `None` if there are more than two epochs, because dropping one could hide a lost write.
-    #[must_use]
-    pub fn merge(&self, other: &Token) -> Option<Token> {
-        let mut positions: Vec<EntryId> = self.positions().chain(other.positions()).collect();
-        positions.sort_by(|a, b| b.cmp(a));
-        positions.dedup_by_key(|at| at.epoch);
-        match positions[..] {
-            [] => Some(Token::default()),
-            [newest] => Some(Token::new(newest, None)),
-            [newest, lower] => Some(Token::new(newest, Some(lower))),
-            _ => None,
-        }
-    }
-
     /// Drops lost entries from the token, once the application has decided to continue without them. Until
     /// then, every read reports LOST again.
     pub fn forget(&mut self, lost: &LostRange) {

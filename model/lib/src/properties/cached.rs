@@ -37,6 +37,7 @@ cached! {
     lost_writes_quarantined,
     monotonic_reads,
     moving_loses_nothing,
+    no_overdue_key_served,
     no_silent_loss,
     no_valid_message_refused,
     one_expiry_at_a_time,
@@ -46,6 +47,7 @@ cached! {
     stale_reads_report_lag,
     state_machine_safety,
     steps_refine,
+    tokens_always_merge,
     transaction_outcomes_final,
 }
 

@@ -41,6 +41,7 @@ mod moving_loses_nothing;
 mod no_early_expiry;
 mod no_false_duplicate;
 mod no_needless_rebuild;
+mod no_overdue_key_served;
 mod no_silent_loss;
 mod no_valid_message_refused;
 mod no_write_during_transfer;
@@ -60,6 +61,7 @@ mod state_machine_safety;
 mod steps;
 pub mod steps_refine;
 pub mod subjects;
+mod tokens_always_merge;
 mod transaction_outcomes_final;
 mod transfer_target_caught_up;
 pub mod witnesses;
@@ -68,6 +70,8 @@ mod wrong_value;
 use crate::system::System;
 use crate::world::state::State;
 pub(crate) use forgotten_promises_never_count::lacks_promise;
+#[doc(hidden)]
+pub use no_overdue_key_served::requests_on_overdue_keys;
 pub(crate) use queries::{entry_at, is_recovering};
 pub use queries::{holds_write, is_member};
 pub(crate) use steps::{demands_effect, violations_after};
@@ -143,6 +147,8 @@ pub const ALL: &[Property] = &[
     founded_once::PROPERTY,
     steps_refine::PROPERTY,
     durable_index_synced::PROPERTY,
+    tokens_always_merge::PROPERTY,
+    no_overdue_key_served::PROPERTY,
 ];
 
 const _: () = assert!(

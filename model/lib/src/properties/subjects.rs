@@ -227,6 +227,16 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
             witness("a key expires"),
         ),
         subject(
+            &["no overdue key is served"],
+            ttls,
+            witness("an expiry leaves a backlog"),
+        ),
+        subject(
+            &["tokens always merge"],
+            |scope| scope.handovers > 0,
+            witness("tokens of three epochs are merged"),
+        ),
+        subject(
             &["two groups never decide apart"],
             moves,
             Seen::InState(|_, state| nodes(state).any(|node| node.group().is_some())),

@@ -44,7 +44,7 @@ const FILES: &[(&str, &str)] = &files! {
     "replication-server" "replication-unordered" "failover-unordered" "session-server" "session-unordered"
     "server" "figure-8" "restart" "window" "slow-disks" "duplicates" "snapshot-conflict" "snapshot-crash"
     "snapshot-contents" "compacted-epochs" "candidates" "detection" "election" "unreplicated" "overwrite"
-    "rerouting" "snapshot-overwrite"
+    "rerouting" "snapshot-overwrite" "expiry-backlog" "merge"
 };
 
 static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {

@@ -51,6 +51,7 @@ pub struct System {
     /// A rollback also ends as early as in the model of that release.
     pub(crate) has_former_nodes: bool,
     /// Whether a replaced, empty disk may restart while another disk is lost, as in the models up to 0.6.0.
+    /// Those models also let a merge of three epochs fail.
     pub(crate) has_former_crashes: bool,
     /// Whether the setup steps before the initial state may deliver messages that change nothing. See
     /// [`System::with_drained_start`].
@@ -194,7 +195,7 @@ impl System {
     pub(crate) fn client_sends(&self, client: &mut Client, node: NodeId) -> Vec<(NodeId, Msg)> {
         let workload = self.workload();
         match node {
-            CLIENT => vec![(SECOND_CLIENT, client.hand_over())],
+            CLIENT => client.hand_over().map(|token| (SECOND_CLIENT, token)).collect(),
             SECOND_CLIENT => {
                 let read = Msg::Request(client.next_session_read(&workload, SECOND_CLIENTS_READS));
                 let replicas = MEMBERS.into_iter().chain(self.scope.newcomers());
@@ -227,6 +228,7 @@ impl System {
                 0
             },
             has_router: self.scope.router.is_some(),
+            has_former_merges: self.has_former_crashes,
         }
     }
 

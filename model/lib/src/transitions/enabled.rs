@@ -2,7 +2,7 @@
 
 use crate::system::System;
 use crate::system::action::Action;
-use crate::world::client::{CLIENT, RequestKind, SECOND_CLIENT};
+use crate::world::client::{CLIENT, Client, RequestKind, SECOND_CLIENT};
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::ledger::Ledger;
 use crate::world::losses::Loss;
@@ -10,7 +10,10 @@ use crate::world::network::Envelope;
 use crate::world::replica::Replica;
 use crate::world::scope::Start;
 use crate::world::state::State;
-use katakv_core::{Log, Role, Store, Timer};
+use katakv_core::{EntryId, Log, Role, Store, Timer};
+
+/// The scope whose clients take turns. It is recognized by its name, because `Scope` can get no new field.
+const MERGE: &str = "merge";
 
 impl System {
     /// Adds every action that is possible in `state`. Equal states give the same order.
@@ -48,14 +51,17 @@ impl System {
                 actions.extend(no_ops.map(|input| Action::NoOp { node, input }));
             }
         }
-        if let (Some(first), Some(_), Some(script)) =
+        if let (Some(first), Some(second), Some(script)) =
             (&state.client, &state.second_client, &self.scope.client)
         {
-            if first.handovers < self.scope.handovers && first.can_hand_over() {
+            if first.handovers < self.scope.handovers && first.seen != EntryId::ZERO {
                 actions.push(Action::ClientRequest { node: CLIENT });
             }
             if sent_reads(state) < script.reads {
                 actions.push(Action::ClientRequest { node: SECOND_CLIENT });
+            }
+            if self.scope.root_name() == MERGE {
+                actions.retain(|action| leads_to_merge(state, first, second, action));
             }
         }
         if self.scope.losses.0 > 0 {
@@ -211,4 +217,22 @@ impl System {
 
 fn sent_reads(state: &State) -> u8 {
     state.clients().map(|client| client.sent_reads).sum()
+}
+
+/// Whether `action` keeps to the order of the scope [`MERGE`]: the first client writes once in each of two epochs, the
+/// second one reads in a later epoch, and then gets the token. Clients in any order would take millions of states to get there.
+fn leads_to_merge(state: &State, first: &Client, second: &Client, action: &Action) -> bool {
+    let is_later = |at: EntryId| first.in_doubt.is_some() && at.epoch > first.seen.epoch;
+    match *action {
+        Action::ClientRequest { node: CLIENT } => is_later(second.seen),
+        Action::ClientRequest { node: SECOND_CLIENT } if second.sent_reads == 0 => {
+            state.all().any(|replica| is_later(replica.node().applied()))
+        }
+        Action::ClientRequest { node: SECOND_CLIENT } => second.is_merging() || !second.dropped.is_empty(),
+        Action::ClientRequest { node } => {
+            let epoch = state.replica(node).node().epoch();
+            first.sent_writes() < 2 && epoch.0 == first.sent_writes() as u64 + 1
+        }
+        _ => true,
+    }
 }

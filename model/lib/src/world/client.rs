@@ -10,20 +10,19 @@
 //! If the scope has `writes` of other clients, those come first, and the client's first write overwrites them.
 //!
 //! After LOST, the application accepts the loss and continues. With `handovers` there is a second client,
-//! which only reads, and merges the first client's tokens into its own.
+//! which only reads, and merges the first client's tokens into its own: see `client/handover.rs`.
 //!
 //! `client/oracle.rs` judges the results, and never looks at the token.
 
+mod handover;
 mod oracle;
 
 use crate::world::history::READERS;
-use crate::world::network::Msg;
 use crate::world::nodes::IDS;
 use crate::world::replica::DynRules;
 use katakv_core::session::{self, Next, Read, Token};
 use katakv_core::{
-    AckLevel, Bytes, EntryId, LostRange, NodeId, Op, Outcome, REPLICAS, Reply, Request, RequestBody,
-    RequestId,
+    AckLevel, Bytes, EntryId, LostRange, NodeId, Op, REPLICAS, Reply, Request, RequestBody, RequestId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -66,6 +65,8 @@ pub(crate) struct Workload<'a> {
     /// How many reads ask the leader first, as a `GET` at the Redis port does.
     pub(crate) linearizable_reads: u8,
     pub(crate) has_router: bool,
+    /// Whether a merge of three epochs just fails, as in the traces that releases up to 0.6.0 have stored.
+    pub(crate) has_former_merges: bool,
 }
 
 /// The kind of a client's next request.
@@ -106,6 +107,11 @@ pub struct Client {
     #[doc(hidden)]
     pub awaited: Option<RequestId>,
     reading: Option<Reading>,
+    merging: Option<Box<handover::Merging>>,
+    /// Whether a merge of tokens was refused.
+    pub(crate) was_refused_merge: bool,
+    /// The positions that merges have neither kept nor reported as lost.
+    pub(crate) dropped: Vec<EntryId>,
     /// The loss that the last read has reported. The application accepts it before the next request.
     lost: Option<LostRange>,
     told: oracle::Told,
@@ -195,7 +201,11 @@ impl Client {
     /// Makes the next session read request. These requests are numbered from `first_id`.
     pub(crate) fn next_session_read(&mut self, workload: &Workload<'_>, first_id: u64) -> Request {
         self.sent_reads += 1;
-        self.send_read(workload, first_id + u64::from(self.sent_reads), Read::session())
+        let id = first_id + u64::from(self.sent_reads);
+        match &self.merging {
+            Some(merging) => self.send(id, merging.merge.request(workload.key.clone())),
+            None => self.send_read(workload, id, Read::session()),
+        }
     }
 
     /// Sends the next request of the read in progress. If there is none, begins `read`.
@@ -238,11 +248,16 @@ impl Client {
         write: &Op,
     ) -> Option<Reply> {
         if id == TOKEN {
-            self.receive_token(workload.rules, reply);
+            self.receive_token(workload, reply);
             return None;
         }
         // Like a real client, the actor ignores a duplicate reply.
         self.awaited.take_if(|awaited| *awaited == id)?;
+        if let Some(mut merging) = self.merging.take() {
+            merging.merge.receive(reply);
+            self.continue_merge(workload.rules, *merging);
+            return None;
+        }
         if let Some(reading) = self.reading.take() {
             return self.receive_read(workload.rules, reading, reply, write);
         }
@@ -315,47 +330,6 @@ impl Client {
             .filter(|lower| rules.leaves_in_doubt(*lower, token.newest));
         self.set_token(token);
     }
-
-    /// Whether the token is one position, which is all that [`Client::hand_over`] can send.
-    pub(crate) fn can_hand_over(&self) -> bool {
-        self.seen != EntryId::ZERO && self.in_doubt.is_none()
-    }
-
-    /// Encodes the session token as a message to the second client. `Reply::Written` tells the receiver's
-    /// oracle that reads must return the key's value, and `Reply::Value` that they need not.
-    pub(crate) fn hand_over(&mut self) -> Msg {
-        self.handovers += 1;
-        let at = self.seen;
-        let reply = if self.expects_value() {
-            Reply::Written {
-                at,
-                copies: 1,
-                outcome: Outcome::Done,
-            }
-        } else {
-            Reply::Value {
-                value: None,
-                version: None,
-                at,
-                expires_ms: None,
-            }
-        };
-        Msg::Reply(TOKEN, reply)
-    }
-
-    /// Merges the first client's token. A read in progress is cancelled, since it carries the old token.
-    fn receive_token(&mut self, rules: &DynRules, message: &Reply) {
-        let (Reply::Written { at, .. } | Reply::Value { at, .. }) = message else {
-            return;
-        };
-        self.awaited = None;
-        self.reading = None;
-        // If the merge fails, the application gets an error, and expects nothing of the other session.
-        if let Some(merged) = self.token().merge(&Token::new(*at, None)) {
-            self.keep_doubt(rules, merged);
-            self.observe_write(*at, matches!(message, Reply::Written { .. }));
-        }
-    }
 }
 
 #[cfg(test)]
@@ -377,6 +351,7 @@ mod tests {
             key: &key,
             linearizable_reads: 0,
             has_router: false,
+            has_former_merges: false,
         };
         let reply = Reply::Value {
             value: None,

@@ -4,7 +4,7 @@
 //! as it is, and changes what is around it: what a replica is given, what it sends and persists, how its disk
 //! behaves, or how it answers a question.
 
-use katakv_core::session::{Next, Read, Token};
+use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{
     AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, MemStore, Node,
     NodeId, Recovery, Refusal, Reply, RequestBody, RequestId, Rules, SessionRead, SnapshotData, Sound, step,
@@ -93,6 +93,18 @@ pub trait Protocol: Send + Sync {
     /// As [`katakv_core::stale_read`].
     fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
         katakv_core::stale_read(node, key)
+    }
+
+    /// As [`Node::awaits_expiry`].
+    #[doc(hidden)]
+    fn awaits_expiry(&self, node: &MemNode, request: &RequestBody, arrived_ms: u64) -> bool {
+        node.awaits_expiry(request, arrived_ms)
+    }
+
+    /// Begins to merge two session tokens. Only a mutant refuses.
+    #[doc(hidden)]
+    fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {
+        Some(Merge::new(one, other))
     }
 
     /// Whether a client that was told of a write at `higher` still has to find out what became of its earlier

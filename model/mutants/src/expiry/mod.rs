@@ -1,5 +1,6 @@
 //! Keys with a TTL.
 
+pub(super) mod backlog;
 pub(super) mod clock_rounded_up;
 pub(super) mod expires_early;
 pub(super) mod expiries_pile_up;

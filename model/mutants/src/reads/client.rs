@@ -2,7 +2,7 @@
 
 use crate::protocol::Protocol;
 use crate::{Killer, Mutant};
-use katakv_core::session::{Next, Read, Token};
+use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{EntryId, LostRange, Reply, RequestBody};
 
 struct FallbackDropsToken;
@@ -80,5 +80,39 @@ impl Protocol for DeposedWriteUntracked {
         if at.epoch >= token.newest.epoch {
             token.record_write(at);
         }
+    }
+}
+
+struct MergeRefused;
+
+pub(crate) const MERGE_REFUSED: Mutant = Mutant {
+    name: "merge-refused",
+    description: "a client refuses to merge tokens of three epochs, and asks no replica",
+    source: "release 0.6.0",
+    scope: "merge",
+    rules: &MergeRefused,
+    killed_by: Killer::Properties(&["tokens always merge"]),
+};
+
+impl Protocol for MergeRefused {
+    fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {
+        one.merge(other).map(|_| Merge::new(one, other))
+    }
+}
+
+struct MergeDropsDoubt;
+
+pub(crate) const MERGE_DROPS_DOUBT: Mutant = Mutant {
+    name: "merge-drops-doubt",
+    description: "a merge of three epochs makes room by dropping the position in doubt, which may be lost",
+    source: "tokens of a bounded size",
+    rules: &MergeDropsDoubt,
+    ..MERGE_REFUSED
+};
+
+impl Protocol for MergeDropsDoubt {
+    fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {
+        let kept = one.merge(other).unwrap_or(Token::new(one.newest, None));
+        Some(Merge::new(&kept, other))
     }
 }

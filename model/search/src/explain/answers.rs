@@ -123,6 +123,17 @@ fn answers(system: &System, state: &State, node: &MemNode) -> Vec<Answer> {
             );
         }
     }
+    let now_ms = state.replica(node.id()).clock_ms();
+    for request in katakv_model_lib::properties::requests_on_overdue_keys(node, now_ms) {
+        let waits = rules.awaits_expiry(node, &request, now_ms);
+        let question = format!("whether “{request}” must wait for an expiry, {applied}");
+        add(
+            "awaits_expiry",
+            question,
+            None,
+            if waits { "yes" } else { "no" }.to_owned(),
+        );
+    }
     let stale = rules.stale_read(node, system.key()).to_string();
     add("stale_read", format!("for a stale read, {applied}"), None, stale);
     answers

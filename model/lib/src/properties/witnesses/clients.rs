@@ -105,6 +105,11 @@ pub(super) const WITNESSES: &[Witness] = &[
             is_write && is_news && asked.serving() && router.directory.leader() == Some(*node)
         },
     ),
+    Witness::in_state(
+        "tokens of three epochs are merged",
+        "tokens always merge",
+        |_, state| state.clients().any(|client| !client.dropped.is_empty()),
+    ),
 ];
 
 fn is_client(state: &State, is_so: impl Fn(&Client) -> bool) -> bool {

@@ -41,6 +41,22 @@ pub(super) const WITNESSES: &[Witness] = &[
             replicas.any(|replica| replica.clock_ms() < replica.node().store().clock_ms())
         },
     ),
+    Witness::in_state(
+        "an expiry leaves a backlog",
+        "no overdue key is served",
+        |_, state| {
+            nodes(state).filter(|node| node.serving()).any(|node| {
+                let last = expiries(node).find(|entry| entry.id == node.applied());
+                last.is_some_and(|entry| {
+                    !node
+                        .store()
+                        .deadlines()
+                        .due(entry.payload.time_ms(), 1)
+                        .is_empty()
+                })
+            })
+        },
+    ),
 ];
 
 fn expiries(node: &MemNode) -> impl Iterator<Item = &Entry> {

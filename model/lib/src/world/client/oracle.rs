@@ -28,9 +28,12 @@ impl Told {
 }
 
 impl Client {
-    /// Whether every further read must return the key's value.
-    pub(super) fn expects_value(&self) -> bool {
-        self.told.key_write.is_some() || self.has_read
+    /// Whether a read under the position `at` alone must return the key's value. Of two positions, only the one
+    /// in the epoch of the key's write says so.
+    pub(super) fn expects_value_at(&self, at: EntryId) -> bool {
+        let is_whole_token = self.in_doubt.is_none();
+        let is_covered = |write: EntryId| is_whole_token || write.epoch == at.epoch;
+        self.told.key_write.is_some_and(is_covered) || (self.has_read && is_whole_token)
     }
 
     /// The newest position that the application was told of. No read may return an older state.

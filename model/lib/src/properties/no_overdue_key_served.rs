@@ -1,0 +1,93 @@
+//! A node asks `awaits_expiry` before it passes a request to `step`. That is a function of one replica's state
+//! and clock, so this property tries each kind of request at every leader, in every state.
+
+use super::{Property, State, System};
+use crate::world::protocol::{MemNode, NO_REQUESTER};
+use katakv_core::{
+    AckLevel, Bytes, Condition, Effect, EntryId, Input, Op, Reply, Request, RequestBody, Role, Scan, Sound,
+    Store, Transaction, step,
+};
+
+pub(super) const PROPERTY: Property = Property {
+    name: "no overdue key is served",
+    description: "Once a key's deadline has passed by a leader's clock, that leader lets no client read the key \
+        or extend it, however many other keys have to expire first.",
+    source: "Redis checks the deadline at each access, besides its background expiry",
+    why,
+};
+
+fn why(system: &System, state: &State) -> Option<String> {
+    system.scope.ttl?;
+    let mut leaders = state
+        .all()
+        .filter(|it| matches!(it.node().role(), Role::Leader(_)));
+    leaders.find_map(|replica| {
+        let node = replica.node();
+        let now_ms = replica.clock_ms();
+        let served = requests_on_overdue_keys(node, now_ms)
+            .find(|request| !system.rules.awaits_expiry(node, request, now_ms) && !refuses(node, request))?;
+        Some(format!(
+            "{} would serve “{served}” at the time {now_ms} of its clock, when the key's deadline has passed",
+            node.id()
+        ))
+    })
+}
+
+/// Each kind of request that would show or extend a key whose deadline has passed at `now_ms`.
+pub fn requests_on_overdue_keys(node: &MemNode, now_ms: u64) -> impl Iterator<Item = RequestBody> {
+    let overdue = node.store().deadlines().due(now_ms, usize::MAX);
+    overdue.into_iter().flat_map(|key| requests_on(node, &key))
+}
+
+fn requests_on(node: &MemNode, key: &Bytes) -> [RequestBody; 6] {
+    let version = node.store().version(key);
+    let key = || key.clone();
+    let seen = EntryId::ZERO;
+    let level = AckLevel::Quorum;
+    let scan = Scan {
+        prefix: key(),
+        after: None,
+        keys_max: 1,
+        bytes_max: 1,
+    };
+    let transaction = Transaction {
+        conditions: vec![Condition { key: key(), version }],
+        ops: vec![Op::Put {
+            key: key(),
+            value: "renewed".into(),
+        }],
+    };
+    let op = Op::Increment { key: key(), by: 1 };
+    [
+        RequestBody::LinearizableRead { key: key() },
+        RequestBody::Read { key: key(), seen },
+        RequestBody::StaleRead { key: key() },
+        RequestBody::Scan { scan, seen },
+        RequestBody::Transact { transaction, level },
+        RequestBody::Write { op, level },
+    ]
+}
+
+fn refuses(node: &MemNode, body: &RequestBody) -> bool {
+    let request = Request {
+        id: NO_REQUESTER,
+        body: body.clone(),
+    };
+    let mut effects = Vec::new();
+    step(
+        &Sound,
+        &mut node.clone(),
+        Input::Requests(vec![request]),
+        &mut effects,
+    );
+    matches!(
+        effects[..],
+        [
+            Effect::Reply {
+                reply: Reply::Refused(_),
+                ..
+            },
+            ..
+        ]
+    )
+}

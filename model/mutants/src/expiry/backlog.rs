@@ -1,0 +1,22 @@
+//! A leader serves keys that wait for their expiry.
+
+use crate::protocol::{MemNode, Protocol};
+use crate::{Killer, Mutant};
+use katakv_core::{RequestBody, Store};
+
+struct BacklogIsServed;
+
+pub(crate) const BACKLOG_IS_SERVED: Mutant = Mutant {
+    name: "backlog-is-served",
+    description: "a leader serves every key once it has applied one expiry, which may have left overdue keys",
+    source: "background expiry in bounded batches",
+    scope: "expiry-backlog",
+    rules: &BacklogIsServed,
+    killed_by: Killer::Properties(&["no overdue key is served"]),
+};
+
+impl Protocol for BacklogIsServed {
+    fn awaits_expiry(&self, node: &MemNode, request: &RequestBody, arrived_ms: u64) -> bool {
+        node.store().clock_ms() < arrived_ms && node.awaits_expiry(request, arrived_ms)
+    }
+}
