@@ -6,7 +6,6 @@ use katakv_client::client::{
     AckLevel, Bytes, EntryId, Epoch, Error, Fate, Index, LostRange, Op, Partition, Transaction,
 };
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 pub struct Evidence<'a> {
     pub operations: &'a [Operation],
@@ -250,19 +249,6 @@ impl<'a> Evidence<'a> {
     pub fn last_change(&self, key: &Bytes, index: Index) -> Option<(Index, &'a Op, &'a Operation)> {
         let (index, (op, operation)) = self.changes.get(key)?.range(..=index).next_back()?;
         Some((*index, op, operation))
-    }
-
-    /// When an answer first showed an entry of the same leader as the last one that `view` includes.
-    pub fn first_answer_in_epoch(&self, view: &View<'_>) -> Option<Duration> {
-        let partition = Partition::of_key(view.key);
-        let epoch = self.epochs.get(&(partition, view.index))?;
-        let answers = self
-            .committed
-            .iter()
-            .filter(|(of, at, _)| *of == partition && at.epoch == *epoch);
-        answers
-            .filter_map(|(.., operation)| Some(operation.ended?.time))
-            .min()
     }
 
     /// Where an undecided write can be in the log at first. `None` if it is found there, or is not executed.

@@ -41,9 +41,7 @@ fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
             ..
         }
     );
-    // A new leader finds keys that are due already. It removes them as soon as it leads.
-    let removable = (write.ended?.time + ttl).max(evidence.first_answer_in_epoch(view)?);
-    let is_late = operation.began.time > removable + drift + late;
+    let is_late = operation.began.time > write.ended?.time + ttl + drift + late;
     (is_linearizable && is_late && version.index == changed)
         .then(|| format!("{key} should have expired long ago:\n  {write}\n  {operation}"))
 }

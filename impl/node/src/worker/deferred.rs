@@ -1,5 +1,5 @@
 //! Requests that wait until this replica can answer them: session reads until it has caught up, `AwaitLevel`
-//! until the level is reached.
+//! until the level is reached, and requests for an overdue key until it has expired.
 //!
 //! The protocol knows no time: it answers `NotCaughtUp` or `NotYet` at once. The worker keeps such a request
 //! until its deadline and gives it to the protocol again when the partition may have got that far. What the
@@ -46,6 +46,21 @@ impl DeferredRequest {
             waits_for,
             deadline,
         })
+    }
+
+    /// A request of any kind that waits until the entry at `index` is applied.
+    pub(super) fn until_applied(
+        partition: Partition,
+        body: RequestBody,
+        index: Index,
+        deadline: Instant,
+    ) -> DeferredRequest {
+        DeferredRequest {
+            partition,
+            body,
+            waits_for: (WaitsFor::Applied, index),
+            deadline,
+        }
     }
 
     pub(crate) fn partition(&self) -> Partition {

@@ -242,6 +242,7 @@ impl Worker {
             deferrable,
             kind,
             since,
+            deadline: since + wait,
             was_deferred: false,
         };
         self.requests.add(pending, body);

@@ -241,8 +241,12 @@ impl Worker {
             return None;
         }
         let linearizable_reads_max = self.linearizable_reads_max(partition);
-        self.requests
-            .next_batch(partition, linearizable_reads_max, self.scans.room(partition))
+        let scans_max = self.scans.room(partition);
+        let mut batch = self
+            .requests
+            .next_batch(partition, linearizable_reads_max, scans_max)?;
+        self.withhold_overdue_keys(partition, &mut batch);
+        Some(batch)
     }
 
     /// How many linearizable reads the replica takes now. All that wait there are answered in one step, so

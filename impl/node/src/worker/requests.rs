@@ -3,7 +3,7 @@
 use super::batches::Batches;
 use super::deferred::{DeferredRequest, DeferredRequests};
 use crate::bounds;
-use crate::driver::Driver;
+use crate::driver::{Driver, Replica};
 use crate::metrics::Kind;
 use crate::reply_slot::ReplySlot;
 use katakv_core::{Partition, Refusal, Reply, Request, RequestBody, RequestId};
@@ -29,6 +29,8 @@ pub(super) struct PendingRequest {
     pub(super) deferrable: Option<DeferredRequest>,
     pub(super) kind: Kind,
     pub(super) since: Instant,
+    /// Until when the client lets the request wait.
+    pub(super) deadline: Instant,
     pub(super) was_deferred: bool,
 }
 
@@ -101,8 +103,43 @@ impl Requests {
         batch
     }
 
+    /// Takes the requests that depend on an overdue key out of `batch`. Each is tried again after the next entry, which
+    /// may be the expiry. A request that cannot wait any longer is refused, and its client retries.
+    pub(super) fn defer_until_expiry(&mut self, batch: &mut Vec<Request>, node: &Replica, now_ms: u64) {
+        let now = Instant::now();
+        let applied = node.applied();
+        batch.retain(|Request { id, body }| {
+            let Some(pending) = self.pending.get(id) else {
+                return true;
+            };
+            // Deadlines after the arrival do not count. Otherwise a steady flow of expiries would starve scans.
+            let arrived_ms = now_ms.saturating_sub((now - pending.since).as_millis() as u64);
+            if !node.awaits_expiry(body, arrived_ms) {
+                return true;
+            }
+            if now < pending.deadline && self.may_defer() {
+                let next = applied.index.next();
+                let request =
+                    DeferredRequest::until_applied(pending.partition, body.clone(), next, pending.deadline);
+                self.deferred.insert(*id, request);
+            } else if let Some(pending) = self.pending.remove(id) {
+                pending.reply_slot.reply(if body.needs_leader() {
+                    Refusal::NotServing
+                } else {
+                    Refusal::NotCaughtUp { applied }
+                });
+            }
+            false
+        });
+    }
+
+    fn may_defer(&self) -> bool {
+        self.deferred.len() < bounds::DEFERRED_MAX / self.workers
+    }
+
     /// Takes a request out to give it `reply`. `None` if it is deferred instead: it may wait for a better reply.
     pub(super) fn answer(&mut self, id: RequestId, reply: &Reply, driver: &Driver) -> Option<PendingRequest> {
+        let may_defer = self.may_defer();
         let pending = self.pending.get_mut(&id).expect("each request gets one reply");
         let is_early = match reply {
             // A learner answers no reads, however far it gets.
@@ -114,7 +151,7 @@ impl Requests {
             _ => false,
         };
         if is_early
-            && self.deferred.len() < bounds::DEFERRED_MAX / self.workers
+            && may_defer
             && let Some(deferrable) = &pending.deferrable
         {
             pending.was_deferred = true;

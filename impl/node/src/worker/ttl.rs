@@ -1,12 +1,12 @@
 //! The node's clock, for keys with a TTL: it stamps writes that give one, and lets keys expire.
 //!
-//! The protocol asks for the time only while this node leads a partition with a deadline, so other nodes do
-//! not pay for it. It is the time of the cluster, so a wrong clock on this machine changes nothing.
+//! The clock is read only for partitions that have a deadline. It shows the time of the cluster, so a wrong clock
+//! on this machine changes nothing.
 
 use super::Worker;
 use crate::error::ServeError;
 use katakv_common::clock::Clock;
-use katakv_core::{Index, Input, Log, Op, Partition, Refusal, RequestBody, Role, Store};
+use katakv_core::{Index, Input, Log, Op, Partition, Refusal, Request, RequestBody, Role, Store};
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -53,6 +53,16 @@ impl Worker {
         for partition in self.driver.partitions() {
             let count = self.driver.node(partition).store().deadlines().len() as u32;
             self.health.ttl_keys[usize::from(partition.0)].store(count, Ordering::Relaxed);
+        }
+    }
+
+    /// Keeps the requests in `batch` from reading or extending a key whose deadline has passed. A full disk takes no
+    /// expiry, so then they go on: an operator has to scan and delete keys to make room.
+    pub(super) fn withhold_overdue_keys(&mut self, partition: Partition, batch: &mut Vec<Request>) {
+        let node = self.driver.node(partition);
+        if !node.store().deadlines().is_empty() && !self.disk_space.is_full() {
+            let now_ms = self.health.clock.now().earliest_ms;
+            self.requests.defer_until_expiry(batch, node, now_ms);
         }
     }
 

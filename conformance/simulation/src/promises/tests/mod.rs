@@ -41,7 +41,7 @@ once | 1 extend a; e1:3 2, 1 extend b; e1:4 4 | 2 stale b; e1:4 at e1:4 | 2 stal
 quarantine | 1 put a leader e1:3, 9 fate e1:3 truncated | 0 quarantine | 0 quarantine e1:3
 TTL | 1 ttl a e1:3 | 2 stale - at e1:5 | wait, 2 stale - at e1:5
 TTL | 1 ttl a e1:3, wait, wait, wait | 2 linearizable a e1:3 at e1:5 | 2 stale a e1:3 at e1:5
-TTL | 1 ttl a e1:3, wait, wait, wait | 2 linearizable a e1:3 at e1:5 | 2 linearizable a e1:3 at e2:5
+TTL | 1 ttl a e1:3, wait, wait, wait | 2 linearizable a e1:3 at e2:5 | 2 linearizable - at e2:5
 scan | 1 put a quorum e1:3, 1 beside b e1:4 | 2 page l=b@e1:4 k=a@e1:3 at e1:4 | 2 page k=a@e1:3 l=b@e1:4 at e1:4
 recovers | | 0 put a quorum unavailable | 1 put a quorum unavailable
 committed | 1 put a quorum e1:3 | 1 get LOST e1:3 | 1 get a e1:3 at e1:3

@@ -145,3 +145,44 @@ async fn an_acknowledged_key_with_a_ttl_counts_before_it_is_applied() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn nobody_reads_or_extends_a_key_in_the_backlog_of_expiries() {
+    const DAY_MS: u64 = 86_400_000;
+    let mut single = SingleWorker::leading_with(|config| config.limits.expired_max = 1).await;
+    let neighbour = Bytes::from(format!("{{{}}}", key(P)));
+    for (key, days) in [(neighbour.clone(), 1), (key(P), 2)] {
+        let ttl = Duration::from_millis(days * DAY_MS);
+        single
+            .write(katakv_client::client::put_with_ttl(key, "7".into(), ttl))
+            .await;
+    }
+    let clock = &single.worker.health.clock;
+    for peer in FOLLOWERS {
+        clock.hear(peer, clock.steady_ms(), katakv_platform::unix_ms() + 9 * DAY_MS);
+    }
+    let (event, mut early) = request(P, read(P, EntryId::ZERO));
+    single.iterate([event]);
+    advance(Duration::from_secs(1)).await;
+    single.hear_from(P, &FOLLOWERS);
+    single.sync(P).await;
+    assert!(
+        matches!(reply(&mut early), Some(Reply::Refused(_))),
+        "its time is up"
+    );
+
+    let (get, mut got) = request(P, read(P, EntryId::ZERO));
+    let (add, mut added) = request(P, write(Op::Increment { key: key(P), by: 1 }));
+    let (other, mut served) = request(P, RequestBody::StaleRead { key: neighbour });
+    single.iterate([get, add, other]);
+    assert!(matches!(
+        reply(&mut served),
+        Some(Reply::StaleValue { value: None, .. })
+    ));
+    assert_eq!(reply(&mut got), None);
+    single.acknowledge(P, &FOLLOWERS).await;
+    assert!(matches!(reply(&mut got), Some(Reply::Value { value: None, .. })));
+    single.acknowledge(P, &FOLLOWERS).await;
+    let from_zero = katakv_core::Outcome::Incremented { value: 1 };
+    assert!(matches!(reply(&mut added), Some(Reply::Written { outcome, .. }) if outcome == from_zero));
+}
