@@ -56,6 +56,8 @@ pub struct Cluster {
     pub(super) detours: Arc<Detours>,
     /// How long session reads take at each node, and whose turn it is.
     pub(super) spread: Arc<parking_lot::Mutex<Spread>>,
+    /// The same for the pages of scans, which take too long to be compared with reads of one key.
+    pub(super) scan_spread: Arc<parking_lot::Mutex<Spread>>,
 }
 
 /// Whose access token goes with the requests.
@@ -91,6 +93,7 @@ impl Cluster {
             avoided: Arc::default(),
             detours: Arc::default(),
             spread: Arc::default(),
+            scan_spread: Arc::default(),
         }
     }
 

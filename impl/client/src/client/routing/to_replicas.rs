@@ -9,6 +9,7 @@
 
 use super::avoided::Standing;
 use super::cluster::Cluster;
+use super::spread::Spread;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::{Backoff, SILENCE};
 use katakv_common::read_preference::ReadPreference;
@@ -69,10 +70,8 @@ impl Cluster {
                 let began = Instant::now();
                 let result = self.ask(node, partition, body, wait_ms, attempt).await;
                 // Other failures say nothing about latency: a dead node refuses faster than any other answers.
-                if let RequestBody::Read { .. } = body
-                    && let Ok(_) | Err(AttemptError::Refused(Refusal::NotCaughtUp { .. })) = result
-                {
-                    self.spread.lock().record(node, began, Instant::now());
+                if is_read && let Ok(_) | Err(AttemptError::Refused(Refusal::NotCaughtUp { .. })) = result {
+                    self.spread_of(body).lock().record(node, began, Instant::now());
                 }
                 self.observe_read(node, partition, result.as_ref().err());
                 self.avoided.note(node, result.as_ref().err());
@@ -132,10 +131,17 @@ impl Cluster {
             return order(replicas, first, leader);
         }
         // Stale reads have no session that keeps them from going back in time, so they do not take turns.
-        let takes_turns = matches!(body, RequestBody::Read { .. });
-        self.spread
+        let takes_turns = body.seen().is_some();
+        self.spread_of(body)
             .lock()
             .order(replicas, leader, takes_turns, Instant::now())
+    }
+
+    fn spread_of(&self, body: &RequestBody) -> &Mutex<Spread> {
+        match body {
+            RequestBody::Scan { .. } => &self.scan_spread,
+            _ => &self.spread,
+        }
     }
 }
 
