@@ -86,7 +86,10 @@ impl From<Error> for CliError {
             ),
             Error::OutcomeUnknown { .. } => (Code::OutcomeUnknown, "Read the key before you write it again."),
             Error::PermissionDenied { .. } => (Code::Denied, "Name other credentials with --credentials."),
-            Error::WrongCluster(_) => (Code::Failed, "Check the addresses."),
+            Error::WrongCluster(_) => (
+                Code::Failed,
+                "Check the addresses. After a restore, start a new session.",
+            ),
             Error::NotANumber { .. } | Error::Overflow { .. } | Error::TooLong { .. } | Error::Invalid(_) => {
                 return CliError::failed(error);
             }

@@ -204,7 +204,7 @@ fn run(command: Command) -> Result<Code, CliError> {
         Command::Import(args) => block_on(1, import::run(args)),
         Command::AwaitLevel(args) => block_on(1, await_level::run(args)),
         Command::Fate(args) => block_on(1, fate::run(args)),
-        Command::Session(command) => session::run(command),
+        Command::Session(command) => block_on(1, session::run(command)),
         Command::Status(args) => block_on(1, status::run(args)),
         Command::TransferLeadership(args) => block_on(1, transfer_leadership::run(args)),
         Command::Node(command) => block_on(1, layout::run_node(command)),

@@ -3,19 +3,21 @@
 use super::transport::{self, Attempt};
 use super::{ClientStep, Event};
 use crate::replay::real::Mismatch;
-use katakv_client::client::{Client, Error, Session};
+use katakv_client::client::{Client, Error, Session, any_key_in};
 use katakv_core::session::Token;
 use katakv_core::{Bytes, EntryId, LostRange, NodeId, Op, Outcome, Partition, Refusal, Reply, RequestBody};
 use katakv_model_lib::MEMBERS;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinHandle;
 
+type Returned = Result<Option<Reply>, Error>;
+
 /// What the real client and its router do next.
 enum Activity {
     /// The router sends a request to a node.
     Sends(Attempt),
-    /// The operation returns. Its result is converted to a `Reply`, for comparison with the model's.
-    Returns(Result<Reply, Error>),
+    /// The operation returns. Its result is converted to a `Reply`, for comparison with the model's. A merge has none.
+    Returns(Returned),
 }
 
 pub(super) struct Application {
@@ -29,13 +31,15 @@ pub(super) struct Application {
     /// The session's writes that the last operation has reported as lost, if any.
     lost: Option<LostRange>,
     /// The operation in progress, which hands back the session when it ends.
-    operation: Option<JoinHandle<(Session, Result<Reply, Error>)>>,
+    operation: Option<JoinHandle<(Session, Returned)>>,
     attempts: UnboundedReceiver<Attempt>,
     /// The real request that matches the last request of the model's client, and still waits for its reply.
     in_flight: Option<Attempt>,
     /// A request that the real client has sent ahead of the model. The real client continues right after a
     /// reply, while the model's client does so in a later step.
     ahead: Option<Attempt>,
+    /// Whether the operation in progress is a merge.
+    is_merging: bool,
 }
 
 impl Application {
@@ -56,6 +60,7 @@ impl Application {
             attempts,
             in_flight: None,
             ahead: None,
+            is_merging: false,
         };
         for (taken, step) in steps.iter().enumerate() {
             let result = application.take(step, &steps[taken..]).await;
@@ -79,14 +84,24 @@ impl Application {
             }
             Event::Receives { from, reply, result } => {
                 self.redirect_to(*from).await?.reply(reply.clone());
-                self.expect_result(result.as_ref()).await?;
+                if self.is_merging {
+                    self.expect_merge(step.is_merging).await?;
+                } else {
+                    self.expect_result(result.as_ref()).await?;
+                }
             }
             Event::Merges(at) => {
                 self.cancel().await;
                 let mut other = Session::default();
                 other.record_write(self.partition(), *at);
-                // A merge that fails leaves the token as it is, in the model too.
-                let _ = self.session.merge(&other);
+                if step.is_merging {
+                    self.begin_merge(other);
+                    self.expect_merge(true).await?;
+                } else {
+                    // This fails only in a trace of 0.6.0, where the model's token stays as it is, too.
+                    let _ = self.session.merge(&other);
+                    self.is_merging = false;
+                }
             }
         }
         self.compare_token(step.token)
@@ -105,8 +120,30 @@ impl Application {
                 Err(Error::Lost { range, .. }) => Ok(Reply::Lost(range)),
                 result => result,
             };
-            (session, result)
+            (session, result.map(Some))
         }));
+    }
+
+    /// Starts to merge `other` into the session.
+    fn begin_merge(&mut self, other: Session) {
+        let client = self.client.clone();
+        let mut session = self.session.clone();
+        self.operation = Some(tokio::spawn(async move {
+            let result = client.merge(&mut session, &other).await;
+            (session, result.map(|_| None))
+        }));
+    }
+
+    /// Checks that the real merge asks a replica if and only if the model's merge is still in progress.
+    async fn expect_merge(&mut self, is_merging: bool) -> Result<(), Mismatch> {
+        self.is_merging = is_merging;
+        if is_merging {
+            return self.expect_result(None).await;
+        }
+        match self.next_activity().await {
+            Activity::Returns(Ok(None)) => Ok(()),
+            other => Err(self.differs("ends its merge".to_owned(), &other)),
+        }
     }
 
     /// Runs the client and the router until they send a request or the operation returns. The operation's
@@ -176,7 +213,7 @@ impl Application {
                 self.cancel().await;
             }
             (Some(Reply::Written { outcome, .. }), Activity::Returns(Err(_))) if !outcome.is_done() => {}
-            (Some(expected), Activity::Returns(Ok(result))) if *expected == result => {
+            (Some(expected), Activity::Returns(Ok(Some(result)))) if *expected == result => {
                 if let Reply::Lost(range) = result {
                     self.lost = Some(range);
                 }
@@ -223,7 +260,8 @@ impl Application {
                 attempt.partition,
                 attempt.node
             ),
-            Activity::Returns(Ok(result)) => format!("returns {result}"),
+            Activity::Returns(Ok(Some(result))) => format!("returns {result}"),
+            Activity::Returns(Ok(None)) => "ends its merge".to_owned(),
             Activity::Returns(Err(error)) => format!("fails: {error}"),
         };
         Mismatch::Effects {
@@ -241,6 +279,12 @@ impl Application {
     /// The model has only one partition.
     fn in_one_partition(&self, request: &RequestBody) -> RequestBody {
         let mut request = request.clone();
+        // A merge may read any key of the partition.
+        if self.is_merging
+            && let RequestBody::Read { key, .. } = &mut request
+        {
+            *key = any_key_in(self.partition());
+        }
         if let RequestBody::Write { op, .. } = &mut request
             && *op.key() != self.key
             && let Op::Put { key, .. }

@@ -42,6 +42,8 @@ struct ClientStep {
     event: Event,
     /// The session token of the model's client after the step.
     token: Token,
+    /// Whether the model's client is in the middle of a merge after the step.
+    is_merging: bool,
 }
 
 /// Replays what each client does on the model's path. Returns how many requests were compared, or the number
@@ -57,7 +59,12 @@ pub(super) fn replay(model: &ModelRun) -> Result<usize, (usize, Mismatch)> {
                 && let Some(event) = event(system, name, model.state_after(number - 1), &step.action, after)
             {
                 let token = client.token();
-                steps.push(ClientStep { number, event, token });
+                steps.push(ClientStep {
+                    number,
+                    event,
+                    token,
+                    is_merging: client.is_merging(),
+                });
             }
         }
         if !steps.is_empty() {

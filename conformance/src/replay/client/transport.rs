@@ -99,7 +99,8 @@ pub(super) async fn start() -> (Client, UnboundedReceiver<Attempt>) {
     };
     let bound = Router::bind(config).await.expect("the configuration is valid");
     tokio::spawn(bound.with_cluster_id(CLUSTER).run(pending()));
-    (Client::with_router(router.into(), options), attempts)
+    let client = Client::with_router(router.into(), options);
+    (client.with_cluster_id(CLUSTER), attempts)
 }
 
 /// Serves one of the router's connections to `node`.

@@ -1,7 +1,6 @@
 //! Keeps a session in a file between two commands. The file is replaced as a whole or not at all.
 //!
-//! If two commands use one file at the same time, the later one wins, and the file lacks what the other one
-//! saw. So give each concurrent client its own session.
+//! Commands that share a file hold its [`lock`] while they load it, merge their own session into it, and store it.
 
 use super::token::{VERSION, later_version};
 use super::{Session, TokenError};
@@ -9,6 +8,7 @@ use crate::text;
 use crate::wire::greeting::Release;
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Room for a token and comments.
@@ -82,6 +82,30 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
     })
 }
 
+/// Waits for an exclusive lock on the session file, which is created empty if it is missing. The lock ends when the
+/// result is dropped, or when [`store`] replaces the file.
+pub fn lock(path: &Path) -> Result<File, SessionFileError> {
+    let lock = || loop {
+        let file = match File::create_new(path) {
+            // NFS locks only a file that is open for writing. But a read-only file can be replaced, too.
+            Err(why) if why.kind() == io::ErrorKind::AlreadyExists => File::options()
+                .write(true)
+                .open(path)
+                .or_else(|_| File::open(path))?,
+            created => created?,
+        };
+        file.lock()?;
+        // The previous holder may have replaced the file. Then only a lock on the new file counts.
+        if file.metadata()?.ino() == fs::metadata(path)?.ino() {
+            return Ok(file);
+        }
+    };
+    lock().map_err(|why| SessionFileError::Write {
+        path: path.to_owned(),
+        why,
+    })
+}
+
 /// Replaces the session in `path`. The new file is on disk before it gets the name, so a crash leaves either
 /// the old session or the new one.
 pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
@@ -122,6 +146,25 @@ mod tests {
         store(&path, &session).unwrap();
         assert_eq!(load(&path).unwrap(), session);
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn under_the_lock_no_update_is_lost() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("session");
+        let index = || load(&path).unwrap().seen(Partition(0)).index;
+        let count = |_| {
+            let _lock = lock(&path).unwrap();
+            let mut session = Session::default();
+            session.record_read(Partition(0), EntryId::new(Epoch(1), index().next()));
+            store(&path, &session).unwrap();
+        };
+        std::thread::scope(|scope| {
+            for _ in 0..4 {
+                scope.spawn(|| (0..10).for_each(count));
+            }
+        });
+        assert_eq!(index(), Index(40));
     }
 
     #[test]

@@ -9,8 +9,8 @@ pub enum MergeError {
     /// They belong to different clusters.
     #[error(transparent)]
     WrongCluster(#[from] WrongCluster),
-    /// They have seen more than two epochs of a partition, and no read has shown which writes survived. Read
-    /// a key of the partition under each session, which resolves the doubts. Then merge again.
+    /// They have seen more than two epochs of a partition, and no read has shown which writes survived.
+    /// Use `Client::merge`, which asks a replica.
     #[error(
         "together the sessions have seen more than two epochs of {partition}, and some of it may be lost. Read \
          a key of {partition} under each of them, then merge again"

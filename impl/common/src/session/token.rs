@@ -5,12 +5,14 @@
 //! colon. The checksum is for people who copy tokens: without its end, a token would often be a valid one
 //! that has seen less.
 //!
-//! Each session has exactly one text, and only that text is accepted.
+//! Each session has exactly one text, and only that text is accepted. The Redis port parses and prints a token
+//! for each request that has one, so both take a single pass.
 
 use super::Session;
+use crate::wire::ClusterId;
 use katakv_core::session::Token;
-use katakv_core::{EntryId, Epoch, Index, Partition};
-use std::fmt;
+use katakv_core::{EntryId, Epoch, Index};
+use std::fmt::{self, Write};
 use std::str::FromStr;
 
 /// The longest text of a token.
@@ -47,26 +49,38 @@ pub enum TokenError {
 
 impl fmt::Display for Session {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cluster = self.cluster.map_or("-".to_owned(), |cluster| cluster.to_string());
-        let mut text = format!("{VERSION}:{cluster}:");
-        let mut separator = "";
-        for (partition, seen) in Partition::all().zip(&self.seen) {
+        let mut text = String::with_capacity(TOKEN_BYTES_MAX / 4);
+        match self.cluster {
+            Some(cluster) => write!(text, "{VERSION}:{cluster}:")?,
+            None => write!(text, "{VERSION}:-:")?,
+        }
+        let mut push = |prefix: &str, number: u64| {
+            text.push_str(prefix);
+            push_decimal(&mut text, number);
+        };
+        let mut prefix = "p";
+        for (partition, seen) in (0..).zip(&self.seen) {
             if seen.newest == EntryId::ZERO {
                 continue;
             }
-            let EntryId { epoch, index } = seen.newest;
-            text.push_str(&format!("{separator}{partition}={epoch}.{index}"));
-            if let Some(EntryId { epoch, index }) = seen.in_doubt {
-                text.push_str(&format!("~{epoch}.{index}"));
+            push(prefix, partition);
+            push("=e", seen.newest.epoch.0);
+            push(".", seen.newest.index.0);
+            if let Some(in_doubt) = seen.in_doubt {
+                push("~e", in_doubt.epoch.0);
+                push(".", in_doubt.index.0);
             }
-            separator = ",";
+            prefix = ",p";
         }
-        f.write_str(&with_checksum(&text))
+        write!(f, "{text}:{:08x}", crc32c::crc32c(text.as_bytes()))
     }
 }
 
-fn with_checksum(text: &str) -> String {
-    format!("{text}:{:08x}", crc32c::crc32c(text.as_bytes()))
+fn push_decimal(text: &mut String, number: u64) {
+    if number >= 10 {
+        push_decimal(text, number / 10);
+    }
+    text.push(char::from(b'0' + (number % 10) as u8));
 }
 
 impl FromStr for Session {
@@ -76,56 +90,92 @@ impl FromStr for Session {
         if text.len() > TOKEN_BYTES_MAX {
             return Err(TokenError::TooLong { bytes: text.len() });
         }
-        let (covered, _) = text.rsplit_once(':').ok_or(TokenError::UnknownVersion)?;
-        if text.split(':').next() != Some(VERSION) {
+        let Some([b':', ..]) = text.as_bytes().strip_prefix(VERSION.as_bytes()) else {
             return Err(TokenError::UnknownVersion);
+        };
+        match text.as_bytes().split_last_chunk::<9>() {
+            Some((covered, [b':', sum @ ..])) if hexadecimal(sum) == Some(crc32c::crc32c(covered).into()) => {
+                let fields = covered.get(VERSION.len() + 1..);
+                fields.and_then(parse).ok_or(TokenError::Malformed)
+            }
+            _ => Err(TokenError::Checksum),
         }
-        if text != with_checksum(covered) {
-            return Err(TokenError::Checksum);
-        }
-        // The comparison rejects signs, leading zeros, and partitions that are repeated or out of order.
-        let session = parse(covered).filter(|session| session.to_string() == text);
-        session.ok_or(TokenError::Malformed)
     }
 }
 
-fn parse(text: &str) -> Option<Session> {
-    let [_, cluster, positions] = text.split(':').collect::<Vec<_>>()[..] else {
-        return None;
-    };
+/// Parses the cluster and the positions.
+fn parse(mut text: &[u8]) -> Option<Session> {
+    let text = &mut text;
     let mut session = Session::default();
-    if cluster != "-" {
-        session.cluster = Some(cluster.parse().ok()?);
+    if skip(text, b'-').is_none() {
+        session.cluster = Some(ClusterId(hexadecimal(text.split_off(..16)?)?));
     }
-    for item in positions.split(',').filter(|item| !item.is_empty()) {
-        let (partition, seen) = item.strip_prefix('p')?.split_once('=')?;
-        let (newest, in_doubt) = match seen.split_once('~') {
-            Some((newest, in_doubt)) => (position(newest)?, Some(position(in_doubt)?)),
-            None => (position(seen)?, None),
+    skip(text, b':')?;
+    let mut previous = None;
+    while !text.is_empty() {
+        if previous.is_some() {
+            skip(text, b',')?;
+        }
+        let partition = usize::try_from(number_after(text, b'p')?).ok()?;
+        skip(text, b'=')?;
+        let newest = position(text)?;
+        let in_doubt = match skip(text, b'~') {
+            Some(()) => Some(position(text).filter(|at| at.epoch < newest.epoch)?),
+            None => None,
         };
-        if in_doubt.is_some_and(|in_doubt| in_doubt.epoch >= newest.epoch) {
+        if previous.replace(partition) >= Some(partition) {
             return None;
         }
-        *session.seen.get_mut(partition.parse::<usize>().ok()?)? = Token::new(newest, in_doubt);
+        *session.seen.get_mut(partition)? = Token::new(newest, in_doubt);
     }
     Some(session)
 }
 
-/// Parses `e2.17`, if a cluster can reach that position.
-fn position(text: &str) -> Option<EntryId> {
-    let (epoch, index) = text.strip_prefix('e')?.split_once('.')?;
-    let (epoch, index) = (Epoch(epoch.parse().ok()?), Index(index.parse().ok()?));
-    let epochs = Epoch(1)..=Epoch::LIMIT;
-    let indexes = Index(1)..=Index::LIMIT;
-    (epochs.contains(&epoch) && indexes.contains(&index)).then(|| EntryId::new(epoch, index))
+/// Takes `e2.17` from the start of `text`, if a cluster can reach that position.
+fn position(text: &mut &[u8]) -> Option<EntryId> {
+    let epoch = number_after(text, b'e').filter(|epoch| (1..=Epoch::LIMIT.0).contains(epoch))?;
+    let index = number_after(text, b'.').filter(|index| (1..=Index::LIMIT.0).contains(index))?;
+    Some(EntryId::new(Epoch(epoch), Index(index)))
+}
+
+/// Takes `sign` and a decimal number without leading zeros from the start of `text`.
+fn number_after(text: &mut &[u8], sign: u8) -> Option<u64> {
+    skip(text, sign)?;
+    if skip(text, b'0').is_some() {
+        return Some(0);
+    }
+    let mut number = 0_u64;
+    while let [digit @ b'0'..=b'9', rest @ ..] = text {
+        number = number.checked_mul(10)?.checked_add((digit - b'0').into())?;
+        *text = rest;
+    }
+    (number > 0).then_some(number)
+}
+
+fn skip(text: &mut &[u8], sign: u8) -> Option<()> {
+    let [first, rest @ ..] = *text else { return None };
+    (*first == sign).then(|| *text = rest)
+}
+
+/// Up to 16 digits, in lower case.
+fn hexadecimal(digits: &[u8]) -> Option<u64> {
+    digits.iter().try_fold(0, |number, digit| match digit {
+        b'0'..=b'9' => Some(number << 4 | u64::from(digit - b'0')),
+        b'a'..=b'f' => Some(number << 4 | u64::from(digit - b'a' + 10)),
+        _ => None,
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::ClusterId;
+    use katakv_core::Partition;
     use rand::rngs::StdRng;
     use rand::{Rng, SeedableRng};
+
+    fn with_checksum(text: &str) -> String {
+        format!("{text}:{:08x}", crc32c::crc32c(text.as_bytes()))
+    }
 
     fn random_session(rng: &mut StdRng) -> Session {
         let mut session = Session::default();
@@ -206,6 +256,10 @@ mod tests {
             "p1=e1.1,p1=e1.2",
             "p2=e1.1,p1=e1.2",
             "p1=e1.01",
+            "p01=e1.1",
+            "p=e1.1",
+            "p1=e1.1,",
+            "p1=e1.1p2=e1.1",
             "p1=e+1.1",
             "p1=e0.1",
             "p1=e1.2~e1.1",

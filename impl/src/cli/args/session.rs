@@ -2,13 +2,15 @@
 
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_common::session::{self, Session};
-use std::path::PathBuf;
+use katakv_client::client::Client;
+use katakv_common::session::{self, MergeError, Session};
+use katakv_core::{LostRange, Partition};
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Session")]
 pub(crate) struct SessionArgs {
-    /// Keep the session token in FILE; a missing or empty file starts a new session
+    /// Keep the session token in FILE, which parallel commands may share; a missing or empty file starts a new session
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
     session: Option<PathBuf>,
 
@@ -29,6 +31,7 @@ impl SessionArgs {
     /// cannot be stored, the result is printed all the same: an acknowledged write must not go unreported.
     pub(crate) async fn run<T>(
         &self,
+        client: &Client,
         mut operation: impl AsyncFnMut(&mut Session) -> Result<T, CliError>,
         print: impl FnOnce(T, &Session) -> Result<Code, CliError>,
     ) -> Result<Code, CliError> {
@@ -49,10 +52,12 @@ impl SessionArgs {
             && !path.exists()
         {
             // If it cannot be stored, nothing should happen.
-            session::store(path, &before)?;
+            let _lock = session::lock(path)?;
+            session::store(path, &session::load(path)?)?;
         }
         let mut session = before.clone();
         let mut result = operation(&mut session).await;
+        let mut forgotten = Vec::new();
         while self.forget_lost
             && let Err(error) = &result
             && let Some((partition, range)) = error.lost
@@ -63,22 +68,74 @@ impl SessionArgs {
                 // The session has not seen these entries, so another attempt would fail in the same way.
                 break;
             }
+            forgotten.push((partition, range));
             print::note(format_args!("LOST: going on without {range} of {partition}"));
             result = operation(&mut session).await;
         }
         let stored = match &self.session {
-            Some(path) if session != before => session::store(path, &session),
+            Some(path) if session != before => update_file(client, path, &before, &session, &forgotten).await,
             _ => Ok(()),
         };
         if let (Err(_), Err(error)) = (&result, &stored) {
-            print::note(error);
+            print::note(&error.message);
         }
         if result.is_err() && self.token.is_some() && session != before {
             // With a file it would be stored.
             print::note(format_args!("token {session}"));
         }
         let code = print(result?, &session)?;
-        stored.map_err(|error| CliError::new(Code::NotReported, error))?;
+        stored.map_err(|error| CliError::new(Code::NotReported, error.message))?;
         Ok(code)
+    }
+}
+
+/// Stores the `session` of a command that found `before` in the file, and keeps what parallel commands have stored since.
+async fn update_file(
+    client: &Client,
+    path: &Path,
+    before: &Session,
+    session: &Session,
+    forgotten: &[(Partition, LostRange)],
+) -> Result<(), CliError> {
+    let _lock = session::lock(path)?;
+    let mut stored = session::load(path)?;
+    let mut own = session.clone();
+    for (partition, range) in forgotten {
+        stored.forget(*partition, range);
+    }
+    // If only one side has changed a partition, the other must not bring back a resolved or forgotten position.
+    for partition in Partition::all() {
+        if stored.token(partition) == before.token(partition) {
+            stored.take_over(partition, &own);
+        } else if own.token(partition) == before.token(partition) {
+            own.take_over(partition, &stored);
+        }
+    }
+    let merged = merge(&mut stored, &own, || Ok(client.clone())).await;
+    merged.map_err(|CliError { message, .. }| {
+        CliError::failed(format!(
+            "session file {}: cannot be merged: {message}\nAdd the token {session} with `katakv session merge`.",
+            path.display()
+        ))
+    })?;
+    Ok(session::store(path, &stored)?)
+}
+
+/// Merges `other` into `session`. Asks the sessions' cluster only if their positions do not fit into one token.
+pub(crate) async fn merge(
+    session: &mut Session,
+    other: &Session,
+    client: impl FnOnce() -> Result<Client, CliError>,
+) -> Result<(), CliError> {
+    match session.merge(other) {
+        Err(MergeError::InDoubt { .. }) if session.cluster().or(other.cluster()).is_some() => {
+            for (partition, range) in client()?.merge(session, other).await? {
+                print::note(format_args!(
+                    "LOST: {range} of {partition}. The next read reports an earlier loss, too"
+                ));
+            }
+            Ok(())
+        }
+        merged => merged.map_err(CliError::failed),
     }
 }

@@ -68,7 +68,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         let token = session.to_string();
         print(&args, found, format!("token {token}"), json!({ "token": token }))
     };
-    args.read.session.run(get, print).await
+    args.read.session.run(&client, get, print).await
 }
 
 /// Prints what was found. What else is known is in `note`, as text, and in `json`.

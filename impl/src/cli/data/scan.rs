@@ -72,7 +72,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         print::note(format_args!("token {session}"));
         Ok(Code::Ok)
     };
-    session.run(scan, print).await
+    session.run(&client, scan, print).await
 }
 
 /// The error after what was printed: the next scan need not print it again.

@@ -1,5 +1,7 @@
 //! `session merge`: combines what several clients have seen.
 
+use crate::cli::args::session::merge;
+use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_common::session::{self, Session};
@@ -14,7 +16,8 @@ pub(crate) enum Command {
 /// Combine what several clients have seen
 ///
 /// Prints one token. A read with it includes every write that any of the clients saw acknowledged, or reports
-/// LOST. A service can pass such a token on to the next one. Needs no cluster.
+/// LOST. A service can pass such a token on to the next one. The cluster is asked only if the tokens name more
+/// than two epochs of a partition.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -27,12 +30,17 @@ pub(crate) struct MergeArgs {
     /// Store the combined session in FILE, too
     #[arg(long, value_name = "FILE")]
     into: Option<PathBuf>,
+    #[command(flatten)]
+    target: Target,
 }
 
-pub(crate) fn run(Command::Merge(args): Command) -> Result<Code, CliError> {
+pub(crate) async fn run(Command::Merge(args): Command) -> Result<Code, CliError> {
+    // The output may be one of the inputs, which a parallel command must not change meanwhile.
+    let existing = args.into.as_deref().filter(|path| path.exists());
+    let _lock = existing.map(session::lock).transpose()?;
     let mut merged = Session::default();
     for text in &args.sessions {
-        merged.merge(&read(text)?).map_err(CliError::failed)?;
+        merge(&mut merged, &read(text)?, || args.target.client(None)).await?;
     }
     if let Some(path) = &args.into {
         session::store(path, &merged)?;

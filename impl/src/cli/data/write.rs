@@ -197,7 +197,7 @@ impl WriteArgs {
                 None => print::result(details),
             }
         };
-        self.session.run(send, print).await
+        self.session.run(&client, send, print).await
     }
 }
 

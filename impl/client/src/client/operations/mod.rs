@@ -1,13 +1,14 @@
 //! The operations of a client. Each makes one request, and says what the reply means to the caller's session.
 //!
 //! - `read.rs`: reads of one key, and questions about a write; `scan.rs` and `cursor.rs`: pages of many keys;
-//! - `confirm.rs`: finds out which writes of a session are lost;
+//! - `confirm.rs`: finds out which writes of a session are lost; `merge.rs` combines two sessions;
 //! - `keys.rs`: puts keys into one partition, for transactions;
 //! - `write.rs`: writes; `write_ids.rs` numbers them, so that sending one again is harmless.
 
 mod confirm;
 pub(crate) mod cursor;
 pub(crate) mod keys;
+mod merge;
 pub(crate) mod read;
 pub(crate) mod scan;
 pub(crate) mod write;

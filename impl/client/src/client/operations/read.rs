@@ -216,7 +216,7 @@ impl Client {
         body: impl Fn(&Read, &Token) -> RequestBody,
     ) -> Result<(Next, Response), Error> {
         let body = body(read, &session.token(partition));
-        let response = self.request(None, partition, &body).await?;
+        let response = self.request(session.cluster(), partition, &body).await?;
         session.bind_cluster(response.cluster)?;
         match read.receive(session.token_mut(partition), &response.reply) {
             next @ (Next::Request | Next::Return | Next::ReturnFirst) => Ok((next, response)),

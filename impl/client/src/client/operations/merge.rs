@@ -1,0 +1,65 @@
+//! Merges sessions of any epochs. [`Merge`] decides, and this file does the IO.
+
+use super::keys::any_key_in;
+use super::{Client, Route};
+use katakv_common::session::Session;
+use katakv_common::wire::Error;
+use katakv_core::session::Merge;
+use katakv_core::{EntryId, LostRange, Partition, RequestBody};
+
+impl Client {
+    /// Adds to `session` what `other` has seen. Unlike [`Session::merge`], this works for any number of epochs: if
+    /// the positions of a partition do not fit into one token, a replica says which of them are committed.
+    ///
+    /// If either session has lost a write, the next read of that partition fails with [`Error::Lost`]. A token has
+    /// room for only one such loss of an earlier epoch. Any further ones are returned here, and never again.
+    ///
+    /// # Errors
+    /// [`Error::WrongCluster`] if a session is of another cluster, and [`Error::Unavailable`] if no replica
+    /// answered in time. After an error, `session` is unchanged.
+    pub async fn merge(
+        &self,
+        session: &mut Session,
+        other: &Session,
+    ) -> Result<Vec<(Partition, LostRange)>, Error> {
+        let mut merged = other.clone();
+        if let Some(cluster) = session.cluster() {
+            merged.bind_cluster(cluster)?;
+        }
+        self.check_cluster(&merged).await?;
+        let mut lost = Vec::new();
+        for partition in Partition::all() {
+            let mut merge = Merge::new(&session.token(partition), &other.token(partition));
+            let (token, left_out) = loop {
+                if let Some(result) = merge.result() {
+                    break result;
+                }
+                let body = merge.request(any_key_in(partition));
+                merge.receive(&self.request(merged.cluster(), partition, &body).await?.reply);
+            };
+            *merged.token_mut(partition) = token;
+            lost.extend(left_out.into_iter().map(|range| (partition, range)));
+        }
+        *session = merged;
+        Ok(lost)
+    }
+
+    /// Fails if `session` is of another cluster. That takes a request unless the client knows its cluster's id.
+    #[doc(hidden)]
+    pub async fn check_cluster(&self, session: &Session) -> Result<(), Error> {
+        let cluster = session.cluster();
+        match &self.route {
+            Route::Nodes(nodes) => nodes.expect(cluster).await,
+            Route::Router(router) if cluster.is_none() || cluster == router.cluster => Ok(()),
+            Route::Router(_) => {
+                // The router checks the cluster of every request, and any replica answers this one.
+                let body = RequestBody::Fate { at: EntryId::ZERO };
+                let (partition, _) = session
+                    .positions()
+                    .next()
+                    .unwrap_or((Partition(0), EntryId::ZERO));
+                Box::pin(self.request(cluster, partition, &body)).await.map(drop)
+            }
+        }
+    }
+}
