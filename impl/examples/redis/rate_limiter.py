@@ -23,15 +23,18 @@ def may_go_on(store, user, now):
     return count <= LIMIT
 
 
-def read(store, key):
-    """Reads a key. If a failover has lost something that this connection had seen, the store says so once."""
-    try:
-        return store.get(key)
-    except redis.ResponseError as error:
-        if not str(error).startswith("LOST"):
-            raise
-        print(f"a write is lost: {error}")
-        return None
+def execute(store: redis.Redis, token: str, *command: str) -> tuple[object, str]:
+    """Executes a command in a user's session, on any connection of the pool. Returns the reply and the new token.
+
+    If a failover has lost one of the user's writes, the store says so once, and the new token goes on without it.
+    """
+    reply, token = store.execute_command("KATAKV", "WITH", token, *command)
+    if isinstance(reply, redis.RedisError):
+        if not str(reply).startswith("LOST"):
+            raise reply
+        print(f"a write is lost: {reply}")
+        return None, token
+    return reply, token
 
 
 def main():
@@ -47,9 +50,11 @@ def main():
     assert may_go_on(store, user, now + SECONDS), "the next minute begins at zero"
 
     store.execute_command("KATAKV", "LEVEL", "leader")
-    store.set("greeting", "hello")
-    while read(store, "greeting") is None:
-        store.set("greeting", "hello")
+    cookie = ""
+    greeting = None
+    while greeting != user:
+        _, cookie = execute(store, cookie, "SET", "greeting", user)
+        greeting, cookie = execute(store, cookie, "GET", "greeting")
 
 
 if __name__ == "__main__":

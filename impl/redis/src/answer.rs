@@ -68,11 +68,16 @@ impl Answer {
             }
     }
 
-    /// Whether it, or the answer to a command of its transaction, is an error that a timeout causes.
+    /// Whether it is or contains an error that a timeout causes.
     pub(super) fn may_be_timeout(&self) -> bool {
+        self.has_failure(Failure::may_be_timeout)
+    }
+
+    /// Whether it is such an error, or a list with one, as the answers of `EXEC` and `KATAKV WITH` may be.
+    pub(super) fn has_failure(&self, is_such: fn(&Failure) -> bool) -> bool {
         match self {
-            Answer::Failed(failure) => failure.may_be_timeout(),
-            Answer::List(items) => items.iter().any(Answer::may_be_timeout),
+            Answer::Failed(failure) => is_such(failure),
+            Answer::List(items) => items.iter().any(|item| item.has_failure(is_such)),
             _ => false,
         }
     }

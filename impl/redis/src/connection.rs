@@ -4,6 +4,7 @@
 //! executed later: it fails at once after a timeout, and is dropped when the client turns out to have left.
 
 mod dispatch;
+mod with_token;
 
 use super::Gateway;
 use super::outbox::{self, Outbox};

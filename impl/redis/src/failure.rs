@@ -31,6 +31,18 @@ impl Failure {
         self.0.starts_with(DENIED)
     }
 
+    /// Whether it reports lost entries, which the session has forgotten by now.
+    pub(super) fn is_lost(&self) -> bool {
+        self.0.starts_with("LOST ")
+    }
+
+    /// One error for the failures of a command's parts. A loss is reported only once, so all losses are in it, first.
+    pub(super) fn of_parts(failures: Vec<Failure>) -> Option<Failure> {
+        let (lost, others): (Vec<_>, Vec<_>) = failures.into_iter().partition(Failure::is_lost);
+        let reported = lost.into_iter().chain(others.into_iter().next());
+        reported.reduce(|all, next| Failure(format!("{}. Also: {}", all.0, next.0)))
+    }
+
     /// Whether a command fails like this when its time is up.
     pub(super) fn may_be_timeout(&self) -> bool {
         [UNAVAILABLE, "UNKNOWN", "TRYAGAIN"]
@@ -67,8 +79,8 @@ impl From<Error> for Failure {
             Error::Lost { partition, range } => Failure::new(
                 "LOST",
                 format_args!(
-                    "a failover has truncated the entries {range} of {partition}, which this connection had \
-                     seen. Nothing was done now. The connection goes on without them: read again"
+                    "a failover has truncated the entries {range} of {partition}, which this session had \
+                     seen. Nothing was done now. The session goes on without them: read again"
                 ),
             ),
             Error::OutcomeUnknown { .. } => Failure::new("UNKNOWN", error),

@@ -28,6 +28,8 @@ const WORDS_MAX: usize = 125_000;
 const PART_WORDS: usize = FRAME_PART_BYTES / WORD_OVERHEAD_BYTES;
 /// How long a request may be while the client has yet to authenticate.
 const UNAUTHENTICATED_BYTES_MAX: usize = 16 << 10;
+/// A request of this length is below every bound.
+const SMALL_BYTES_MAX: usize = 2 << 10;
 
 /// Why there is no request.
 #[derive(Debug)]
@@ -79,6 +81,11 @@ pub(super) async fn read(
     if reader.fill_buf().await?.is_empty() {
         return Ok(None);
     }
+    if let Some((words, bytes)) = buffered(reader.buffer()) {
+        reader.consume(bytes);
+        let memory = Vec::new();
+        return Ok(Some(Request { words, memory }));
+    }
     let request = wait::timeout(
         FRAME_TIMEOUT,
         pin!(read_begun(reader, must_authenticate, connection, capacity)),
@@ -112,6 +119,37 @@ pub(super) async fn read_together(
         }
         next = read(reader, false, connection, capacity).await;
     }
+}
+
+/// The words and the length of the first request, if it is small, valid and complete, as most are. Such a request needs
+/// no timeout and no budget. [`read_begun`] reads all others.
+fn buffered(buffer: &[u8]) -> Option<(Vec<Bytes>, usize)> {
+    let small = &buffer[..buffer.len().min(SMALL_BYTES_MAX)];
+    let [b'*', count @ b'1'..=b'9', b'\r', b'\n', rest @ ..] = small else {
+        return None;
+    };
+    let mut rest = rest;
+    let count = usize::from(count - b'0');
+    let mut words = Vec::with_capacity(count);
+    while words.len() < count {
+        let [b'$', b'0'..=b'9', ..] = rest else {
+            return None;
+        };
+        rest = &rest[1..];
+        let mut length = 0;
+        while let [digit @ b'0'..=b'9', after @ ..] = rest
+            && length < SMALL_BYTES_MAX
+        {
+            length = 10 * length + usize::from(digit - b'0');
+            rest = after;
+        }
+        let ([b'\r', b'\n', word @ .., b'\r', b'\n'], after) = rest.split_at_checked(length + 4)? else {
+            return None;
+        };
+        words.push(Bytes::from(word));
+        rest = after;
+    }
+    Some((words, small.len() - rest.len()))
 }
 
 async fn read_begun(

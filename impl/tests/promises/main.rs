@@ -12,6 +12,7 @@ mod probes;
 mod processes;
 mod recover;
 mod redis;
+mod sessions;
 mod timeouts;
 mod transfer;
 

@@ -2,6 +2,7 @@
 
 mod entries;
 mod limits;
+mod tokens;
 
 use crate::{key_in, settled, until, unused_address};
 use katakv::client::ClientOptions;

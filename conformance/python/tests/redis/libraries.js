@@ -54,6 +54,17 @@ const checks = {
     for await (const key of client.scanIterator({ MATCH: "scanned*" })) keys.add(key);
     assert.equal(keys.size, 100);
   },
+  // The web application of test_web.py, on one shared connection. It listens at the second port.
+  async web() {
+    const { execute } = require("../../../../impl/examples/redis/shopping_cart.js");
+    const store = new Redis(url(ports[0]));
+    const server = require("node:http").createServer(async (request, response) => {
+      const user = { cookie: request.headers.cookie };
+      const reply = await execute(store, user, ...request.url.slice(1).split("/")).catch(String);
+      response.setHeader("Set-Cookie", user.cookie).end(String(reply));
+    });
+    await require("node:events").once(server.listen(ports[1], "127.0.0.1"), "close");
+  },
   async "cluster of ioredis"() {
     await countForEver(new Redis.Cluster(ports.map(url)).on("error", () => {}), "ioredis");
   },

@@ -177,7 +177,7 @@ impl Connection {
     ///
     /// It asks a node if a command was denied, and otherwise from time to time: some commands need no node.
     pub(crate) async fn end_if_revoked(&mut self, answers: &[Answer]) {
-        let is_denied = |answer: &Answer| matches!(answer, Answer::Failed(failure) if failure.is_denied());
+        let is_denied = |answer: &Answer| answer.has_failure(Failure::is_denied);
         let is_due = |checked: Instant| checked.elapsed() >= TOKEN_CHECK_INTERVAL;
         if self.token_checked.is_some_and(is_due) || answers.iter().any(is_denied) {
             self.token_checked = self.token_checked.map(|_| Instant::now());

@@ -14,7 +14,7 @@ mod replication;
 mod scans;
 pub(crate) mod scripts;
 mod server;
-mod sessions;
+pub(crate) mod sessions;
 pub(crate) mod state;
 mod strings;
 pub(crate) mod topology;

@@ -79,6 +79,7 @@ fn describe(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
             Ok(Answer::List(names.collect()))
         }
         ("GETKEYS", call @ [_, ..]) => {
+            let call = super::sessions::split_token(call).map_or(call, |(_, inner)| inner);
             let keys = find(call)?.keys.among(call).cloned();
             let keys: Vec<Answer> = keys.map(Answer::Bytes).collect();
             match keys.is_empty() {
@@ -112,8 +113,8 @@ fn short(command: &Command) -> Answer {
     };
     // Categories of access, hints, specifications of keys, subcommands.
     let others = std::iter::repeat_n(Answer::List(Vec::new()), 4);
-    // Clients have to ask `GETKEYS` for those of a script.
-    let (keys, flags) = match command.is_script() {
+    // Clients have to ask `GETKEYS` for those of a script, and of `KATAKV WITH`.
+    let (keys, flags) = match command.is_script() || command.name == "KATAKV" {
         true => (Keys::NONE, vec![flag, "movablekeys"]),
         false => (command.keys, vec![flag]),
     };

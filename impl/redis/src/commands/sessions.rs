@@ -1,18 +1,19 @@
 //! What Redis has no words for: sessions, lost writes, levels.
 
-use super::{AnswerFuture, Command, Run, capitals, unknown_subcommand};
+use super::{Access, AnswerFuture, Command, Run, capitals, unknown_subcommand};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::failure::Failure;
 use crate::settings::{Reads, level_named};
-use katakv_client::client::{EntryId, Partition, Session};
+use katakv_client::client::{EntryId, Error, Partition, Session};
 use katakv_core::{Bytes, Fate};
 use std::str::FromStr;
 
 pub(super) const COMMANDS: &[Command] = &[Command {
     name: "KATAKV",
-    syntax: "TOKEN | SESSION token | CONFIRM | FATE partition entry | LEVEL [leader | quorum | all] | READS [leader | session] | PIPELINES [ordered | split]",
-    summary: "TOKEN: what this connection has seen. SESSION: goes on from such a token, of any connection. \
+    syntax: "WITH token command [argument ...] | TOKEN | SESSION token | CONFIRM | FATE partition entry | LEVEL [leader | quorum | all] | READS [leader | session] | PIPELINES [ordered | split]",
+    summary: "WITH: executes a command in the session of a token, and returns its reply and the new token. \
+              TOKEN: what this connection has seen. SESSION: goes on from such a token, of any connection. \
               CONFIRM: waits until the writes of the session are decided, and returns the lost ones. FATE: what \
               became of a write. LEVEL: when writes are acknowledged. READS: whether a read includes the writes of everybody, or those of this session. \
               PIPELINES: whether a pipeline keeps its order across partitions",
@@ -21,14 +22,33 @@ pub(super) const COMMANDS: &[Command] = &[Command {
     ..Command::BASE
 }];
 
+/// The token and the inner command, if these words are `KATAKV WITH`. The connection executes that form itself.
+pub(crate) fn split_token(words: &[Bytes]) -> Option<(&Bytes, &[Bytes])> {
+    let [name, with, token, inner @ ..] = words else {
+        return None;
+    };
+    let is_with = name.eq_ignore_ascii_case(b"KATAKV") && with.eq_ignore_ascii_case(b"WITH");
+    (is_with && !inner.is_empty()).then_some((token, inner))
+}
+
+/// Whether a command may follow `KATAKV WITH`. The others are about the connection or the server, and not a session.
+pub(crate) fn takes_token(command: &Command, words: &[Bytes]) -> bool {
+    match command.name {
+        "KATAKV" => matches!(capitals(&words[1]).as_str(), "TOKEN" | "SESSION" | "CONFIRM"),
+        "EXEC" => true,
+        _ => matches!(command.access, Access::Reads | Access::Writes),
+    }
+}
+
 fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         match (capitals(&words[1]).as_str(), &words[2..]) {
             ("TOKEN", []) => Ok(Answer::text(connection.session.to_string())),
             ("SESSION", [token]) => {
                 let token: Session = parse(token)?;
-                connection.session.merge(&token).map_err(Failure::error)?;
-                Ok(Answer::OK)
+                let lost = connection.client.merge(&mut connection.session, &token).await?;
+                let report = |(partition, range)| connection.failed(Error::Lost { partition, range });
+                Failure::of_parts(lost.into_iter().map(report).collect()).map_or(Ok(Answer::OK), Err)
             }
             ("CONFIRM", []) => confirm(connection).await,
             ("FATE", [partition, entry]) => {

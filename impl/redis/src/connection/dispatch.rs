@@ -3,7 +3,7 @@
 use super::Connection;
 use crate::answer::Answer;
 use crate::commands::keyspace::{Call, one_partition};
-use crate::commands::{self, Access, Command, Run};
+use crate::commands::{self, Access, Command, Run, sessions};
 use crate::failure::Failure;
 use crate::request::Request;
 use katakv_core::{Bytes, PARTITIONS};
@@ -19,6 +19,10 @@ impl Connection {
         while let Some(Request { mut words, memory }) = requests.pop_front() {
             if words.is_empty() {
                 continue;
+            }
+            if calls.is_empty() && sessions::split_token(&words).is_some() {
+                requests.push_front(Request { words, memory });
+                return self.answer_with_tokens(requests).await;
             }
             let mut command = self.find(&words);
             if command.as_ref().is_ok_and(|command| command.is_script()) {
@@ -101,7 +105,7 @@ impl Connection {
     }
 
     /// The transaction that is being queued will not be executed.
-    fn invalidate_transaction(&mut self) {
+    pub(super) fn invalidate_transaction(&mut self) {
         if let Some(queue) = &mut self.queue {
             queue.is_invalid = true;
         }

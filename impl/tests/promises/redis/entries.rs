@@ -75,7 +75,11 @@ async fn commands_that_share_an_entry_are_answered_as_if_each_had_its_own() {
             vec![done(), written(2, 9), Reply::Lost(lost(1, 7, 7))],
             "OK;PONG;OK;PONG;LOST",
         ),
-        (&format!("KATAKV SESSION {foreign};SET a 1"), vec![], "OK;ERR"),
+        (
+            &format!("KATAKV SESSION {foreign};SET a 1"),
+            vec![done()],
+            "ERR;OK",
+        ),
         (both, vec![value(1, 4), read(), read()], "[v v]"),
         (
             "KATAKV PIPELINES split;SET a 1;SET b 1;SET a 2",

@@ -103,8 +103,7 @@ impl Connection {
     pub(super) async fn execute_in_order(&mut self, calls: &[Call], within: Duration) -> Vec<Answer> {
         let (mut answers, began) = (Vec::with_capacity(calls.len()), Instant::now());
         while let left @ [next, ..] = &calls[answers.len()..] {
-            let reads_one = |call: &&Call| call.is_plain_read() && call.keys().count() == 1;
-            match left.iter().take_while(reads_one).count() {
+            match left.iter().take_while(|call| call.reads_one_key()).count() {
                 count @ 2.. => answers.extend(Box::pin(self.read_several(&left[..count])).await),
                 _ if next.command.access != Access::Writes || self.one_by_one > 0 => {
                     answers.push(self.execute(next).await.into());

@@ -58,6 +58,11 @@ impl Call {
         self.command.access != Access::Writes && !self.command.is_script()
     }
 
+    /// Whether it only reads, and has one key. Such commands need not wait for each other.
+    pub(crate) fn reads_one_key(&self) -> bool {
+        self.is_plain_read() && self.keys().count() == 1
+    }
+
     /// That of its first key.
     fn partition(&self) -> Option<Partition> {
         self.keys().next().map(|key| Partition::of_key(key))

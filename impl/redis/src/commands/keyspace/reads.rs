@@ -79,6 +79,43 @@ impl Connection {
                 break;
             }
         }
+        self.answer_reads(found, calls).await
+    }
+
+    /// As [`Connection::read_several`], but each command has a session of its own. The caller must discard the sessions
+    /// of the commands that get no answer.
+    pub(crate) async fn read_in_sessions(&mut self, calls: &[Call], sessions: &mut [Session]) -> Vec<Answer> {
+        let mut started = Vec::new();
+        for ((key, detail), session) in calls.iter().filter_map(needed).zip(sessions) {
+            let mut fork = self.fork();
+            started.push(async move {
+                fork.session = session.clone();
+                let found = fork.read(&key, detail, fork.reads).await;
+                let found = found.unwrap_or_else(|error| Err(fork.failed(error)));
+                *session = fork.session;
+                (key, found)
+            });
+        }
+        let mut found = join_all(started).await;
+        if self.reads == Reads::Leader {
+            // Linearizable reads keep the order of the pipeline, so one that has overtaken another is repeated.
+            let mut newest = BTreeMap::new();
+            let overtaker = found.iter().position(|(key, found)| {
+                found
+                    .as_ref()
+                    .is_ok_and(|found| newest.insert(Partition::of_key(key), found.at) > Some(found.at))
+            });
+            found.truncate(overtaker.unwrap_or(found.len()));
+        }
+        self.answer_reads(found, calls).await
+    }
+
+    /// Answers the first `calls` from what was `found` for them, as far as reading one by one could have found that.
+    async fn answer_reads(
+        &mut self,
+        mut found: Vec<(Bytes, Result<Known, Failure>)>,
+        calls: &[Call],
+    ) -> Vec<Answer> {
         if self.reads == Reads::Leader {
             let tried = found.len();
             found.truncate(self.still_true(&found).await);

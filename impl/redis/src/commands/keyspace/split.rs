@@ -140,13 +140,17 @@ impl Combine {
     /// The answer to a command from those to its parts, each with the places of its keys.
     fn all(self, answers: Vec<(Answer, Vec<usize>)>) -> Result<Answer, Failure> {
         let (mut count, mut list) = (0, BTreeMap::new());
+        let mut failures = Vec::new();
         for (answer, places) in answers {
             match answer {
                 Answer::Integer(number) => count += number,
                 Answer::List(items) => list.extend(places.into_iter().zip(items)),
-                Answer::Failed(failure) => return Err(failure),
+                Answer::Failed(failure) => failures.push(failure),
                 _ => {}
             }
+        }
+        if let Some(failure) = Failure::of_parts(failures) {
+            return Err(failure);
         }
         Ok(match self {
             Combine::Sum => Answer::Integer(count),

@@ -1,0 +1,50 @@
+//! `KATAKV WITH`, and tokens of many epochs.
+
+use super::ask_through_router;
+use crate::sessions::{after_failovers, wrote};
+use katakv::client::{ClusterId, Partition};
+use katakv_test_support::fake_node::CLUSTER;
+
+/// Each line is a pipeline, and its answers. `T13` is a token with the epochs 1 and 3, and `*` stands for any text.
+const CASES: &str = "\
+WITH T3 GET a; WITH T19 GET a; WITH T4 GET a; KATAKV TOKEN | [v T9]; [LOST * T9]; [v T9]; kv1:-::*
+READONLY; WITH T19 GET a; WITH T3 GET a | OK; [LOST * T9]; [v T9]
+KATAKV SESSION T13; WITH T4 SET a 1; KATAKV TOKEN | OK; [OK T49]; T13
+WITH T19 SET a 1; WITH T9 MGET a a | [LOST * T9]; [[v v] T9]
+WITH T9 EVAL_RO \"return redis.call('GET', 'a')\" 1 a | [v T9]
+MULTI; SET a 1; WITH T4 EXEC; KATAKV TOKEN | OK; QUEUED; [[OK] T49]; kv1:-::*
+MULTI; WITH T4 GET a; EXEC | OK; ERR a transaction*; EXECABORT*
+MULTI; SET a 1; WITH cut EXEC; GET a | OK; QUEUED; BADTOKEN*; v
+WITH FOREIGN GET a; WITH FOREIGN SET a 1; WITH FOREIGN GET a; GET a | BADTOKEN*; BADTOKEN*; BADTOKEN*; v
+WITH T9 RESET; WITH T9 WITH T9 GET a; WITH T9 GET; WITH T9 | ERR*; ERR*; ERR wrong number*; ERR*
+WITH T49 KATAKV SESSION T3; WITH T13 KATAKV SESSION T9 | [OK T49]; [OK T19]
+KATAKV SESSION T13; KATAKV SESSION T29; GET a; GET a | OK; LOST*e2:7*; LOST*e1:7*; v
+KATAKV SESSION BOTH; MGET a b; MGET a b | OK; LOST*Also: LOST*; [v v]
+COMMAND GETKEYS WITH T9 MSET a 1 b 2 | [a b]";
+
+fn with_tokens(text: &str) -> Vec<String> {
+    let mut both = wrote(CLUSTER, &[1]);
+    both.record_write(Partition::of_key(b"b"), "e2:7".parse().unwrap());
+    let mut text = text
+        .replace("WITH", "KATAKV WITH")
+        .replace("BOTH", &both.to_string())
+        .replace("FOREIGN", &wrote(ClusterId(5), &[3]).to_string());
+    for epochs in [&[1, 3][..], &[1, 9], &[2, 9], &[4, 9], &[3], &[4], &[9]] {
+        let digits = String::from_iter(epochs.iter().map(u64::to_string));
+        text = text.replace(&format!("T{digits}"), &wrote(CLUSTER, epochs).to_string());
+    }
+    text.split("; ").map(str::to_owned).collect()
+}
+
+#[tokio::test]
+async fn a_token_belongs_to_its_request_and_every_loss_is_reported() {
+    for case in CASES.lines() {
+        let (pipeline, expected) = case.split_once(" | ").unwrap();
+        let answers = ask_through_router(&after_failovers().await, &with_tokens(pipeline)).await;
+        for (answer, pattern) in answers.iter().zip(with_tokens(expected)) {
+            let mut parts = pattern.split('*');
+            let is_right = answer.starts_with(parts.next().unwrap()) && parts.all(|it| answer.contains(it));
+            assert!(is_right, "{case}: {answers:?}");
+        }
+    }
+}
