@@ -1,7 +1,7 @@
 //! One seed: runs it, and checks everything.
 
 use super::cluster::{Cluster, Ended};
-use super::history::{Operation, RedisOperation};
+use super::history::{Operation, RedisOperation, WebRequest};
 use super::plan::{Fault, LeftOut, Plan, Seed};
 use super::promises::{self, Excuses, broken_promises};
 use crate::data_dir::DataDir;
@@ -74,6 +74,7 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
         time,
         reached,
     } = ended;
+    let web = history.web_requests();
     let (history, redis) = (history.operations(), history.redis_operations());
     let problems = problems.into_iter();
     let mut violations: Vec<String> = problems
@@ -88,6 +89,7 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
     };
     violations.extend(broken_promises(&history, excuses));
     violations.extend(promises::redis::check(&redis, excuses));
+    violations.extend(promises::web::check(&web, plan.ends));
     let mut unchecked = 0;
     let (mut refined, mut transitions, mut skipped) = (0, TransitionCounts::default(), 0);
     let known_faults = KnownFaults {
@@ -102,8 +104,8 @@ fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
         Err(error) => violations.push(format!("broken: nodes do what the model says\n{error}")),
     }
     Ok(Run {
-        checksum: checksum(&history, &redis, record)?,
-        operations: history.len() + redis.len() + read_back,
+        checksum: checksum(&history, &redis, &web, record)?,
+        operations: history.len() + redis.len() + web.len() + read_back,
         plan,
         history,
         violations,
@@ -140,12 +142,18 @@ fn compared(mut first: Run, second: &Run) -> Run {
     first
 }
 
-fn checksum(history: &[Operation], redis: &[RedisOperation], record: &Path) -> anyhow::Result<u32> {
+fn checksum(
+    history: &[Operation],
+    redis: &[RedisOperation],
+    web: &[WebRequest],
+    record: &Path,
+) -> anyhow::Result<u32> {
     let mut sum = 0;
     for operation in history
         .iter()
         .map(Operation::to_string)
         .chain(redis.iter().map(RedisOperation::to_string))
+        .chain(web.iter().map(WebRequest::to_string))
     {
         sum = crc32c::crc32c_append(sum, operation.as_bytes());
     }
@@ -188,7 +196,7 @@ mod branches;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::History;
+    use crate::history::{History, WebAnswer};
 
     #[test]
     fn a_problem_of_a_process_and_an_invalid_recording_are_violations() {
@@ -210,6 +218,15 @@ mod tests {
             invalid.starts_with("broken: nodes do what the model says"),
             "{invalid}"
         );
+    }
+
+    #[test]
+    fn the_users_of_web_applications_lose_writes_and_are_told() {
+        let record = DataDir::in_memory(None).unwrap();
+        let (plan, ended) = simulate(&Seed::new(1).web(), &LeftOut::new(), record.path());
+        let requests = ended.history.web_requests();
+        assert_eq!(examine(plan, ended, record.path()).unwrap().violations, [""; 0]);
+        assert!(requests.iter().any(|it| it.answer == WebAnswer::Missing));
     }
 
     #[test]

@@ -27,6 +27,9 @@ const YEARS_ONE_IN: u64 = 10;
 /// And one is about the bootstrap.
 const BOOTSTRAP_ONE_IN: u64 = 7;
 
+/// And one has web applications.
+const WEB_ONE_IN: u64 = 11;
+
 /// What many runs have shown.
 #[derive(Default)]
 pub struct Findings {
@@ -64,12 +67,13 @@ pub fn search(first: u64, count: u64, shard: Option<Shard>, left_out: &LeftOut) 
     search_with(first, count, shard, left_out, mixed)
 }
 
-/// Lets some seeds live through years, some be bootstraps, and the faults of some stay.
+/// Lets some seeds live through years, some be bootstraps, some have web applications, and the faults of some stay.
 pub fn mixed(seed: Seed) -> Seed {
     match seed.numbers().last() {
         Some(last) if last.is_multiple_of(YEARS_ONE_IN) => seed.years(),
         Some(last) if last.is_multiple_of(BOOTSTRAP_ONE_IN) => seed.bootstrap(),
         Some(last) if last.is_multiple_of(LASTING_ONE_IN) => seed.lasting(),
+        Some(last) if last.is_multiple_of(WEB_ONE_IN) => seed.web(),
         _ => seed,
     }
 }

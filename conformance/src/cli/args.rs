@@ -167,7 +167,10 @@ pub struct SeedSelection {
     /// Every seed is a bootstrap: nodes first start at different times, and lose disks. Otherwise one in eight is.
     #[arg(long, conflicts_with_all = ["seed", "lasting", "years"])]
     pub bootstraps: bool,
-    /// Only this one, and tell what happens. L17, Y17 and B17 are seed 17 with --lasting, --years and --bootstraps.
+    /// Every seed has web applications, whose users carry tokens through repeated failovers. Otherwise one in twenty has.
+    #[arg(long, conflicts_with_all = ["seed", "lasting", "years", "bootstraps"])]
+    pub web: bool,
+    /// Only this one, and tell what happens. L17, Y17, B17 and W17 are seed 17 with --lasting, --years, --bootstraps and --web.
     #[arg(long, conflicts_with_all = ["seeds", "first", "shard"])]
     pub seed: Option<Seed>,
     /// Draw that one, too.

@@ -31,6 +31,7 @@ pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
             (true, _) => Seed::lasting,
             (_, true) => Seed::years,
             _ if selection.bootstraps => Seed::bootstrap,
+            _ if selection.web => Seed::web,
             _ => mixed,
         };
         let findings = search_with(selection.first, selection.seeds, selection.shard, &left_out, mode)?;

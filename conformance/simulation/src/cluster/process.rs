@@ -2,8 +2,8 @@
 
 use crate::history::History;
 use crate::machines::{DATA, Machine, STEP, TcpStream};
-use crate::plan::{Fault, Plan};
-use crate::workload::{REDIS_CLIENTS, read_final_state, run_client, run_redis_client};
+use crate::plan::{Fault, Plan, WEB_CLIENTS};
+use crate::workload::{REDIS_CLIENTS, read_final_state, run_client, run_redis_client, run_web_application};
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
 use katakv_common::placement::{Layout, Nodes, Placement};
 use katakv_common::security::SecuritySettings;
@@ -155,6 +155,9 @@ pub fn clients(
             clients.spawn(async move {
                 if REDIS_CLIENTS.contains(&(number % 100)) {
                     return run_redis_client(number, &redis, rng, &history, until).await;
+                }
+                if WEB_CLIENTS.contains(&number) {
+                    return run_web_application(number, redis[0], rng, &history, until).await;
                 }
                 let connect = || target.client();
                 run_client(

@@ -5,8 +5,10 @@
 //! `#12 c3 s5 1.200s-1.204s: put ka0=c3.7 at quorum -> e1:9 on 2, says n1`.
 
 mod redis;
+mod web;
 
 pub use redis::{RedisCommand, RedisOperation, Touch};
+pub use web::{WebAction, WebAnswer, WebRequest};
 
 use katakv_client::client::{
     AckLevel, Bytes, Cursor, EntryId, Error, Fate, GetResponse, LostRange, NodeId, Partition, ScanResponse,
@@ -113,6 +115,7 @@ struct State {
     moments: u64,
     operations: Vec<Operation>,
     redis: Vec<RedisOperation>,
+    web: Vec<WebRequest>,
     sessions: u32,
     /// Numbers and tokens.
     unused: Vec<(u32, String)>,

@@ -2,6 +2,7 @@
 //!
 //! No cluster is damaged beyond what the specification promises to survive: see `Fault::goes_with`.
 
+mod failovers;
 mod fault;
 mod lasting;
 mod left_out;
@@ -17,6 +18,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// When the first fault may come. The cluster has elected its leaders by then.
@@ -36,6 +38,8 @@ const RECOVERED: Duration = Duration::from_secs(6);
 const BALANCE_AFTER: Duration = Duration::from_secs(2);
 /// The last four are clients of Redis.
 const CLIENTS: u32 = 16;
+/// The numbers of the web applications, which are the only clients of a `W` seed.
+pub const WEB_CLIENTS: RangeInclusive<u32> = 17..=18;
 const TIMER_FACTOR_MAX: u32 = 3;
 
 /// What happens in one run.
@@ -65,7 +69,11 @@ impl Plan {
         let nodes = rng.random_range(2..=5).max(3);
         let timer_factor = rng.random_range(1..=TIMER_FACTOR_MAX);
         // The bound on an operation is that of the usual timers.
-        let timer_factor = if seed.is_lasting() { 1 } else { timer_factor };
+        let timer_factor = if seed.is_lasting() || seed.is_web() {
+            1
+        } else {
+            timer_factor
+        };
         let balance_after = rng.random::<bool>().then_some(BALANCE_AFTER);
         let mut faults: Vec<Fault> = Vec::new();
         let (mut begins, mut moves) = (CALM, moves::Moves::new(nodes));
@@ -103,8 +111,13 @@ impl Plan {
             begins = from + lasting::PHASE;
             from
         });
+        let mut clients = 1..=CLIENTS;
+        if seed.is_web() {
+            (faults, begins) = failovers::draw(&mut rng, nodes);
+            clients = WEB_CLIENTS;
+        }
         faults.retain(|fault| !left_out::has_fault(left_out, fault));
-        let clients = (1..=CLIENTS).filter(|client| !left_out.contains(&Part::Client(*client)));
+        let clients = clients.filter(|client| !left_out.contains(&Part::Client(*client)));
         let mut plan = Plan {
             told: Vec::new(),
             seed: seed.clone(),

@@ -4,18 +4,19 @@ use std::fmt;
 use std::str::FromStr;
 
 /// `17` is a run. `17.5` is the same run, continued with the faults of 5. In `L17` the faults stay. In `Y17` the cluster
-/// lives through years. `B17` is about the bootstrap.
+/// lives through years. `B17` is about the bootstrap, and `W17` about web applications.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seed(Vec<u64>, &'static str);
 
 const LASTING: &str = "L";
 const YEARS: &str = "Y";
 const BOOTSTRAP: &str = "B";
+const WEB: &str = "W";
 
 /// The text is no seed.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "a seed is a number, such as 17, or several, such as 17.5. With an L before it, its last faults stay. Y17 lives through years, and B17 is a bootstrap"
+    "a seed is a number, such as 17, or several, such as 17.5. With an L before it, its last faults stay. Y17 lives through years, B17 is a bootstrap, and W17 has web applications"
 )]
 pub struct InvalidSeed;
 
@@ -49,6 +50,15 @@ impl Seed {
 
     pub fn is_bootstrap(&self) -> bool {
         self.1 == BOOTSTRAP
+    }
+
+    /// The run of its last number with web applications and repeated failovers. It continues no other run.
+    pub fn web(self) -> Seed {
+        Seed(self.years().0, WEB)
+    }
+
+    pub fn is_web(&self) -> bool {
+        self.1 == WEB
     }
 
     /// Whether the faults are drawn before the run. Otherwise they depend on how the cluster reacts.
@@ -88,11 +98,10 @@ impl FromStr for Seed {
     type Err = InvalidSeed;
 
     fn from_str(text: &str) -> Result<Seed, InvalidSeed> {
-        if let Some(number) = text.strip_prefix(YEARS) {
-            return Ok(Seed::new(number.parse().map_err(|_| InvalidSeed)?).years());
-        }
-        if let Some(number) = text.strip_prefix(BOOTSTRAP) {
-            return Ok(Seed::new(number.parse().map_err(|_| InvalidSeed)?).bootstrap());
+        for kind in [YEARS, BOOTSTRAP, WEB] {
+            if let Some(number) = text.strip_prefix(kind) {
+                return Ok(Seed(vec![number.parse().map_err(|_| InvalidSeed)?], kind));
+            }
         }
         let lasting = text.strip_prefix(LASTING);
         let numbers: Result<Vec<u64>, _> = lasting.unwrap_or(text).split('.').map(str::parse).collect();

@@ -19,6 +19,7 @@ mod sessions;
 mod states;
 #[cfg(test)]
 mod tests;
+pub mod web;
 
 use super::history::Operation;
 use evidence::Evidence;

@@ -8,16 +8,20 @@
 //! - `requests.rs`: the keys, and which requests there are;
 //! - `call.rs`: makes a request of the history a call of the client;
 //! - `redis.rs`: clients of Redis, which have keys of their own;
+//! - `web.rs`: web applications, whose users keep their tokens in cookies; `pool.rs`: their connections;
 //! - `final_reader.rs`: asks for everything that can be known in the end.
 
 mod call;
 mod caller;
 mod final_reader;
+mod pool;
 mod redis;
 mod requests;
+mod web;
 
 pub use caller::run_client;
 pub(super) use final_reader::FINAL_READER;
 pub use final_reader::read_final_state;
 pub use redis::{REDIS_CLIENTS, run_redis_client};
 pub(super) use requests::LIST_END;
+pub use web::run_web_application;

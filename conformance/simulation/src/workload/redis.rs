@@ -110,7 +110,7 @@ async fn close(mut connection: TcpStream, pipeline: usize, history: History) {
     }
 }
 
-fn key_in(partition: Partition, name: &str) -> String {
+pub(super) fn key_in(partition: Partition, name: &str) -> String {
     let tag = (0..).find(|tag: &u32| Partition::of_key(tag.to_string().as_bytes()) == partition);
     format!("r{{{}}}{name}", tag.unwrap_or_default())
 }
@@ -156,11 +156,7 @@ impl Client {
         gives_up_after: Option<Duration>,
         history: &History,
     ) -> Option<()> {
-        let mut bytes = String::new();
-        for words in commands.iter().flat_map(|command| &command.requests) {
-            bytes += &format!("*{}\r\n", words.len());
-            bytes.extend(words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())));
-        }
+        let bytes = encode(commands.iter().flat_map(|command| &command.requests));
         let replies: Vec<usize> = commands.iter().map(|command| command.requests.len()).collect();
         timeout(ANSWER_TIMEOUT, connection.get_mut().write_all(bytes.as_bytes()))
             .await
@@ -225,20 +221,42 @@ impl Client {
     }
 }
 
-/// The numbers in a reply, or its error. A key that does not exist is 0. `None` if the connection has ended.
-async fn read_reply(connection: &mut (impl AsyncBufRead + Unpin)) -> Option<Result<Vec<i64>, String>> {
-    let (mut numbers, mut error, mut left) = (Vec::new(), None, 1);
+pub(super) fn encode<'a>(requests: impl IntoIterator<Item = &'a Vec<String>>) -> String {
+    let mut bytes = String::new();
+    for words in requests {
+        bytes += &format!("*{}\r\n", words.len());
+        bytes.extend(words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())));
+    }
+    bytes
+}
+
+/// The lines of a reply, without the lengths of lists and strings. `None` if the connection has ended.
+pub(super) async fn read_lines(connection: &mut (impl AsyncBufRead + Unpin)) -> Option<Vec<String>> {
+    let mut lines = Vec::new();
+    let mut left = 1;
     while left > 0 {
         let mut line = String::new();
         connection.read_line(&mut line).await.ok()?;
         let line = line.strip_suffix("\r\n")?;
         left -= 1;
         match line.split_at_checked(1)? {
+            ("$", length) if length != "-1" => left += 1,
+            ("*", count) => left += count.parse::<i64>().ok()?,
+            _ => lines.push(line.to_owned()),
+        }
+    }
+    Some(lines)
+}
+
+/// The numbers in a reply, or its error. A key that does not exist is 0. `None` if the connection has ended.
+async fn read_reply(connection: &mut (impl AsyncBufRead + Unpin)) -> Option<Result<Vec<i64>, String>> {
+    let mut numbers = Vec::new();
+    let mut error = None;
+    for line in read_lines(connection).await? {
+        match line.split_at_checked(1)? {
             ("+", _) => {}
             ("-", why) => error = Some(why.to_owned()),
-            ("$", "-1") => numbers.push(0),
-            ("$", _) => left += 1,
-            ("*", count) => left += count.parse::<i64>().ok()?,
+            ("$", _) => numbers.push(0),
             _ => numbers.push(line.trim_start_matches(':').parse().ok()?),
         }
     }
