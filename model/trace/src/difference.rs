@@ -199,7 +199,12 @@ impl Phrases {
         let Some(replica) = state.find(node) else {
             for client in state.clients() {
                 self.add("token", format!("has the token {}", client.seen));
-                if let Some(at) = client.in_doubt {
+                if client.is_merging() {
+                    self.add(
+                        "merge",
+                        "postpones the merge until a replica has checked the oldest position",
+                    );
+                } else if let Some(at) = client.in_doubt {
                     self.add(
                         "doubt",
                         format!("keeps {at} in doubt, to ask later whether it is lost"),

@@ -205,7 +205,10 @@ impl<'a> Run<'a> {
             ),
             (
                 "removes the key",
-                new.store().data().len() < old.store().data().len(),
+                old.store()
+                    .data()
+                    .keys()
+                    .any(|key| phrase.ends_with(&format!(" {key}")) && !new.store().data().contains_key(key)),
             ),
             (
                 "stores k=",
