@@ -197,16 +197,17 @@ impl Phrases {
     /// Adds what the model has at `node`: a replica's memory, or what the clients know.
     pub fn state(mut self, state: &State, node: NodeId) -> Phrases {
         let Some(replica) = state.find(node) else {
-            for client in state.clients() {
+            for (client, doubt) in state.clients().zip(["doubt", "second doubt"]) {
                 self.add("token", format!("has the token {}", client.seen));
                 if client.is_merging() {
                     self.add(
                         "merge",
                         "postpones the merge until a replica has checked the oldest position",
                     );
-                } else if let Some(at) = client.in_doubt {
+                }
+                if let Some(at) = client.in_doubt {
                     self.add(
-                        "doubt",
+                        doubt,
                         format!("keeps {at} in doubt, to ask later whether it is lost"),
                     );
                 }

@@ -352,7 +352,9 @@ impl<'a> Run<'a> {
                 .as_ref()
                 .map_or("any replica".to_owned(), NodeId::to_string),
         );
-        let mut clients = self.after.clients();
+        let is_second =
+            matches!(self.action, Action::Deliver { to, .. } if *to == katakv_model_lib::SECOND_CLIENT);
+        let mut clients = self.after.clients().skip(is_second.into());
         Some(match phrase {
             _ if phrase.contains("the token") => clients.any(|it| says(it.seen.to_string())),
             _ if phrase.contains("no longer doubts") => clients.any(|it| it.in_doubt.is_none()),
