@@ -65,6 +65,27 @@ async fn a_session_file_keeps_what_another_command_has_stored_meanwhile() {
 }
 
 #[tokio::test]
+async fn a_symbolic_link_and_its_target_stay_one_session_file() {
+    let node = after_failovers().await;
+    let cli = Cli::with_nodes(node.as_all_nodes());
+    let expected = wrote(CLUSTER, &[9]);
+    let merge = format!("session merge {expected} {expected} --into");
+    for command in ["put a 1 --session", &merge] {
+        for target_exists in [true, false] {
+            let directory = tempfile::tempdir().unwrap();
+            let [link, target] = ["link", "target"].map(|name| directory.path().join(name));
+            std::os::unix::fs::symlink("target", &link).unwrap();
+            if target_exists {
+                session::store(&target, &Session::default()).unwrap();
+            }
+            cli.run(&format!("{command} {}", link.display()), 0).await;
+            assert!(link.is_symlink(), "{command}");
+            assert_eq!(session::load(&target).unwrap(), expected, "{command}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_session_of_another_cluster_reaches_no_replica() {
     let node = after_failovers().await;
     let client = node.client(ClientOptions::default());

@@ -86,14 +86,13 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
 /// result is dropped, or when [`store`] replaces the file.
 pub fn lock(path: &Path) -> Result<File, SessionFileError> {
     let lock = || loop {
-        let file = match File::create_new(path) {
-            // NFS locks only a file that is open for writing. But a read-only file can be replaced, too.
-            Err(why) if why.kind() == io::ErrorKind::AlreadyExists => File::options()
-                .write(true)
-                .open(path)
-                .or_else(|_| File::open(path))?,
-            created => created?,
-        };
+        // NFS locks only a file that is open for writing. But a read-only file can be replaced, too.
+        let writable = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(path);
+        let file = writable.or_else(|why| File::open(path).map_err(|_| why))?;
         file.lock()?;
         // The previous holder may have replaced the file. Then only a lock on the new file counts.
         if file.metadata()?.ino() == fs::metadata(path)?.ino() {
@@ -107,9 +106,10 @@ pub fn lock(path: &Path) -> Result<File, SessionFileError> {
 }
 
 /// Replaces the session in `path`. The new file is on disk before it gets the name, so a crash leaves either
-/// the old session or the new one.
+/// the old session or the new one. If `path` is a symbolic link to a session file, that file is replaced.
 pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
-    let mut temporary = path.as_os_str().to_owned();
+    let target = linked_session(path).unwrap_or_else(|| path.to_owned());
+    let mut temporary = target.as_os_str().to_owned();
     temporary.push(format!(".{}.tmp", std::process::id()));
     let temporary = PathBuf::from(temporary);
     let replace = || -> io::Result<()> {
@@ -118,7 +118,7 @@ pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
         let mut file = File::create_new(&temporary)?;
         writeln!(file, "{session}")?;
         file.sync_all()?;
-        fs::rename(&temporary, path)
+        fs::rename(&temporary, &target)
     };
     replace().map_err(|why| {
         // The first error is the one to report: a temporary file that stays does no harm.
@@ -128,6 +128,15 @@ pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
             why,
         }
     })
+}
+
+/// The session file that `path` is a symbolic link to. A link must not lead to the loss of any other file.
+fn linked_session(path: &Path) -> Option<PathBuf> {
+    // Unlike `canonicalize`, `is_file` obeys the system's rules against other users' links in /tmp.
+    if !path.is_symlink() || !path.is_file() {
+        return None;
+    }
+    fs::canonicalize(path).ok().filter(|target| load(target).is_ok())
 }
 
 #[cfg(test)]
@@ -168,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_in_the_place_of_the_temporary_file_is_not_followed() {
+    fn a_link_to_another_kind_of_file_is_not_followed() {
         let directory = tempfile::tempdir().unwrap();
         let [path, other] = ["session", "other"].map(|name| directory.path().join(name));
         fs::write(&other, "notes").unwrap();
@@ -176,6 +185,7 @@ mod tests {
             .path()
             .join(format!("session.{}.tmp", std::process::id()));
         std::os::unix::fs::symlink(&other, link).unwrap();
+        std::os::unix::fs::symlink(&other, &path).unwrap();
         store(&path, &Session::default()).unwrap();
         assert_eq!(fs::read_to_string(&other).unwrap(), "notes");
         assert!(fs::symlink_metadata(&path).unwrap().is_file());

@@ -37,12 +37,14 @@ pub(crate) struct MergeArgs {
 pub(crate) async fn run(Command::Merge(args): Command) -> Result<Code, CliError> {
     // The output may be one of the inputs, which a parallel command must not change meanwhile.
     let existing = args.into.as_deref().filter(|path| path.exists());
-    let _lock = existing.map(session::lock).transpose()?;
+    let lock = existing.map(session::lock).transpose()?;
     let mut merged = Session::default();
     for text in &args.sessions {
         merge(&mut merged, &read(text)?, || args.target.client(None)).await?;
     }
     if let Some(path) = &args.into {
+        // Locking creates a missing file, so that waits until the merge has succeeded.
+        let _lock = lock.map_or_else(|| session::lock(path), Ok)?;
         session::store(path, &merged)?;
     }
     print::result(merged)
