@@ -20,6 +20,7 @@ WITH T9 RESET; WITH T9 WITH T9 GET a; WITH T9 GET; WITH T9 | ERR*; ERR*; ERR wro
 WITH T49 KATAKV SESSION T3; WITH T13 KATAKV SESSION T9 | [OK T49]; [OK T19]
 KATAKV SESSION T13; KATAKV SESSION T29; GET a; GET a | OK; LOST*e2:7*; LOST*e1:7*; v
 KATAKV SESSION BOTH; MGET a b; MGET a b | OK; LOST*Also: LOST*; [v v]
+WITH T19 MSET a 1 b 2 | [LOST*executed for the other keys*
 COMMAND GETKEYS WITH T9 MSET a 1 b 2 | [a b]";
 
 fn with_tokens(text: &str) -> Vec<String> {

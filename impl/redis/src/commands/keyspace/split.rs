@@ -3,9 +3,9 @@
 
 use super::{Batches, Call, one_partition};
 use crate::answer::Answer;
-use crate::commands::Run;
 use crate::commands::scripts::Allowance;
 use crate::commands::state::Connection;
+use crate::commands::{Access, Run};
 use crate::failure::Failure;
 use katakv_client::client::{Error, Partition};
 use katakv_core::Bytes;
@@ -70,7 +70,7 @@ impl Connection {
             }
             answers.push((answer, part.places));
         }
-        combine.all(answers)
+        combine.all(call.command.access, answers)
     }
 
     /// Executes a transaction whose keys are in several partitions: each gets its commands, or its parts of them, as one
@@ -122,7 +122,7 @@ impl Connection {
             }
         }
         let whole = |(call, mut pieces): (&Call, Vec<(Answer, Vec<usize>)>)| match call.command.run {
-            Run::EachKey(_, combine) => combine.all(pieces).into(),
+            Run::EachKey(_, combine) => combine.all(call.command.access, pieces).into(),
             _ => pieces.pop().map_or(Answer::Null, |(answer, _)| answer),
         };
         Ok(calls.iter().zip(pieces).map(whole).collect())
@@ -138,9 +138,10 @@ impl Part {
 
 impl Combine {
     /// The answer to a command from those to its parts, each with the places of its keys.
-    fn all(self, answers: Vec<(Answer, Vec<usize>)>) -> Result<Answer, Failure> {
+    fn all(self, access: Access, answers: Vec<(Answer, Vec<usize>)>) -> Result<Answer, Failure> {
         let (mut count, mut list) = (0, BTreeMap::new());
         let mut failures = Vec::new();
+        let parts = answers.len();
         for (answer, places) in answers {
             match answer {
                 Answer::Integer(number) => count += number,
@@ -149,7 +150,12 @@ impl Combine {
                 _ => {}
             }
         }
-        if let Some(failure) = Failure::of_parts(failures) {
+        let is_partly_written = access == Access::Writes && failures.len() < parts;
+        if let Some(mut failure) = Failure::of_parts(failures) {
+            if is_partly_written {
+                failure.0 +=
+                    ". This error is about some keys only: the command was executed for the other keys";
+            }
             return Err(failure);
         }
         Ok(match self {
@@ -246,7 +252,7 @@ mod tests {
             (Combine::Ok, Answer::OK, failed.clone(), failed),
         ] {
             assert_eq!(
-                Answer::from(combine.all(vec![(one, vec![0, 2]), (other, vec![1])])),
+                Answer::from(combine.all(Access::Reads, vec![(one, vec![0, 2]), (other, vec![1])])),
                 whole
             );
         }
