@@ -44,12 +44,10 @@ fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'
     Box::pin(async move {
         match (capitals(&words[1]).as_str(), &words[2..]) {
             ("TOKEN", []) => Ok(Answer::text(connection.session.to_string())),
-            ("SESSION", [token]) => {
-                let token: Session = parse(token)?;
-                let lost = connection.client.merge(&mut connection.session, &token).await?;
-                let report = |(partition, range)| connection.failed(Error::Lost { partition, range });
-                Failure::of_parts(lost.into_iter().map(report).collect()).map_or(Ok(Answer::OK), Err)
-            }
+            // As for `KATAKV WITH`, an empty token has seen nothing.
+            ("SESSION", [token]) if token.is_empty() => Ok(Answer::OK),
+            ("SESSION", [token]) => merge(connection, &parse(token)?).await,
+            ("CONFIRM", []) | ("FATE", [_, _]) if connection.has_timed_out => Err(Failure::not_begun()),
             ("CONFIRM", []) => confirm(connection).await,
             ("FATE", [partition, entry]) => {
                 let (partition, at): (Partition, EntryId) = (parse(partition)?, parse(entry)?);
@@ -90,6 +88,16 @@ fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'
             _ => Err(unknown_subcommand(words)),
         }
     })
+}
+
+/// After a timeout in the pipeline, only a merge that asks no replica may begin.
+async fn merge(connection: &mut Connection, other: &Session) -> Result<Answer, Failure> {
+    if connection.has_timed_out && connection.session.clone().merge(other).is_err() {
+        return Err(Failure::not_begun());
+    }
+    let lost = connection.client.merge(&mut connection.session, other).await?;
+    let report = |(partition, range)| connection.failed(Error::Lost { partition, range });
+    Failure::of_parts(lost.into_iter().map(report).collect()).map_or(Ok(Answer::OK), Err)
 }
 
 /// Each lost range is reported once, as with the error LOST.

@@ -3,6 +3,7 @@
 use super::*;
 use crate::commands::keyspace::deadline::Deadline;
 use crate::failure::Failure;
+use katakv_client::client::{Partition, Session};
 use tokio::io::BufReader;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -43,6 +44,34 @@ async fn after_a_timeout_the_rest_of_the_pipeline_fails_at_once_and_the_next_one
             ended = writing => panic!("{ended:?}"),
             () = conversation => {}
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_timeout_no_session_command_waits_for_a_node() {
+    let wrote = |entry: &str| {
+        let mut session = Session::default();
+        session.record_write(Partition(0), entry.parse().unwrap());
+        session
+    };
+    let (mut connection, _) = connect(None);
+    connection.has_timed_out = true;
+    let refused = Answer::Failed(Failure::not_begun());
+    for (command, expected) in [
+        (format!("KATAKV SESSION {}", wrote("e1:7")), &Answer::OK),
+        (format!("KATAKV SESSION {}", wrote("e2:7")), &Answer::OK),
+        (format!("KATAKV SESSION {}", wrote("e3:7")), &refused),
+        ("KATAKV CONFIRM".to_owned(), &refused),
+        ("KATAKV FATE p0 e1:7".to_owned(), &refused),
+        // The last word is the empty token.
+        ("KATAKV SESSION ".to_owned(), &Answer::OK),
+    ] {
+        let words = command.split(' ').map(Into::into).collect();
+        let memory = Vec::new();
+        let answers = connection
+            .answer_first(&mut [Request { words, memory }].into())
+            .await;
+        assert_eq!(&answers[0], expected, "{command}");
     }
 }
 
