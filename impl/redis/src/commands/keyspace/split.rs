@@ -152,7 +152,8 @@ impl Combine {
         }
         let is_partly_written = access == Access::Writes && failures.len() < parts;
         if let Some(mut failure) = Failure::of_parts(failures) {
-            if is_partly_written {
+            // Unlike a refusal, errors such as `LOST` and `CLUSTERDOWN` say that nothing was done.
+            if is_partly_written && !failure.is_refused() {
                 failure.0 +=
                     ". This error is about some keys only: the command was executed for the other keys";
             }
