@@ -3,6 +3,9 @@
 /// So few names are all listed.
 const LISTED_MAX: usize = 16;
 
+/// A name is cut after this many letters, because comparing it takes time for each letter and known name.
+const LETTERS_MAX: usize = 200;
+
 /// Says that `name` is no `what`, and which of the `known` names may be meant. The command `listed_by` has them all.
 pub fn unknown(what: &str, name: &str, known: &[&str], listed_by: &str) -> String {
     unknown_with(what, name, known, &format!("{listed_by} lists them"))
@@ -10,6 +13,7 @@ pub fn unknown(what: &str, name: &str, known: &[&str], listed_by: &str) -> Strin
 
 /// As [`unknown`], but the text `all` says where the user finds every name.
 pub fn unknown_with(what: &str, name: &str, known: &[&str], all: &str) -> String {
+    let name = String::from_iter(name.chars().take(LETTERS_MAX));
     let typed = name.to_lowercase();
     let likeness = |known: &str| {
         let least = if typed.len() > 3 && known.contains(&typed) {
