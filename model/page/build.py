@@ -121,6 +121,7 @@ def page(ui: Path, licence_texts: str) -> str:
     )
     text = read(ui / "index.htm")
     for tag, inlined in {
+        'lang="en_US"': 'lang="en"',
         "<title>Stateright Explorer": f'<meta http-equiv="Content-Security-Policy" content="{POLICY}" /><title>{TITLE}',
         '<link rel="stylesheet" href="app.css" />': f"<style>{read(ui / 'app.css')}</style>",
         '<script src="knockout-3.5.0.js"></script>': f"<script>{read(ui / 'knockout-3.5.0.js')}</script>",

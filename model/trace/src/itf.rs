@@ -2,7 +2,7 @@
 //! and Apalache read. Its variables are those of a question. Such a file opens again by the sentences of its
 //! steps.
 
-use crate::{Claimed, ReplayError, Trace, facts, text};
+use crate::{Claimed, Description, ReplayError, Trace, facts, text};
 use katakv_model_lib::State;
 use serde_json::{Map, Value, json};
 
@@ -22,7 +22,7 @@ impl Trace {
         let system = self.system()?;
         let states = self.replay(&system)?;
         let steps = self.steps.iter().zip(&states);
-        let steps = steps.map(|(action, before)| action.describe(before));
+        let steps = steps.map(|(action, before)| Description::of(&system, before, action).event);
         let steps = ["init".to_owned()].into_iter().chain(steps);
         let state = |(index, (state, step)): (_, (&State, _))| {
             let fact = |name: &str| {

@@ -7,14 +7,17 @@
 //! | `file.rs`, `unreadable.rs` | reads traces in any form, within limits |
 //! | `facts.rs` | a state as plain values, for questions and other tools |
 //! | `itf.rs` | a trace for the tools of Quint and Apalache |
-//! | `text.rs`, `wording.rs` | a trace as text that can be replayed; the sentence of one step |
-//! | `outcome.rs`, `earlier.rs`, `grid.rs` | its comments: a step's result and causes, and the logs |
+//! | `text.rs` | a trace as text that can be replayed |
+//! | `description.rs` | a step in words, made of `wording.rs`, `outcome.rs` and `decision.rs` |
+//! | `earlier.rs`, `grid.rs` | further comments: a step's causes, and the logs |
 //! | `json.rs` | a trace as JSON, also of an older release |
 //!
 //! As JSON, traces are what the conformance suite replays, and what a counterexample is saved as.
 
 mod claim;
 mod claim_text;
+mod decision;
+mod description;
 pub mod difference;
 pub mod divergence;
 mod earlier;
@@ -29,8 +32,9 @@ mod unreadable;
 mod wording;
 
 pub use claim::{Claim, Claimed, FairRun, Question};
+pub use description::Description;
 pub use text::comment;
-pub use wording::step_text;
+pub use wording::short_text;
 
 use katakv_core::Sound;
 use katakv_model_lib::{Action, Loss, State, System, properties, scopes};
@@ -151,10 +155,10 @@ impl Trace {
     /// The steps as numbered sentences, one a line.
     pub fn describe(&self, system: &System) -> Result<String, ReplayError> {
         let states = self.replay(system)?;
-        let steps = (1..).zip(self.steps.iter().zip(states.windows(2)));
+        let steps = (1..).zip(self.steps.iter().zip(&states));
         Ok(steps
-            .map(|(number, (action, around))| {
-                format!("{number:>4}. {}\n", step_text(action, &around[0], &around[1]))
+            .map(|(number, (action, before))| {
+                format!("{number:>4}. {}\n", Description::of(system, before, action).event)
             })
             .collect())
     }

@@ -1,29 +1,29 @@
-//! What came of a step, in one sentence: who leads now, and what is committed, truncated, answered or
-//! refused.
+//! The important results of a step: who leads now, and what is committed, truncated, answered or refused.
 
+use crate::decision;
 use crate::earlier::is_restart;
 use katakv_core::{
     Effect, Entry, EntryId, Log, Message, Promise, Reply, RequestId, Role, SessionRead, Store,
 };
-use katakv_model_lib::process::text::{clauses, joined, listed};
+use katakv_model_lib::process::text::{joined, listed};
 use katakv_model_lib::system::step::Step;
-use katakv_model_lib::words::records::{record_text, without_ids};
-use katakv_model_lib::words::subject;
+use katakv_model_lib::words::records::record_text;
 use katakv_model_lib::{Action, MemNode, Replica, State, System};
 use std::sync::Arc;
 
-/// The sentence, unless the step has changed nothing important.
-pub(crate) fn of(system: &System, step: &Step<'_>) -> Option<String> {
-    let phrases = match step.replica() {
-        // The model goes on with the memory that a replica had before it failed.
-        Some((before, _)) if before.refused() => Vec::new(),
+/// A phrase for each result, in words that follow the step's subject.
+pub(crate) fn of(system: &System, step: &Step<'_>) -> Vec<String> {
+    match step.replica() {
+        // After one failure, the model does not record whether a restart fails as well.
+        Some((before, _)) if before.refused() && is_restart(step.action) => Vec::new(),
         Some((before, after)) if is_restart(step.action) => restart(step.action, before, after),
         // The violation says which check.
-        Some((_, after)) if after.refused() => vec!["fails a check of its own".to_owned()],
+        Some((before, after)) if after.refused() && !before.refused() => {
+            vec!["fails a check of its own".to_owned()]
+        }
         Some((before, after)) => at_replica(system, step, before, after),
         None => at_client(step.action, step.before, &step.transition.state),
-    };
-    (!phrases.is_empty()).then(|| without_ids(&format!("{} {}.", subject(step.action), clauses(phrases))))
+    }
 }
 
 /// Whether the replica of `step` refuses its own disk.
@@ -37,8 +37,9 @@ pub(crate) fn fails_to_restart(step: &Step<'_>) -> bool {
 fn at_replica(system: &System, step: &Step<'_>, before: &Replica, after: &Replica) -> Vec<String> {
     let (old, new) = (before.node(), after.node());
     let mut phrases = Vec::from_iter(report(step));
-    phrases.extend(role(old, after));
-    phrases.extend(verdict(step, old, new));
+    if !decision::loses_quorum(step) {
+        phrases.extend(role(old, after));
+    }
     phrases.extend(notable_message(step, after));
     phrases.extend(membership(old, new));
     if !new.is_vacant() {
@@ -148,63 +149,19 @@ fn role(old: &MemNode, after: &Replica) -> Vec<String> {
     phrases
 }
 
-/// Whether a replica grants what a peer's message asks for.
-fn verdict(step: &Step<'_>, old: &MemNode, new: &MemNode) -> Option<String> {
-    let (from, _, message) = step.delivered()?;
-    let sent = step.effects().filter_map(|effect| match effect {
-        Effect::Send { to, message } => Some((*to, message)),
-        _ => None,
-    });
-    let held = new
-        .held_messages()
-        .filter(|held| old.held_messages().all(|earlier| earlier != *held));
-    let to_sender = Vec::from_iter(
-        sent.chain(held)
-            .filter(|(to, _)| *to == from)
-            .map(|(_, answer)| answer),
-    );
-    let answers = |is_it: fn(&Message) -> bool| to_sender.iter().any(|answer| is_it(answer));
-    match message {
-        Message::RequestVote { epoch, .. } => {
-            let has_voted = new.epoch() == *epoch && new.hard().vote == Some(from);
-            let grants =
-                has_voted || answers(|it| matches!(it, Message::Vote { .. } | Message::VoteFor { .. }));
-            Some(format!(
-                "{} for {from}",
-                if grants { "votes" } else { "does not vote" }
-            ))
-        }
-        Message::Restarted { .. } => to_sender.iter().find_map(|answer| match answer {
-            Message::Promised { promise, .. } | Message::PromisedAmong { promise, .. } => {
-                Some(match promised(promise) {
-                    Some(facts) => format!("tells {from} that {from} {facts}"),
-                    None => format!("remembers no vote and no entry of {from}"),
-                })
-            }
-            _ => None,
-        }),
-        Message::PreVote { .. } => {
-            let grants = answers(|it| matches!(it, Message::PreVoted { .. }));
-            Some(format!(
-                "{} {from} a pre-vote",
-                if grants { "grants" } else { "does not grant" }
-            ))
-        }
-        _ => answers(|it| matches!(it, Message::Rejected { .. } | Message::LearnerRejected { .. }))
-            .then(|| "rejects the append".to_owned()),
-    }
-}
-
 /// A message whose sending matters more than its delivery shows.
 fn notable_message(step: &Step<'_>, after: &Replica) -> Option<String> {
-    step.effects().find_map(|effect| match effect {
-        Effect::Send { to, message } => match message {
-            Message::Dismissed { .. } => Some(format!("tells {to} that {to} is dismissed")),
-            Message::RequestVote { .. } if !is_vote_synced(after) => {
-                Some("asks for votes with no synced vote for itself".to_owned())
-            }
-            _ => None,
-        },
+    decision::sent(step).find_map(|(to, message)| match message {
+        Message::Dismissed { .. } => Some(format!("tells {to} that {to} is dismissed")),
+        Message::RequestVote { .. } if !is_vote_synced(after) => {
+            Some("asks for votes with no synced vote for itself".to_owned())
+        }
+        Message::Promised { promise, .. } | Message::PromisedAmong { promise, .. } => {
+            Some(match promised(promise) {
+                Some(facts) => format!("tells {to} that {to} {facts}"),
+                None => format!("remembers no vote and no entry of {to}"),
+            })
+        }
         _ => None,
     })
 }

@@ -13,7 +13,7 @@
 
 use crate::claim_text::{Reader, Said};
 use crate::unreadable::{STEPS_MAX, Unreadable};
-use crate::{Claimed, ReplayError, Trace, earlier, grid, outcome, releases, wording};
+use crate::{Claimed, Description, ReplayError, Trace, earlier, grid, releases, wording};
 use katakv_core::{EntryId, Log};
 use katakv_model_lib::Disks;
 use katakv_model_lib::process::{suggest, text_file};
@@ -81,7 +81,9 @@ impl Claimed {
         }));
         let mut comments = vec![Vec::from_iter(start)];
         for (place, step) in taken.iter().enumerate() {
-            let outcome = outcome::of(&system, step).into_iter();
+            let outcome = Description::of(&system, step.before, step.action)
+                .outcome()
+                .into_iter();
             comments.push(outcome.chain(earlier::of(&taken[..place], step)).collect());
         }
         if system.scope.disks == Disks::Immediate {
@@ -310,7 +312,8 @@ fn parse_under(
             }
             None if is_sure => {
                 let possible = enabled.iter().filter_map(performed);
-                let possible = possible.map(|(action, _)| format!("\n  {}", action.describe(&state)));
+                let possible = possible
+                    .map(|(action, _)| format!("\n  {}", Description::of(&system, &state, &action).event));
                 let hint = format!("\nPossible there:{}", possible.collect::<String>());
                 let error = ReplayError::NoMatchingAction(step, sentence.to_owned());
                 return Err(Unreadable::at(number, error, &hint));

@@ -1,29 +1,70 @@
-//! The sentences of some actions name the usual result. A step of a wrong protocol may not have it.
+//! The numbered sentence of a step. The text of some actions names their usual result, such as "sends
+//! heartbeats". A step that lacks that result gets other words.
 
-use katakv_core::Role;
-use katakv_model_lib::{Action, Replica, State};
+use katakv_core::{Effect, Message, Role};
+use katakv_model_lib::system::step::Step;
+use katakv_model_lib::{Action, Replica, State, System};
 
-type HasResult = fn(&Replica) -> bool;
+/// Gets the replica after a step, and the step's effects.
+type HasResult = fn(&Replica, &[Effect]) -> bool;
 
-/// The end of such a sentence, the words for the mere attempt, and whether a replica has the result.
-const RESULTS: [(&str, &str, HasResult); 4] = [
-    ("and restarts", "and tries to restart", |it| !it.refused()),
-    ("its log compacted", "it tries to compact its log", |it| {
+/// The end of such a text, the words for the mere attempt, and whether a step has the result.
+const RESULTS: [(&str, &str, HasResult); 8] = [
+    ("and restarts", "and tries to restart", |it, _| !it.refused()),
+    ("its log compacted", "it tries to compact its log", |it, _| {
         !it.refused()
     }),
-    ("steps down", "is told to step down", |it| {
+    ("steps down", "is told to step down", |it, _| {
         !matches!(it.node().role(), Role::Leader(_))
     }),
-    ("is rebuilt", "has to be rebuilt", |it| {
+    ("is rebuilt", "has to be rebuilt", |it, _| {
         !it.node().membership().is_voter()
+    }),
+    (" and campaigns", "", |it, _| {
+        matches!(it.node().role(), Role::Candidate { .. })
+    }),
+    (" sends heartbeats", "'s heartbeat timer fires", |_, effects| {
+        sends(effects, |it| matches!(it, Message::Append { .. }))
+    }),
+    (" and asks for pre-votes", "", |_, effects| {
+        sends(effects, |it| matches!(it, Message::PreVote { .. }))
+    }),
+    (" and asks again what it had promised", "", |_, effects| {
+        sends(effects, |it| matches!(it, Message::Restarted { .. }))
     }),
 ];
 
-/// The sentence of a step that has led from `before` to `after`.
-pub fn step_text(action: &Action, before: &State, after: &State) -> String {
-    let usual = action.describe(before);
-    match (attempt(&usual), after.find(action.node())) {
-        (Some((words, has_result)), Some(replica)) if !has_result(replica) => words,
+fn sends(effects: &[Effect], is_it: fn(&Message) -> bool) -> bool {
+    effects
+        .iter()
+        .any(|effect| matches!(effect, Effect::Send { message, .. } if is_it(message)))
+}
+
+pub(crate) fn event(step: &Step<'_>) -> String {
+    corrected(step.action.describe(step.before), step)
+}
+
+/// The sentence of a step as a list abbreviates it, without details such as the record that is synced.
+pub fn short_text(system: &System, before: &State, action: &Action) -> String {
+    let usual = action.to_string();
+    match &attempt(&usual).and_then(|_| system.perform(before, action)) {
+        Some(transition) => corrected(
+            usual,
+            &Step {
+                before,
+                action,
+                transition,
+            },
+        ),
+        None => usual,
+    }
+}
+
+fn corrected(usual: String, step: &Step<'_>) -> String {
+    match (attempt(&usual), step.replica()) {
+        (Some((words, has_result)), Some((_, after))) if !has_result(after, &step.transition.effects) => {
+            words
+        }
         _ => usual,
     }
 }

@@ -18,7 +18,9 @@ impl Page<'_> {
         self.each_lesson_ends_in_harm_and_in_the_sandbox();
         self.a_bug_is_switched_on_and_found();
         self.a_long_game_opens_among_staterights_steps();
+        self.the_slider_shows_decisions_and_a_click_goes_on_from_there();
         self.browser.look(1366, 768, false);
+        self.a_kill_interrupts_the_animation_of_a_put();
         self.the_keyboard_pauses_steps_and_undoes();
     }
 
@@ -35,7 +37,7 @@ impl Page<'_> {
 
     fn four_clicks_read_a_value_from_the_next_leader(&self, width: u32) {
         self.open("");
-        self.shows("title", "KataKV");
+        self.shows("html[lang=en] title", "KataKV");
         self.shows("#start > p", "Raft's term");
         let cards = "[...document.querySelectorAll('.card')]";
         let in_view = format!("{cards}.filter((it) => it.getBoundingClientRect().bottom < innerHeight)");
@@ -57,6 +59,11 @@ impl Page<'_> {
         self.shows(".ending .holds", "v0");
         assert_eq!(self.count(".common:not([open])"), 1);
         assert_eq!(self.count("details[open] .picture"), 2);
+        assert_eq!(
+            self.browser
+                .value("element('.ending').getBoundingClientRect().bottom < innerHeight"),
+            true
+        );
         self.fits("harm", width);
         self.after("#futures", ".client", "LOST");
     }
@@ -100,6 +107,35 @@ impl Page<'_> {
         self.shows("nav ul a", "n2 hears no leader");
         self.after("#next", ".is-selected-state", "n0 sends heartbeats");
         self.after("#play-on", ".packet", "Heartbeat");
+    }
+
+    fn slide_to(&self, step: usize, caption: &str) {
+        self.browser.value(&format!(
+            "Object.assign(slider(), {{value: {step}}}).dispatchEvent(new Event('input', {{bubbles: true}}))"
+        ));
+        self.shows(".caption", caption);
+    }
+
+    fn the_slider_shows_decisions_and_a_click_goes_on_from_there(&self) {
+        self.open("#/play?do=timeout-n1_kill-n2");
+        self.slide_to(3, "n2 does not grant n1 a pre-vote: it still takes n0");
+        self.slide_to(1, "n1 sends PreVote to n0 and n2");
+        self.after("#step", ".caption", "2. n1 → n0");
+        self.after("[data-do=kill-n2]", ".turns", "3. n2 crashes");
+        self.open("#/steps?open=vote-without-freshness");
+        self.after("#play-on", ".verdict .broken", "is violated");
+        self.slide_to(1, "1. ");
+        self.after("[data-do=kill-n2]", ".turns", "2. n2 crashes");
+    }
+
+    fn a_kill_interrupts_the_animation_of_a_put(&self) {
+        self.open("");
+        // The observer clicks in the first frame, however slow the machine is.
+        self.browser.value(
+            "new MutationObserver((_, it) => frame && (it.disconnect(), element('[data-do=kill-n0]').click()))\
+             .observe(element('#sandbox'), {childList: true, subtree: true})",
+        );
+        self.after("#put-quorum", ".client", "level quorum → n0 is down");
     }
 
     fn the_keyboard_pauses_steps_and_undoes(&self) {

@@ -1,5 +1,7 @@
 //! Reads a phrase of a printed trace back, and compares it with what a step has done.
 
+mod messages;
+
 use katakv_core::{Effect, Log, NodeId, Role, SessionRead};
 use katakv_model::{Action, Msg, State, System};
 use katakv_model_lib::words::records::{record_text, without_ids};
@@ -72,6 +74,9 @@ impl<'a> Run<'a> {
         ) else {
             return self.client_does(phrase);
         };
+        if let Some(is_true) = self.message_does(phrase, old.node(), new.node()) {
+            return Some(is_true);
+        }
         if let Some(is_true) = self.machine_does(phrase, old, new) {
             return Some(is_true);
         }
@@ -134,7 +139,10 @@ impl<'a> Run<'a> {
                 new.transfer_target().is_some_and(|to| says(to.to_string())),
             ),
             ("votes for", has_voted || answers("Vote e")),
-            ("does not vote for", !has_voted || old.hard() == new.hard()),
+            (
+                "does not vote for",
+                (!has_voted || old.hard() == new.hard()) && !self.sends_kind("Vote"),
+            ),
             ("grants", answers("PreVoted")),
             ("does not grant", !answers("PreVoted")),
             ("rejects the append", answers("Rejected")),
@@ -205,10 +213,8 @@ impl<'a> Run<'a> {
             ),
             (
                 "removes the key",
-                old.store()
-                    .data()
-                    .keys()
-                    .any(|key| phrase.ends_with(&format!(" {key}")) && !new.store().data().contains_key(key)),
+                [old, new].map(|it| it.store().data().keys().any(|key| key.to_string() == candidate))
+                    == [true, false],
             ),
             (
                 "stores k=",
@@ -249,7 +255,7 @@ impl<'a> Run<'a> {
                 old.log()
                     .all()
                     .iter()
-                    .any(|it| says(it.id.to_string()) && new.log().entry(it.id.index).is_none()),
+                    .any(|it| says(it.id.to_string()) && new.log().entry(it.id.index) != Some(it)),
             ),
             (
                 "restarts in",
@@ -370,7 +376,12 @@ impl<'a> Run<'a> {
 
 /// The parts of a sentence after its subject. A comma within quotation marks or brackets divides nothing.
 pub fn phrases(sentence: &str) -> Vec<String> {
-    let subjects = ["the client ", "the router ", "The sound protocol instead "];
+    let subjects = [
+        "the client ",
+        "the second client ",
+        "the router ",
+        "The sound protocol instead ",
+    ];
     let rest = subjects.iter().find_map(|subject| sentence.strip_prefix(subject));
     let rest = rest.unwrap_or(sentence.split_once(' ').unwrap_or_default().1);
     let (mut parts, mut depth) = (vec![String::new()], 0);

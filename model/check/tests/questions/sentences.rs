@@ -1,6 +1,6 @@
 //! Every sentence on a mutant's counterexample is true. Each is read back from the printed text and compared
 //! with a run.
-//! Below a step, a phrase of a kind that is not known here fails.
+//! `games/truth.rs` checks the sentences of the steps themselves.
 
 use crate::phrases::{Run, phrases};
 use katakv_core::{Log, Sound};
@@ -26,38 +26,9 @@ fn counterexamples() -> impl Iterator<Item = (System, Explained)> {
 }
 
 #[test]
-fn what_is_said_below_a_step_has_happened_in_it() {
-    let mut checked = 0;
-    for (system, found) in counterexamples() {
+fn the_logs_below_a_trace_are_those_of_its_last_state() {
+    for (_, found) in counterexamples() {
         let (text, steps) = (found.text(), &found.claimed.trace.steps);
-        let lines = Vec::from_iter(text.lines().map(str::trim));
-        for (place, action) in steps.iter().enumerate() {
-            let run = Run::new(&system, &found.states[place], action);
-            let step = lines
-                .iter()
-                .position(|line| line.starts_with(&format!("{}. ", place + 1)))
-                .unwrap();
-            let is_outcome = |comment: &&str| comment.starts_with(char::is_lowercase);
-            let said = lines[step + 1]
-                .strip_prefix("# ")
-                .filter(is_outcome)
-                .unwrap_or_default();
-            for phrase in phrases(said).iter().filter(|phrase| !phrase.is_empty()) {
-                assert_eq!(
-                    run.does(phrase),
-                    Some(true),
-                    "step {}: {phrase}\n{text}",
-                    place + 1
-                );
-                checked += 1;
-            }
-            let acknowledges = run.after.ledger.acks.len() > run.before.ledger.acks.len();
-            assert!(
-                !acknowledges || said.contains("acknowledges"),
-                "step {}\n{text}",
-                place + 1
-            );
-        }
         for (row, replica) in text
             .split("# At the end")
             .nth(1)
@@ -86,11 +57,10 @@ fn what_is_said_below_a_step_has_happened_in_it() {
             );
         }
     }
-    assert!(checked > 800, "{checked}");
 }
 
 #[test]
-fn a_step_names_no_result_that_it_lacks_and_is_read_in_either_wording() {
+fn a_step_is_also_read_in_the_wording_of_earlier_releases() {
     for (_, found) in counterexamples() {
         let text = found.text();
         let trace = &found.claimed.trace;
@@ -101,23 +71,6 @@ fn a_step_names_no_result_that_it_lacks_and_is_read_in_either_wording() {
         );
         for (number, action) in (1..).zip(&trace.steps) {
             released += &format!("{number}. {}\n", action.describe(&found.states[number - 1]));
-            let Some(after) = found.states[number].find(action.node()) else {
-                continue;
-            };
-            let line = text
-                .lines()
-                .find(|line| line.starts_with(&format!("{number:>4}. ")));
-            for (result, is_true) in [
-                ("and restarts", !after.refused()),
-                ("log compacted", !after.refused()),
-                ("steps down", after.node().leader() != Some(action.node())),
-                ("is rebuilt", !after.node().membership().is_voter()),
-            ] {
-                assert!(
-                    is_true || !line.unwrap().ends_with(result),
-                    "step {number}\n{text}"
-                );
-            }
         }
         for wording in [text, released.replace(" times at ", " values at ")] {
             assert_eq!(&Trace::from_text(&wording).unwrap(), trace);

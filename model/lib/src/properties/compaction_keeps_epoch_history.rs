@@ -23,7 +23,7 @@ fn why(system: &System, state: &State) -> Option<String> {
                 let (id, write) = (node.id(), write_text(ack));
                 let (answer, expected) = (answer_text(answer), answer_text(expected));
                 let expected = format!("{expected} with its whole log");
-                format!("{id} answers the session of {write} with {answer}, and would answer {expected}")
+                format!("{id} would answer the session of {write} with {answer}, but {expected}")
             })
         })
     })

@@ -43,17 +43,17 @@ fn wrong_status(system: &System, node: &MemNode, at: EntryId, level: AckLevel) -
     };
     match system.rules.level_status(node, at, level) {
         Reply::Written { .. } if !has_it => Some(format!(
-            "{id} reports that {at} has reached level {level}, and does not hold it"
+            "{id} would report that {at} has reached level {level}, and does not hold it"
         )),
         Reply::Written { .. } => (at.index > reached).then(|| {
             format!(
-                "{id} reports that {at} has reached level {level}, but by what it knows, only the \
+                "{id} would report that {at} has reached level {level}, but by what it knows, only the \
                  entries up to index {reached} have"
             )
         }),
         Reply::Lost(_) => (!is_lost)
-            .then(|| format!("{id} reports that {at} is lost, and has committed only up to index {commit}")),
+            .then(|| format!("{id} would report that {at} is lost, having committed up to index {commit}")),
         _ => (level == AckLevel::Quorum && has_it && at.index <= commit)
-            .then(|| format!("{id} reports that {at} is not on a quorum yet, and has committed it")),
+            .then(|| format!("{id} would report that {at} is not on a quorum yet, and has committed it")),
     }
 }

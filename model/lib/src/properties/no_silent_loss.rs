@@ -20,13 +20,13 @@ fn why(system: &System, state: &State) -> Option<String> {
                 let other = nodes(state).find(|other| has_applied(system, state, other, ack))?;
                 let (id, other) = (node.id(), other.id());
                 return Some(format!(
-                    "{id} answers that {} is LOST, and {other} has applied it",
+                    "{id} would answer that {} is LOST, and {other} has applied it",
                     write_text(ack)
                 ));
             }
             is_lost(system, state, node, ack).then(|| {
                 let (id, write) = (node.id(), write_text(ack));
-                format!("{id} has committed past the index of {write} without it, and does not answer LOST")
+                format!("{id} has committed past the index of {write} without it, and would not answer LOST")
             })
         })
     })

@@ -22,7 +22,7 @@ fn why(system: &System, state: &State) -> Option<String> {
             if !has_applied(system, state, node, ack) {
                 let write = write_text(ack);
                 return Some(format!(
-                    "{id} answers the session of {write} and has not applied that write"
+                    "{id} would answer the session of {write} without having applied that write"
                 ));
             }
             let applied = entries(state, node.log(), node.applied().index);
@@ -32,7 +32,7 @@ fn why(system: &System, state: &State) -> Option<String> {
                 let write = write_text(ack);
                 let [found, expected] = [found, expected].map(value_text);
                 format!(
-                    "{id} answers the session of {write} with {found}, although its applied entries give \
+                    "{id} would answer the session of {write} with {found}, although its applied entries give \
                      {expected}"
                 )
             })

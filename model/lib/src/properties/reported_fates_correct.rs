@@ -45,7 +45,7 @@ fn wrong_fate(system: &System, state: &State, node: &MemNode, id: EntryId) -> Op
         _ => return None,
     };
     Some(format!(
-        "{} reports the fate of {id} as {fate}, {wrong}",
+        "{} would report the fate of {id} as {fate}, {wrong}",
         node.id()
     ))
 }

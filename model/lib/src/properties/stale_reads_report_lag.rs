@@ -27,16 +27,14 @@ fn wrong_reply(system: &System, node: &MemNode) -> Option<String> {
     };
     let (id, applied, last) = (node.id(), node.applied(), node.log().last());
     if !node.membership().is_voter() {
-        return Some(format!("{id} is a learner and answers a stale read"));
+        return Some(format!("{id} is a learner and would answer a stale read"));
     }
     if at != applied || value != node.store().get(key).map(|found| found.value) {
         return Some(format!(
-            "{id} has applied {applied}, and answers a stale read as of {at}"
+            "{id} has applied {applied}, and would answer a stale read as of {at}"
         ));
     }
     (lag < last.index.0 - at.index.0).then(|| {
-        format!(
-            "{id} answers a stale read as of {at} and reports a lag of {lag}, but its log ends with {last}"
-        )
+        format!("{id} would answer a stale read as of {at} with a lag of {lag}, but its log ends with {last}")
     })
 }

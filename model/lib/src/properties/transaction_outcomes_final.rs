@@ -42,7 +42,7 @@ fn why(_: &System, state: &State) -> Option<String> {
             "has applied another entry at that index".to_owned()
         };
         Some(format!(
-            "the client of {at} was told “{told}”, and {} {found}",
+            "the reply to {at} was “{told}”, and {} {found}",
             node.id()
         ))
     })

@@ -38,7 +38,10 @@ pub fn wrong_value(system: &System, state: &State, id: NodeId, seen: EntryId) ->
     }
     let applied = || entries(state, node.log(), node.applied().index);
     if let Some(ack) = newest.filter(|_| system.scope.start == Start::Registered) {
-        let mut copies = applied().filter(|entry| is_payload_of(system, &entry.payload, ack));
+        // The client sees both copies only in their acknowledgements.
+        let mut copies = applied()
+            .filter(|entry| is_payload_of(system, &entry.payload, ack))
+            .filter(|entry| state.ledger.acks.iter().any(|ack| ack.at == entry.id));
         if let Some((first, second)) = copies.next().zip(copies.next()) {
             return Some(format!(
                 "A write is applied twice: {id} has applied v{} as {}, and its retry as {}.",

@@ -163,6 +163,7 @@ impl System {
     pub(crate) fn op(&self, write: u8, since_ms: u64) -> Op {
         // The client actor's later writes change another key. So its reads show what became of the first one.
         let key = match self.scope.client {
+            Some(_) if self.scope.late_writes().contains(&write.into()) => self.key.clone(),
             Some(_) if write > self.scope.first_client_write() => Bytes::from(OTHER_KEY),
             _ => self.key.clone(),
         };

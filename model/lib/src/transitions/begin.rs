@@ -46,7 +46,7 @@ impl System {
             watchers: Vec::new(),
             prefix: Vec::new(),
             key: Bytes::from("k"),
-            values: (0..scope.all_writes())
+            values: (0..scope.late_writes().end)
                 .map(|write| Bytes::from(format!("v{write}").as_str()))
                 .collect(),
         }

@@ -4,6 +4,7 @@ use crate::system::System;
 use crate::system::action::Action;
 use crate::world::client::{CLIENT, Client, RequestKind, SECOND_CLIENT};
 use crate::world::disk::DAMAGE_DEPTH;
+use crate::world::history::READERS;
 use crate::world::ledger::Ledger;
 use crate::world::losses::Loss;
 use crate::world::network::Envelope;
@@ -64,6 +65,9 @@ impl System {
                 actions.retain(|action| leads_to_merge(state, first, second, action));
             }
         }
+        if self.scope.no_ops {
+            self.enabled_late_writes(state, actions);
+        }
         if self.scope.losses.0 > 0 {
             actions.retain(|action| self.assumes(state, action));
         }
@@ -73,6 +77,29 @@ impl System {
             let has_something_to_forget = router.directory != Default::default();
             if state.ledger.router_resets < resets && has_something_to_forget {
                 actions.push(Action::ResetRouter);
+            }
+        }
+    }
+
+    /// Adds the writes that follow the client actor's. The actor expects its own write to be the key's last, so
+    /// these wait for its read in progress, and it sends no request after them.
+    fn enabled_late_writes(&self, state: &State, actions: &mut Vec<Action>) {
+        let late = self.scope.late_writes();
+        let next = state.ledger.levels.len();
+        if next > late.start {
+            actions.retain(|action| !matches!(action, Action::ClientRequest { .. }));
+        }
+        let is_reading = state
+            .clients()
+            .any(|it| it.awaited.is_some_and(|id| id.0 >= READERS));
+        if late.contains(&next) && !is_reading {
+            for leader in state.all().filter(|replica| replica.node().serving()) {
+                let node = leader.node().id();
+                actions.extend(self.scope.levels.iter().map(|&level| Action::Write {
+                    node,
+                    level,
+                    count: 1,
+                }));
             }
         }
     }

@@ -16,6 +16,7 @@ use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
 
 const CANNOT_RESTART: &str = "cannot restart from its own disk";
+const PANICS: &str = "fails an assertion of the protocol";
 
 /// The decisions of the protocol: the sound ones or a mutant's.
 pub type DynRules = dyn Protocol;
@@ -143,6 +144,12 @@ impl Replica {
         self.refusal().is_some_and(|why| why.starts_with(CANNOT_RESTART))
     }
 
+    /// Whether the replica has failed an assertion. That would end a real node's process.
+    #[doc(hidden)]
+    pub fn has_panicked(&self) -> bool {
+        self.refusal().is_some_and(|why| why.starts_with(PANICS))
+    }
+
     /// How a step of it has left the proved protocol, if one has and its system checks that.
     pub fn departure(&self) -> Option<&str> {
         self.departure.as_deref()
@@ -249,7 +256,7 @@ impl Replica {
         let before = self.node.clone();
         if let Err(why) = catch_panic(|| rules.step(&mut self.node, input.clone(), effects)) {
             self.node = before;
-            self.refuse(format!("fails an assertion of the protocol: {why}"));
+            self.refuse(format!("{PANICS}: {why}"));
         } else if let Membership::Learner { rebuild_id } = self.node.membership() {
             // The id itself does not show it, if it is the last one again.
             let empties = |effect: &Effect| {

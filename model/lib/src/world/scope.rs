@@ -318,8 +318,20 @@ impl Scope {
 
     /// Whether this is the sandbox, or extends it. Such a scope may have more writes, and its session reads
     /// may carry any position.
-    pub(crate) fn is_sandbox(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_sandbox(&self) -> bool {
         self.root_name() == SANDBOX
+    }
+
+    /// The numbers of the plain writes that may follow those of the client actor. Only a sandbox has any, so
+    /// that its player can put after a path on which the actor has written.
+    pub(crate) fn late_writes(&self) -> std::ops::Range<usize> {
+        let first = self.all_writes();
+        if self.has_writing_client() && self.is_sandbox() {
+            first..self.writes_max().into()
+        } else {
+            first..first
+        }
     }
 
     /// The most writes that the scope may allow. Only a sandbox with plain writes can exceed 8: increments

@@ -9,7 +9,7 @@ use katakv_model_lib::{MemNode, State, System};
 struct Answer {
     /// The method of `Protocol` that gives it.
     method: &'static str,
-    /// Words that follow “is asked”.
+    /// Words that follow “were asked”.
     question: String,
     about: Option<EntryId>,
     answer: String,
@@ -34,7 +34,8 @@ pub(super) fn wrong_one(mutant: &System, sound: &System, state: &State, violatio
                 } = wrong;
                 let is_named = about.is_none_or(|entry| violation.contains(&entry.to_string()));
                 let text = format!(
-                    "{id} is asked {question}. It says “{answer}”. The correct answer is “{}” (`{method}`).",
+                    "if {id} were asked {question}, it would say “{answer}”. The correct answer is “{}” \
+                     (`{method}`).",
                     right.answer
                 );
                 told.push(((!is_named, place), text));

@@ -3,8 +3,10 @@
 use super::mistakes::{Harm, Taken, Trial, Wrong};
 use super::telling::ignores;
 use super::{Explained, Explainer};
-use katakv_model_lib::Action;
+use katakv_model_lib::process::text::{clauses, listed};
+use katakv_model_lib::{Action, State};
 use katakv_model_trace::{Claimed, Trace};
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 /// What the sound protocol makes of a mutant's path.
@@ -32,20 +34,52 @@ fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
     }
 }
 
+/// Says how the steps that the sound protocol has `taken` differ from the mutant's `steps`.
+fn difference(steps: &[Action], taken: &[Taken]) -> Option<String> {
+    let mut missing = Vec::new();
+    let mut other_messages = Vec::new();
+    let mut other_steps = Vec::new();
+    for (number, step) in (1..).zip(steps) {
+        match taken.iter().find(|it| it.place == Some(number)) {
+            None => missing.push(number),
+            Some(same) if same.action == *step => {}
+            Some(_) if matches!(step, Action::Deliver { .. }) => other_messages.push(number),
+            Some(other) => other_steps.push(format!("has “{}” as step {number}", other.action)),
+        }
+    }
+    let numbered = |words, numbers: &[usize]| match numbers {
+        [] => None,
+        [one] => Some(format!("{words} step {one}")),
+        _ => Some(format!("{words} steps {}", listed(numbers))),
+    };
+    let added = taken.iter().filter(|it| it.place.is_none());
+    let syncing = listed(BTreeSet::from_iter(added.map(|it| it.action.node())));
+    let mut phrases = Vec::from_iter((!syncing.is_empty()).then(|| format!("waits for a sync at {syncing}")));
+    phrases.extend(numbered(
+        "delivers its own version of the message in",
+        &other_messages,
+    ));
+    phrases.extend(other_steps);
+    phrases.extend(numbered("cannot take", &missing));
+    (!phrases.is_empty()).then(|| format!("On the initial path, the correct protocol {}.", clauses(phrases)))
+}
+
 impl Explainer {
-    /// The steps of the trace, as nearly as the sound protocol can take them.
-    pub(crate) fn sound_steps(&self) -> Vec<Action> {
+    /// The steps of the trace, as nearly as the sound protocol can take them, and a sentence on what differs.
+    /// `states` are those along the trace.
+    pub(crate) fn sound_steps(&self, states: &[State]) -> (Vec<Action>, Option<String>) {
         let steps = &self.claimed.trace.steps;
-        // This `Trial` only replays the steps, so its `states` and `harm` are unused placeholders.
+        // This `Trial` only replays the steps, so its `harm` is an unused placeholder.
         let trial = Trial {
             mutant: &self.runs,
             sound: &self.sound,
             steps,
-            states: &[],
+            states,
             harm: Harm::Stuck,
         };
         let taken = trial.take_again(steps.len(), &Wrong::new());
-        taken.into_iter().map(|taken| taken.action).collect()
+        let difference = difference(steps, &taken);
+        (taken.into_iter().map(|taken| taken.action).collect(), difference)
     }
 
     /// `None` unless `explained` is a counterexample of a mutant.

@@ -13,7 +13,7 @@ use crate::outline::outline;
 use crate::own::Condition;
 use crate::recoverability;
 use katakv_model_lib::properties::{self, Property};
-use katakv_model_lib::{Action, State, System, Transition};
+use katakv_model_lib::{Action, Envelope, State, System, Transition};
 use katakv_model_trace::FairRun;
 use std::collections::{BTreeSet, HashSet};
 
@@ -126,6 +126,11 @@ impl Explainer {
     }
 }
 
+pub(super) fn delivery(envelope: &Envelope) -> Action {
+    let Envelope { from, to, msg, .. } = envelope.clone();
+    Action::Deliver { from, to, msg }
+}
+
 /// The step, if it is possible.
 pub(super) fn attempt(system: &System, state: &State, action: &Action) -> Option<Transition> {
     enabled(system, state)
@@ -235,7 +240,8 @@ impl Trial<'_> {
         let mut path = Vec::<Taken>::new();
         loop {
             let state = path.last().map_or(state, |taken| &taken.transition.state);
-            let mut like = enabled(system, state).into_iter().filter(is_like);
+            let like = enabled(system, state).into_iter().filter(is_like);
+            let mut like = like.filter(|it| !self.withholds(place, state, it));
             let step = take(system, Some(place), state, wanted);
             if let Some(step) = step.or_else(|| like.find_map(|it| take(system, Some(place), state, &it))) {
                 path.push(step);
@@ -248,6 +254,19 @@ impl Trial<'_> {
                 &Action::Sync { node: source },
             )?);
         }
+    }
+
+    /// Whether `action` in `state` would deliver a message that the mutant's path leaves in flight at `place`. That
+    /// delay or loss is one of the path's faults, so the message must not stand in for another.
+    pub(super) fn withholds(&self, place: usize, state: &State, action: &Action) -> bool {
+        let copies = |state: &State| {
+            state
+                .network
+                .envelopes()
+                .filter(|it| delivery(it) == *action)
+                .count()
+        };
+        (1..=copies(&self.states[place - 1])).contains(&copies(state))
     }
 
     pub(super) fn does_harm(&self, wrong: &Wrong) -> bool {

@@ -2,7 +2,7 @@
 //! difference shows.
 
 use super::contrast::{self, Subjects};
-use super::mistakes::{Harm, Taken, Trial, Wrong, attempt, enabled};
+use super::mistakes::{Harm, Taken, Trial, Wrong, attempt, delivery, enabled};
 use super::{Mistake, answers, decisions};
 use crate::liveness::Point;
 use crate::outline::outline;
@@ -13,6 +13,7 @@ use katakv_model_lib::words::records::without_ids;
 use katakv_model_lib::words::subject;
 use katakv_model_lib::{Action, Envelope, Msg, State, System, Transition};
 use katakv_model_trace::difference::{Difference, Phrases};
+use katakv_model_trace::short_text;
 use std::collections::BTreeSet;
 
 /// A mistake that comes after the path is looked for in so many steps of a fair run.
@@ -26,11 +27,6 @@ type After<'a> = (&'a State, &'a [Effect]);
 /// A delivery without effect has no transition.
 fn after<'a>(before: &'a State, transition: Option<&'a Transition>) -> After<'a> {
     transition.map_or((before, &[]), |it| (&it.state, &it.effects))
-}
-
-fn delivery(envelope: &Envelope) -> Action {
-    let Envelope { from, to, msg, .. } = envelope.clone();
-    Action::Deliver { from, to, msg }
 }
 
 /// Whether a message like that of `delivery` can arrive in `state`, but has no effect.
@@ -215,7 +211,10 @@ impl Trial<'_> {
         let Action::Deliver { from, to, .. } = taken.action else {
             return Some(format!("Without the mistake, step {number} is not possible."));
         };
-        let is_like = |action: &Action| outline(action) == outline(&taken.action);
+        let is_like = |it: &Action| {
+            *it == taken.action
+                || (outline(it) == outline(&taken.action) && !self.withholds(number, state, it))
+        };
         if ignores(self.system(number, without), state, &taken.action) {
             let condition = "Without the mistake, the message arrives all the same, and";
             return shown(taken, condition, state, None);
@@ -249,6 +248,7 @@ impl Trial<'_> {
         for action in system.prelude() {
             if self.departs(&state, &action) {
                 let told = self.in_step(&state, &action);
+                let action = short_text(system, &state, &action);
                 return Some(format!(
                     "The mistake is on the way to the first state, at “{action}”: {told}"
                 ));
@@ -271,6 +271,7 @@ impl Trial<'_> {
             let mut actions = next.iter().filter_map(Point::step);
             if let Some(action) = actions.find(|it| self.departs(&point.state, it)) {
                 let told = self.in_step(&point.state, action);
+                let action = short_text(&self.mutant.faulty, &point.state, action);
                 return Some(format!(
                     "The mistake comes after these steps. In one run from here it is at “{action}”: {told}"
                 ));

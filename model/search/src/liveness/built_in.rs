@@ -122,7 +122,7 @@ fn unanswered_session(at: &Moment<'_>) -> Option<String> {
     running(at).find_map(|node| {
         let ack = at.state.ledger.acks.iter().find(|ack| !answers(at, node, ack))?;
         Some(format!(
-            "{} has applied {}, and tells the session that wrote v{} ({}) that it is not caught up",
+            "{} has applied {}, and would tell the session that wrote v{} ({}) that it is not caught up",
             node.id(),
             node.applied(),
             ack.write,

@@ -57,13 +57,15 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
         if at_end > at_first && !is_scripted && bound != UNBOUNDED {
             // Raise the bound by what the trace has spent. A scope that starts with, say, an elected leader may
             // have spent more than its bound in its first state: then start from that amount.
-            raised.push(format!(
-                "{key}={}",
-                u16::from(bound.max(at_first)) + u16::from(at_end - at_first)
-            ));
+            let wanted = u16::from(bound.max(at_first)) + u16::from(at_end - at_first);
+            // A sandbox's budgets are close to the limits of any scope, so they rise only as far as they can.
+            let values = (bound.into()..=wanted).rev();
+            let mut texts = values.map(|value| format!("{key}={value}"));
+            raised.extend(texts.find(|text| !scope.is_sandbox() || scopes::with(scope, text).is_ok()));
         }
     }
-    raised.extend(longer_script(&scope, end));
+    // In a sandbox, the player's writes have the numbers that follow the script's.
+    raised.extend(longer_script(&scope, end).filter(|_| !scope.is_sandbox()));
     // The trace may have steps that a reduction leaves out.
     if !original.scope.drop_dead_messages {
         raised.push("drop_dead_messages=false".to_owned());

@@ -1,10 +1,15 @@
 //! The client of a sandbox game. It keeps one session and its latest requests, and checks each answer for
 //! *harm*: a failure that an application would notice.
+//!
+//! A reply counts when it reaches the client. The requests of a scope's client actor, and their replies, cross
+//! the model's network. Any other request is a step at a replica, and its reply arrives at once.
 
 use katakv_core::session::{Next, Read, Token};
-use katakv_core::{AckLevel, Effect, EntryId, Fate, Input, Log, NodeId, Reply, RequestBody, RequestId};
-use katakv_model_lib::{Action, State, System, Transition, properties};
-use std::collections::BTreeMap;
+use katakv_core::{
+    AckLevel, Effect, EntryId, Fate, Input, Log, NodeId, Reply, Request, RequestBody, RequestId,
+};
+use katakv_model_lib::{Ack, Action, CLIENT, Msg, State, System, Transition, properties};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// A failure that a client can notice. Each variant holds a sentence that describes the failure.
@@ -30,7 +35,7 @@ impl fmt::Display for Harm {
 /// What has become of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// The node has not replied yet.
+    /// No reply has arrived yet.
     Awaited(RequestId),
     /// The node was down, or has crashed before it replied.
     Down,
@@ -55,7 +60,7 @@ impl fmt::Display for Exchange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Exchange { node, request, .. } = self;
         match &self.answer {
-            Answer::Awaited(_) => write!(f, "{request} → {node} has not answered"),
+            Answer::Awaited(_) => write!(f, "{request} → no answer from {node} yet"),
             Answer::Down => write!(f, "{request} → {node} is down"),
             Answer::Reply(Reply::Written { at, outcome, .. }) if outcome.is_done() => {
                 write!(f, "{request} → {node}: acknowledged as {at}")
@@ -77,6 +82,11 @@ pub struct Client {
     pub exchanges: Vec<Exchange>,
     /// The first failure that the client has noticed.
     pub harm: Option<Harm>,
+    /// The entries whose acknowledgements have arrived.
+    acknowledged: BTreeSet<EntryId>,
+    /// Whether a mutant has accepted a write that it had to refuse. The model keeps no record of such a write,
+    /// and would take a read that reflects it for a stale one.
+    has_unrecorded_write: bool,
     /// Which entries the replies so far have reported as committed or as truncated.
     fates: BTreeMap<EntryId, Fate>,
     /// An entry of an earlier epoch that the session token has dropped without checking that it survived the
@@ -97,41 +107,66 @@ impl Client {
         });
     }
 
+    /// Each request with its answer, as text.
+    pub(super) fn answers(&self) -> Vec<String> {
+        self.exchanges.iter().map(Exchange::to_string).collect()
+    }
+
     pub(super) fn suffer(&mut self, harm: Harm) {
         self.harm.get_or_insert(harm);
     }
 
-    /// Records the requests and replies of a step.
+    /// The acknowledgements that replicas have sent, and that have reached the client.
+    pub(super) fn acks<'a>(&self, state: &'a State) -> impl Iterator<Item = &'a Ack> {
+        state
+            .ledger
+            .acks
+            .iter()
+            .filter(|ack| self.acknowledged.contains(&ack.at))
+    }
+
+    /// Records the requests that a step sends, and the replies that it delivers.
     pub(super) fn observe(&mut self, system: &System, step: &Action, transition: &Transition) {
         let node = step.node();
         let state = &transition.state;
-        if let Some(Input::Requests(requests)) = transition.input.as_deref() {
-            for request in requests {
-                self.send(node, request.body.clone(), Answer::Awaited(request.id));
-            }
+        for request in sent_requests(step, transition) {
+            self.send(node, request.body.clone(), Answer::Awaited(request.id));
         }
         if let Action::Crash { .. } | Action::Lose { .. } = step {
-            while let Some(request) = self.take_awaited(node, None) {
+            while let Some(request) = self.take_awaited(node, |id| in_flight(state, id).is_none()) {
                 self.send(node, request, Answer::Down);
             }
         }
         if let Action::Crash { .. } = step {
             self.unsynced.extend(forgotten_by(state, node));
         }
-        for effect in transition.effects.iter() {
-            if let Effect::Reply { request, reply } = effect
-                && let Some(request) = self.take_awaited(node, Some(*request))
+        self.has_unrecorded_write |= matches!(step, Action::NoOp { .. })
+            && transition
+                .effects
+                .iter()
+                .any(|it| matches!(it, Effect::Persist(_)));
+        for (node, id, reply) in delivered_replies(system, step, transition) {
+            let Some(request) = self.take_awaited(node, |awaited| awaited == id) else {
+                continue;
+            };
+            self.receive(system, state, node, &request, reply);
+            if let (Action::NoOp { .. }, Reply::Value { .. } | Reply::Lost(_)) = (step, reply)
+                && [self.read(system), system.rules.fall_back(self.read(system))].contains(&request)
             {
-                self.receive(system, state, node, &request, reply);
-                if let (Action::NoOp { .. }, Reply::Value { .. } | Reply::Lost(_)) = (step, reply)
-                    && [self.read(system), system.rules.fall_back(self.read(system))].contains(&request)
-                {
-                    self.finish_read(system, state, node, reply);
-                }
-                self.send(node, request, Answer::Reply(reply.clone()));
+                self.finish_read(system, state, node, reply);
+            }
+            self.send(node, request, Answer::Reply(reply.clone()));
+            if matches!(reply, Reply::Value { .. }) && !matches!(step, Action::NoOp { .. }) {
+                self.check_model_read(system, state);
             }
         }
-        if let Some(why) = stale_read(system, state) {
+    }
+
+    /// Takes over what the model has made of a read: the client actor's token, and the verdict.
+    fn check_model_read(&mut self, system: &System, state: &State) {
+        let actor = state.client.as_ref().filter(|it| it.seen > self.token.newest);
+        self.token = actor.map_or(self.token, |it| it.token());
+        if let Some(why) = stale_read(system, state).filter(|_| !self.has_unrecorded_write) {
             self.suffer(Harm::WrongAnswer(format!("A read is stale: {why}.")));
         }
     }
@@ -149,7 +184,9 @@ impl Client {
             Next::Request => {}
             Next::Lost(range) => system.rules.forget(&mut self.token, &range),
             _ => {
-                if let Some(why) = properties::wrong_value(system, state, node, seen) {
+                // `wrong_value` relies on every acknowledgement that was sent.
+                let has_all_acks = self.acks(state).count() == state.ledger.acks.len();
+                if has_all_acks && let Some(why) = properties::wrong_value(system, state, node, seen) {
                     self.suffer(Harm::WrongAnswer(why));
                 }
                 let replica = state.replica(node).node();
@@ -166,11 +203,10 @@ impl Client {
         }
     }
 
-    /// Removes a request that `node` has not answered: the one with this `id`, or else any.
-    fn take_awaited(&mut self, node: NodeId, id: Option<RequestId>) -> Option<RequestBody> {
+    /// Removes a request that `node` has not answered, and whose id `is_it` accepts.
+    fn take_awaited(&mut self, node: NodeId, is_it: impl Fn(RequestId) -> bool) -> Option<RequestBody> {
         let place = self.exchanges.iter().position(|exchange| {
-            exchange.node == node
-                && matches!(exchange.answer, Answer::Awaited(awaited) if id.is_none_or(|id| id == awaited))
+            exchange.node == node && matches!(exchange.answer, Answer::Awaited(id) if is_it(id))
         })?;
         Some(self.exchanges.remove(place).request)
     }
@@ -192,6 +228,7 @@ impl Client {
                 Reply::Written { .. },
             ) => {}
             (_, Reply::Written { at, .. }) => {
+                self.acknowledged.insert(*at);
                 system.rules.record_write(&mut self.token, *at);
                 let newest = self.token.newest;
                 let is_dropped = |lower: &mut EntryId| !system.rules.leaves_in_doubt(*lower, newest);
@@ -210,7 +247,8 @@ impl Client {
                 for at in lost {
                     self.learn(state, node, at, Fate::Truncated);
                 }
-                if let Some(at) = self.unsynced.iter().find(|at| range.contains(**at)) {
+                let is_gone = |at: &&EntryId| range.contains(**at) && self.acknowledged.contains(at);
+                if let Some(at) = self.unsynced.iter().find(is_gone) {
                     self.suffer(Harm::WrongAnswer(format!(
                         "An acknowledged write is gone: {at} was said to be on the leader's disk, but has not \
                          survived the leader's crash."
@@ -219,8 +257,9 @@ impl Client {
             }
             (_, Reply::Fate { at, fate, lost }) if *fate != Fate::Unknown => {
                 self.learn(state, node, *at, *fate);
-                let mut acks = state.ledger.acks.iter();
-                let has_promised = acks.any(|ack| (ack.at, ack.node) == (*at, node) && !ack.is_disk_lost);
+                let has_promised = self
+                    .acks(state)
+                    .any(|ack| (ack.at, ack.node) == (*at, node) && !ack.is_disk_lost);
                 if system.scope.limits.quarantine
                     && has_promised
                     && *fate == Fate::Truncated
@@ -242,7 +281,7 @@ impl Client {
         if self.fates.insert(at, fate).is_none_or(|earlier| earlier == fate) {
             return;
         }
-        let ack = state.ledger.acks.iter().find(|ack| ack.at == at);
+        let ack = self.acks(state).find(|ack| ack.at == at);
         self.suffer(match (fate, ack) {
             (Fate::Committed, _) => Harm::Retraction(format!(
                 "A lost write comes back: the client was told that {at} is lost, and now {node} has \
@@ -258,6 +297,56 @@ impl Client {
             )),
         });
     }
+}
+
+/// The request with this id, or its reply, if the network has one.
+fn in_flight(state: &State, id: RequestId) -> Option<&Msg> {
+    let mut messages = state.network.envelopes().map(|envelope| &envelope.msg);
+    messages.find(
+        |msg| matches!(msg, Msg::Request(Request { id: other, .. }) | Msg::Reply(other, _) if *other == id),
+    )
+}
+
+/// The requests that `step` sends to its node. A read of the second client has no receiver until it arrives.
+fn sent_requests<'a>(step: &Action, transition: &'a Transition) -> &'a [Request] {
+    let state = &transition.state;
+    match (step, transition.input.as_deref()) {
+        (Action::ClientRequest { .. }, _) if step.node() != CLIENT => {
+            match state
+                .client
+                .as_ref()
+                .and_then(|actor| in_flight(state, actor.awaited?))
+            {
+                Some(Msg::Request(request)) => std::slice::from_ref(request),
+                _ => &[],
+            }
+        }
+        (Action::Deliver { from: CLIENT, .. }, _) => &[],
+        (_, Some(Input::Requests(requests))) => requests,
+        _ => &[],
+    }
+}
+
+/// The replies that reach a client in `step`, each with its sender.
+pub(super) fn delivered_replies<'a>(
+    system: &System,
+    step: &'a Action,
+    transition: &'a Transition,
+) -> Vec<(NodeId, RequestId, &'a Reply)> {
+    if let Action::Deliver {
+        from,
+        msg: Msg::Reply(id, reply),
+        ..
+    } = step
+    {
+        return vec![(*from, *id, reply)];
+    }
+    Vec::from_iter(transition.effects.iter().filter_map(|effect| match effect {
+        Effect::Reply { request, reply } if system.sender_of(*request).is_none() => {
+            Some((step.node(), *request, reply))
+        }
+        _ => None,
+    }))
 }
 
 /// The entries that node `id` has acknowledged in its current epoch but no longer has, unless it has lost its

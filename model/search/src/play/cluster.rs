@@ -48,17 +48,20 @@ impl Cluster {
         self.state.all().map(|replica| replica.node().id()).collect()
     }
 
-    /// Whether the node was killed, or cannot restart.
+    /// Whether the node was killed, cannot restart, or has failed an assertion.
     pub fn is_down(&self, id: NodeId) -> bool {
         self.killed.contains(&id)
             || self
                 .state
                 .find(id)
-                .is_some_and(|replica| replica.cannot_restart())
+                .is_some_and(|replica| replica.cannot_restart() || replica.has_panicked())
     }
 
-    /// Whether messages travel between two nodes.
+    /// Whether messages travel between two nodes, or between a node and a client.
     pub fn connects(&self, one: NodeId, other: NodeId) -> bool {
+        if self.state.find(one).and(self.state.find(other)).is_none() {
+            return !self.is_down(one) && !self.is_down(other);
+        }
         self.is_reachable(one) && self.is_reachable(other)
     }
 
@@ -102,7 +105,7 @@ impl Cluster {
     }
 
     /// The step of the model that does `verb` at `node`, if that is possible now.
-    pub(super) fn step_for(&self, system: &System, verb: Verb, node: NodeId) -> Option<Action> {
+    pub fn step_for(&self, system: &System, verb: Verb, node: NodeId) -> Option<Action> {
         let mut enabled = Vec::new();
         system.enabled(&self.state, &mut enabled);
         enabled
@@ -123,6 +126,8 @@ impl Cluster {
             Action::Crash { keep: 0, .. } => Verb::Kill,
             Action::Timeout { .. } => Verb::Timeout,
             Action::Read { .. } => Verb::Read,
+            Action::ClientRequest { .. } => Verb::Request,
+            Action::ResetRouter => Verb::ResetRouter,
             Action::Lose { .. } => Verb::Wipe,
             Action::Compact { .. } => Verb::Compact,
             Action::Tick { .. } => Verb::Tick,
@@ -142,7 +147,7 @@ impl Cluster {
         system.enabled(&self.state, &mut enabled);
         enabled.retain(|step| step.node() == node);
         let mut verbs = Vec::from_iter(enabled.iter().filter_map(|step| self.verb_of(step)));
-        verbs.retain(|verb| !matches!(verb, Verb::Put(_) | Verb::Kill | Verb::Timeout));
+        verbs.retain(|verb| !matches!(verb, Verb::Put(_) | Verb::Kill | Verb::Timeout | Verb::Request));
         verbs.dedup();
         verbs
     }
@@ -162,8 +167,13 @@ impl Cluster {
         let hears_leader = peers
             .iter()
             .any(|peer| leads(peer) && node.leader() == Some(peer.id()));
-        // A node that reaches nobody times out once. Further timeouts would only spend the budgets.
-        let has_given_up = peers.is_empty() && node.leader().is_none();
+        // A vote counts only once it is synced.
+        let can_vote = |id| self.connects(node.id(), id) && !self.stalled.contains(&id);
+        let can_win = can_vote(node.id()) && node.members().quorum(can_vote);
+        let waits_for_disk = !self.stalled.is_empty() && !can_win && !node.is_recalling();
+        // A node that reaches nobody, or too few working disks, times out once. Further timeouts would only
+        // spend the budgets.
+        let has_given_up = (peers.is_empty() || waits_for_disk) && node.leader().is_none();
         !leads(node) && !node.is_vacant() && !has_given_up && (!hears_leader || node.is_recalling())
     }
 
@@ -189,6 +199,8 @@ impl Cluster {
     /// lost disk counts as a fault, because its node may still be a learner.
     pub(super) fn owes_answers(&self) -> bool {
         let faults = self.killed.union(&self.isolated).count() + usize::from(self.state.ledger.losses);
-        self.has_waited && faults <= 1
+        // A real node may restart after a failed assertion, but the game keeps it down.
+        let panics = self.state.all().filter(|it| it.has_panicked()).count();
+        self.has_waited && faults + panics <= 1
     }
 }

@@ -36,10 +36,12 @@ pub enum Verb {
     Expire,
     Transfer,
     Move,
+    Request,
+    ResetRouter,
 }
 
 /// Each verb, its keyword in a URL, and its description for the user. `@` stands for the node.
-const VERBS: [(Verb, &str, &str); 24] = [
+const VERBS: [(Verb, &str, &str); 26] = [
     (Verb::Put(AckLevel::Leader), "put-leader", "Put (leader) at @"),
     (Verb::Put(AckLevel::Quorum), "put-quorum", "Put (quorum) at @"),
     (Verb::Put(AckLevel::All), "put-all", "Put (all) at @"),
@@ -64,6 +66,8 @@ const VERBS: [(Verb, &str, &str); 24] = [
     (Verb::Expire, "expire", "Let @ expire the keys that are due"),
     (Verb::Transfer, "transfer", "Let @ hand over its leadership"),
     (Verb::Move, "move", "Let @ begin or undo a membership change"),
+    (Verb::Request, "request", "Send the client's next request to @"),
+    (Verb::ResetRouter, "reset-router", "Wipe the router's memory"),
 ];
 
 impl Verb {
@@ -78,6 +82,11 @@ impl Verb {
     /// The verb's keyword in a URL.
     pub fn word(self) -> &'static str {
         self.row().1
+    }
+
+    /// Whether the verb acts on one node.
+    pub(super) fn has_node(self) -> bool {
+        self.row().2.contains('@')
     }
 
     fn row(self) -> (Verb, &'static str, &'static str) {

@@ -1,13 +1,14 @@
 //! A game: an initial path through the model, continued by high-level commands such as "put" and "kill n0".
 
-use super::client::Exchange;
+use super::client::{Answer, Exchange, delivered_replies};
 use super::cluster::Cluster;
 use super::command::Command;
 use crate::own::onward;
 use crate::watchdog::Deadline;
+use katakv_core::{NodeId, Reply};
 use katakv_model_lib::{Action, CLIENT, State, System, properties, scopes};
 use katakv_model_trace::file::STEPS_MAX;
-use katakv_model_trace::{Claimed, Trace};
+use katakv_model_trace::{Claimed, Description, Trace, comment};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,11 +25,21 @@ pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
     let start = Trace::new(&path.scope, path.mutant.as_deref(), Vec::new());
     let original = start.system().map_err(|error| error.to_string())?;
     let mut scope = original.scope;
-    // A scope's scripted client excludes all other writers, including the player. Remove that client unless
-    // the path uses it.
-    let needs_script = |step: &Action| step.node() == CLIENT || matches!(step, Action::ClientRequest { .. });
-    if scope.has_writing_client() && !path.steps.iter().any(needs_script) {
-        scope = scopes::with(scope, "client=none,router=none,handovers=0").map_err(|it| it.to_string())?;
+    // The player's puts can only follow the writes of a scope's scripted client. Remove that client unless the
+    // path uses it, and otherwise the writes that the path does not send.
+    if let Some(mut script) = scope
+        .client
+        .filter(|_| scope.has_writing_client() && !scope.is_sandbox())
+    {
+        let needs_script =
+            |step: &Action| step.node() == CLIENT || matches!(step, Action::ClientRequest { .. });
+        if !path.steps.iter().any(needs_script) {
+            scope =
+                scopes::with(scope, "client=none,router=none,handovers=0").map_err(|it| it.to_string())?;
+        } else if let Ok([.., end]) = path.replay(&original).as_deref() {
+            script.writes = &script.writes[..end.ledger.levels.len().saturating_sub(scope.writes.into())];
+            scope.client = Some(script);
+        }
     }
     Ok(Arc::new(System::new(scopes::playable(scope), original.rules)))
 }
@@ -38,6 +49,8 @@ pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
 pub struct Turn {
     /// The command.
     pub command: Command,
+    /// The node that the command names, or else the leader at its start.
+    pub(super) target: Option<NodeId>,
     /// The numbers of the command's steps in the game's trace, counted from 1.
     pub steps: Range<usize>,
     /// The requests that were sent or answered.
@@ -66,12 +79,14 @@ impl Turn {
 pub struct Frame {
     /// The cluster at that moment.
     pub cluster: Cluster,
-    /// The number of the step that has just been taken. `None` if the frame shows a fault beginning or
+    /// How many steps have been taken.
+    pub steps: usize,
+    /// Whether the frame shows the last of those steps. Otherwise it shows the start, or a fault beginning or
     /// ending.
-    pub step: Option<usize>,
-    /// The index in `Game::turns` of the running command.
-    pub turn: usize,
-    /// The value of `Command::limit` that would pause the command at this frame.
+    pub is_step: bool,
+    /// How many commands have begun.
+    pub turns: usize,
+    /// The value of `Command::limit` that would pause the last of them at this frame.
     pub limit: u16,
 }
 
@@ -99,14 +114,8 @@ impl Game {
     pub fn new(system: Arc<System>, path: &Trace, deadline: &mut Deadline) -> Result<Game, String> {
         let steps = onward::taken(&system, &path.steps)
             .map_err(|step| format!("step {step} of this path is not possible in the sandbox"))?;
-        let mut cluster = Cluster::new(system.initial());
-        let mut states = vec![cluster.state.clone()];
-        for step in &steps {
-            cluster.take(&system, step);
-            states.push(cluster.state.clone());
-        }
-        // Deliver each message only once from here on. A duplicating network would never become quiet.
-        cluster.state.network.keep_once(|_| true);
+        let mut states = Vec::new();
+        let cluster = Cluster::after_path(&system, &steps, |state| states.push(state.clone()));
         let mut game = Game {
             trace: Trace::new(system.scope.name, path.mutant.as_deref(), steps),
             system,
@@ -145,15 +154,18 @@ impl Game {
             }
             self.frames.push_back(Frame {
                 cluster: cluster.clone(),
-                step: step.map(|_| self.trace.steps.len()),
-                turn: self.turns.len(),
+                steps: self.trace.steps.len(),
+                is_step: step.is_some(),
+                turns: self.turns.len() + 1,
                 limit,
             });
         };
+        let target = command.node.or(self.cluster.leader().map(|it| it.id()));
         let ended = self.cluster.run(&self.system, command, &mut record);
         let exchanges = self.cluster.client.exchanges.iter();
         self.turns.push(Turn {
             command,
+            target,
             steps: first..self.states.len(),
             exchanges: exchanges.filter(|it| it.is_new).cloned().collect(),
             refusal: ended.refusal,
@@ -170,6 +182,57 @@ impl Game {
             }
         }
         Ok(())
+    }
+
+    /// The frame after the step with this number, which may be older than [`Game::frames`]. Plays the game again.
+    pub fn frame_after(&self, number: usize) -> Option<Frame> {
+        let frame = |cluster: &Cluster, turns, limit| Frame {
+            cluster: cluster.clone(),
+            steps: number,
+            is_step: number > 0,
+            turns,
+            limit,
+        };
+        let mut taken = number.min(self.path_steps().end - 1);
+        let mut cluster = Cluster::after_path(&self.system, &self.trace.steps[..taken], |_| {});
+        let mut found = (taken == number).then(|| frame(&cluster, 0, 0));
+        for (turns, turn) in (1..).zip(&self.turns).filter(|(_, it)| it.steps.start <= number) {
+            cluster.run(&self.system, turn.command, &mut |step, cluster, limit| {
+                taken += usize::from(step.is_some());
+                if step.is_some() && taken == number {
+                    found = Some(frame(cluster, turns, limit));
+                }
+            });
+        }
+        found
+    }
+
+    /// Describes the step with this number, counted from 1.
+    pub fn description(&self, number: usize) -> Description {
+        let description = Description::of(
+            &self.system,
+            &self.states[number - 1],
+            &self.trace.steps[number - 1],
+        );
+        if self.killed_in(number).is_some() {
+            description.without_restart()
+        } else {
+            description
+        }
+    }
+
+    /// The node that a command has killed in the step with this number.
+    fn killed_in(&self, number: usize) -> Option<NodeId> {
+        match self.trace.steps[..number].last()? {
+            Action::Crash { node, .. } if !self.path_steps().contains(&number) => Some(*node),
+            _ => None,
+        }
+    }
+
+    /// For the first state and each step: what a reader of the model's steps must know about the game.
+    pub fn notes(&self) -> Vec<Vec<String>> {
+        let note = |node| format!("The model restarts a node at once, but the game keeps {node} down.");
+        Vec::from_iter((0..self.states.len()).map(|number| Vec::from_iter(self.killed_in(number).map(note))))
     }
 
     /// The commands so far.
@@ -194,32 +257,45 @@ impl Game {
     }
 
     /// Summarizes how the game ends for the client: its latest answers that do not occur in the `other` game,
-    /// and then its last answer. The last answer alone is not enough, because it is often a correct answer
-    /// that contradicts an earlier, wrong one.
+    /// its last acknowledgement, and then its last answer. The last answer alone is not enough, because it is
+    /// often a correct answer that contradicts an earlier, wrong one.
     pub fn ending(&self, other: &Game) -> Vec<String> {
-        let answers =
-            |game: &Game| Vec::from_iter(game.cluster.client.exchanges.iter().map(Exchange::to_string));
-        let others = answers(other);
-        let mut own = answers(self);
+        let others = other.cluster.client.answers();
+        let mut own = self.cluster.client.answers();
         let refusal = self.turns.last().and_then(|turn| turn.refusal);
         let last = refusal.map(str::to_owned).or_else(|| own.pop());
-        own.retain(|answer| !others.contains(answer));
+        let ack = self
+            .cluster
+            .client
+            .exchanges
+            .iter()
+            .rfind(|it| matches!(it.answer, Answer::Reply(Reply::Written { .. })));
+        let ack = ack.map(Exchange::to_string);
+        own.retain(|answer| !others.contains(answer) || Some(answer) == ack.as_ref());
         own.push(last.unwrap_or_else(|| "The client has sent no request.".to_owned()));
         own.split_off(own.len().saturating_sub(ENDING_MAX))
     }
 
-    /// The trace as text, with the commands and the harm as comments. `remarks` come last.
+    /// The trace as text, with the commands as comments. The harm and the `remarks` come first.
     pub fn text(&self, remarks: &[String]) -> Result<String, String> {
-        let mut comments = vec![Vec::new(); self.states.len()];
+        let mut comments = self.notes();
+        // A reply that does not cross the network has no step that would show its delivery.
+        for (number, (before, step)) in (1..).zip(self.states.iter().zip(&self.trace.steps)) {
+            let transition = self.system.perform(before, step).expect("the step was taken");
+            for (node, _, reply) in delivered_replies(&self.system, step, &transition) {
+                let line = format!("In the same step, {node} → the client: {reply}");
+                comments[number].extend((step.node() == node).then_some(line));
+            }
+        }
         if let Some(step) = self.violated_at {
-            comments[step] = self.violations();
+            comments[step].extend(self.violations());
         }
         for turn in &self.turns {
             comments[turn.steps.start - 1].push(format!("▶ {}", turn.title()));
         }
         let harm = self.cluster.client.harm.as_ref().map(ToString::to_string);
-        let remarks = Vec::from_iter(harm.iter().chain(remarks).map(String::as_str));
-        let text = Claimed::from(self.trace.clone()).printed(&comments, &remarks);
-        text.map_err(|error| error.to_string())
+        let head = String::from_iter(harm.iter().chain(remarks).map(|remark| comment(remark)));
+        let text = Claimed::from(self.trace.clone()).printed(&comments, &[]);
+        Ok(head + &text.map_err(|error| error.to_string())?)
     }
 }

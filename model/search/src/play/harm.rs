@@ -12,8 +12,8 @@ use super::game::{Game, system_for};
 use super::walk;
 use crate::explain::Explainer;
 use crate::watchdog::Deadline;
-use katakv_model_lib::properties;
-use katakv_model_trace::Trace;
+use katakv_model_lib::{Action, Msg, properties};
+use katakv_model_trace::{Trace, short_text};
 
 /// A user's search gives up after this many walks.
 pub const WALKS_MAX: u64 = 8_000;
@@ -23,6 +23,9 @@ const WALKS_TO_IMPROVE: u64 = 3_000;
 
 /// The search shrinks this many findings of each kind, and keeps the shortest.
 const CANDIDATES: usize = 6;
+
+/// The most events in the summary of a path.
+const EVENTS_MAX: usize = 8;
 
 /// The kinds of failure that a walk can find. The search prefers earlier variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,6 +43,8 @@ pub struct Futures {
     pub wrong: Game,
     /// The sound protocol takes the steps of the path as nearly as it can, and then gets the same commands.
     pub sound: Game,
+    /// Says how the sound protocol's steps differ from those of the path.
+    path_difference: Option<String>,
 }
 
 impl Futures {
@@ -47,9 +52,14 @@ impl Futures {
     pub fn new(path: &Trace, deadline: &mut Deadline) -> Result<Futures, String> {
         let wrong = Game::new(system_for(path)?, path, deadline)?;
         let explainer = Explainer::of(&wrong.trace).map_err(|error| error.to_string())?;
-        let path = Trace::new(&wrong.trace.scope, None, explainer.sound_steps());
+        let (steps, path_difference) = explainer.sound_steps(&wrong.states);
+        let path = Trace::new(&wrong.trace.scope, None, steps);
         let sound = Game::new(system_for(&path)?, &path, deadline)?;
-        Ok(Futures { wrong, sound })
+        Ok(Futures {
+            wrong,
+            sound,
+            path_difference,
+        })
     }
 
     /// Both games after `commands`.
@@ -57,7 +67,51 @@ impl Futures {
         Ok(Futures {
             wrong: self.wrong.clone().after(commands, deadline)?,
             sound: self.sound.clone().after(commands, deadline)?,
+            path_difference: self.path_difference.clone(),
         })
+    }
+
+    /// Sums up the initial path by its requests, timeouts and faults. `None` if the path is empty.
+    pub fn path_summary(&self) -> Option<String> {
+        let game = &self.wrong;
+        let path = &game.trace.steps[..game.path_steps().end - 1];
+        let is_notable = |step: &Action| match step {
+            Action::Deliver { msg, .. } => matches!(msg, Msg::Request(_)),
+            _ => !matches!(step, Action::Sync { .. } | Action::ClientRequest { .. }),
+        };
+        let notable = game.states.iter().zip(path).filter(|(_, step)| is_notable(step));
+        let mut events = Vec::from_iter(notable.map(|(before, step)| short_text(&game.system, before, step)));
+        if events.len() > EVENTS_MAX || events.is_empty() {
+            events.truncate(EVENTS_MAX);
+            events.push("…".to_owned());
+        }
+        (!path.is_empty()).then(|| {
+            format!(
+                "The initial path, up to step {}: {}.",
+                path.len(),
+                events.join("; ")
+            )
+        })
+    }
+
+    /// A sentence for each way in which the two games do not get the same steps of the path, or the same commands.
+    pub fn differences(&self) -> Vec<String> {
+        let turns = (1..).zip(self.wrong.turns.iter().zip(&self.sound.turns));
+        let of_turns = turns.filter_map(|(number, (wrong, sound))| match (wrong.refusal, sound.refusal) {
+            (None, Some(why)) => Some(format!(
+                "Only with the bug does action {number} happen. Without it: {why}"
+            )),
+            // The ending of a game already has the refusal of its last command.
+            (Some(why), None) if number < self.wrong.turns.len() => Some(format!(
+                "Only without the bug does action {number} happen. With it: {why}"
+            )),
+            (None, None) if wrong.target != sound.target && wrong.command.verb.has_node() => Some(format!(
+                "Action {number} happens at {} with the bug, and at {} without it.",
+                wrong.target?, sound.target?
+            )),
+            _ => None,
+        });
+        self.path_difference.iter().cloned().chain(of_turns).collect()
     }
 
     /// Searches for commands that harm the client. Failing that, returns commands that cause the game's first
@@ -85,16 +139,15 @@ impl Futures {
             let Some(kind) = self.finding(&end).filter(|kind| !has_enough(*kind)) else {
                 continue;
             };
-            let shows = |commands: &[Command]| {
-                self.finding(&end_of(&self.wrong, commands)) == Some(kind) && self.needs_the_bug(commands)
-            };
+            let shows = |commands: &[Command]| self.shows(kind, commands);
             if shows(&commands) {
                 found.push((kind, walk::shrunk(commands, shows)));
             }
         }
+        // The comparison says most if the correct protocol carries out every command.
         let best = found
             .into_iter()
-            .min_by_key(|(kind, commands)| (*kind, commands.len()));
+            .min_by_key(|(kind, commands)| (*kind, end_of(&self.sound, commands).1, commands.len()));
         Ok(best.map(|(_, commands)| commands))
     }
 
@@ -108,18 +161,25 @@ impl Futures {
         }
     }
 
-    /// Whether the harm of `commands` is the mutant's fault: the correct protocol runs them without harm.
-    /// Always true if there is no mutant.
-    fn needs_the_bug(&self, commands: &[Command]) -> bool {
-        self.wrong.trace.mutant.is_none() || end_of(&self.sound, commands).client.harm.is_none()
+    /// Whether `commands` lead to a finding of this `kind` that is the mutant's fault: under the correct protocol,
+    /// the client gets other answers, and no harm.
+    fn shows(&self, kind: Finding, commands: &[Command]) -> bool {
+        let (wrong, _) = end_of(&self.wrong, commands);
+        if self.finding(&wrong) != Some(kind) {
+            return false;
+        }
+        let (sound, _) = end_of(&self.sound, commands);
+        let is_noticed = kind == Finding::Violation || wrong.client.answers() != sound.client.answers();
+        self.wrong.trace.mutant.is_none() || (is_noticed && sound.client.harm.is_none())
     }
 }
 
-/// The cluster after `commands`, without the cost of recording them.
-fn end_of(game: &Game, commands: &[Command]) -> Cluster {
+/// The cluster after `commands`, without the cost of recording them, and how many of them were refused.
+fn end_of(game: &Game, commands: &[Command]) -> (Cluster, usize) {
     let mut cluster = game.cluster.clone();
-    for command in commands {
-        cluster.run(&game.system, *command, &mut |_, _, _| {});
-    }
-    cluster
+    let ends = commands
+        .iter()
+        .map(|command| cluster.run(&game.system, *command, &mut |_, _, _| {}));
+    let refused = ends.filter_map(|ended| ended.refusal).count();
+    (cluster, refused)
 }

@@ -7,7 +7,7 @@ use katakv_core::session;
 use katakv_core::{AckLevel, NodeId, Reply, RequestBody};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::transitions::no_op_request;
-use katakv_model_lib::{Action, MemNode, NetworkKind, System, words};
+use katakv_model_lib::{Action, CLIENT, MemNode, NetworkKind, State, System, words};
 
 /// The most follow-up steps of one command. Without a limit, a mutant could exchange messages for ever.
 const FOLLOWING_STEPS_MAX: u16 = 600;
@@ -32,8 +32,21 @@ pub(super) struct Ended {
 }
 
 impl Cluster {
+    /// The cluster in which a game begins after the `path`. `visit` gets each state on the way.
+    pub(super) fn after_path(system: &System, path: &[Action], mut visit: impl FnMut(&State)) -> Cluster {
+        let mut cluster = Cluster::new(system.initial());
+        visit(&cluster.state);
+        for step in path {
+            cluster.take(system, step);
+            visit(&cluster.state);
+        }
+        // Deliver each message only once from here on. A duplicating network would never become quiet.
+        cluster.state.network.keep_once(|_| true);
+        cluster
+    }
+
     /// Takes one step of the model. Returns whether the step was possible.
-    pub(super) fn take(&mut self, system: &System, step: &Action) -> bool {
+    fn take(&mut self, system: &System, step: &Action) -> bool {
         let Some(transition) = system.perform(&self.state, step) else {
             return false;
         };
@@ -42,10 +55,21 @@ impl Cluster {
         true
     }
 
+    /// The node that would serve as the leader after a `wait` command.
+    pub fn leader_after_wait(&self, system: &System) -> Option<NodeId> {
+        let mut later = self.clone();
+        later.run(system, Verb::Wait.into(), &mut |_, _, _| {});
+        later.leader().map(MemNode::id)
+    }
+
     /// Runs `command`. Every command can run in every state, so the same commands also run under other rules.
     pub(super) fn run(&mut self, system: &System, command: Command, observer: Observer<'_>) -> Ended {
         for exchange in &mut self.client.exchanges {
             exchange.is_new = false;
+        }
+        // Any other command may end the fault that has kept an answer away.
+        if !matches!(command.verb, Verb::Get | Verb::Wait | Verb::Settle) {
+            self.client.harm.take_if(|harm| matches!(harm, Harm::NoAnswer(_)));
         }
         let mut run = Run {
             system,
@@ -82,7 +106,7 @@ impl Run<'_> {
             return Err("This cluster has no such node.");
         }
         let target = node.or(cluster.leader().map(MemNode::id)).ok_or(NO_LEADER);
-        let last_write = cluster.state.ledger.acks.last().map(|ack| ack.at);
+        let last_write = cluster.client.acks(&cluster.state).last().map(|ack| ack.at);
         let last_write = last_write.ok_or("No write was acknowledged yet.");
         match verb {
             Verb::Settle => {}
@@ -114,7 +138,11 @@ impl Run<'_> {
             // Dropping messages adds no step to the trace: in the model, a lost message is one that is never
             // delivered.
             Verb::Drop => cluster.state.network.keep_once(|_| false),
-            _ if cluster.is_down(target?) => return Err("That node is down."),
+            Verb::ResetRouter => {
+                let step = cluster.step_for(self.system, verb, CLIENT).ok_or(IMPOSSIBLE)?;
+                self.take(&step);
+            }
+            _ if verb != Verb::Request && cluster.is_down(target?) => return Err("That node is down."),
             _ => {
                 let step = cluster.step_for(self.system, verb, target?).ok_or(IMPOSSIBLE)?;
                 if verb == Verb::Kill {
@@ -207,7 +235,8 @@ impl Run<'_> {
     /// check-quorum, a leader must either commit the write, or step down and tell the client.
     fn check_awaited_writes(&mut self) {
         let awaited = self.cluster.client.exchanges.iter().find(|exchange| {
-            matches!(exchange.answer, Answer::Awaited(_))
+            // The network may have lost a client actor's request, or its reply.
+            matches!(exchange.answer, Answer::Awaited(id) if self.system.sender_of(id).is_none())
                 && exchange.request.write_level() == Some(AckLevel::Quorum)
         });
         if let Some(awaited) = awaited
@@ -225,9 +254,6 @@ impl Run<'_> {
     /// Writes at `node` if it is a serving leader. Otherwise writes at the current leader, like a redirected
     /// client.
     fn put(&mut self, verb: Verb, node: Option<NodeId>) -> Result<(), &'static str> {
-        if self.system.scope.has_writing_client() {
-            return Err("On this path only the scope's scripted client writes. “Start over” to put.");
-        }
         let asked = self
             .cluster
             .running()
@@ -281,20 +307,16 @@ impl Run<'_> {
         let mut ids = self.cluster.ids();
         ids.sort_by_key(|id| *id < first);
         for id in ids {
-            if let Some(reply) = self.ask(id, request.clone()) {
-                if matches!(reply, Reply::Value { .. }) || session::is_final(&request, &reply) {
-                    return Some(reply);
-                }
-                let is_member = self
-                    .cluster
-                    .leader()
-                    .is_some_and(|leader| leader.members().counts(id));
-                if self.cluster.owes_answers() && self.cluster.is_reachable(id) && is_member {
-                    let why = format!("{id} is connected, but refuses the get");
-                    self.cluster.client.suffer(Harm::NoAnswer(why));
-                }
+            if let Some(reply) = self.ask(id, request.clone())
+                && (matches!(reply, Reply::Value { .. }) || session::is_final(&request, &reply))
+            {
+                return Some(reply);
             }
             request = self.system.rules.fall_back(request);
+        }
+        if self.cluster.owes_answers() {
+            let why = "every running node refuses the get".to_owned();
+            self.cluster.client.suffer(Harm::NoAnswer(why));
         }
         None
     }

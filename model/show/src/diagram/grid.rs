@@ -36,10 +36,12 @@ impl Grid<'_> {
         let indexes =
             String::from_iter((1..=length).map(|index| format!("<th class=\"index\">{index}</th>")));
         let leader = self.leader();
-        let window = String::from_iter(leader.map(|leader| format!("window of {}", leader.id())));
+        let window = leader.map_or("no leader".to_owned(), |leader| {
+            format!("window of {}", leader.id())
+        });
         let rows = String::from_iter(self.state.all().map(|replica| self.row(replica, length)));
         format!(
-            "<div class=\"grid\"><table><tr><th></th><th>role</th><th>epoch</th><th>vote</th>\
+            "<div class=\"grid\"><table><tr><th>node</th><th>role</th><th>epoch</th><th>vote</th>\
              {indexes}<th>{window}</th></tr>{rows}</table>{LEGEND}</div>"
         )
     }
@@ -79,7 +81,7 @@ impl Grid<'_> {
     }
 
     /// The replication progress of follower `id`, as tracked by the leader of the latest epoch.
-    pub(crate) fn window(&self, id: NodeId) -> Option<&Progress> {
+    fn window(&self, id: NodeId) -> Option<&Progress> {
         Some(self.leader()?.followers().find(|(peer, _)| *peer == id)?.1)
     }
 

@@ -12,7 +12,7 @@ use katakv_model_lib::{Ack, CLIENT, MemNode, State, System, properties};
 use katakv_model_mutants as mutants;
 use katakv_model_search::explain::{Explained, Explainer};
 use katakv_model_search::liveness;
-use katakv_model_trace::{Claimed, FairRun, ReplayError, Trace, step_text};
+use katakv_model_trace::{Claimed, Description, FairRun, ReplayError, Trace};
 use serde::Serialize;
 
 /// A trace, prepared for drawing.
@@ -96,7 +96,7 @@ impl DrawnStep {
 pub(super) struct Told {
     /// What a mutant does wrong in it, and what it should have done.
     pub(super) mistakes: Vec<String>,
-    /// The values that the user has asked to see.
+    /// The node's decision, and the values that the user has asked to see.
     pub(super) values: Vec<String>,
     /// That the faults end after it, or that a cycle begins.
     pub(super) marks: Vec<String>,
@@ -159,7 +159,9 @@ impl TraceSteps {
                 };
                 sent_messages.take(number, system, &taken);
                 step.node = Some(action.node());
-                step.description = step_text(action, before, &transition.state);
+                let description = Description::of(system, before, action);
+                step.told.values.splice(..0, description.decision());
+                step.description = description.event;
                 step.changes.extend(changes::of(&taken));
             }
             step
@@ -311,15 +313,15 @@ fn sessions(system: &System, state: &State, violated: u64) -> Vec<String> {
             };
             let given = words(system.rules.session_read(node.log(), node.applied(), ack.at));
             match words(katakv_core::session_read(node.log(), node.applied(), ack.at)) {
-                right if right == given => format!("{} answers {given}", node.id()),
+                right if right == given => format!("{} would answer {given}", node.id()),
                 right => format!(
-                    "{} answers {given}, which is WRONG: it must be {right}",
+                    "{} would answer {given}, which is WRONG: it must be {right}",
                     node.id()
                 ),
             }
         });
         format!(
-            "The session that wrote v{} reads: {}.",
+            "If the session that wrote v{} read now: {}.",
             ack.write,
             Vec::from_iter(answers).join("; ")
         )

@@ -8,10 +8,10 @@ use katakv_core::NodeId;
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::model::SystemModel;
 use katakv_model_lib::process::text::joined;
-use katakv_model_lib::{Action, System, scopes};
+use katakv_model_lib::{Action, State, System, scopes};
 use katakv_model_search::own::{Language, Own};
 use katakv_model_trace::file::STEPS_MAX;
-use katakv_model_trace::{Claim, Claimed, FairRun, Question, Trace};
+use katakv_model_trace::{Claim, Claimed, FairRun, Question, Trace, short_text};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -216,14 +216,25 @@ impl World<'_> {
         })
     }
 
+    /// The text of each step of `path`.
+    pub(super) fn taken(&self, path: &[usize]) -> Result<Value, String> {
+        let walk = self.walk(path)?;
+        let steps = walk.states.iter().zip(&walk.steps);
+        Ok(steps
+            .map(|(before, action)| short_text(&self.plain, before, action))
+            .collect())
+    }
+
     /// What Stateright's `/.states` answers, without a picture for each step that is not taken.
     pub(super) fn next(&self, path: &[usize]) -> Result<Value, String> {
         if path.is_empty() {
             return Ok(json!([{"actionIndex": 0, "properties": [], "state": self.walk(&[0])?.state}]));
         }
-        let steps = self.walk(path)?.next.into_iter().enumerate();
+        let walk = self.walk(path)?;
+        let steps = walk.next.into_iter().enumerate();
         let steps = steps.map(|(choice, (action, state))| {
-            let mut step = json!({"actionIndex": choice, "properties": [], "action": action.to_string()});
+            let text = short_text(&self.plain, &walk.states[walk.steps.len()], &action);
+            let mut step = json!({"actionIndex": choice, "properties": [], "action": text});
             if let Some(state) = state {
                 step["state"] = json!(state);
             }
@@ -233,9 +244,11 @@ impl World<'_> {
     }
 }
 
-/// The steps of a path, and where they lead. States are in their `Debug` form.
+/// The steps of a path, and where they lead. The text of a state is its `Debug` form.
 pub(super) struct Walk {
     pub(super) steps: Vec<Action>,
+    /// The first state, and the one after each step.
+    states: Vec<State>,
     state: String,
     /// Each possible step, and the state after it unless the model ignores the step.
     pub(super) next: Vec<(Action, Option<String>)>,
@@ -259,10 +272,12 @@ impl<M: SystemModel> Choices for M {
     fn walk(&self, choices: &[usize]) -> Result<Walk, usize> {
         let mut state = self.init_states().remove(0);
         let mut steps = Vec::new();
+        let mut states = vec![M::view(&state).clone()];
         for (number, choice) in (1_usize..).zip(choices) {
             let action = possible(self, &state).into_iter().nth(*choice).ok_or(number)?;
             state = self.next_state(&state, action.clone()).ok_or(number)?;
             steps.push(action);
+            states.push(M::view(&state).clone());
         }
         let next = possible(self, &state).into_iter().map(|action| {
             let after = self.next_state(&state, action.clone());
@@ -270,6 +285,7 @@ impl<M: SystemModel> Choices for M {
         });
         Ok(Walk {
             steps,
+            states,
             state: format!("{state:#?}"),
             next: next.collect(),
         })

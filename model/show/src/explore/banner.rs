@@ -13,7 +13,7 @@ use katakv_model_mutants as mutants;
 use katakv_model_search::explain::{Explained, Explainer, Mistake};
 use katakv_model_search::mutant_search;
 use katakv_model_search::own::{Language, Own};
-use katakv_model_trace::{Claimed, Question};
+use katakv_model_trace::{Claimed, Question, short_text};
 
 const FUTURES_BUTTON: &str = "<button class=\"toggle-futures\">Take the correct rule</button>";
 const HARM_BUTTON: &str = "<button class=\"run-on\">Run on to the harm</button>";
@@ -147,9 +147,8 @@ impl Banner {
             }
             None => {
                 let question = claim.question.as_ref().map(Question::to_string);
-                let root = scope.name.split(' ').next().unwrap_or_default();
                 (
-                    format!("The sound protocol in {root}"),
+                    format!("The sound protocol in {}", scope.root_name()),
                     question.unwrap_or_else(|| scope.bounds()),
                     format!("The scope is {}. {}", scope.name, scope.description),
                 )
@@ -231,10 +230,11 @@ impl Banner {
             .iter()
             .map(|it| it.as_ref().filter(is_fair).and_then(diagram::delivery_text));
         let next = Vec::from_iter(next.map(Option::unwrap_or_default));
+        let listed = |action| short_text(self.system(), &explained.states[actions.len()], action);
         let fair = explained
             .fair_next
             .as_ref()
-            .map(|next| Vec::from_iter(next.iter().map(Action::to_string)));
+            .map(|next| Vec::from_iter(next.iter().map(listed)));
         let which = if violations.is_empty() { "No" } else { "No other" };
         let view = View {
             title: &self.title,

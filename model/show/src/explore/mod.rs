@@ -139,12 +139,7 @@ impl Explorer {
             Ask::Open { name } => json!(address(start::trace(&name, self.saved)?)?),
             Ask::Read { name, text } => json!(address(upload::first_trace(&name, &text)?)?),
             Ask::Next => world()?.next(&path)?,
-            Ask::Taken => world()?
-                .walk(&path)?
-                .steps
-                .iter()
-                .map(ToString::to_string)
-                .collect(),
+            Ask::Taken => world()?.taken(&path)?,
             Ask::View { now, width } => {
                 let world = world()?;
                 let walk = world.walk(path.get(..=now).ok_or("the path has no such step")?)?;

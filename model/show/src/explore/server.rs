@@ -152,7 +152,11 @@ fn pass_on(client: &TcpStream, request: &Request, stateright: SocketAddr) -> io:
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();
     let status = head.lines().next().and_then(|line| Some(line.split_once(' ')?.1));
     let body = match request.url.as_str() {
-        "/" => body.replacen(STATERIGHTS_SCRIPT, &[ADDITIONS, STATERIGHTS_SCRIPT].concat(), 1),
+        "/" => body.replacen("lang=\"en_US\"", "lang=\"en\"", 1).replacen(
+            STATERIGHTS_SCRIPT,
+            &[ADDITIONS, STATERIGHTS_SCRIPT].concat(),
+            1,
+        ),
         _ => body.to_owned(),
     };
     http::respond(client, status.unwrap_or("502 Bad Gateway"), &body)

@@ -6,10 +6,7 @@ const TERMS: [(&str, &str); 8] = [
         "barrier",
         "A barrier is the empty entry with which a leader begins its epoch.",
     ),
-    (
-        "fate",
-        "An entry's fate is committed, truncated or unknown; “reports” means: if a client asked now.",
-    ),
+    ("fate", "An entry's fate is committed, truncated or unknown."),
     (
         "quarantine",
         "The quarantine keeps rolled-back writes, so that clients can get them back.",

@@ -47,18 +47,25 @@ fn counterexample(mutant: &'static Mutant) -> Trace {
 }
 
 /// Searches on from `path` for a failure that a client notices. Describes the failure in one line, or as a
-/// whole trace if `with_steps` is set. Returns `None` if the search finds none.
+/// summary and a trace if `with_steps` is set. Returns `None` if the search finds none.
 fn after(path: &Trace, with_steps: bool) -> Result<Option<String>, String> {
     let mut deadline = Deadline::new(Scope::BASE.stop);
     let start = Futures::new(path, &mut deadline)?;
     let commands = start.search(WALKS_MAX, &mut |_| deadline.check())?;
-    let Futures { wrong, sound } = start.after(&commands.unwrap_or_default(), &mut deadline)?;
+    let futures = start.after(&commands.unwrap_or_default(), &mut deadline)?;
+    let Futures { wrong, sound, .. } = &futures;
     if !with_steps || wrong.cluster.client.harm.is_none() {
-        return Ok(wrong.cluster.client.harm.map(|harm| harm.to_string()));
+        return Ok(wrong.cluster.client.harm.as_ref().map(ToString::to_string));
     }
-    let answers = [
-        format!("With the bug:\n  {}", wrong.ending(&sound).join("\n  ")),
-        format!("Without the bug:\n  {}", sound.ending(&wrong).join("\n  ")),
-    ];
-    wrong.text(&answers).map(Some)
+    let actions = (1..)
+        .zip(&wrong.turns)
+        .map(|(number, turn)| format!("Action {number}: {}", turn.title()));
+    let mut summary = Vec::from_iter(futures.path_summary().into_iter().chain(actions));
+    summary.push(format!("With the bug:\n  {}", wrong.ending(sound).join("\n  ")));
+    summary.push(format!(
+        "Without the bug:\n  {}",
+        sound.ending(wrong).join("\n  ")
+    ));
+    summary.extend(futures.differences());
+    wrong.text(&summary).map(Some)
 }

@@ -69,6 +69,13 @@ fn lesson(number: usize, events: &[&str], harm: &str) -> Game {
     }
     let suffered = format!("{:?}", wrong.cluster.client.harm);
     assert!(suffered.contains(harm), "{suffered}");
+    assert!(wrong.violated_at.is_some() || harm == "NoAnswer");
+    assert!(
+        games
+            .iter()
+            .flat_map(|game| &game.turns)
+            .all(|turn| turn.refusal.is_none())
+    );
     correct.clone()
 }
 
@@ -76,7 +83,18 @@ const GONE: &str = "An acknowledged write is gone";
 
 #[test]
 fn the_leader_crashes_right_after_acknowledging() {
-    let game = lesson(1, &["n0: acknowledged", "n0 crashes", "n0: v0"], GONE);
+    let game = lesson(
+        1,
+        &[
+            "n0: acknowledged",
+            "n0 crashes",
+            "n0: v0",
+            "level quorum",
+            "n0 crashes",
+            "n1: v1",
+        ],
+        GONE,
+    );
     let acknowledged = game.states.iter().position(|state| !state.ledger.acks.is_empty());
     assert!(matches!(
         game.trace.steps[acknowledged.unwrap()],
@@ -149,7 +167,12 @@ fn one_write_survives_and_the_client_is_told_of_the_other() {
 fn the_client_asks_a_follower_that_is_behind() {
     lesson(
         6,
-        &["n2: refused: not caught up", "n0: v1", "n2: v1"],
+        &[
+            "the router forgets",
+            "n2: refused: not caught up",
+            "n0: v1",
+            "n2: v1",
+        ],
         "A read is stale",
     );
 }
@@ -158,9 +181,32 @@ fn the_client_asks_a_follower_that_is_behind() {
 fn the_replica_is_down_and_another_answers() {
     lesson(
         7,
-        &["n0: v1", "n0 crashes", "n0 is down", "n1: refused", "n2: v1"],
+        &[
+            "n0: v1",
+            "n0 crashes",
+            "no answer from n0",
+            "n1: refused",
+            "n2: v1",
+        ],
         "A read is stale",
     );
+}
+
+#[test]
+fn the_board_shows_what_a_caption_points_at() {
+    for (lesson, scene, shown) in [
+        (1, 1, "n0 leads."),
+        (2, 0, "<th>n2</th><td>1</td><td>4</td><td>2 of 2</td>"),
+        (2, 1, "<th>n2</th><td>4</td><td>5</td><td>0 of 2</td>"),
+        (4, 0, "does not vote for n2: its log is fresher"),
+        (4, 2, "Votes in e4:</b> n0 for n0, n1 for n0, n2 for n2"),
+        (4, 2, "n1 does not vote for n2: it has already voted for n0"),
+        (6, 0, "The router knows:</b> “n0 leads”"),
+        (6, 1, "The router knows:</b> no leader"),
+    ] {
+        let answer = explorer(json!({"ask": "lesson", "lesson": lesson, "scene": scene}));
+        assert!(answer["answer"]["markup"].to_string().contains(shown), "{shown}");
+    }
 }
 
 #[test]

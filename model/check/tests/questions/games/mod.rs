@@ -2,6 +2,7 @@
 
 mod golden;
 mod lessons;
+mod truth;
 
 use crate::reference::{address, explorer};
 use crate::{COUNTEREXAMPLE, read, run, scope};
@@ -59,6 +60,7 @@ fn every_scope_has_a_playable_one_that_its_name_describes() {
 fn the_sound_protocol_harms_no_client() {
     for scope in [
         "sandbox",
+        "sandbox with client={reads=2,writes=[Leader]},network=Unordered,writes=0",
         "votes",
         "retries",
         "expiry",
@@ -67,7 +69,12 @@ fn the_sound_protocol_harms_no_client() {
         "rebuild",
         "move",
     ] {
-        let start = futures(&Trace::new(scope, None, Vec::new()), "");
+        let requests = if scope.contains("client") {
+            "request-n0_request-n1.0"
+        } else {
+            ""
+        };
+        let start = futures(&Trace::new(scope, None, Vec::new()), requests);
         let found = start.search(400, &mut |_| Ok(())).unwrap();
         assert_eq!(found.map(|commands| Command::join(&commands)), None, "{scope}");
     }
@@ -105,8 +112,12 @@ fn two_leaders_end_in_a_lost_write() {
         "# An acknowledged write is gone",
         "# With the bug:",
         "# Without the bug:",
+        "# Action 1: ",
     ] {
-        assert!(printed.contains(words), "{printed}");
+        assert!(
+            printed.lines().take(24).any(|line| line.contains(words)),
+            "{printed}"
+        );
     }
     let shortest = Trace::from_text(COUNTEREXAMPLE).unwrap();
     assert!(read(printed).unwrap()[0].steps.starts_with(&shortest.steps));
@@ -178,10 +189,14 @@ fn a_wrong_game_gets_an_error_that_needs_no_command_line() {
             json!({"ask": "lesson", "lesson": 0, "scene": 0}),
             "no such lesson",
         ),
-        (json!({"ask": "lesson", "lesson": 1, "scene": 3}), "no such scene"),
+        (json!({"ask": "lesson", "lesson": 1, "scene": 4}), "no such scene"),
         (
             json!({"ask": "next", "setting": {"scope": "zzz"}}),
             "the link is complete",
+        ),
+        (
+            json!({"ask": "next", "setting": {"scope": "x".repeat(200) + "y"}}),
+            "x\\\"; check",
         ),
         (find("n0.zzz == 1"), "commit, "),
         (find("zzz(n0)"), "size"),

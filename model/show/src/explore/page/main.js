@@ -191,6 +191,7 @@ async function begin() {
   element("#play-on").onclick = () => go(here.playing(""));
   element("#sandbox").onclick = (event) => takeGameClick(event).catch((error) => sayInGame(sentence(error)));
   element("#sandbox").onchange = takeBug;
+  element("#sandbox").oninput = takeSlider;
   element("#view").onclick = takeClick;
   element("#ask").onsubmit = takeExpression;
   element("#stop").onclick = () => searching.abort("stopped");

@@ -14,7 +14,7 @@ let game = new Address("");
 let onBoard;
 
 /**
- * The frame that is shown, while an animation runs.
+ * The frame that is shown, unless the board shows the end of the game.
  * @type {Frame | undefined}
  */
 let frame;
@@ -27,11 +27,18 @@ let lessonHash = "";
 let isHeld = false;
 
 /**
- * After a pause in an animation: the commands of each frame from there on, and those of the whole game.
- * @type {string[]}
+ * The markup of each part of the board: at the end of the game, and as it is shown.
+ * @type {{end: string[], shown: string[]}}
  */
-let interrupted = [];
+let parts = { end: [], shown: [] };
 
+/** Counts the user's moves, so that a frame is dropped if it arrives after the next one. */
+let moves = 0;
+
+/** Frames are requested one at a time, however fast the slider moves. */
+let seeking = Promise.resolve();
+
+const slider = () => /** @type {HTMLInputElement} */ (element("#slider"));
 const commandsOf = (/** @type {Address} */ address) => address.query.get("do") ?? "";
 const isPaused = () => isHeld || (!frame && Boolean(onBoard?.board.isPaused));
 
@@ -41,20 +48,29 @@ const isPaused = () => isHeld || (!frame && Boolean(onBoard?.board.isPaused));
  */
 const askGame = (request, about = game, search) => ask({ ask: "play", commands: commandsOf(about), ...request }, about, search);
 
+/** The game up to the frame that is shown. */
+function shownGame() {
+  return frame ? game.at(frame.pathSteps ?? game.end).playing(frame.commands) : game;
+}
+
 /** @param {string} commands */
 function play(commands, from = game) {
+  if (frame && onBoard) onBoard.board.extent = frame.extent;
+  stopAnimation();
+  frame = undefined;
   game = from.playing(commands);
-  go(game);
+  if (location.hash === String(game)) route();
+  else go(game);
 }
 
 function stopAnimation() {
   clearTimeout(frameTimer);
-  frame = undefined;
+  moves += 1;
 }
 
 function leaveGame() {
   stopAnimation();
-  onBoard = undefined;
+  frame = onBoard = undefined;
   element("#sandbox").replaceChildren();
 }
 
@@ -75,7 +91,6 @@ async function showGame(address) {
   if (location.hash !== asked) return;
   game = board.address ? new Address(board.address) : address;
   isHeld &&= Boolean(shown && commandsOf(address));
-  if (!isHeld) interrupted = [];
   if (lesson) lessonHash = asked;
   // A link from outside opens on the page's first lines.
   if (lesson && onBoard) sandbox.scrollIntoView();
@@ -88,30 +103,71 @@ async function showGame(address) {
   sandbox.innerHTML = board.markup;
   if (caption) sandbox.prepend(caption);
   document.getElementById(focused)?.focus({ preventScroll: true });
+  const end = [...sandbox.querySelectorAll("[data-part]")].map((part) => part.innerHTML);
+  parts = { end, shown: end };
   animate(matchMedia("(prefers-reduced-motion: reduce)").matches ? [] : (board.frames ?? []));
 }
 
 /**
- * Shows the frames, and then the board's own state. The buttons are no part of a frame, so they work meanwhile.
+ * Shows a frame, or else the end of the game. A part that stays the same is kept, or its buttons would miss a click.
+ * @param {Frame | undefined} next
+ */
+function showFrame(next) {
+  const sandbox = element("#sandbox");
+  const focused = sandbox.querySelector(":focus")?.id ?? "";
+  const markups = next?.parts ?? parts.end;
+  sandbox.querySelectorAll("[data-part]").forEach((part, place) => {
+    if (markups[place] !== parts.shown[place]) part.innerHTML = markups[place];
+  });
+  document.getElementById(focused)?.focus({ preventScroll: true });
+  parts.shown = markups;
+  frame = next;
+  sandbox.classList.toggle("earlier", Boolean(frame));
+  if (markups.length) slider().value = String(frame?.extent.steps ?? slider().max);
+  showPause();
+}
+
+/**
+ * Shows the frames, and then the end of the game.
  * @param {Frame[]} frames
  */
 function animate(frames) {
-  const sandbox = element("#sandbox");
-  const parts = [...sandbox.querySelectorAll("[data-part]")];
-  const end = parts.map((part) => part.innerHTML);
   const ms = Math.max(FRAME_MS.min, Math.min(FRAME_MS.max, ANIMATION_MS / frames.length));
-  sandbox.style.setProperty("--frame", `${ms}ms`);
+  element("#sandbox").style.setProperty("--frame", `${ms}ms`);
   const next = () => {
-    frame = frames.shift();
-    (frame?.parts ?? end).forEach((markup, place) => (parts[place].innerHTML = markup));
-    sandbox.ariaBusy = String(Boolean(frame));
-    showPause();
+    showFrame(frames.shift());
     if (frame) frameTimer = setTimeout(next, ms);
   };
   next();
 }
 
+/**
+ * Shows the frame after a step, and plays on from there unless the user has paused.
+ * @param {number} step
+ */
+function seek(step) {
+  stopAnimation();
+  const move = moves;
+  slider().value = String(step);
+  if (step >= Number(slider().max)) return showFrame(undefined);
+  const show = async () => {
+    const found = move === moves && (await askGame({ want: "frame", step }));
+    if (move !== moves) return;
+    showFrame(found);
+    if (!isHeld) frameTimer = setTimeout(() => seek(step + 1), FRAME_MS.max);
+  };
+  seeking = seeking.then(show).catch((error) => sayInGame(sentence(error)));
+}
+
+/** @param {Event} event */
+function takeSlider({ target }) {
+  if (target !== slider()) return;
+  isHeld = slider().value !== slider().max;
+  seek(slider().valueAsNumber);
+}
+
 function showPause() {
+  element("#sandbox").ariaBusy = String(Boolean(frame) && !isHeld);
   const button = document.getElementById("pause");
   const label = isPaused() ? "Play" : "Pause";
   if (button && button.textContent !== label) button.textContent = label;
@@ -149,23 +205,6 @@ function sayInGame(text) {
   document.getElementById("searched")?.replaceChildren(text);
 }
 
-/** @param {Frame} at */
-function interrupt(at) {
-  // The animation has removed the frames that it has shown.
-  const frames = [at, ...(onBoard?.board.frames ?? [])];
-  interrupted = [...new Set([...frames.map((it) => it.commands), commandsOf(game)])];
-  stopAnimation();
-  game = game.playing(at.commands);
-  history.pushState(null, "", String(game));
-  route();
-}
-
-/** What is left of the interrupted animation, unless the user has gone another way. */
-function remaining() {
-  const place = interrupted.indexOf(commandsOf(game));
-  return place < 0 ? [] : interrupted.slice(place + 1);
-}
-
 /**
  * What each button does, by its id. Rust has put the `commands` on the button.
  * @type {Record<string, (commands: string) => unknown>}
@@ -174,23 +213,25 @@ const GAME_BUTTONS = {
   pause(commands) {
     isHeld = !isPaused();
     showPause();
-    if (!isHeld) play(remaining().at(-1) ?? commands);
-    else if (frame) interrupt(frame);
+    if (isHeld) stopAnimation();
+    else if (frame) seek(slider().valueAsNumber + 1);
+    else play(commands);
   },
   step(commands) {
-    if (frame && !isHeld) interrupt(frame);
-    else play(remaining()[0] ?? commands);
+    const next = slider().valueAsNumber + 1;
     isHeld = true;
+    if (next < Number(slider().max)) seek(next);
+    else play(commands);
   },
   undo() {
-    const commands = commandsOf(game).split("_");
+    const commands = commandsOf(shownGame()).split("_");
     const [last, limit] = (commands.pop() ?? "").split(".");
     // A paused game goes back by one step.
     if (isHeld && Number(limit) > 0) commands.push(`${last}.${Number(limit) - 1}`);
-    play(commands.join("_"));
+    play(commands.join("_"), shownGame());
   },
   replay: () => (location.hash === lessonHash ? route() : go(lessonHash)),
-  break: () => findHarm(game, sayInGame),
+  break: () => findHarm(shownGame(), sayInGame),
   "stop-harm": () => searching.abort("stopped"),
   futures: () => go(game.with("futures", !game.query.has("futures"))),
   "as-steps": async () => go(await askGame({ want: "steps" })),
@@ -206,7 +247,8 @@ async function takeGameClick({ target }) {
   const command = target.dataset.do;
   if (!command) return GAME_BUTTONS[target.id](target.dataset.commands ?? "");
   isHeld = isPaused() && command !== "wait";
-  play([commandsOf(game), isHeld ? `${command}.0` : command].filter(Boolean).join("_"));
+  const from = shownGame();
+  play([commandsOf(from), isHeld ? `${command}.0` : command].filter(Boolean).join("_"), from);
 }
 
 /**
@@ -214,7 +256,8 @@ async function takeGameClick({ target }) {
  * @param {Event} event
  */
 function takeBug({ target }) {
-  const chosen = new Address(/** @type {HTMLSelectElement} */ (target).value);
+  if (!(target instanceof HTMLSelectElement)) return;
+  const chosen = new Address(target.value);
   const isSameCluster = game.end === 0 && game.setting.scope.startsWith(chosen.setting.scope);
   if (isSameCluster) chosen.query.set("scope", game.setting.scope);
   play(isSameCluster ? commandsOf(game) : "", chosen);

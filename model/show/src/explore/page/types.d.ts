@@ -29,10 +29,15 @@ interface Figures {
 interface Board {
   markup: string;
   frames?: Frame[];
-  extent?: object;
+  extent?: Extent;
   isPaused?: boolean;
   /** In a lesson: the address of the scene's game. */
   address?: string;
+}
+
+interface Extent {
+  turns: number;
+  steps: number;
 }
 
 interface Frame {
@@ -40,6 +45,9 @@ interface Frame {
   parts: string[];
   /** The commands of the game that pauses at this frame. */
   commands: string;
+  extent: Extent;
+  /** How many steps of the address's path lead to this frame, if it may lie within that path. */
+  pathSteps?: number;
 }
 
 interface Searched extends Figures {

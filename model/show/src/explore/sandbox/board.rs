@@ -6,8 +6,8 @@ use crate::diagram::{LEGEND, escape};
 use crate::explore::address::Setting;
 use crate::explore::banner::paragraphs;
 use crate::explore::terms;
-use katakv_core::{AckLevel, NodeId, Timer};
-use katakv_model_lib::{Disks, MemNode, Scope, Start, scopes};
+use katakv_model_lib::words::records::without_ids;
+use katakv_model_lib::{Scope, Start, scopes};
 use katakv_model_mutants::{self as mutants, Mutant};
 use katakv_model_search::play::{Command, Frame, Game, Verb};
 use serde::{Deserialize, Serialize};
@@ -25,27 +25,62 @@ pub(super) struct Extent {
 /// Builds the JSON for `page/sandbox.js`: the game's markup, and the animation frames after those already
 /// `shown`. `lesson` is markup to put above the controls.
 pub(super) fn answer(game: &Game, shown: Option<Extent>, lesson: &str) -> Value {
-    let commands = game.commands();
-    let is_new = |frame: &&Frame| {
-        shown.is_some_and(|shown| frame.turn >= shown.turns || frame.step > Some(shown.steps))
-    };
-    let frames = game.frames.iter().filter(is_new).map(|frame| {
-        let caption = frame.step.map_or_else(
-            || commands[frame.turn].title(),
-            |step| stage::step_text(game, step),
-        );
-        json!({
-            "parts": stage::parts(game, &frame.cluster, frame.step, &caption),
-            "commands": with_limit(&commands[..=frame.turn], Some(frame.limit)),
-        })
-    });
+    let is_new =
+        |frame: &&Frame| shown.is_some_and(|shown| frame.turns > shown.turns || frame.steps > shown.steps);
+    let frames = game.frames.iter().filter(is_new).map(|it| frame(game, it));
     let paused_at = game.turns.last().and_then(|turn| turn.paused_at);
     json!({
         "markup": markup(game, paused_at, lesson),
         "frames": Vec::from_iter(frames),
-        "extent": Extent { turns: commands.len(), steps: game.trace.steps.len() },
+        "extent": Extent { turns: game.turns.len(), steps: game.trace.steps.len() },
         "isPaused": paused_at.is_some(),
     })
+}
+
+/// Builds the JSON of one frame: its markup, and the commands of the game that ends there.
+pub(super) fn frame(game: &Game, frame: &Frame) -> Value {
+    let commands = &game.commands()[..frame.turns];
+    let step = frame.is_step.then_some(frame.steps);
+    let caption = match (step, commands.last()) {
+        (Some(number), _) => step_markup(game, number),
+        (None, Some(command)) => command.title(),
+        (None, None) => "The start.".to_owned(),
+    };
+    json!({
+        "parts": stage::parts(game, &frame.cluster, step, &caption),
+        "commands": with_limit(commands, Some(frame.limit)),
+        "extent": Extent { turns: frame.turns, steps: frame.steps },
+    })
+}
+
+/// Renders the step with this number, and what comes of it.
+fn step_markup(game: &Game, number: usize) -> String {
+    let description = game.description(number);
+    let outcome = description
+        .in_full()
+        .map(|text| format!(" <b>{}</b>", escape(&text)));
+    format!(
+        "{number}. {}{}",
+        escape(&without_ids(&description.event)),
+        outcome.unwrap_or_default()
+    )
+}
+
+/// The markup below the picture when no step is running.
+fn caption(game: &Game, is_paused: bool) -> String {
+    let steps = game.trace.steps.len();
+    if let Some(refusal) = game.turns.last().and_then(|turn| turn.refusal) {
+        refusal.to_owned()
+    } else if is_paused && steps > 0 {
+        format!("Paused after step {}", step_markup(game, steps))
+    } else if let Some(leader) = game.cluster.leader() {
+        format!("{} leads. No timer fires until you let it.", leader.id())
+    } else if let Some(next) = game.cluster.leader_after_wait(&game.system) {
+        format!("No leader serves. “Run until quiet” elects {next}.")
+    } else {
+        "No leader serves, and “Run until quiet” will not change that. A leader needs a majority of voters that \
+         are up, connected, and able to sync.".to_owned()
+    }
 }
 
 /// The text of `commands`, with this limit for the last one.
@@ -59,21 +94,21 @@ fn with_limit(commands: &[Command], limit: Option<u16>) -> String {
 
 fn markup(game: &Game, paused_at: Option<u16>, lesson: &str) -> String {
     let commands = game.commands();
-    let steps = game.trace.steps.len();
-    let caption = match (paused_at, game.cluster.leader()) {
-        _ if let Some(refusal) = game.turns.last().and_then(|turn| turn.refusal) => refusal.to_owned(),
-        (Some(_), _) => format!("Paused after step {}", stage::step_text(game, steps)),
-        (None, Some(leader)) => format!("{} leads. No timer fires until you let it.", leader.id()),
-        (None, None) => "Nobody leads. If a majority can talk, “Run until quiet” elects.".to_owned(),
+    let parts = stage::parts(game, &game.cluster, None, &caption(game, paused_at.is_some()));
+    let [network, nodes @ .., client, puts, internals] = &parts[..] else {
+        unreachable!("every stage has these parts")
     };
-    let parts = stage::parts(game, &game.cluster, None, &caption);
-    let nodes = game.cluster.ids().into_iter().zip(&parts[1..]).map(|(id, part)| {
-        let buttons = buttons(game, id);
-        format!(
-            "<div class=\"card\" id=\"{id}\"><div data-part>{part}</div>\
-             <div class=\"buttons\">{buttons}</div></div>"
-        )
-    });
+    let nodes = game
+        .cluster
+        .ids()
+        .into_iter()
+        .zip(nodes.as_chunks().0)
+        .map(|(id, [facts, buttons])| {
+            format!(
+                "<div class=\"card\" id=\"{id}\"><div data-part>{facts}</div>\
+             <div class=\"buttons\" data-part>{buttons}</div></div>"
+            )
+        });
     let stepped = match paused_at {
         Some(limit) => with_limit(&commands, Some(limit + 1)),
         None => with_limit(&[&commands[..], &[Verb::Wait.into()]].concat(), Some(1)),
@@ -97,78 +132,36 @@ fn markup(game: &Game, paused_at: Option<u16>, lesson: &str) -> String {
         stepped = stepped,
         bugs = bug_menu(mutant),
         bug = bug.unwrap_or_default(),
-        network = parts[0],
+        end = game.trace.steps.len() + 1,
+        network = network,
         nodes = String::from_iter(nodes),
-        client = parts[parts.len() - 1],
+        client = client,
+        puts = puts,
+        internals = internals,
         verdict = verdict(game),
         legend = LEGEND,
         turns = history(game),
     )
 }
 
-fn buttons(game: &Game, id: NodeId) -> String {
-    let cluster = &game.cluster;
-    let replica = cluster.state.replica(id);
-    let toggle = |is_on, begin, end| if is_on { end } else { begin };
-    let mut all = vec![
-        (Verb::Get, "get"),
-        toggle(
-            cluster.is_down(id),
-            (Verb::Kill, "kill"),
-            (Verb::Restart, "restart"),
-        ),
-        toggle(
-            cluster.isolated.contains(&id),
-            (Verb::Isolate, "isolate"),
-            (Verb::Reconnect, "reconnect"),
-        ),
-        toggle(
-            cluster.stalled.contains(&id),
-            (Verb::Stall, "stall disk"),
-            (Verb::Resume, "resume disk"),
-        ),
-        toggle(
-            replica.timer() == Timer::Heartbeat,
-            (Verb::Timeout, "time out"),
-            (Verb::Timeout, "heartbeat"),
-        ),
-    ];
-    if game.system.scope.disks == Disks::Immediate {
-        all.retain(|(verb, _)| *verb != Verb::Stall);
-    }
-    // Give a deposed leader that still serves its own put button. The client's buttons reach only the latest
-    // leader.
-    if replica.node().serving() && cluster.leader().map(MemNode::id) != Some(id) {
-        all.push((Verb::Put(AckLevel::Quorum), "put here"));
-    }
-    all.extend(
-        cluster
-            .further_verbs(&game.system, id)
-            .into_iter()
-            .map(|verb| (verb, verb.word())),
-    );
-    // A button keeps its id when it toggles, and so keeps the keyboard's focus.
-    String::from_iter(all.into_iter().enumerate().map(|(place, (verb, label))| {
-        let command = verb.at(id);
-        let title = command.title();
-        format!("<button id=\"{id}-{place}\" data-do=\"{command}\" title=\"{title}\">{label}</button>")
-    }))
+/// Renders the failure that the client has noticed, if any.
+pub(super) fn harm(game: &Game) -> String {
+    let harm = game.cluster.client.harm.as_ref().map(ToString::to_string);
+    paragraphs("broken harm", harm.as_deref())
 }
 
-/// Renders the verdict: any failure that the client has noticed, and the first violated property or a note
-/// that all hold.
+/// Renders the first violated property, or a note that all hold.
 pub(super) fn findings(game: &Game) -> String {
-    let harm = game.cluster.client.harm.as_ref().map(ToString::to_string);
     let properties = match (game.violated_at, game.violations().first()) {
         (Some(step), Some(why)) => paragraphs("broken", [&*format!("After step {step}, {why}")]),
-        _ if harm.is_some() => String::new(),
+        _ if game.cluster.client.harm.is_some() => String::new(),
         _ => paragraphs(
             "holds",
             ["No step so far has violated a built-in safety property."],
         ),
     };
     let terms = terms::explained(&properties);
-    paragraphs("broken harm", harm.as_deref()) + &properties + &paragraphs("terms", terms.as_deref())
+    properties + &paragraphs("terms", terms.as_deref())
 }
 
 fn verdict(game: &Game) -> String {
@@ -176,7 +169,7 @@ fn verdict(game: &Game) -> String {
     let compare = is_broken.then_some("<button id=\"futures\">Compare with the correct protocol</button>");
     let unharmed = game.violated_at.filter(|_| game.cluster.client.harm.is_none());
     let remark = unharmed.map(|_| "No harm to the client yet. “Break it for me” searches on from here.");
-    findings(game) + &paragraphs("remark", remark) + compare.unwrap_or_default()
+    harm(game) + &findings(game) + &paragraphs("remark", remark) + compare.unwrap_or_default()
 }
 
 /// Renders each command with its answers, and with its model steps in a collapsed list.
@@ -188,7 +181,7 @@ fn history(game: &Game) -> String {
             ""
         };
         let count = stage::counted(steps.len(), "step");
-        let steps = steps.map(|step| format!("<div>{}</div>", escape(&stage::step_text(game, step))));
+        let steps = steps.map(|step| format!("<div>{}</div>", step_markup(game, step)));
         format!(
             "<details class=\"{class}\"><summary>{title} <small>{count}</small></summary>{}</details>{}",
             String::from_iter(steps),

@@ -1,5 +1,5 @@
 //! Renders two *futures* side by side: a game under a mutant, and the same game under the correct protocol.
-//! Each command gets a row with the client's answers on both sides.
+//! A summary comes first. Then each command gets a row with the client's answers on both sides.
 
 use super::{board, stage};
 use crate::diagram::{self, Sight, TraceSteps, escape};
@@ -29,12 +29,13 @@ fn mistakes(game: &Game) -> Option<Vec<Mistake>> {
 
 fn drawn(game: &Game, mistakes: &[Mistake]) -> TraceSteps {
     let mut explained = Explained::new(game.trace.clone().into(), game.states.clone());
+    explained.values = game.notes();
     explained.mistakes = mistakes.to_vec();
     TraceSteps::drawn(&game.system, &explained, false)
 }
 
 /// The number of the first step at which the two games differ, in the action or in its effects.
-fn first_difference(Futures { wrong, sound }: &Futures) -> usize {
+fn first_difference(Futures { wrong, sound, .. }: &Futures) -> usize {
     let outcome = |game: &Game, place: usize| {
         let step = game.trace.steps.get(place)?;
         let transition = game.system.perform(&game.states[place], step)?;
@@ -48,7 +49,7 @@ fn first_difference(Futures { wrong, sound }: &Futures) -> usize {
 
 /// Renders the mutant's game and the correct game side by side, each `width` pixels wide.
 pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
-    let Futures { wrong, sound } = futures;
+    let Futures { wrong, sound, .. } = futures;
     let mutant = wrong.trace.mutant.as_deref().and_then(mutants::find);
     let mutant = mutant.ok_or("this game has no bug, so it has only one future")?;
     if wrong.trace.steps.len() > STEPS_MAX {
@@ -71,7 +72,7 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
     };
 
     let path = (
-        "The counterexample".to_owned(),
+        "The initial path".to_owned(),
         [wrong, sound].map(Game::path_steps),
         Default::default(),
     );
@@ -109,6 +110,15 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
     Ok(format!(
         include_str!("futures.html"),
         bug = escape(mutant.description),
+        harm = board::harm(wrong),
+        path = paragraphs("path", futures.path_summary().as_deref()),
+        actions = String::from_iter(
+            wrong
+                .turns
+                .iter()
+                .map(|turn| format!("<li>{}</li>", turn.title()))
+        ),
+        differences = paragraphs("difference", futures.differences().iter().map(String::as_str)),
         findings = board::findings(wrong),
         mistakes = told(&mistakes),
         count = stage::counted(fork - 1, "step"),

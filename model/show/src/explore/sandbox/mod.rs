@@ -6,7 +6,7 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `board`, `board.html` | the controls, the verdict and the history |
-//! | `stage` | what changes with each step: the nodes, the client, and the messages in flight |
+//! | `stage` | what changes with each step: the nodes, their buttons, the client, and the messages in flight |
 //! | `futures`, `futures.html` | a game beside the same game without its bug |
 //! | `lessons`, `lessons.toml` | seven games with captions |
 
@@ -45,6 +45,8 @@ pub(super) struct Play {
 enum Want {
     /// The markup of the game, and the animation frames after those that the page has already `shown`.
     Board { shown: Option<board::Extent> },
+    /// The frame after the step with this number.
+    Frame { step: usize },
     /// The markup of the game with and without its bug, side by side, each `width` pixels wide.
     Futures { width: u16 },
     /// The commands of a longer game, in which the client is harmed.
@@ -87,6 +89,18 @@ impl Play {
                 let mut own = world.own.always.iter().chain(&world.own.only);
                 let note = own.next().map_or("", |_| OWN_ARE_IGNORED);
                 board::answer(&played(&start, &commands, deadline)?, shown, note)
+            }
+            Want::Frame { step } => {
+                let game = played(&start, &commands, deadline)?;
+                let frame = game.frame_after(step).ok_or("the game has no such step")?;
+                // A game may deliver dead messages between the steps of its path.
+                let mut rest = start.steps.iter().peekable();
+                let of_path = game.trace.steps[..step]
+                    .iter()
+                    .filter_map(|it| rest.next_if_eq(&it));
+                let mut answer = board::frame(&game, &frame);
+                answer["pathSteps"] = json!(of_path.count());
+                answer
             }
             Want::Trace => json!(played(&start, &commands, deadline)?.text(&[])?),
             Want::Steps => {

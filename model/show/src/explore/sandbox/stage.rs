@@ -1,52 +1,42 @@
-//! What changes with each step of a game: the nodes, the client, and the messages in flight.
+//! What changes with each step of a game: the nodes, their buttons, the client, and the messages in flight.
 //!
 //! `page/sandbox.css` places the nodes, and moves a message from its sender to its receiver.
 
 use crate::diagram::{Grid, escape, message_label};
-use katakv_core::{EntryId, NodeId, Reply, Role, Store};
+use katakv_core::{AckLevel, EntryId, NodeId, Progress, Reply, RequestId, Role, Store, Timer};
 use katakv_model_lib::process::text::joined;
-use katakv_model_lib::words::records::{node_name, without_ids};
-use katakv_model_lib::{Action, CLIENT, Msg};
-use katakv_model_search::play::{Answer, Client, Cluster, Game};
+use katakv_model_lib::words::records::node_name;
+use katakv_model_lib::{Action, CLIENT, Disks, MemNode, Msg};
+use katakv_model_search::play::{Answer, Client, Cluster, Game, Verb};
 
 /// How many of its latest requests the client shows.
 const EXCHANGES_SHOWN: usize = 3;
 
-/// The markup of the network, of each node, and of the client. `step` is the number of a step to animate.
+/// The markup of the network, of each node and its buttons, of the client and its buttons, and of the
+/// internals. `step` is the number of a step to animate, and `caption` is markup.
 pub(super) fn parts(game: &Game, cluster: &Cluster, step: Option<usize>, caption: &str) -> Vec<String> {
     let ids = cluster.ids();
     let mut parts = vec![format!(
-        "<div class=\"ring of{}\" aria-hidden=\"true\">{}{}</div><p class=\"caption\">{}</p>",
+        "<div class=\"ring of{}\" aria-hidden=\"true\">{}{}</div><p class=\"caption\">{caption}</p>",
         ids.len(),
         ring(cluster),
         messages(game, cluster, step),
-        escape(caption)
     )];
-    parts.extend(ids.into_iter().map(|id| node(game, cluster, id)));
-    parts.push(client(&cluster.client));
+    parts.extend(
+        ids.into_iter()
+            .flat_map(|id| [node(game, cluster, id), buttons(game, cluster, id)]),
+    );
+    parts.extend([
+        client(&cluster.client),
+        put_buttons(game, cluster),
+        internals(game, cluster),
+    ]);
     parts
 }
 
 /// Formats a count with its noun, as in `1 step` or `2 steps`.
 pub(super) fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
-/// The step with this number, as a sentence.
-pub(super) fn step_text(game: &Game, number: usize) -> String {
-    let text = match game.trace.steps[..number].last() {
-        None => return String::new(),
-        // The model's text for a crash says that the node restarts, but a node killed in the sandbox stays
-        // down.
-        Some(Action::Crash { node, of, .. }) if !game.path_steps().contains(&number) => {
-            format!(
-                "{node} crashes, and loses {}",
-                counted(usize::from(*of), "unsynced record")
-            )
-        }
-        Some(step) => without_ids(&step.describe(&game.states[number - 1])),
-    };
-    format!("{number}. {text}")
 }
 
 /// The CSS classes of a node: one for its role or for being down, and one for the colour of its epoch.
@@ -131,7 +121,20 @@ fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
         Action::Timeout { .. } => mark("local", node, node, "timer"),
         _ => String::new(),
     };
-    if cluster.state.ledger.acks.len() > before.ledger.acks.len() {
+    // An acknowledgement for a client actor is among the messages in flight.
+    let mut direct = cluster
+        .state
+        .ledger
+        .acks
+        .iter()
+        .filter(|ack| game.system.sender_of(RequestId(ack.write.into())).is_none());
+    if direct.any(|ack| {
+        before
+            .ledger
+            .acks
+            .iter()
+            .all(|old| (old.at, old.node) != (ack.at, ack.node))
+    }) {
         markup += &mark("travels", node, CLIENT, "ok");
     }
     markup
@@ -157,13 +160,6 @@ fn node(game: &Game, cluster: &Cluster, id: NodeId) -> String {
         .map(|found| found.value.to_string());
     let mut facts = vec![role, format!("epoch {}", node.epoch().0)];
     facts.extend(value.map(|value| format!("k = {}", escape(&value))));
-    let window = grid.window(id).filter(|window| !window.probing);
-    if let Some(appends @ 1..) = window.map(|window| window.in_flight.len()) {
-        facts.push(format!(
-            "window: {appends} of {} appends",
-            game.system.scope.limits.window
-        ));
-    }
     facts.extend(
         cluster
             .isolated
@@ -182,6 +178,119 @@ fn node(game: &Game, cluster: &Cluster, id: NodeId) -> String {
         facts.join(" · "),
         grid.log_end(replica)
     )
+}
+
+/// Renders what the logs do not show: each leader's view of its followers, the latest votes, and the router.
+fn internals(game: &Game, cluster: &Cluster) -> String {
+    let nodes = Vec::from_iter(cluster.state.all().map(|replica| replica.node()));
+    let window = game.system.scope.limits.window;
+    let mut markup = String::new();
+    for leader in nodes
+        .iter()
+        .filter(|it| !cluster.is_down(it.id()) && matches!(it.role(), Role::Leader(_)))
+    {
+        let rows = leader.followers().map(|(id, progress)| {
+            let Progress { matched, next, .. } = progress;
+            let used = if progress.probing {
+                "probing".to_owned()
+            } else {
+                format!("{} of {window}", progress.in_flight.len())
+            };
+            format!("<tr><th>{id}</th><td>{matched}</td><td>{next}</td><td>{used}</td></tr>")
+        });
+        markup += &format!(
+            "<table><tr><th>{} tracks</th><th>matched</th><th>next</th><th>window</th></tr>{}</table>",
+            leader.id(),
+            String::from_iter(rows)
+        );
+    }
+    let epoch = nodes.iter().map(|node| node.epoch()).max().unwrap_or_default();
+    let voters = nodes.iter().filter(|node| node.epoch() == epoch);
+    let votes = joined(
+        voters.filter_map(|it| Some(format!("{} for {}", it.id(), it.hard().vote?))),
+        ", ",
+    );
+    if !votes.is_empty() {
+        markup += &format!("<p><b>Votes in {epoch}:</b> {votes}</p>");
+    }
+    if let Some(router) = &cluster.state.router {
+        let known = router
+            .directory
+            .leader()
+            .map_or("no leader".to_owned(), |id| format!("“{id} leads”"));
+        markup += &format!("<p><b>The router knows:</b> {known}, and no client</p>");
+    }
+    markup
+}
+
+fn buttons(game: &Game, cluster: &Cluster, id: NodeId) -> String {
+    let replica = cluster.state.replica(id);
+    let toggle = |is_on, begin, end| if is_on { end } else { begin };
+    let mut all = vec![
+        (Verb::Get, "get"),
+        toggle(
+            cluster.is_down(id),
+            (Verb::Kill, "kill"),
+            (Verb::Restart, "restart"),
+        ),
+        toggle(
+            cluster.isolated.contains(&id),
+            (Verb::Isolate, "isolate"),
+            (Verb::Reconnect, "reconnect"),
+        ),
+        toggle(
+            cluster.stalled.contains(&id),
+            (Verb::Stall, "stall disk"),
+            (Verb::Resume, "resume disk"),
+        ),
+        toggle(
+            replica.timer() == Timer::Heartbeat,
+            (Verb::Timeout, "time out"),
+            (Verb::Timeout, "heartbeat"),
+        ),
+    ];
+    if game.system.scope.disks == Disks::Immediate {
+        all.retain(|(verb, _)| *verb != Verb::Stall);
+    }
+    // Give a deposed leader that still serves its own put button. The client's buttons reach only the latest
+    // leader.
+    if replica.node().serving() && cluster.leader().map(MemNode::id) != Some(id) {
+        all.push((Verb::Put(AckLevel::Quorum), "put here"));
+    }
+    all.extend(
+        cluster
+            .further_verbs(&game.system, id)
+            .into_iter()
+            .map(|verb| (verb, verb.word())),
+    );
+    // A button keeps its id when it toggles, and so keeps the keyboard's focus.
+    String::from_iter(all.into_iter().enumerate().map(|(place, (verb, label))| {
+        let command = verb.at(id);
+        let title = command.title();
+        format!("<button id=\"{id}-{place}\" data-do=\"{command}\" title=\"{title}\">{label}</button>")
+    }))
+}
+
+/// A button is disabled if the scope has no such put left.
+fn put_buttons(game: &Game, cluster: &Cluster) -> String {
+    let levels = [
+        (AckLevel::Quorum, "two nodes have"),
+        (AckLevel::Leader, "the leader has"),
+        (AckLevel::All, "all nodes have"),
+    ];
+    String::from_iter(levels.map(|(level, who)| {
+        let is_refused = |it: &MemNode| {
+            cluster
+                .step_for(&game.system, Verb::Put(level), it.id())
+                .is_none()
+        };
+        let attributes = if cluster.leader().is_some_and(is_refused) {
+            "title=\"The scope allows no such put now\" disabled".to_owned()
+        } else {
+            format!("title=\"Acknowledged once {who} synced it\"")
+        };
+        format!("<button id=\"put-{level}\" data-do=\"put-{level}\" {attributes}>put ({level})</button>")
+    }))
 }
 
 fn client(client: &Client) -> String {
