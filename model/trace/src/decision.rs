@@ -1,5 +1,5 @@
-//! Whether a replica grants what a peer asks for, and why not. A denial often sends nothing and changes nothing,
-//! so without these words a reader would miss it.
+//! Whether a replica grants what a peer asks for, and why not. A denial often sends nothing and changes
+//! nothing, so without these words a reader would miss it.
 
 use katakv_core::{Effect, EntryId, Epoch, Log, Message, NodeId, Timer};
 use katakv_model_lib::system::step::Step;

@@ -132,7 +132,8 @@ impl Page<'_> {
         self.open("");
         // The observer clicks in the first frame, however slow the machine is.
         self.browser.value(
-            "new MutationObserver((_, it) => frame && (it.disconnect(), element('[data-do=kill-n0]').click()))\
+            "new MutationObserver((_, it) => \
+             frame && (it.disconnect(), element('[data-do=kill-n0]').click()))\
              .observe(element('#sandbox'), {childList: true, subtree: true})",
         );
         self.after("#put-quorum", ".client", "level quorum → n0 is down");

@@ -32,8 +32,8 @@ fn why(system: &System, state: &State) -> Option<String> {
                 let write = write_text(ack);
                 let [found, expected] = [found, expected].map(value_text);
                 format!(
-                    "{id} would answer the session of {write} with {found}, although its applied entries give \
-                     {expected}"
+                    "{id} would answer the session of {write} with {found}, although its applied entries \
+                     give {expected}"
                 )
             })
         })

@@ -81,8 +81,8 @@ impl System {
         }
     }
 
-    /// Adds the writes that follow the client actor's. The actor expects its own write to be the key's last, so
-    /// these wait for its read in progress, and it sends no request after them.
+    /// Adds the writes that follow the client actor's. The actor expects its own write to be the key's last,
+    /// so these wait for its read in progress, and it sends no request after them.
     fn enabled_late_writes(&self, state: &State, actions: &mut Vec<Action>) {
         let late = self.scope.late_writes();
         let next = state.ledger.levels.len();

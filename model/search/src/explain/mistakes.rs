@@ -256,8 +256,8 @@ impl Trial<'_> {
         }
     }
 
-    /// Whether `action` in `state` would deliver a message that the mutant's path leaves in flight at `place`. That
-    /// delay or loss is one of the path's faults, so the message must not stand in for another.
+    /// Whether `action` in `state` would deliver a message that the mutant's path leaves in flight at
+    /// `place`. That delay or loss is one of the path's faults, so the message must not stand in for another.
     pub(super) fn withholds(&self, place: usize, state: &State, action: &Action) -> bool {
         let copies = |state: &State| {
             state

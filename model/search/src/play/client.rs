@@ -1,8 +1,8 @@
 //! The client of a sandbox game. It keeps one session and its latest requests, and checks each answer for
 //! *harm*: a failure that an application would notice.
 //!
-//! A reply counts when it reaches the client. The requests of a scope's client actor, and their replies, cross
-//! the model's network. Any other request is a step at a replica, and its reply arrives at once.
+//! A reply counts when it reaches the client. The requests of a scope's client actor, and their replies,
+//! cross the model's network. Any other request is a step at a replica, and its reply arrives at once.
 
 use katakv_core::session::{Next, Read, Token};
 use katakv_core::{
@@ -84,8 +84,8 @@ pub struct Client {
     pub harm: Option<Harm>,
     /// The entries whose acknowledgements have arrived.
     acknowledged: BTreeSet<EntryId>,
-    /// Whether a mutant has accepted a write that it had to refuse. The model keeps no record of such a write,
-    /// and would take a read that reflects it for a stale one.
+    /// Whether a mutant has accepted a write that it had to refuse. The model keeps no record of such a
+    /// write, and would take a read that reflects it for a stale one.
     has_unrecorded_write: bool,
     /// Which entries the replies so far have reported as committed or as truncated.
     fates: BTreeMap<EntryId, Fate>,

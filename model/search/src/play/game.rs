@@ -2,7 +2,7 @@
 
 use super::client::{Answer, Exchange, delivered_replies};
 use super::cluster::Cluster;
-use super::command::Command;
+use super::command::{Command, Verb};
 use crate::own::onward;
 use crate::watchdog::Deadline;
 use katakv_core::{NodeId, Reply};
@@ -25,8 +25,8 @@ pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
     let start = Trace::new(&path.scope, path.mutant.as_deref(), Vec::new());
     let original = start.system().map_err(|error| error.to_string())?;
     let mut scope = original.scope;
-    // The player's puts can only follow the writes of a scope's scripted client. Remove that client unless the
-    // path uses it, and otherwise the writes that the path does not send.
+    // The player's puts can only follow the writes of a scope's scripted client. Remove that client unless
+    // the path uses it, and otherwise the writes that the path does not send.
     if let Some(mut script) = scope
         .client
         .filter(|_| scope.has_writing_client() && !scope.is_sandbox())
@@ -49,7 +49,7 @@ pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
 pub struct Turn {
     /// The command.
     pub command: Command,
-    /// The node that the command names, or else the leader at its start.
+    /// The node that the command has acted on.
     pub(super) target: Option<NodeId>,
     /// The numbers of the command's steps in the game's trace, counted from 1.
     pub steps: Range<usize>,
@@ -64,7 +64,8 @@ pub struct Turn {
 impl Turn {
     /// The command as a sentence, without a full stop.
     pub fn title(&self) -> String {
-        self.command.title() + self.paused_at.map_or("", |_| ", and pause")
+        let node = self.command.node.and(self.target);
+        Command { node, ..self.command }.title() + self.paused_at.map_or("", |_| ", and pause")
     }
 
     /// What the client has learned, a line for each request.
@@ -160,8 +161,12 @@ impl Game {
                 limit,
             });
         };
-        let target = command.node.or(self.cluster.leader().map(|it| it.id()));
+        let mut target = command.node.or(self.cluster.leader().map(|it| it.id()));
         let ended = self.cluster.run(&self.system, command, &mut record);
+        // A put at a node that does not serve goes to the leader.
+        if let (Verb::Put(_), None) = (command.verb, ended.refusal) {
+            target = self.trace.steps[first - 1..].first().map(Action::node);
+        }
         let exchanges = self.cluster.client.exchanges.iter();
         self.turns.push(Turn {
             command,
@@ -184,7 +189,8 @@ impl Game {
         Ok(())
     }
 
-    /// The frame after the step with this number, which may be older than [`Game::frames`]. Plays the game again.
+    /// The frame after the step with this number, which may be older than [`Game::frames`]. Plays the game
+    /// again.
     pub fn frame_after(&self, number: usize) -> Option<Frame> {
         let frame = |cluster: &Cluster, turns, limit| Frame {
             cluster: cluster.clone(),
@@ -257,21 +263,17 @@ impl Game {
     }
 
     /// Summarizes how the game ends for the client: its latest answers that do not occur in the `other` game,
-    /// its last acknowledgement, and then its last answer. The last answer alone is not enough, because it is
+    /// its acknowledgements, and then its last answer. The last answer alone is not enough, because it is
     /// often a correct answer that contradicts an earlier, wrong one.
     pub fn ending(&self, other: &Game) -> Vec<String> {
         let others = other.cluster.client.answers();
         let mut own = self.cluster.client.answers();
         let refusal = self.turns.last().and_then(|turn| turn.refusal);
         let last = refusal.map(str::to_owned).or_else(|| own.pop());
-        let ack = self
-            .cluster
-            .client
-            .exchanges
-            .iter()
-            .rfind(|it| matches!(it.answer, Answer::Reply(Reply::Written { .. })));
-        let ack = ack.map(Exchange::to_string);
-        own.retain(|answer| !others.contains(answer) || Some(answer) == ack.as_ref());
+        let exchanges = self.cluster.client.exchanges.iter();
+        let acks = exchanges.filter(|it| matches!(it.answer, Answer::Reply(Reply::Written { .. })));
+        let acks = Vec::from_iter(acks.map(Exchange::to_string));
+        own.retain(|answer| !others.contains(answer) || acks.contains(answer));
         own.push(last.unwrap_or_else(|| "The client has sent no request.".to_owned()));
         own.split_off(own.len().saturating_sub(ENDING_MAX))
     }

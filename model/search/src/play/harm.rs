@@ -94,7 +94,8 @@ impl Futures {
         })
     }
 
-    /// A sentence for each way in which the two games do not get the same steps of the path, or the same commands.
+    /// A sentence for each way in which the two games do not get the same steps of the path, or the same
+    /// commands.
     pub fn differences(&self) -> Vec<String> {
         let turns = (1..).zip(self.wrong.turns.iter().zip(&self.sound.turns));
         let of_turns = turns.filter_map(|(number, (wrong, sound))| match (wrong.refusal, sound.refusal) {
@@ -161,8 +162,8 @@ impl Futures {
         }
     }
 
-    /// Whether `commands` lead to a finding of this `kind` that is the mutant's fault: under the correct protocol,
-    /// the client gets other answers, and no harm.
+    /// Whether `commands` lead to a finding of this `kind` that is the mutant's fault: under the correct
+    /// protocol, the client gets other answers, and no harm.
     fn shows(&self, kind: Finding, commands: &[Command]) -> bool {
         let (wrong, _) = end_of(&self.wrong, commands);
         if self.finding(&wrong) != Some(kind) {

@@ -215,6 +215,11 @@ fn both_futures_name_an_action_that_differs() {
         ),
         (
             "pre-vote-against-a-leader",
+            "timeout-n1_put-all-n1",
+            "and at n0 without it",
+        ),
+        (
+            "pre-vote-against-a-leader",
             "timeout-n1_kill",
             "Action 2 happens at n1 with the bug, and at n0 without it",
         ),

@@ -78,8 +78,9 @@ fn caption(game: &Game, is_paused: bool) -> String {
     } else if let Some(next) = game.cluster.leader_after_wait(&game.system) {
         format!("No leader serves. “Run until quiet” elects {next}.")
     } else {
-        "No leader serves, and “Run until quiet” will not change that. A leader needs a majority of voters that \
-         are up, connected, and able to sync.".to_owned()
+        "No leader serves, and “Run until quiet” will not change that. A leader needs a majority of voters \
+         that are up, connected, and able to sync."
+            .to_owned()
     }
 }
 

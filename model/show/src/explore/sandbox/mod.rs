@@ -6,7 +6,7 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `board`, `board.html` | the controls, the verdict and the history |
-//! | `stage` | what changes with each step: the nodes, their buttons, the client, and the messages in flight |
+//! | `stage` | what changes with each step: the nodes, the buttons, the client, and the messages in flight |
 //! | `futures`, `futures.html` | a game beside the same game without its bug |
 //! | `lessons`, `lessons.toml` | seven games with captions |
 
