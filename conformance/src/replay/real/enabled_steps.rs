@@ -114,7 +114,7 @@ impl EnabledSteps {
             Action::Crash { node, keep, .. } => !self.beyond.contains(&any_crash(*node, *keep)),
             step => !self.beyond.contains(step),
         });
-        add_idempotent_writes(nodes, enabled, &mut real_steps);
+        add_chosen_writes(&self.budget.left, nodes, enabled, &mut real_steps);
         let (mut only_model, mut only_real) = (Vec::new(), Vec::new());
         for envelope in network.deliverable() {
             let Envelope {
@@ -251,7 +251,9 @@ fn any_crash(node: NodeId, keep: u8) -> Action {
 }
 
 /// What a client may send to one node, it may send to every node that serves, and to no other.
-fn add_idempotent_writes(nodes: &[RealNode], enabled: &[Action], steps: &mut Vec<Action>) {
+fn add_chosen_writes(left: &Scope, nodes: &[RealNode], enabled: &[Action], steps: &mut Vec<Action>) {
+    // In a sandbox, the player's writes follow those of a client actor, outside the budget.
+    let has_late_writes = left.writes == 0 && left.has_writing_client() && left.is_sandbox();
     let replicas = nodes.iter().map(|real| real.replica());
     for replica in replicas.filter(|replica| replica.serving()) {
         let id = replica.id();
@@ -259,6 +261,7 @@ fn add_idempotent_writes(nodes: &[RealNode], enabled: &[Action], steps: &mut Vec
             let mut action = action.clone();
             match &mut action {
                 Action::Idempotent { node, .. } | Action::Register { node } => *node = id,
+                Action::Write { node, .. } if has_late_writes => *node = id,
                 _ => return None,
             }
             Some(action)
