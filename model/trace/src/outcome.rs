@@ -3,7 +3,8 @@
 use crate::decision;
 use crate::earlier::is_restart;
 use katakv_core::{
-    Effect, Entry, EntryId, Log, Message, Promise, Reply, RequestId, Role, SessionRead, Store,
+    Effect, Entry, EntryId, Index, Input, Log, Message, Promise, Reply, RequestBody, RequestId, Role,
+    SessionRead, Store,
 };
 use katakv_model_lib::process::text::{joined, listed};
 use katakv_model_lib::system::step::Step;
@@ -17,9 +18,14 @@ pub(crate) fn of(system: &System, step: &Step<'_>) -> Vec<String> {
         // After one failure, the model does not record whether a restart fails as well.
         Some((before, _)) if before.refused() && is_restart(step.action) => Vec::new(),
         Some((before, after)) if is_restart(step.action) => restart(step.action, before, after),
-        // The violation says which check.
+        // The violation says why.
         Some((before, after)) if after.refused() && !before.refused() => {
-            vec!["fails a check of its own".to_owned()]
+            let words = if after.has_panicked() {
+                "fails an assertion"
+            } else {
+                "refuses the message as invalid"
+            };
+            vec![words.to_owned()]
         }
         Some((before, after)) => at_replica(system, step, before, after),
         None => at_client(step.action, step.before, &step.transition.state),
@@ -47,7 +53,7 @@ fn at_replica(system: &System, step: &Step<'_>, before: &Replica, after: &Replic
         phrases.extend(store(old, new));
     }
     phrases.extend(step.effects().filter_map(|effect| match effect {
-        Effect::Reply { request, reply } => Some(answer(&step.transition.state, *request, reply)),
+        Effect::Reply { request, reply } => Some(answer(step, *request, reply)),
         _ => None,
     }));
     for ack in &step.transition.state.ledger.acks {
@@ -86,7 +92,7 @@ fn restart(action: &Action, before: &Replica, after: &Replica) -> Vec<String> {
             .vote
             .filter(|_| new.epoch() != had.epoch || new.hard().vote != had.vote);
         phrases.extend(vote.map(|vote| format!("loses its synced vote for {vote} in epoch {}", had.epoch.0)));
-        let is_lost = |entry: &&Entry| new.log().epoch_at(entry.id.index) != Some(entry.id.epoch);
+        let is_lost = |entry: &&Entry| !agree_at(before.disk().log(), new.log(), entry.id.index);
         let first = before.disk().log().all().iter().find(is_lost);
         phrases.extend(first.map(|entry| format!("loses its synced entries from {} on", entry.id)));
     }
@@ -202,9 +208,18 @@ fn membership(old: &MemNode, new: &MemNode) -> Option<String> {
     Some(words.to_owned())
 }
 
+/// Whether two logs have the same entry at `index`. Under a mutant, different entries can have the same id,
+/// so the id decides only if an entry is compacted.
+fn agree_at(one: &impl Log, other: &impl Log, index: Index) -> bool {
+    match (one.entry(index), other.entry(index)) {
+        (Some(one), Some(other)) => one == other,
+        _ => one.epoch_at(index) == other.epoch_at(index),
+    }
+}
+
 fn log(state: &State, old: &MemNode, new: &MemNode) -> Vec<String> {
     let only_in = |one: &MemNode, other: &MemNode| {
-        let is_missing = |entry: &&Entry| other.log().epoch_at(entry.id.index) != Some(entry.id.epoch);
+        let is_missing = |entry: &&Entry| !agree_at(one.log(), other.log(), entry.id.index);
         let missing = one.log().all().iter().filter(is_missing);
         joined(missing.map(|entry| format!("“{entry}”")), " and ")
     };
@@ -232,7 +247,7 @@ fn log(state: &State, old: &MemNode, new: &MemNode) -> Vec<String> {
     {
         let at = EntryId::new(epoch, new.commit());
         // A follower takes its leader's word for it. A leader has counted copies.
-        let has_synced = |replica: &&Arc<Replica>| replica.disk().log().epoch_at(at.index) == Some(epoch);
+        let has_synced = |replica: &&Arc<Replica>| agree_at(replica.disk().log(), new.log(), at.index);
         let copies = listed(state.all().filter(has_synced).map(|replica| replica.node().id()));
         phrases.push(match new.role() {
             Role::Leader(_) if copies.is_empty() => format!("commits up to {at} (synced nowhere)"),
@@ -263,7 +278,10 @@ fn store(old: &MemNode, new: &MemNode) -> Vec<String> {
     phrases
 }
 
-fn answer(state: &State, request: RequestId, reply: &Reply) -> String {
+fn answer(step: &Step<'_>, request: RequestId, reply: &Reply) -> String {
+    let state = &step.transition.state;
+    let asks_for_level = matches!(step.transition.input.as_deref(), Some(Input::Requests(requests))
+        if requests.iter().any(|it| it.id == request && matches!(it.body, RequestBody::AwaitLevel { .. })));
     let level = usize::try_from(request.0)
         .ok()
         .and_then(|write| state.ledger.levels.get(write));
@@ -273,7 +291,9 @@ fn answer(state: &State, request: RequestId, reply: &Reply) -> String {
         }
         (Reply::Refused(refusal), _) => format!("refuses the request (“{refusal}”)"),
         (_, Some(_)) => format!("answers the write with “{reply}”"),
-        (Reply::Value { .. } | Reply::Lost(_), None) => format!("answers a read with “{reply}”"),
+        (Reply::Value { .. } | Reply::Lost(_), None) if !asks_for_level => {
+            format!("answers a read with “{reply}”")
+        }
         (_, None) => format!("answers “{reply}”"),
     }
 }

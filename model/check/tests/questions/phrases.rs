@@ -108,7 +108,11 @@ impl<'a> Run<'a> {
         let has_voted = new.hard().vote.is_some_and(|vote| vote.to_string() == candidate);
         let names_copies = phrase.split_once("(synced").is_none_or(|(_, named)| {
             self.after.all().all(|replica| {
-                let has_it = replica.disk().log().epoch_at(new.commit()) == new.log().epoch_at(new.commit());
+                let (disk, index) = (replica.disk().log(), new.commit());
+                let has_it = match (disk.entry(index), new.log().entry(index)) {
+                    (Some(copy), Some(entry)) => copy == entry,
+                    _ => disk.epoch_at(index) == new.log().epoch_at(index),
+                };
                 named.contains(&replica.node().id().to_string()) == has_it
             })
         });
@@ -281,6 +285,11 @@ impl<'a> Run<'a> {
                 }),
             ),
             (
+                "answers a read",
+                quoted.iter().all(|text| self.emits(text))
+                    && !self.action.to_string().contains("await level"),
+            ),
+            (
                 "answers",
                 quoted
                     .iter()
@@ -313,6 +322,11 @@ impl<'a> Run<'a> {
         let kinds = [
             ("cannot restart", new.refused() && input.contains("crashes")),
             ("fails a check", new.refused() && !old.refused()),
+            ("fails an assertion", new.has_panicked() && !old.refused()),
+            (
+                "refuses the message",
+                new.refused() && !new.has_panicked() && !old.refused(),
+            ),
             (
                 "installs the snapshot",
                 is_store_ahead && new.node().log().compacted() == applied,

@@ -17,7 +17,7 @@ use std::sync::Arc;
 const FRAMES_MAX: usize = 100;
 
 /// How many answers to the client's requests the summary of a game (`Game::ending`) shows at most.
-const ENDING_MAX: usize = 4;
+const ENDING_MAX: usize = 6;
 
 /// Builds the system for a game that continues `path`: the path's rules and features, with the sandbox's
 /// budgets.
@@ -262,20 +262,27 @@ impl Game {
         properties::reasons(&self.system, state, properties::violated(&self.system, state))
     }
 
-    /// Summarizes how the game ends for the client: its latest answers that do not occur in the `other` game,
-    /// its acknowledgements, and then its last answer. The last answer alone is not enough, because it is
-    /// often a correct answer that contradicts an earlier, wrong one.
+    /// Summarizes how the game ends for the client: its latest answers, because the last one may contradict
+    /// any earlier reply. Earlier refusals and unanswered requests are left out if the `other` game has them
+    /// too.
     pub fn ending(&self, other: &Game) -> Vec<String> {
         let others = other.cluster.client.answers();
         let mut own = self.cluster.client.answers();
         let refusal = self.turns.last().and_then(|turn| turn.refusal);
         let last = refusal.map(str::to_owned).or_else(|| own.pop());
         let exchanges = self.cluster.client.exchanges.iter();
-        let acks = exchanges.filter(|it| matches!(it.answer, Answer::Reply(Reply::Written { .. })));
-        let acks = Vec::from_iter(acks.map(Exchange::to_string));
-        own.retain(|answer| !others.contains(answer) || acks.contains(answer));
+        let served = exchanges.filter(|it| match &it.answer {
+            Answer::Reply(reply) => !matches!(reply, Reply::Refused(_)),
+            Answer::Awaited(_) | Answer::Down => false,
+        });
+        let served = Vec::from_iter(served.map(Exchange::to_string));
+        own.retain(|answer| !others.contains(answer) || served.contains(answer));
         own.push(last.unwrap_or_else(|| "The client has sent no request.".to_owned()));
-        own.split_off(own.len().saturating_sub(ENDING_MAX))
+        if own.len() > ENDING_MAX {
+            own.drain(..own.len() - ENDING_MAX);
+            own.insert(0, "(Earlier answers are left out.)".to_owned());
+        }
+        own
     }
 
     /// The trace as text, with the commands as comments. The harm and the `remarks` come first.

@@ -71,7 +71,8 @@ impl Futures {
         })
     }
 
-    /// Sums up the initial path by its requests, timeouts and faults. `None` if the path is empty.
+    /// Sums up the initial path by its requests, timeouts and faults, or by its other steps if it has none of
+    /// those. `None` if the path is empty.
     pub fn path_summary(&self) -> Option<String> {
         let game = &self.wrong;
         let path = &game.trace.steps[..game.path_steps().end - 1];
@@ -79,9 +80,11 @@ impl Futures {
             Action::Deliver { msg, .. } => matches!(msg, Msg::Request(_)),
             _ => !matches!(step, Action::Sync { .. } | Action::ClientRequest { .. }),
         };
-        let notable = game.states.iter().zip(path).filter(|(_, step)| is_notable(step));
+        let is_routine = !path.iter().any(is_notable);
+        let steps = game.states.iter().zip(path);
+        let notable = steps.filter(|(_, step)| is_routine || is_notable(step));
         let mut events = Vec::from_iter(notable.map(|(before, step)| short_text(&game.system, before, step)));
-        if events.len() > EVENTS_MAX || events.is_empty() {
+        if events.len() > EVENTS_MAX {
             events.truncate(EVENTS_MAX);
             events.push("…".to_owned());
         }

@@ -6,6 +6,7 @@ use crate::reference::{address, explorer};
 use katakv_model::{Action, Trace, diagram, mutants};
 use katakv_model_lib::world::digest::mix;
 use katakv_model_search::own::onward;
+use katakv_model_search::play::harm::Futures;
 use katakv_model_search::play::{Answer, Command, Game};
 use serde_json::json;
 use std::path::Path;
@@ -35,6 +36,12 @@ static RANDOM: LazyLock<Vec<Game>> = LazyLock::new(|| {
 
 fn counterexamples() -> impl Iterator<Item = &'static Trace> {
     GOLDEN.iter().filter(|trace| trace.mutant.is_some())
+}
+
+/// Continues the counterexample of `mutant`.
+fn continued(mutant: &str, commands: &str) -> Futures {
+    let path = counterexamples().find(|it| it.mutant.as_deref() == Some(mutant));
+    futures(path.expect("the mutant has a golden trace"), commands)
 }
 
 fn runs(game: &Game) -> impl Iterator<Item = Run<'_>> {
@@ -127,6 +134,64 @@ fn the_sandbox_says_what_each_step_has_done() {
     }
 }
 
+/// Checks every step of `game`, and returns what is said of them.
+fn checked_outcomes(game: &Game) -> String {
+    String::from_iter((1..).zip(runs(game)).map(|(number, run)| {
+        let description = game.description(number);
+        let outcome = description.in_full().unwrap_or_default();
+        check_step(
+            &run,
+            &description.event,
+            &outcome,
+            &format!("{:?}", game.trace.mutant),
+        );
+        outcome
+    }))
+}
+
+#[test]
+fn another_entry_with_the_same_id_is_no_copy() {
+    let commands = "settle_put-quorum_kill-n0_restart-n0_timeout-n1_put-quorum";
+    let said = checked_outcomes(&continued("vote-sent-before-sync", commands).wrong);
+    assert!(said.contains("n1 commits up to e1:2 (synced on n1)"), "{said}");
+}
+
+#[test]
+fn an_invalid_message_is_said_to_be_refused() {
+    let said = checked_outcomes(&continued("vote-without-freshness", "settle").wrong);
+    assert!(said.contains("n0 refuses the message as invalid"), "{said}");
+}
+
+#[test]
+fn a_question_about_a_level_is_not_called_a_read() {
+    let said = checked_outcomes(&continued("level-status-lost-from-log", "await-n1").wrong);
+    assert!(said.contains("n1 answers “LOST"), "{said}");
+}
+
+#[test]
+fn the_summary_of_a_path_names_a_step() {
+    for trace in counterexamples() {
+        let summary = futures(trace, "").path_summary().unwrap_or_default();
+        assert!(!summary.contains(": …"), "{:?}: {summary}", trace.mutant);
+    }
+}
+
+#[test]
+fn an_ending_has_the_answer_that_the_last_one_contradicts() {
+    let both = continued("vote-without-freshness", "get-n0_get-n1");
+    let ending = both.wrong.ending(&both.sound).join("\n");
+    assert!(
+        ending.contains("n0: v0, as of e1:2") && ending.contains("LOST"),
+        "{ending}"
+    );
+}
+
+#[test]
+fn an_ending_says_that_it_omits_earlier_answers() {
+    let game = game("sandbox", None, &"put-quorum_".repeat(9));
+    assert_eq!(game.ending(&game)[0], "(Earlier answers are left out.)");
+}
+
 #[test]
 fn a_violation_blames_a_node_only_for_an_answer_that_it_has_given() {
     for trace in counterexamples() {
@@ -184,8 +249,7 @@ fn no_harm_rests_on_the_clients_own_delete_or_on_a_node_that_has_panicked() {
             "isolate-n0_wait_reconnect-n0_isolate-n1_wait_kill-n0_restart-n0_get-n0",
         ),
     ] {
-        let path = counterexamples().find(|it| it.mutant.as_deref() == Some(mutant));
-        assert_eq!(futures(path.unwrap(), commands).wrong.cluster.client.harm, None);
+        assert_eq!(continued(mutant, commands).wrong.cluster.client.harm, None);
     }
 }
 
