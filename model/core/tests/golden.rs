@@ -64,6 +64,7 @@ scripts! {
     election_own_vote_is_lost
     expiry
     expiry_after_a_wrong_time
+    expiry_delays_requests
     expiry_in_a_snapshot
     expiry_in_a_transaction
     expiry_of_a_changed_key

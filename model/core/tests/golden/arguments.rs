@@ -99,6 +99,10 @@ impl FromStr for Asked {
             ["add", by, "to", key, level] => {
                 write(increment(by, key)?, after(level, "level=")?.parse::<Level>()?.0)
             }
+            ["transact", ref part @ ..] => RequestBody::Transact {
+                transaction: transaction([&part.join(" ").parse()?]),
+                level: AckLevel::default(),
+            },
             ["fate", at] => RequestBody::Fate {
                 at: at.parse::<Id>()?.0,
             },

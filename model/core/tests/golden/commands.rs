@@ -258,6 +258,9 @@ pub enum Command {
     /// The clock of a node shows a time: `clock n0 1050`.
     Clock { at: Name, now: u64 },
 
+    /// Shows which requests would wait for an expiry if they arrived at a time: `arrive n0 1050 "get a"`.
+    Arrive(Name, u64, Vec<Asked>),
+
     /// The replica after a crash now, for each prefix of its records that may survive.
     Survivors(Name),
 

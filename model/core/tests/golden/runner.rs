@@ -270,6 +270,15 @@ impl goldenscript::Runner for Runner {
                 self.print(&format!("{at}: the clock shows {now}"));
                 self.act(*at, Input::Clock { now_ms: *now });
             }
+            Command::Arrive(Name(at), now, asked) => {
+                for Asked(body) in asked {
+                    let waits = self.cluster.replica(*at).node.awaits_expiry(body, *now);
+                    self.print(&format!(
+                        "{at} at {now}: {body} {}",
+                        if waits { "waits" } else { "does not wait" }
+                    ));
+                }
+            }
             Command::Survivors(Name(at)) => self.survivors(*at),
             Command::Status(names) => {
                 for id in self.ids() {
