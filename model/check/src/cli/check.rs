@@ -150,18 +150,17 @@ impl Args {
         };
         let mut selection = Selection::new(self.guarantee, names).map_err(|problem| error(USAGE, problem))?;
         let except = scopes::all_chosen(&self.except, "").map_err(|problem| error(USAGE, problem))?;
+        let except = Vec::from_iter(except.iter().map(|scope| self.with.name_of(scope)));
         selection
             .scopes
-            .retain(|scope| except.iter().all(|other| other.name != scope.name));
+            .retain(|scope| !except.contains(&self.with.name_of(scope)));
         if selection.scopes.is_empty() {
             return Err(error(
                 USAGE,
                 "`--except` leaves no scope: nothing would be checked",
             ));
         }
-        let mut selection = self
-            .with
-            .on(selection, |scope| prefix.raised(scope).unwrap_or(scope))?;
+        let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
         if !selection.guarantees.is_empty() {
             if let Some(scope) = prefix.scope_name() {
                 let problem =
@@ -176,11 +175,6 @@ impl Args {
         }
         if let Some(shard) = self.shard {
             selection.scopes = share(selection.scopes, shard).map_err(|problem| error(USAGE, problem))?;
-            for Guarantee { name, .. } in selection.guarantees.drain(..) {
-                note(format_args!(
-                    "note: a share of its scopes gives no verdict on {name}, and requires no scenario."
-                ));
-            }
         }
         selection.scopes = selection
             .scopes
@@ -201,7 +195,15 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let mut prefix = Prefix::new(trace, args.mutant.as_deref(), &args.limits)?;
     let trigger = prefix.mutant.map(Trigger::watch);
     prefix.mutant = trigger.map(|it| it.mutant);
-    let selection = args.selection(&prefix)?;
+    let mut selection = args.selection(&prefix)?;
+    let actors = args.actors || !selection.guarantees.is_empty();
+    if args.shard.is_some() {
+        for Guarantee { name, .. } in selection.guarantees.drain(..) {
+            note(format_args!(
+                "note: a share of its scopes gives no verdict on {name}, and requires no scenario."
+            ));
+        }
+    }
     let chosen = &selection.scopes;
     let scopes: Vec<_> = Result::from_iter(chosen.iter().map(|scope| prefix.scope(*scope)))?;
     let constraints = Own {
@@ -211,7 +213,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let liveness = args.liveness.properties(&scopes)?;
     let options = SearchOptions {
         threads: usize::from(args.threads),
-        actors: args.actors || !selection.guarantees.is_empty(),
+        actors,
         seed: args.seed,
         from: args
             .shard

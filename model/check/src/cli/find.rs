@@ -104,9 +104,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         Some(question) => (args.scope.as_str(), question),
         None => (prefix.scope_name().expect("clap asks for --from"), &args.scope),
     };
-    let chosen = args
-        .with
-        .scope_for(scope, |scope| prefix.raised(scope).unwrap_or(scope))?;
+    let chosen = args.with.scope_for(scope, |scope| prefix.as_searched(scope))?;
     let scope = args.limits.on(prefix.scope(chosen)?);
     let question = Question::new(asked).map_err(|problem| error(USAGE, problem))?;
     if let Some(hint) = own_args::client_steps_hint(args.only.iter().chain([asked]), &[scope]) {

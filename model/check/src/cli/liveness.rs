@@ -5,10 +5,9 @@ use super::output::Then;
 use super::scope_args::{Limits, With};
 use super::{USAGE, code, error, interrupt, no_such};
 use katakv_model::process::terminal::{Progress, say};
-use katakv_model::search::check::{SearchOptions, Verdict};
+use katakv_model::search::check::Verdict;
 use katakv_model::show::json::verdict_text;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee, Selection};
-use katakv_model_search::check_own;
 use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
 use katakv_model_search::own::Own;
 use katakv_model_search::own::onward::keep_budgets;
@@ -95,9 +94,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     }
     let originals = args
         .with
-        .on(Selection::of(originals), |scope| {
-            prefix.raised(scope).unwrap_or(scope)
-        })?
+        .on(Selection::of(originals), |scope| prefix.as_searched(scope))?
         .announced();
     let trigger = prefix.mutant.map(Trigger::watch);
     let scopes: Vec<_> = Result::from_iter(originals.iter().map(|scope| prefix.scope(*scope)))?;
@@ -109,32 +106,18 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     args.then.handle_interrupts();
     let (mut progress, mut found) = (Progress::new(), Vec::new());
     for ((property, scope), original) in properties.into_iter().zip(scopes).zip(&originals) {
-        let outcome = property.property().check(
+        let outcome = property.property().check_with(
             args.limits.on(scope),
             trigger.map(|it| it.mutant),
             &own,
-            |so_far| progress.show(|| format!("{}: {so_far}", property.name)),
+            args.with.is_given(),
+            &mut |so_far| progress.show(|| format!("{}: {so_far}", property.name)),
         );
         let mut outcome = outcome.map_err(|problem| error(USAGE, problem))?;
         outcome
             .path
             .iter_mut()
             .for_each(|path| keep_budgets(path, original));
-        if args.with.is_given() && outcome.verdict == Verdict::Holds {
-            // The budgets bound only the phase with faults, whose graph is the much smaller one of `check`.
-            let options = SearchOptions::with_threads(1);
-            let searched = check_own::run(
-                args.limits.on(scope),
-                prefix.mutant,
-                own.clone(),
-                options,
-                |_| {},
-                |_| {},
-            );
-            for bound in searched.map_err(|problem| error(USAGE, problem))?.1.unused {
-                outcome.text += &format!(". Before the faults end, {bound}");
-            }
-        }
         found.push(outcome);
     }
     progress.clear();

@@ -68,8 +68,12 @@ impl Prefix {
         self.raised(scope).map_err(|problem| error(USAGE, problem))
     }
 
-    /// As [`Prefix::scope`], without printing the error.
-    pub(super) fn raised(&self, scope: Scope) -> Result<Scope, String> {
+    /// As [`Prefix::scope`]. A scope that cannot follow the trace stays as it is.
+    pub(super) fn as_searched(&self, scope: Scope) -> Scope {
+        self.raised(scope).unwrap_or(scope)
+    }
+
+    fn raised(&self, scope: Scope) -> Result<Scope, String> {
         let Some(trace) = &self.trace else {
             return Ok(scope);
         };

@@ -19,6 +19,11 @@ impl With {
         !self.with.is_empty()
     }
 
+    /// The name that `scope` has with these bounds, or its own if they contradict it.
+    pub(super) fn name_of(&self, scope: &Scope) -> &'static str {
+        scopes::with(*scope, &self.with.join(",")).map_or(scope.name, |changed| changed.name)
+    }
+
     pub(super) fn scope(&self, name_or_file: &str) -> Result<Scope, ExitCode> {
         self.scope_for(name_or_file, |scope| scope)
     }

@@ -258,4 +258,7 @@ fn scopes_can_be_left_out_but_not_all() {
         "{table}"
     );
     assert_eq!(check("full").status.code(), Some(2));
+    for except in ["tiny", "tiny with crashes=0"] {
+        run(&["check", "tiny", "--with", "crashes=0", "--except", except], 2);
+    }
 }

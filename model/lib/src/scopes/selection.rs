@@ -52,12 +52,15 @@ impl Selection {
         guarantee: Option<&'static Guarantee>,
         names: &[String],
     ) -> Result<Selection, ScopeError> {
-        let mut selection = Selection::new(guarantee, names)?;
-        if guarantee.is_none() {
-            selection.scopes.clear();
-            for name in names.chunks(1) {
-                selection.add(Selection::named(name)?.scopes);
-            }
+        if guarantee.is_some() {
+            return Selection::new(guarantee, names);
+        }
+        let mut selection = Selection::default();
+        for name in names.chunks(1) {
+            let named = Selection::named(name)?;
+            selection.add(named.scopes);
+            selection.guarantees.extend(named.guarantees);
+            selection.is_lenient |= named.is_lenient;
         }
         Ok(selection)
     }

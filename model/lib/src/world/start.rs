@@ -38,7 +38,7 @@ impl Starts {
     pub(crate) fn of(scope: &Scope) -> Starts {
         Starts {
             has_moves: scope.moves > 0,
-            is_older_cluster: scope.name.split(' ').next() == Some(OF_OLDER_CLUSTER),
+            is_older_cluster: scope.root_name() == OF_OLDER_CLUSTER,
             former: None,
         }
     }

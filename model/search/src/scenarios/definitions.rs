@@ -11,6 +11,11 @@ const N0: NodeId = MEMBERS[0];
 const N1: NodeId = MEMBERS[1];
 const N2: NodeId = MEMBERS[2];
 
+const OVERWRITE: Milestone = step(
+    "the client overwrites the key, and n0 acknowledges that",
+    |edge| edge.is_overwrite_acknowledged(),
+);
+
 /// Every scenario, in the order of the questions.
 pub static ALL: [Scenario; 7] = [
     Scenario {
@@ -138,10 +143,7 @@ pub static ALL: [Scenario; 7] = [
         guarantee: "read-your-writes",
         scope: "overwrite",
         milestones: &[
-            step(
-                "the client overwrites the key, and n0 acknowledges that",
-                |edge| edge.is_overwrite_acknowledged(),
-            ),
+            OVERWRITE,
             step(
                 "the client's read goes to n2, with the token of that write",
                 |edge| edge.asks(N2),
@@ -164,10 +166,7 @@ pub static ALL: [Scenario; 7] = [
         guarantee: "read-your-writes",
         scope: "overwrite",
         milestones: &[
-            step(
-                "the client overwrites the key, and n0 acknowledges that",
-                |edge| edge.is_overwrite_acknowledged(),
-            ),
+            OVERWRITE,
             step(
                 "n0, the client's preferred replica, dies and takes no further step",
                 |edge| edge.crashes(N0),
