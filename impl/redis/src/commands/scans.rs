@@ -225,32 +225,38 @@ pub(super) async fn count(
 }
 
 fn remove_all<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
-    /// It does not look at the keys first, so it has no conditions.
-    const REMOVE: &Command = &Command {
-        keys: Keys::ALL,
-        ..FLUSH
-    };
     Box::pin(async move {
         match &words[1..] {
             [] => {}
             [option] if ["ASYNC", "SYNC"].contains(&capitals(option).as_str()) => {}
             _ => return Err(Failure::syntax()),
         }
-        let mut position = beginning(Partition::all().collect());
-        while !position.partitions.is_empty() {
-            let keys = page(connection, b"", &mut position, SCAN_KEYS_MAX, Reads::Leader).await?;
-            let call = Call {
-                command: REMOVE,
-                run: |view, words| {
-                    words[1..].iter().for_each(|key| view.delete(key));
-                    Ok(Answer::OK)
-                },
-                words: std::iter::once(FLUSH.name.into()).chain(keys).collect(),
-            };
-            if let Answer::Failed(failure) = connection.execute_split(call, Combine::Ok).await? {
-                return Err(failure);
-            }
-        }
-        Ok(Answer::OK)
+        // An error such as `LOST` says that nothing was done, which is true of its page only.
+        let partly = |Failure(text)| Failure(text + ". The keys of earlier pages may have been removed");
+        remove_pages(connection).await.map_err(partly)
     })
+}
+
+async fn remove_pages(connection: &mut Connection) -> Result<Answer, Failure> {
+    /// It does not look at the keys first, so it has no conditions.
+    const REMOVE: &Command = &Command {
+        keys: Keys::ALL,
+        ..FLUSH
+    };
+    let mut position = beginning(Partition::all().collect());
+    while !position.partitions.is_empty() {
+        let keys = page(connection, b"", &mut position, SCAN_KEYS_MAX, Reads::Leader).await?;
+        let call = Call {
+            command: REMOVE,
+            run: |view, words| {
+                words[1..].iter().for_each(|key| view.delete(key));
+                Ok(Answer::OK)
+            },
+            words: std::iter::once(FLUSH.name.into()).chain(keys).collect(),
+        };
+        if let Answer::Failed(failure) = connection.execute_split(call, Combine::Ok).await? {
+            return Err(failure);
+        }
+    }
+    Ok(Answer::OK)
 }

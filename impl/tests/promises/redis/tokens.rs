@@ -12,6 +12,8 @@ READONLY; WITH T19 GET a; WITH T3 GET a | OK; [LOST * T9]; [v T9]
 KATAKV SESSION T13; WITH T4 SET a 1; KATAKV TOKEN | OK; [OK T49]; T13
 WITH T19 SET a 1; WITH T9 MGET a a | [LOST * T9]; [[v v] T9]
 WITH T9 EVAL_RO \"return redis.call('GET', 'a')\" 1 a | [v T9]
+KATAKV SESSION T1; SET a 1; GET a; GET a | OK; OK; LOST*; 1
+KATAKV SESSION T3; SET a 1; GET a | OK; OK; 1
 MULTI; SET a 1; WITH T4 EXEC; KATAKV TOKEN | OK; QUEUED; [[OK] T49]; kv1:-::*
 MULTI; WITH T4 GET a; EXEC | OK; ERR a transaction*; EXECABORT*
 MULTI; SET a 1; WITH cut EXEC; GET a | OK; QUEUED; BADTOKEN*; v
@@ -30,7 +32,7 @@ fn with_tokens(text: &str) -> Vec<String> {
         .replace("WITH", "KATAKV WITH")
         .replace("BOTH", &both.to_string())
         .replace("FOREIGN", &wrote(ClusterId(5), &[3]).to_string());
-    for epochs in [&[1, 3][..], &[1, 9], &[2, 9], &[4, 9], &[3], &[4], &[9]] {
+    for epochs in [&[1, 3][..], &[1, 9], &[2, 9], &[4, 9], &[1], &[3], &[4], &[9]] {
         let digits = String::from_iter(epochs.iter().map(u64::to_string));
         text = text.replace(&format!("T{digits}"), &wrote(CLUSTER, epochs).to_string());
     }

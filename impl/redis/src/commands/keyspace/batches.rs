@@ -110,7 +110,14 @@ impl Connection {
                 }
                 _ => {
                     let jobs = first_jobs(left, self.level, self.gateway.now_ms());
-                    answers.extend(self.execute_first(&jobs).await);
+                    let mut shared = self.execute_first(&jobs).await;
+                    if next
+                        .partition()
+                        .is_some_and(|partition| self.session.in_doubt(partition).is_some())
+                    {
+                        Box::pin(self.report_loss(left, &mut shared)).await;
+                    }
+                    answers.extend(shared);
                 }
             }
             let took = began.elapsed();
@@ -123,6 +130,18 @@ impl Connection {
             }
         }
         answers
+    }
+
+    /// The entry of these `calls` is of a later epoch than an earlier write of the session, which may be lost. A read among
+    /// them was answered from that entry. On its own it would have checked the earlier write, so it does that now.
+    async fn report_loss(&mut self, calls: &[Call], answers: &mut [Answer]) {
+        let mut answered = calls.iter().zip(answers);
+        if let Some((read, answer)) = answered.find(|(call, _)| call.command.access != Access::Writes)
+            && let Err(failure) = self.execute(read).await
+            && (failure.is_lost() || failure.may_be_timeout())
+        {
+            *answer = Answer::Failed(failure);
+        }
     }
 
     /// Whether one of these answers, which `took` so long, says that its time was up.

@@ -76,6 +76,19 @@ async fn after_a_timeout_no_session_command_waits_for_a_node() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_failed_flush_says_that_it_may_have_removed_keys() {
+    let (mut connection, _) = connect(None);
+    let (words, memory) = (vec!["FLUSHDB".into()], Vec::new());
+    let answers = connection
+        .answer_first(&mut [Request { words, memory }].into())
+        .await;
+    assert!(
+        matches!(&answers[0], Answer::Failed(it) if it.0.ends_with("may have been removed")),
+        "{answers:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_slow_command_notices_that_its_client_has_closed_the_connection() {
     let (mut connection, _) = connect(None);
     for has_closed in [true, false] {
