@@ -1,6 +1,6 @@
 //! Simulation: a whole cluster in one process, with faults, all of it decided by one seed.
 //!
-//! The nodes, the router and the clients are the real ones. They run on `machines` whose
+//! The nodes, the router and the clients are the real ones. They run on [`katakv_machines`], whose
 //! network, disks and clocks are simulated. So the same seed gives the same bytes, and every failure can be
 //! seen again.
 //!
@@ -13,6 +13,7 @@
 //! | `history` | what each of them asked, when, and what came back: one line of text an operation |
 //! | `promises` | finds what the answers contradict, one promise a file |
 //! | `run` | one seed: runs it, and checks everything |
+//! | `replay` | in its place: a trace of the model decides what happens |
 //! | `watchdog` | names a seed that hangs |
 //! | `search` | many seeds: those that reach something new are continued |
 //! | `shrink` | leaves out of a failing run what it does not need |
@@ -30,10 +31,10 @@ pub mod data_dir;
 #[cfg(test)]
 mod directories;
 mod history;
-mod machines;
 pub mod picture;
 pub mod plan;
 mod promises;
+pub mod replay;
 pub mod run;
 mod saved;
 pub mod search;

@@ -50,7 +50,7 @@ const TIME_ERROR: Duration = Duration::from_millis(100);
 pub fn run(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
     let record = DataDir::in_memory(None)?;
     let work = || simulate(seed, left_out, record.path());
-    let (plan, ended) = watchdog::watch(seed, left_out, record.path(), work);
+    let (plan, ended) = watchdog::watch(&seed.command(left_out), record.path(), work);
     examine(plan, ended, record.path())
 }
 

@@ -1,7 +1,6 @@
 //! Ends the process if a seed hangs. Simulated time passes only while all tasks wait, so no simulated timeout
 //! can stop a task that spins.
 
-use crate::plan::{LeftOut, Seed};
 use katakv_model_lib::process::terminal::note;
 use katakv_model_search::watchdog::poll_during;
 use std::path::Path;
@@ -11,13 +10,13 @@ use std::time::Duration;
 /// The longest seeds take a few seconds of real time.
 const SECONDS_MAX: u32 = 600;
 
-/// Runs `work`, which simulates `seed` and writes event logs to `record`. If `work` hangs, the process names
-/// the seed and exits with code 1.
-pub fn watch<T>(seed: &Seed, left_out: &LeftOut, record: &Path, work: impl FnOnce() -> T) -> T {
+/// Runs `work`, which writes event logs to `record`. If `work` hangs, the process prints the `command` that repeats it, and
+/// exits with code 1.
+pub fn watch<T>(command: &str, record: &Path, work: impl FnOnce() -> T) -> T {
     with_alarm(Duration::from_secs(1), work, || {
-        let (command, record) = (seed.command(left_out), record.display());
+        let record = record.display();
         note(format_args!(
-            "error: seed {seed} has not ended after {SECONDS_MAX} s, probably because a task spins. \
+            "error: a simulated cluster has not ended after {SECONDS_MAX} s, probably because a task spins. \
              To find the task, run `{command}` in a debugger. The event logs are kept in {record}"
         ));
         process::exit(1)

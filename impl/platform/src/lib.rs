@@ -33,6 +33,7 @@ use rand::RngCore;
 use std::cell::Cell;
 use std::io;
 use std::net::SocketAddr;
+use std::task::{Context, Poll};
 use std::thread::LocalKey;
 use std::time::Duration;
 use tcp::{BoxFuture, TcpListener, TcpStream};
@@ -55,6 +56,11 @@ pub trait Platform: Sync {
 
     /// How long the next operation of the disk takes, if it takes no real time.
     fn disk_latency(&self, work: DiskWork) -> Option<Duration>;
+
+    /// Pending for as long as a simulated disk holds the next operation back.
+    fn poll_disk(&self, _: DiskWork, _: &Context<'_>) -> Poll<()> {
+        Poll::Ready(())
+    }
 
     /// Whether a write of diagnosis would not return now. Only a simulation knows.
     fn output_blocks(&self) -> bool {

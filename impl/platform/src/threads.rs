@@ -1,6 +1,7 @@
 //! Where work is done that blocks: on a thread, or at once if the platform has no threads.
 
 use super::current;
+use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
@@ -20,6 +21,7 @@ pub async fn disk_latency(work: DiskWork) {
     if let Some(latency) = current().disk_latency(work) {
         tokio::time::sleep(latency).await;
     }
+    poll_fn(|context| current().poll_disk(work, context)).await;
 }
 
 /// Does work that may block, on a thread that is free.

@@ -1,9 +1,9 @@
 //! A machine of the cluster: its process, and what has happened to it.
 
 use super::process::Main;
-use crate::machines::{DATA, Disk, DiskConditions, Machine, Power, Process};
 use crate::plan::{Fault, FaultKind};
 use katakv_core::Origin;
+use katakv_machines::{DATA, Disk, DiskConditions, Machine, Power, Process};
 use katakv_node::driver::{Driver, Inspection, OpenError, founding_file, inspect};
 use katakv_server::server::{DISK_RESERVE_BYTES, ServeError, ServerConfig};
 use std::path::Path;

@@ -5,9 +5,11 @@
 //!
 //! - `host.rs`: a machine, and what has happened to it;
 //! - `process.rs`: what runs there;
-//! - `packets.rs`: what becomes of what they send.
+//! - `packets.rs`: what becomes of what they send;
+//! - `manual.rs`: lets a caller decide which clock runs, and when faults begin and end.
 
 pub mod host;
+mod manual;
 pub mod packets;
 pub mod process;
 #[cfg(test)]
@@ -15,10 +17,10 @@ mod tests;
 
 use super::history::History;
 use super::plan::{Fault, FaultKind, Plan};
-use crate::machines::{Network, Power, STEP};
 use host::{Host, Role};
 use katakv_client::client::{AckLevel, Partition};
 use katakv_common::placement::Nodes;
+use katakv_machines::{Network, Power, STEP};
 use katakv_platform::Mechanism;
 use katakv_server::server::ServerConfig;
 use packets::{fate, machine};
@@ -37,13 +39,13 @@ const RECOVERED: Duration = Duration::from_secs(60);
 const PARTITIONS: u8 = 2;
 
 pub struct Cluster<'a> {
-    plan: &'a Plan,
-    nodes: Nodes,
+    plan: Plan,
+    pub nodes: Nodes,
     /// Where the nodes record what they do.
-    record: &'a Path,
+    pub record: &'a Path,
     history: History,
     /// The nodes, the router, two applications and an operator.
-    hosts: Vec<Host>,
+    pub hosts: Vec<Host>,
     /// Dropped after the processes that use it.
     network: Network,
     rng: StdRng,
@@ -80,7 +82,7 @@ pub fn name(machine: usize, nodes: usize) -> String {
 
 impl<'a> Cluster<'a> {
     /// The machines of a plan. The disks of the nodes are initialized, and nothing runs yet.
-    fn new(plan: &'a Plan, record: &'a Path) -> Cluster<'a> {
+    pub fn new(plan: &Plan, record: &'a Path) -> Cluster<'a> {
         let mut rng = StdRng::seed_from_u64(plan.seed.first());
         let seeds: Vec<u64> = (0..plan.nodes + 4).map(|_| rng.random()).collect();
         let (network, machines) = Network::new(seeds);
@@ -88,7 +90,7 @@ impl<'a> Cluster<'a> {
         let hosts = machines.into_iter().enumerate();
         let hosts = hosts.map(|(number, machine)| Host::new(machine, Role::of(number, plan.nodes)));
         let mut cluster = Cluster {
-            plan,
+            plan: plan.clone(),
             nodes,
             record,
             history: History::default(),
@@ -114,7 +116,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Runs a plan from its first moment until everything is answered.
-    pub fn run(plan: &'a Plan, record: &'a Path) -> Ended {
+    pub fn run(plan: &Plan, record: &'a Path) -> Ended {
         let mut cluster = Cluster::new(plan, record);
         while cluster.now < plan.ends {
             cluster.step();
@@ -139,7 +141,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn node_config(&self, node: usize) -> ServerConfig {
-        process::node_config(node, &self.nodes, self.plan, self.record)
+        process::node_config(node, &self.nodes, &self.plan, self.record)
     }
 
     fn note(&mut self, node: usize, problem: Option<String>) {
@@ -198,26 +200,26 @@ impl<'a> Cluster<'a> {
         self.begin_and_end_faults();
         self.set_conditions();
         for number in 0..self.hosts.len() {
-            self.run_host(number);
+            self.run_host(number, STEP);
         }
         self.now += STEP;
         self.history.set_time(self.now);
-        let (plan, now, rng) = (self.plan, self.now, &mut self.rng);
+        let (plan, now, rng) = (&self.plan, self.now, &mut self.rng);
         let active: Vec<&Fault> = plan.faults.iter().filter(|fault| fault.is_active(now)).collect();
         let fate = |from, to| fate(&active, plan.nodes, machine(from), machine(to), rng);
         self.network.step(now, fate);
     }
 
     fn begin_and_end_faults(&mut self) {
-        let plan = self.plan;
-        for (place, fault) in plan.faults.iter().enumerate() {
+        for place in 0..self.plan.faults.len() {
+            let fault = self.plan.faults[place].clone();
             if !self.begun[place] && fault.begins <= self.now {
                 self.begun[place] = true;
-                self.begin(fault);
+                self.begin(&fault);
             }
             if !self.ended[place] && fault.ends <= self.now {
                 self.ended[place] = true;
-                self.end(fault);
+                self.end(&fault);
             }
         }
     }
@@ -265,7 +267,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// The operator does one thing at a time, and gives up the last one.
-    fn operate(&mut self, main: Main) {
+    pub fn operate(&mut self, main: Main) {
         self.hosts
             .last_mut()
             .expect("there is an operator")
@@ -306,12 +308,12 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    fn run_host(&mut self, number: usize) {
+    fn run_host(&mut self, number: usize, time: Duration) {
         let (faults, now) = (&self.plan.faults, self.now);
         let host = &mut self.hosts[number];
         let is_node = number < self.plan.nodes;
         if faults.iter().any(|fault| fault.pauses(number, now)) {
-            return host.pause(STEP);
+            return host.pause(time);
         }
         let mut active = faults.iter().filter(|fault| fault.is_active(now));
         if !host.is_running()
@@ -322,13 +324,13 @@ impl<'a> Cluster<'a> {
         }
         let host = &mut self.hosts[number];
         let had_waited = host.machine.has_waited_for_output();
-        let ended = host.run(STEP);
+        let ended = host.run(time);
         if !had_waited && host.machine.has_waited_for_output() {
             self.note(number, Some("it waits for output that blocks".into()));
         }
         self.note(number, self.hosts[number].machine.told_too_early());
         let host = &mut self.hosts[number];
-        if host.ignores_damage(STEP) {
+        if host.ignores_damage(time) {
             self.note(number, Some("it has met a damaged block, and goes on".into()));
         }
         if let Some(ended) = ended {

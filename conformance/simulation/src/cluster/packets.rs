@@ -1,7 +1,7 @@
 //! What the faults of the network do to a packet.
 
-use crate::machines::Fate;
 use crate::plan::{Fault, FaultKind};
+use katakv_machines::Fate;
 use rand::Rng;
 use rand::rngs::StdRng;
 use std::net::IpAddr;

@@ -1,7 +1,6 @@
 //! The processes: what runs on each machine.
 
 use crate::history::History;
-use crate::machines::{DATA, Machine, STEP, TcpStream};
 use crate::plan::{Fault, Plan, WEB_CLIENTS};
 use crate::workload::{REDIS_CLIENTS, read_final_state, run_client, run_redis_client, run_web_application};
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
@@ -10,6 +9,7 @@ use katakv_common::security::SecuritySettings;
 use katakv_common::wire::greeting::{FOUNDINGS, Greeting, UPGRADES};
 use katakv_common::wire::{Hello, Introduction, LayoutChange, NodeFrame, PartitionStatus, PeerFrame, frame};
 use katakv_core::{Message, Origin};
+use katakv_machines::{DATA, Machine, STEP, TcpStream};
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
 use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
@@ -72,7 +72,8 @@ pub fn node_config(number: usize, nodes: &Nodes, plan: &Plan, record: &Path) -> 
     config.balance_after = plan.balance_after;
     config.workers = WORKERS[number % WORKERS.len()];
     config.wal.segment_bytes = SEGMENT_BYTES;
-    config.limits.append_bytes_max = APPEND_BYTES_MAX;
+    config.limits = plan.limits;
+    config.limits.append_bytes_max = plan.limits.append_bytes_max.min(APPEND_BYTES_MAX);
     config.checkpoint_bytes = CHECKPOINT_BYTES;
     config.security.insecure = true;
     config.record = Some(EventLogConfig {

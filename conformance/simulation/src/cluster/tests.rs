@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::data_dir::DataDir;
-use crate::machines::Fate;
 use crate::plan::{LeftOut, Seed};
+use katakv_machines::Fate;
 
 const NODES: usize = 3;
 const LASTS: Duration = Duration::from_millis(100);

@@ -10,8 +10,8 @@
 mod node;
 mod steps;
 
-use crate::machines::branching::BirthTimes;
 use katakv_core::{NodeId, Origin};
+use katakv_machines::branching::BirthTimes;
 use node::{ADDED, FOUNDER};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::Write;

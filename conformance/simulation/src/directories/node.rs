@@ -2,13 +2,13 @@
 //! they remember no promise, and nothing but the directory can keep the node from voting.
 
 use crate::cluster::process::CLUSTER;
-use crate::machines::DATA;
 use katakv_common::placement::{Layout, Placement};
 use katakv_common::wire::greeting::BOOTSTRAPS;
 use katakv_core::{
     Bootstrap, Bytes, Entry, EntryId, Epoch, Founding, Index, Input, Log, Membership, Message, NodeId, Op,
     Origin, Partition, Payload, Pending, Promise, Startup, UpgradeState,
 };
+use katakv_machines::DATA;
 use katakv_node::driver::{Driver, DriverConfig, Output, founding_file, version_file};
 use katakv_server::server::{ServeError, ServerConfig};
 use katakv_storage::wal::Wal;

@@ -1,10 +1,10 @@
 //! What can happen to a data directory, and the states that each step can end in.
 
 use super::node::{self, ADDED, Cluster, FOUNDER, Node, Replica, Replicas};
-use crate::machines::branching::{BirthTimes, Files, Subtree};
-use crate::machines::{DATA, Machine, Network};
 use crate::saved::Saved;
 use katakv_core::{NodeId, Partition};
+use katakv_machines::branching::{BirthTimes, Files, Subtree};
+use katakv_machines::{DATA, Machine, Network};
 use katakv_node::driver::{Driver, data_dir};
 use katakv_server::ops::backup;
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -14,6 +14,7 @@ pub use left_out::{LeftOut, Part};
 pub use seed::Seed;
 
 use clap::ValueEnum;
+use katakv_core::Limits;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
@@ -58,6 +59,8 @@ pub struct Plan {
     pub lasting_from: Option<Duration>,
     /// As in the configuration of a node.
     pub balance_after: Option<Duration>,
+    /// The bounds of each replica.
+    pub limits: Limits,
     /// In years: what has happened, when, and in which chapter. Faults have the number of their chapter.
     pub told: Vec<(Duration, usize, String)>,
 }
@@ -128,6 +131,7 @@ impl Plan {
             ends: begins,
             lasting_from,
             balance_after,
+            limits: Limits::of_server(),
         };
         // Years are long, so they have one client in each application. They add their nodes and faults as they go.
         if !seed.is_planned() {

@@ -1,7 +1,7 @@
 //! A Redis connection that many requests share. Requests that wait together go out as one pipeline.
 
 use super::redis::{encode, read_lines};
-use crate::machines::TcpStream;
+use katakv_machines::TcpStream;
 use std::net::SocketAddr;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::sync::{mpsc, oneshot};

@@ -4,8 +4,8 @@
 //! Every key holds a number that only grows. So each answer says where it stands among the changes of its keys.
 
 use crate::history::{History, RedisCommand, RedisOperation, Touch};
-use crate::machines::{STEP, TcpStream};
 use katakv_client::client::Partition;
+use katakv_machines::{STEP, TcpStream};
 use rand::Rng;
 use rand::rngs::StdRng;
 use std::net::SocketAddr;
@@ -221,7 +221,7 @@ impl Client {
     }
 }
 
-pub(super) fn encode<'a>(requests: impl IntoIterator<Item = &'a Vec<String>>) -> String {
+pub fn encode<'a>(requests: impl IntoIterator<Item = &'a Vec<String>>) -> String {
     let mut bytes = String::new();
     for words in requests {
         bytes += &format!("*{}\r\n", words.len());
@@ -231,7 +231,7 @@ pub(super) fn encode<'a>(requests: impl IntoIterator<Item = &'a Vec<String>>) ->
 }
 
 /// The lines of a reply, without the lengths of lists and strings. `None` if the connection has ended.
-pub(super) async fn read_lines(connection: &mut (impl AsyncBufRead + Unpin)) -> Option<Vec<String>> {
+pub async fn read_lines(connection: &mut (impl AsyncBufRead + Unpin)) -> Option<Vec<String>> {
     let mut lines = Vec::new();
     let mut left = 1;
     while left > 0 {

@@ -7,12 +7,12 @@
 use super::operator::Making;
 use super::world::{Lived, SECOND, World};
 use crate::cluster::process::PORT;
-use crate::machines::{STEP, accept_and_close};
 use crate::plan::{FaultKind, LeftOut, Part};
 use crate::saved::Saved;
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterStatus, Session};
 use katakv_common::placement::Placement;
 use katakv_core::{Index, Mishap, NodeId, Partition, survives};
+use katakv_machines::{STEP, accept_and_close};
 use rand::Rng;
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -3,10 +3,10 @@
 use super::chapters::any_move;
 use super::operator::Making;
 use super::world::{Lived, SECOND, World};
-use crate::machines::DATA;
 use crate::plan::FaultKind;
 use katakv_common::placement::Layout;
 use katakv_core::{Index, NodeId, REPLICAS};
+use katakv_machines::DATA;
 use katakv_node::driver::{Driver, layout_file};
 use katakv_server::ops::layout::Command;
 use katakv_storage::disk::{directory, disk};

@@ -2,10 +2,10 @@
 
 use super::world::{APPLICATIONS, File, INSPECTOR, Lived, ROUTER, SECOND, Slot, World};
 use crate::cluster::process::PORT;
-use crate::machines::Fate;
 use crate::plan::FaultKind;
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterStatus, Error, Session, any_key_in};
 use katakv_core::{Epoch, NodeId, PARTITIONS, Partition};
+use katakv_machines::Fate;
 use katakv_server::ops::status::partitions;
 use rand::Rng;
 use std::sync::Arc;

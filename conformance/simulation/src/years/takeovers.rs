@@ -3,10 +3,10 @@
 use super::convergence::get;
 use super::links::{put, unused_partitions};
 use super::world::{APPLICATIONS, File, HTTP_PORT, INSPECTOR, Lived, OPERATORS, ROUTER, SECOND, World};
-use crate::machines::Fate;
 use crate::plan::FaultKind;
 use katakv_client::client::{AckLevel, Error, Session};
 use katakv_core::{NodeId, Partition, REPLICAS};
+use katakv_machines::Fate;
 use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;

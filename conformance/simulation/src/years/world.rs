@@ -5,7 +5,6 @@ use crate::cluster::host::{self, Host, Role};
 use crate::cluster::packets;
 use crate::cluster::process::{self, CLUSTER, PORT, SEGMENT_BYTES};
 use crate::history::History;
-use crate::machines::{Fate, Network, STEP};
 use crate::plan::{Fault, FaultKind, Plan};
 use crate::saved::Saved;
 use crate::workload::run_client;
@@ -13,6 +12,7 @@ use katakv_client::client::{AckLevel, Client, ClientOptions, Session, any_key_in
 use katakv_common::Address;
 use katakv_common::placement::{Layout, Nodes};
 use katakv_core::{NodeId, Partition};
+use katakv_machines::{Fate, Network, STEP};
 use katakv_node::driver::Driver;
 use katakv_server::router::Router;
 use katakv_server::server::{ServeError, ServerConfig, serve_joining};

@@ -1,8 +1,7 @@
 //! The network between the machines. It carries packets of TCP, and its caller decides what becomes of
 //! each.
 
-use super::machine::Machine;
-use super::port;
+use super::machine::{Machine, port};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;

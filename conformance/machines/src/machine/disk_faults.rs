@@ -50,18 +50,18 @@ pub enum Power {
     HasFailed,
 }
 
-pub(super) struct DiskFaults {
-    pub(super) conditions: DiskConditions,
-    pub(super) power: Power,
+pub(crate) struct DiskFaults {
+    pub(crate) conditions: DiskConditions,
+    pub(crate) power: Power,
     /// Whether the process that runs was told of a damaged block.
-    pub(super) has_met_damage: bool,
+    pub(crate) has_met_damage: bool,
     /// Whether the next read is one for a snapshot.
     reads_snapshot: bool,
-    pub(super) has_waited_for_output: bool,
+    pub(crate) has_waited_for_output: bool,
 }
 
 impl DiskFaults {
-    pub(super) const NONE: DiskFaults = DiskFaults {
+    pub(crate) const NONE: DiskFaults = DiskFaults {
         conditions: DiskConditions::SOUND,
         power: Power::Stays,
         has_met_damage: false,
@@ -70,13 +70,13 @@ impl DiskFaults {
     };
 
     /// Draws how long an operation takes.
-    pub(super) fn latency(&self, work: DiskWork, rng: &mut impl Rng) -> Duration {
+    pub(crate) fn latency(&self, work: DiskWork, rng: &mut impl Rng) -> Duration {
         let max = self.conditions.latency_max[work as usize];
         let steady = self.conditions.sync_takes * u32::from(matches!(work, DiskWork::Log));
         max.map_or(HANGS, |max| steady + max.mul_f64(rng.random::<f64>().powi(3)))
     }
 
-    pub(super) fn reached(&mut self, mechanism: Mechanism) {
+    pub(crate) fn reached(&mut self, mechanism: Mechanism) {
         self.reads_snapshot |= mechanism == Mechanism::SnapshotRead;
         if let Power::FailsAt(aim, calls) = self.power
             && aim == mechanism
@@ -86,7 +86,7 @@ impl DiskFaults {
     }
 
     /// Counts a call that changes the disk. Fails if it has no power.
-    pub(super) fn check_power(&mut self) -> io::Result<()> {
+    pub(crate) fn check_power(&mut self) -> io::Result<()> {
         if let Power::FailsIn(calls) = self.power {
             self.power = calls.checked_sub(1).map_or(Power::HasFailed, Power::FailsIn);
         }
@@ -97,7 +97,7 @@ impl DiskFaults {
     }
 
     /// Fails if the disk refuses this write.
-    pub(super) fn check_write(&self, rng: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn check_write(&self, rng: &mut impl Rng) -> io::Result<()> {
         match self.conditions.failures > 0.0 && rng.random_bool(self.conditions.failures) {
             true => Err(io::Error::other("the disk has failed")),
             false => Ok(()),
@@ -105,7 +105,7 @@ impl DiskFaults {
     }
 
     /// Fails if this read of the tables meets damage.
-    pub(super) fn check_read(&mut self, rng: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn check_read(&mut self, rng: &mut impl Rng) -> io::Result<()> {
         let is_cold = std::mem::take(&mut self.reads_snapshot) && self.conditions.has_cold_damage;
         if is_cold || self.conditions.damage > 0.0 && rng.random_bool(self.conditions.damage) {
             self.has_met_damage = true;

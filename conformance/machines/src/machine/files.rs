@@ -6,7 +6,7 @@
 //! sync fails, the system forgets that these sectors are not on the disk: a later sync succeeds without them,
 //! unless they were written again.
 
-use super::machine::{check_disk, check_power, current};
+use crate::machine::{check_disk, check_power, current};
 use katakv_storage::disk::{self, Metadata, Mode};
 use rand::Rng;
 use std::collections::BTreeMap;
@@ -18,17 +18,17 @@ use turmoil_fs::shim::std::fs;
 
 /// A disk writes this many bytes at once. Sectors are small as all else here is, so that a
 /// group of records takes several.
-pub(super) const SECTOR_BYTES: u64 = 64;
+pub(crate) const SECTOR_BYTES: u64 = 64;
 
 /// What was written at some place of a file, and is not on the disk.
 #[derive(Default)]
-pub(super) struct PageCache {
+pub(crate) struct PageCache {
     /// By file and number.
     sectors: BTreeMap<(PathBuf, u64), Sector>,
     /// Where the last write began that came when everything before was synced.
     synced: Option<(PathBuf, u64)>,
     /// The power has failed, and nothing was synced since.
-    pub(super) is_torn: bool,
+    pub(crate) is_torn: bool,
 }
 
 struct Sector {
@@ -63,12 +63,19 @@ impl PageCache {
         });
     }
 
-    pub(super) fn forget(&mut self, path: &Path) {
+    /// No unsynced sector will reach the disk, as after a failed sync.
+    pub(crate) fn discard(&mut self) {
+        self.sectors
+            .values_mut()
+            .for_each(|sector| sector.is_dirty = false);
+    }
+
+    pub(crate) fn forget(&mut self, path: &Path) {
         self.sectors.retain(|(of, _), _| of != path);
     }
 
     /// The power fails: files hold again what was on the disk.
-    pub(super) fn lose_power(&mut self, rng: &mut impl Rng) {
+    pub(crate) fn lose_power(&mut self, rng: &mut impl Rng) {
         self.synced = None;
         self.is_torn = true;
         let ruins = rng.random_bool(0.5);
@@ -85,7 +92,7 @@ impl PageCache {
     }
 
     /// Whether a byte is of the last write, or was synced before it. `None` if nobody knows.
-    pub(super) fn is_in_last_write(&self, file: &Path, byte: u64) -> Option<bool> {
+    pub(crate) fn is_in_last_write(&self, file: &Path, byte: u64) -> Option<bool> {
         match &self.synced {
             Some((last, _)) if file < last => Some(false),
             Some((last, at)) if file == last => Some(byte >= *at),
@@ -95,14 +102,14 @@ impl PageCache {
 }
 
 /// Reads a file from outside: a failing disk refuses its own process only.
-pub(super) fn read(path: &Path, at: u64, bytes: u64) -> Vec<u8> {
+pub(crate) fn read(path: &Path, at: u64, bytes: u64) -> Vec<u8> {
     let mut content = vec![0; bytes as usize];
     FsContext::current(|context| context.fs.read_file(path, &mut content, at));
     content
 }
 
 /// Changes what is on the disk.
-pub(super) fn write(path: &Path, at: u64, bytes: &[u8]) {
+pub(crate) fn write(path: &Path, at: u64, bytes: &[u8]) {
     FsContext::current(|context| {
         context.fs.write_file(path, at, bytes, context.now);
         context.fs.sync_file(path).expect("the file exists");
@@ -110,13 +117,13 @@ pub(super) fn write(path: &Path, at: u64, bytes: &[u8]) {
 }
 
 #[derive(Debug)]
-pub(super) struct File {
+pub(crate) struct File {
     file: fs::File,
     path: PathBuf,
 }
 
 impl File {
-    pub(super) fn open(path: &Path, mode: Mode) -> io::Result<File> {
+    pub(crate) fn open(path: &Path, mode: Mode) -> io::Result<File> {
         let file = match mode {
             Mode::Read => fs::File::open(path)?,
             Mode::Create => fs::File::create(path)?,
@@ -182,7 +189,7 @@ impl Write for File {
     }
 }
 
-pub(super) fn metadata(found: fs::Metadata) -> Metadata {
+pub(crate) fn metadata(found: fs::Metadata) -> Metadata {
     Metadata {
         is_dir: found.is_dir(),
         bytes: found.len(),

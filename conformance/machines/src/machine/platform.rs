@@ -1,11 +1,11 @@
 //! What a simulated process finds instead of the operating system. Each function asks the machine whose process runs.
 
-use super::DATA;
 use super::files::{File, metadata};
-use super::machine::{self, check_power, current};
 use super::port::{Listener, Stream};
 use super::told;
 use super::tree::MemoryTree;
+use crate::DATA;
+use crate::machine::{self, check_power, current};
 use katakv_platform::tcp::{BoxFuture, TcpListener, TcpStream};
 use katakv_platform::{DiskWork, Mechanism, Platform, Sizes};
 use katakv_storage::disk::tree::Tree;
@@ -14,6 +14,7 @@ use rand::RngCore;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::task::{Context, Poll};
 use std::time::Duration;
 use turmoil_fs::shim::std::fs;
 use turmoil_net::shim::tokio::net;
@@ -37,7 +38,7 @@ const SIZES: Sizes = Sizes {
 
 const PREALLOCATED_BYTES_MAX: u64 = 16 << 10;
 
-pub(super) struct Simulated;
+pub(crate) struct Simulated;
 
 impl Platform for Simulated {
     fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn RngCore)) {
@@ -64,7 +65,17 @@ impl Platform for Simulated {
     }
 
     fn disk_latency(&self, work: DiskWork) -> Option<Duration> {
-        Some(current(|machine| machine.disk.latency(work, &mut machine.rng)))
+        current(|machine| {
+            let is_random = machine.disk_control.is_none();
+            is_random.then(|| machine.disk.latency(work, &mut machine.rng))
+        })
+    }
+
+    fn poll_disk(&self, work: DiskWork, context: &Context<'_>) -> Poll<()> {
+        current(|machine| match &machine.disk_control {
+            Some(control) => control(work, context),
+            None => Poll::Ready(()),
+        })
     }
 
     fn output_blocks(&self) -> bool {
@@ -90,6 +101,13 @@ impl Platform for Simulated {
         if current(|machine| machine.has_real_transfer_timeout) {
             return &Sizes {
                 transfer_page_timeout: Sizes::REAL.transfer_page_timeout,
+                ..SIZES
+            };
+        }
+        // A disk's control reads the event log while the node writes it.
+        if current(|machine| machine.disk_control.is_some()) {
+            return &Sizes {
+                events_unwritten_max: Duration::ZERO,
                 ..SIZES
             };
         }

@@ -3,7 +3,7 @@
 //!
 //! Each sync of the data directory notes what the small files hold. Each connection to a peer is read as that peer reads it.
 
-use super::machine::current;
+use crate::machine::current;
 use katakv_codec::decode;
 use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, Greeting, UPGRADES};
 use katakv_common::wire::{Hello, Introduction, PeerNews, frame};
@@ -19,15 +19,15 @@ use turmoil_fs::FsContext;
 
 /// What the small files of a disk have held durably.
 #[derive(Default)]
-pub(super) struct Stored {
+pub(crate) struct Stored {
     /// Also earlier ones, because an introduction may wait in a queue while the next origin is written.
     origins: Vec<Origin>,
     version: Option<WireVersion>,
     /// What the node has told although the disk lacked it.
-    pub(super) told_too_early: Option<String>,
+    pub(crate) told_too_early: Option<String>,
     last_told: Option<Origin>,
     /// Whether the node has told another origin than before.
-    pub(super) has_told_news: bool,
+    pub(crate) has_told_news: bool,
 }
 
 impl Stored {
@@ -55,7 +55,7 @@ impl Stored {
 }
 
 /// The running process has synced its data directory `dir`.
-pub(super) fn note_sync(dir: &Path) {
+pub(crate) fn note_sync(dir: &Path) {
     // A failing disk refuses only its own process.
     let failures = FsContext::current(|context| std::mem::take(&mut context.fs.io_error_probability));
     let origin = founding_file::read(dir).ok().flatten();
@@ -81,7 +81,7 @@ enum Stage {
 }
 
 /// The writing half of a connection, which checks what passes.
-pub(super) struct Tap {
+pub(crate) struct Tap {
     writer: WriteHalf,
     stage: Stage,
     /// The beginning of the next frame.
@@ -89,7 +89,7 @@ pub(super) struct Tap {
 }
 
 impl Tap {
-    pub(super) fn new(writer: WriteHalf) -> Tap {
+    pub(crate) fn new(writer: WriteHalf) -> Tap {
         Tap {
             writer,
             stage: Stage::Opened,

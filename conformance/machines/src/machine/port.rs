@@ -4,8 +4,8 @@
 //! process all the same, the simulated network does not. So each process of a machine listens at ports of its own,
 //! and the network readdresses packets. What an earlier process has left then gets no answer.
 
-use super::machine::current;
 use super::told::Tap;
+use crate::machine::current;
 use katakv_platform::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
 use std::io;
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ const SERVER_PORTS: u16 = 10;
 const CLIENT_PORTS: u16 = 49_152;
 
 /// The port of process `number` of a machine that others know as `port`.
-pub(super) fn own(port: u16, number: u16) -> u16 {
+pub(crate) fn own(port: u16, number: u16) -> u16 {
     let ranges = CLIENT_PORTS / SERVER_PORTS - 1;
     match port < SERVER_PORTS {
         true => port + SERVER_PORTS * (1 + number % ranges),
@@ -26,7 +26,7 @@ pub(super) fn own(port: u16, number: u16) -> u16 {
 }
 
 /// As what others know a port.
-pub(super) fn public(port: u16) -> u16 {
+pub(crate) fn public(port: u16) -> u16 {
     match port < CLIENT_PORTS {
         true => port % SERVER_PORTS,
         false => port,
@@ -34,10 +34,10 @@ pub(super) fn public(port: u16) -> u16 {
 }
 
 #[derive(Debug)]
-pub(super) struct Listener(net::TcpListener);
+pub(crate) struct Listener(net::TcpListener);
 
 impl Listener {
-    pub(super) async fn bind(mut address: SocketAddr) -> io::Result<Listener> {
+    pub(crate) async fn bind(mut address: SocketAddr) -> io::Result<Listener> {
         address.set_port(current(|machine| own(address.port(), machine.processes)));
         net::TcpListener::bind(address).await.map(Listener)
     }
@@ -67,7 +67,7 @@ impl TcpListener for Listener {
 }
 
 /// A connection of the simulated network.
-pub(super) struct Stream(pub(super) net::TcpStream);
+pub(crate) struct Stream(pub(super) net::TcpStream);
 
 impl TcpStream for Stream {
     fn local_addr(&self) -> io::Result<SocketAddr> {
@@ -79,8 +79,16 @@ impl TcpStream for Stream {
     }
 
     fn into_halves(self: Box<Self>) -> (ReadHalf, WriteHalf) {
+        let addresses = (self.0.local_addr(), self.0.peer_addr());
         let (reader, writer) = self.0.into_split();
-        (Box::new(reader), Box::new(Tap::new(Box::new(writer))))
+        let mut writer: WriteHalf = Box::new(writer);
+        if let Some(intercept) = current(|machine| machine.interceptor.clone())
+            && let (Ok(mut local), Ok(remote)) = addresses
+        {
+            local.set_port(public(local.port()));
+            writer = intercept(writer, local, remote);
+        }
+        (Box::new(reader), Box::new(Tap::new(writer)))
     }
 
     fn into_duplex(self: Box<Self>) -> Box<dyn Duplex> {

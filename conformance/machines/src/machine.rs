@@ -1,14 +1,23 @@
 //! A machine: a disk, a clock and randomness, and one process at a time.
 
-use super::disk_faults::{DiskConditions, DiskFaults, Power};
-use super::files::{PageCache, SECTOR_BYTES, read, write};
-use super::platform::Simulated;
-use super::port;
-use super::told::Stored;
-use super::tree::{self, MemoryVersion};
-use katakv_platform::{self as platform, Mechanism};
+mod disk_faults;
+mod files;
+mod platform;
+pub(crate) mod port;
+mod process;
+mod told;
+pub(crate) mod tree;
+
+pub use process::Process;
+
+use disk_faults::DiskFaults;
+pub use disk_faults::{DiskConditions, Power};
+use files::{PageCache, SECTOR_BYTES, read, write};
+use katakv_platform::tcp::WriteHalf;
+use katakv_platform::{DiskWork, Mechanism};
 use katakv_storage::disk;
 use parking_lot::Mutex;
+use platform::Simulated;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::cell::RefCell;
@@ -17,9 +26,10 @@ use std::io::{self, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
-use tokio::runtime::{Builder, Runtime};
-use tokio::task::JoinHandle;
+use told::Stored;
+use tree::MemoryVersion;
 use turmoil_fs::shim::std::fs;
 use turmoil_fs::{Fs, FsContext};
 use turmoil_net::HostId;
@@ -33,6 +43,12 @@ struct Shared {
     host: HostId,
     state: Mutex<State>,
 }
+
+/// Wraps the writing half of each new connection, given its local and its remote address.
+pub type Interceptor = Arc<dyn Fn(WriteHalf, SocketAddr, SocketAddr) -> WriteHalf + Send + Sync>;
+
+/// Decides when each operation of a disk ends, in place of a random latency.
+pub type DiskControl = Box<dyn Fn(DiskWork, &Context<'_>) -> Poll<()> + Send>;
 
 pub(super) struct State {
     pub(super) rng: SmallRng,
@@ -48,6 +64,8 @@ pub(super) struct State {
     pub(super) removed: BTreeSet<PathBuf>,
     tables: BTreeMap<PathBuf, tree::Shared>,
     pub(super) disk: DiskFaults,
+    pub(super) disk_control: Option<DiskControl>,
+    pub(super) interceptor: Option<Interceptor>,
     pub(super) stored: Stored,
     /// Whether its file system can be written past the page cache.
     pub(super) has_direct_writes: bool,
@@ -141,6 +159,8 @@ impl Machine {
                 removed: BTreeSet::new(),
                 tables: BTreeMap::new(),
                 disk: DiskFaults::NONE,
+                disk_control: None,
+                interceptor: None,
                 stored: Stored::default(),
                 has_direct_writes: seed.is_multiple_of(2),
                 reaches_itself: true,
@@ -170,7 +190,6 @@ impl Machine {
     }
 
     /// Makes its next random numbers those of `seed`.
-    #[cfg(test)]
     pub fn reseed(&self, seed: u64) {
         self.0.state.lock().rng = SmallRng::seed_from_u64(seed);
     }
@@ -183,11 +202,18 @@ impl Machine {
         }
     }
 
+    pub fn set_disk_control(&self, control: Option<DiskControl>) {
+        self.0.state.lock().disk_control = control;
+    }
+
+    pub fn set_interceptor(&self, interceptor: Interceptor) {
+        self.0.state.lock().interceptor = Some(interceptor);
+    }
+
     pub fn set_reaches_itself(&self, reaches_itself: bool) {
         self.0.state.lock().reaches_itself = reaches_itself;
     }
 
-    #[cfg(test)]
     pub fn has_dialed_itself(&self) -> bool {
         self.0.state.lock().has_dialed_itself
     }
@@ -262,6 +288,11 @@ impl Machine {
         }
     }
 
+    /// Makes the next power failure lose every write that is not synced by now.
+    pub fn discard_unsynced(&self) {
+        self.0.state.lock().page_cache.discard();
+    }
+
     /// Whether a power failure may have left half a write, and nobody has repaired that.
     pub fn may_have_torn_files(&self) -> bool {
         self.0.state.lock().page_cache.is_torn
@@ -329,7 +360,7 @@ impl Machine {
         let _files = files.enter();
         turmoil_net::set_current(self.0.host);
         let before = CURRENT.replace(Some(self.clone()));
-        let done = platform::enter(&Simulated, || disk::enter(&Simulated, work));
+        let done = katakv_platform::enter(&Simulated, || disk::enter(&Simulated, work));
         CURRENT.set(before);
         done
     }
@@ -367,74 +398,4 @@ fn write_all(disk: &Disk) -> io::Result<()> {
         fs::sync_dir(path.parent().unwrap_or(path))?;
     }
     Ok(())
-}
-
-/// A process: everything that runs on one machine, with a runtime of its own. Dropping it is `kill -9`: what it
-/// had given to the system stays there.
-pub struct Process<T> {
-    machine: Machine,
-    /// `None` once it has ended.
-    runtime: Option<Runtime>,
-    main: Option<JoinHandle<T>>,
-}
-
-const RUNS: &str = "only `result` and `drop` end it";
-
-impl<T: Send + 'static> Process<T> {
-    /// Starts one. It does nothing before [`Process::run`].
-    ///
-    /// # Errors
-    /// The operating system's.
-    pub fn start(
-        machine: &Machine,
-        main: impl Future<Output = T> + Send + 'static,
-    ) -> io::Result<Process<T>> {
-        let state = &mut *machine.0.state.lock();
-        state.processes = state.processes.wrapping_add(1);
-        state.disk.has_met_damage = false;
-        let runtime = Builder::new_current_thread()
-            .enable_time()
-            .start_paused(true)
-            .build()?;
-        Ok(Process {
-            machine: machine.clone(),
-            main: Some(runtime.spawn(main)),
-            runtime: Some(runtime),
-        })
-    }
-
-    /// Runs it for so long on its own clock. Returns whether it has ended.
-    pub fn run(&self, time: Duration) -> bool {
-        self.block_on(async { tokio::time::sleep(time).await });
-        self.main.as_ref().expect(RUNS).is_finished()
-    }
-
-    /// It was stopped for so long, and does not know.
-    pub fn skip(&self, time: Duration) {
-        self.block_on(async { tokio::time::advance(time).await });
-    }
-
-    /// Waits for what it returns; `None` if it panics.
-    pub fn result(mut self) -> Option<T> {
-        let main = self.main.take().expect(RUNS);
-        self.block_on(main).ok()
-    }
-
-    fn block_on<F: Future>(&self, future: F) -> F::Output {
-        let runtime = self.runtime.as_ref().expect(RUNS);
-        self.machine.run(|| runtime.block_on(future))
-    }
-}
-
-impl<T> Drop for Process<T> {
-    fn drop(&mut self) {
-        // From here on the dying process sees another disk: a killed one tidies nothing up.
-        for tables in self.machine.0.state.lock().tables.values_mut() {
-            let left = tables.lock().clone();
-            *tables = Arc::new(Mutex::new(left));
-        }
-        let (main, runtime) = (self.main.take(), self.runtime.take());
-        self.machine.run_with(&empty_disk(0), || drop((main, runtime)));
-        self.machine.0.state.lock().locks.clear();
-    }
 }

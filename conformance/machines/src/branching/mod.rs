@@ -3,7 +3,7 @@
 
 mod calls;
 
-use super::tree::{MemoryTree, MemoryVersion};
+use super::machine::tree::{MemoryTree, MemoryVersion};
 use calls::Branching;
 use katakv_storage::disk::tree::{self, Tree, Version};
 use katakv_storage::disk::{self, Disk, Lock, Metadata, Mode};

@@ -1,7 +1,7 @@
 //! The LSM tree of the store, in memory. It keeps the promise of the real one: a write is
 //! atomic and durable.
 
-use super::machine;
+use crate::machine;
 use katakv_storage::disk::disk;
 use katakv_storage::disk::tree::{Rows, Slice, Tree, Version, Write};
 use parking_lot::Mutex;
@@ -12,14 +12,14 @@ use std::sync::Arc;
 use std::{io, iter};
 
 /// The rows of one directory, as the process that has opened them sees them.
-pub(super) type Shared = Arc<Mutex<MemoryVersion>>;
+pub(crate) type Shared = Arc<Mutex<MemoryVersion>>;
 
-pub(super) struct MemoryTree(pub(super) Shared);
+pub(crate) struct MemoryTree(pub(crate) Shared);
 
 impl MemoryTree {
     /// Fails if the storage engine's files in `dir` are missing. In the simulation, the single file `tables`
     /// stands for all of them.
-    pub(super) fn check(dir: &Path) -> io::Result<()> {
+    pub(crate) fn check(dir: &Path) -> io::Result<()> {
         let exists = disk().exists(&dir.join("tables"))?;
         exists.then_some(()).ok_or(io::ErrorKind::InvalidData.into())
     }
@@ -60,11 +60,10 @@ impl Tree for MemoryTree {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct MemoryVersion(Arc<BTreeMap<Slice, Slice>>);
+pub(crate) struct MemoryVersion(Arc<BTreeMap<Slice, Slice>>);
 
-#[cfg(test)]
 impl MemoryVersion {
-    pub(super) fn checksum(&self) -> u32 {
+    pub(crate) fn checksum(&self) -> u32 {
         let parts = self.0.iter().flat_map(|(key, row)| [key, row]);
         parts.fold(0, |sum, part| crc32c::crc32c_append(sum, part))
     }

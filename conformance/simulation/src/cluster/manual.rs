@@ -1,0 +1,67 @@
+//! Runs a cluster piece by piece, for a caller that has a schedule of its own. Each method fails if a process has ended by itself.
+
+use super::Cluster;
+use super::packets::machine;
+use crate::plan::{Fault, FaultKind};
+use anyhow::{bail, ensure};
+use katakv_machines::{Fate, STEP};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// How often packets may go back and forth while no time passes.
+const ROUNDS_MAX: usize = 1000;
+
+impl Cluster<'_> {
+    /// Runs the processes of `machines` for `time`, which may be zero. Then delivers packets and lets their receivers
+    /// react, until nobody sends any more. Only the clocks of `machines` advance.
+    pub fn run_only(&mut self, machines: &[usize], time: Duration) -> anyhow::Result<()> {
+        for number in machines {
+            self.run_host(*number, time);
+        }
+        let mut woken = BTreeSet::from_iter(machines.iter().copied());
+        for _ in 0..ROUNDS_MAX {
+            for number in std::mem::take(&mut woken) {
+                self.run_host(number, Duration::ZERO);
+            }
+            self.ensure_no_problem()?;
+            self.network.step(self.now, |_, to| {
+                woken.insert(machine(to));
+                Fate::Arrives(Duration::ZERO)
+            });
+            if woken.is_empty() {
+                return Ok(());
+            }
+        }
+        bail!("the processes keep sending packets, although no time passes")
+    }
+
+    /// Runs all processes until `is_done`, for `time_max` at most. Returns `false` if the time is up.
+    pub fn run_until(&mut self, time_max: Duration, is_done: impl Fn() -> bool) -> anyhow::Result<bool> {
+        let deadline = self.now + time_max;
+        while !is_done() && self.now < deadline {
+            self.step();
+            self.ensure_no_problem()?;
+        }
+        Ok(is_done())
+    }
+
+    /// Adds a fault whose times count from now.
+    pub fn add_fault(&mut self, mut fault: Fault) {
+        fault.begins += self.now;
+        fault.ends += self.now;
+        self.plan.faults.push(fault);
+        self.begun.push(false);
+        self.ended.push(false);
+    }
+
+    pub fn end_faults(&mut self, kind: FaultKind) {
+        for fault in self.plan.faults.iter_mut().filter(|fault| fault.kind == kind) {
+            fault.ends = fault.ends.min(self.now.max(fault.begins + STEP));
+        }
+    }
+
+    fn ensure_no_problem(&self) -> anyhow::Result<()> {
+        ensure!(self.problems.is_empty(), "{}", self.problems.join("; "));
+        Ok(())
+    }
+}

@@ -1,0 +1,185 @@
+//! Replays a trace of the model on whole servers.
+//!
+//! The cluster is the simulation's: three times the code of `katakv serve`, a router with its Redis port, and real
+//! clients. But no seed decides what happens. All clocks stand still, frames and syncs wait, and each step of the trace
+//! releases one of them. `specs/conformance.md` lists how a server may differ from the model.
+//!
+//! | file | what it does |
+//! |---|---|
+//! | `obstacle` | says which traces a server cannot take |
+//! | `gate` | holds back messages, requests and replies |
+//! | `disk` | holds back a node's syncs and flushes |
+//! | `steps` | takes one step, and compares messages, replies and state with the model's |
+//! | `requests` | has real clients send the trace's requests |
+//! | `sessions`, `rust`, `redis` | those clients, and what they were told |
+//! | `ending` | heals all faults after the last step, and lets the cluster run by itself |
+//! | `workload`, `outage` | what the clients do then, and a further fault that some endings have |
+//! | `oracle` | checks what the clients were told against the committed log |
+
+mod disk;
+mod ending;
+mod gate;
+mod obstacle;
+mod oracle;
+mod outage;
+mod redis;
+mod requests;
+mod rust;
+mod sessions;
+mod steps;
+mod workload;
+
+pub use obstacle::{Obstacle, obstacle_of_step, obstacle_of_trace};
+pub use outage::{OUTAGES, Outage};
+
+use crate::cluster::Cluster;
+use crate::data_dir::DataDir;
+use crate::plan::{LeftOut, Plan, Seed};
+use crate::watchdog;
+use anyhow::Context;
+use disk::Disk;
+use gate::{Gate, Sent};
+use katakv_core::{Limits, Partition};
+use katakv_model_lib::{Action, MEMBERS, System};
+use requests::Requests;
+use serde::{Deserialize, Serialize};
+use sessions::Sessions;
+use std::path::Path;
+use std::time::Duration;
+
+/// The machines after those of the three nodes.
+const ROUTER: usize = 3;
+const APPLICATION: usize = 4;
+const OPERATOR: usize = 6;
+
+/// The key that every scope writes. The trace runs in its partition.
+const KEY: &str = "k";
+
+fn partition() -> Partition {
+    Partition::of_key(KEY.as_bytes())
+}
+
+/// What a replay needs besides its trace.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Setup {
+    /// Decides the machines' randomness, and what the clients do after the trace.
+    pub seed: u32,
+    /// Whether a Redis connection is the first choice for the trace's requests, and not a Rust client.
+    pub through_redis: bool,
+    /// The name of one of the [`OUTAGES`], which follows the trace.
+    pub outage: Option<String>,
+}
+
+/// How a replay has ended.
+#[derive(Debug)]
+pub enum Verdict {
+    Passed,
+    /// The trace says nothing about the servers.
+    NotFollowed(Obstacle),
+    Diverged(Divergence),
+}
+
+/// The first thing that the servers or their clients have done wrong.
+#[derive(Debug, thiserror::Error)]
+#[error("step {step}, {during}: {difference}")]
+pub struct Divergence {
+    /// How many steps of the trace have begun.
+    pub step: usize,
+    /// The step or the phase of the ending that has failed, in words.
+    during: String,
+    difference: String,
+}
+
+/// The real side of a replay.
+struct Servers<'a> {
+    system: &'a System,
+    gate: Gate,
+    disks: [Disk; 3],
+    sessions: Sessions,
+    requests: Requests,
+    /// Every message that a node has sent during the trace.
+    sent: Vec<Sent>,
+    /// What is under way, for the report of a divergence.
+    during: String,
+    /// Dropped last, because it owns the network.
+    cluster: Cluster<'a>,
+}
+
+/// Replays `steps` of `system`, and then the ending.
+///
+/// # Errors
+/// If the steps are no path of the model, the outage is unknown, or the machine has no room for the event logs.
+pub fn replay(system: &System, steps: &[Action], setup: &Setup) -> anyhow::Result<Verdict> {
+    let outage = setup.outage.as_deref().map(Outage::named).transpose()?;
+    if let Some(obstacle) = obstacle_of_trace(system, steps)? {
+        return Ok(Verdict::NotFollowed(obstacle));
+    }
+    let record = DataDir::in_memory(None)?;
+    let prelude = system.prelude();
+    let mut begun: usize = 0;
+    let command = Vec::from_iter(std::env::args_os().map(|word| word.display().to_string())).join(" ");
+    let (result, during) = watchdog::watch(&command, record.path(), || {
+        let mut servers = Servers::new(system, setup, record.path());
+        let actions = prelude.iter().chain(steps).inspect(|_| begun += 1);
+        let result = servers
+            .follow(actions)
+            .and_then(|last| servers.end(&last, setup.seed, outage));
+        (result, servers.during)
+    });
+    // The validator knows the first wrong event, which is nearer to the cause than a client's wrong answer.
+    let validated =
+        katakv_validate::validate(record.path()).context("the validator rejects the nodes' event logs");
+    let difference = match (result, validated) {
+        (Ok(()), Ok(_)) => return Ok(Verdict::Passed),
+        (Err(error), Ok(_)) | (Ok(()), Err(error)) => match error.downcast() {
+            Ok(obstacle) => return Ok(Verdict::NotFollowed(obstacle)),
+            Err(error) => format!("{error:#}"),
+        },
+        (Err(error), Err(rejected)) => format!("{error:#}\nBesides, {rejected:#}"),
+    };
+    Ok(Verdict::Diverged(Divergence {
+        step: begun.saturating_sub(prelude.len()),
+        during,
+        difference,
+    }))
+}
+
+impl<'a> Servers<'a> {
+    /// A cluster with the limits of `system`, in which no node runs yet.
+    fn new(system: &'a System, setup: &Setup, record: &'a Path) -> Servers<'a> {
+        // The real clients must not evict each other.
+        let limits = Limits {
+            clients_max: Limits::of_server().clients_max,
+            ..system.scope.limits
+        };
+        let mut seeds = (u64::from(setup.seed)..).map(Seed::new);
+        let of_machines = seeds
+            .find(|seed| !seed.has_former_founding())
+            .expect("most seeds bootstrap a new cluster");
+        let plan = Plan {
+            nodes: MEMBERS.len(),
+            timer_factor: 1,
+            faults: Vec::new(),
+            ends: Duration::ZERO,
+            balance_after: None,
+            limits,
+            ..Plan::new(&of_machines, &LeftOut::new())
+        };
+        let mut cluster = Cluster::new(&plan, record);
+        Servers {
+            system,
+            gate: Gate::install(&cluster),
+            disks: MEMBERS.map(|node| Disk::install(&cluster, node, record)),
+            sessions: Sessions::start(&mut cluster, setup.seed),
+            requests: Requests::new(system, setup),
+            sent: Vec::new(),
+            during: "before the first step".to_owned(),
+            cluster,
+        }
+    }
+
+    /// Lets the processes of `machines`, and all that get a packet, work until they wait. No time passes.
+    fn settle(&mut self, machines: &[usize]) -> anyhow::Result<()> {
+        self.cluster.run_only(machines, Duration::ZERO)
+    }
+}

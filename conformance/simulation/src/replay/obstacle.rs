@@ -1,0 +1,134 @@
+//! Which traces a whole server cannot take. `Lockstep` takes all of them.
+
+use anyhow::Context;
+use katakv_core::{Input, MemLog, MemStore, Regroup, Request, RequestBody, Role, Timer, recover};
+use katakv_model_lib::{Action, MEMBERS, Msg, State, StoreAfterCrash, System};
+
+/// Why whole servers cannot follow a trace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+pub enum Obstacle {
+    #[error("a server decides by itself when it compacts, expires keys or hands over its leadership")]
+    OwnDecision,
+    #[error("the replay has no operator who moves replicas or replaces disks")]
+    Operator,
+    #[error("group commit writes and syncs all waiting records at once")]
+    GroupCommit,
+    #[error("a server stretches its timers while a sync is slow")]
+    StretchedTimer,
+    #[error("a crash does not undo a flush of the store")]
+    FlushedStore,
+    #[error("a server queues a linearizable read that the core would refuse as busy")]
+    QueuedRead,
+    #[error("the real clients need a larger client table")]
+    ClientTable,
+    #[error("the trace is of a cluster that an earlier release has bootstrapped")]
+    EarlierRelease,
+}
+
+/// The obstacle of the first step that has one.
+///
+/// # Errors
+/// If `steps` are no path of `system`.
+pub fn obstacle_of_trace(system: &System, steps: &[Action]) -> anyhow::Result<Option<Obstacle>> {
+    if system.scope.moves > 0 || system.scope.losses.0 > 0 {
+        return Ok(Some(Obstacle::Operator));
+    }
+    if system.scope.ttl.is_some() {
+        return Ok(Some(Obstacle::OwnDecision));
+    }
+    let mut state = system.initial();
+    let first = state.replica(MEMBERS[0]);
+    let empty = recover(
+        *first.node().config(),
+        [],
+        MemLog::default(),
+        MemStore::default(),
+        &mut Vec::new(),
+    )?;
+    if !first.first_inputs(&empty).contains(&Regroup::NameVotes) {
+        return Ok(Some(Obstacle::EarlierRelease));
+    }
+    for (taken, action) in steps.iter().enumerate() {
+        let mut enabled = Vec::new();
+        system.enabled(&state, &mut enabled);
+        let next = enabled
+            .contains(action)
+            .then(|| system.perform(&state, action))
+            .flatten();
+        let next =
+            next.with_context(|| format!("step {} is not possible in the model: {action}", taken + 1))?;
+        if let Some(obstacle) = obstacle_of_step(&steps[..taken], &state, action) {
+            return Ok(Some(obstacle));
+        }
+        state = next.state;
+    }
+    Ok(None)
+}
+
+/// Why servers cannot take `action` in the `state` to which the `earlier` steps have led.
+pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> Option<Obstacle> {
+    let replica = state.find(action.node())?;
+    let unsynced = replica.disk().unsynced().len();
+    let limits = replica.node().config().limits;
+    let reads_max = limits.reads_waiting_max as usize;
+    let is_busy =
+        matches!(replica.node().role(), Role::Leader(leader) if leader.reads.waiting.len() >= reads_max);
+    match action {
+        _ if is_busy && is_linearizable_read(action) => Some(Obstacle::QueuedRead),
+        // The oldest record is a group of its own. All records behind it would form the next group.
+        Action::Sync { .. } => (unsynced > 2).then_some(Obstacle::GroupCommit),
+        Action::Crash { keep: 2.., .. } => Some(Obstacle::GroupCommit),
+        Action::Crash { node, store, .. } => {
+            let flushes = |earlier: &Action| {
+                earlier.node() == *node
+                    && matches!(
+                        earlier,
+                        Action::Crash {
+                            store: StoreAfterCrash::Kept,
+                            ..
+                        }
+                    )
+            };
+            let loses_data =
+                *store == StoreAfterCrash::Lost && *replica.node().store() != MemStore::default();
+            (loses_data && earlier.iter().any(flushes)).then_some(Obstacle::FlushedStore)
+        }
+        Action::Timeout { timer, .. } => {
+            (*timer == Timer::Election && unsynced > 0).then_some(Obstacle::StretchedTimer)
+        }
+        Action::NoOp { input, .. } => (!matches!(input, Input::Requests(_))).then_some(Obstacle::OwnDecision),
+        Action::Register { .. } => {
+            let registered = u32::from(state.ledger.idempotent_writes.registrations);
+            (registered >= limits.clients_max).then_some(Obstacle::ClientTable)
+        }
+        Action::Compact { .. }
+        | Action::Tick { .. }
+        | Action::Expire { .. }
+        | Action::Transfer { .. }
+        | Action::StepDown { .. } => Some(Obstacle::OwnDecision),
+        Action::Lose { .. } | Action::Regroup { .. } => Some(Obstacle::Operator),
+        Action::Deliver { .. }
+        | Action::Write { .. }
+        | Action::Read { .. }
+        | Action::Transact { .. }
+        | Action::Idempotent { .. }
+        | Action::ClientRequest { .. }
+        | Action::NotifyRouter { .. }
+        | Action::ResetRouter => None,
+    }
+}
+
+fn is_linearizable_read(action: &Action) -> bool {
+    let is_one = |request: &Request| matches!(request.body, RequestBody::LinearizableRead { .. });
+    match action {
+        Action::Deliver {
+            msg: Msg::Request(request),
+            ..
+        } => is_one(request),
+        Action::NoOp {
+            input: Input::Requests(requests),
+            ..
+        } => requests.iter().any(is_one),
+        _ => matches!(action, Action::Read { .. }),
+    }
+}

@@ -1,0 +1,261 @@
+//! Takes the model's steps on whole servers, and compares the two sides after each.
+
+use super::disk::Disk;
+use super::requests::{own_connections, to_replica};
+use super::{APPLICATION, KEY, OPERATOR, Obstacle, ROUTER, Servers, partition};
+use anyhow::{Context, bail, ensure};
+use katakv_common::wire::{ClientReply, ClientRequest, PartitionStatus};
+use katakv_core::{Effect, EntryId, Input, Log, Message, NodeId, Partition, Regroup, RequestBody, Timer};
+use katakv_machines::STEP;
+use katakv_model_lib::transitions::no_op_request;
+use katakv_model_lib::{Action, Disks, Msg, State, StoreAfterCrash, Transition};
+use katakv_server::server::Timing;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The longest that a timer may run. A sync that the trace has held back stretches the next election timeout.
+const TIMER_MAX: Duration = Duration::from_secs(10);
+
+/// A small store flushes its memtable within this time.
+const FLUSH_DELAY: Duration = Duration::from_millis(1010);
+
+impl Servers<'_> {
+    /// Bootstraps the cluster and takes `actions`. Returns the model's last state.
+    pub(super) fn follow<'a>(&mut self, actions: impl Iterator<Item = &'a Action>) -> anyhow::Result<State> {
+        self.cluster.operate(own_connections(&self.cluster));
+        self.settle(&[0, 1, 2, ROUTER, APPLICATION, OPERATOR])?;
+        self.gate.traffic().holds_messages = true;
+        let mut state = self.system.empty();
+        for action in actions {
+            self.during = action.to_string();
+            let next = self
+                .system
+                .perform(&state, action)
+                .context("the step is not possible in the model")?;
+            self.take(action, &next)?;
+            if state.find(action.node()).is_some() {
+                self.compare_messages(action.node(), &next.effects)?;
+                self.compare_replies(action.node(), &next.effects)?;
+                self.compare_state(action.node(), &next.state)?;
+            }
+            state = next.state;
+        }
+        Ok(state)
+    }
+
+    fn take(&mut self, action: &Action, next: &Transition) -> anyhow::Result<()> {
+        let node = action.node();
+        let machine = usize::from(node.0);
+        match (action, next.input.as_deref()) {
+            (Action::ClientRequest { .. }, _) => return self.prepare_request(node, &next.state),
+            (
+                Action::Deliver {
+                    msg: Msg::Reply(id, reply),
+                    ..
+                },
+                _,
+            ) => return self.deliver_reply(*id, reply),
+            // The real router watches the nodes by itself.
+            (Action::NotifyRouter { .. } | Action::ResetRouter, _) => return Ok(()),
+            (Action::Crash { keep, store, .. }, _) => self.crash(node, *keep, *store)?,
+            (_, Some(Input::Requests(requests))) => self.deliver_requests(action, requests, &next.state)?,
+            (_, Some(Input::Receive { from, message })) => {
+                let wanted = describe(*from, node, message);
+                let sent = self
+                    .sent
+                    .iter()
+                    .rfind(|(from, to, message)| describe(*from, *to, message) == wanted);
+                self.gate.deliver(
+                    &self.cluster,
+                    sent.context("no server has sent this message")?.clone(),
+                )?;
+            }
+            (_, Some(Input::Timeout(timer))) => self.fire(node, *timer)?,
+            (_, Some(Input::Synced(_))) => ensure!(
+                self.disks[machine].release_sync(),
+                "{node} is not syncing its log"
+            ),
+            _ => unreachable!("the step has an obstacle: {action}"),
+        }
+        self.settle(&[machine])?;
+        while self.system.scope.disks == Disks::Immediate && self.disks[machine].release_sync() {
+            self.settle(&[machine])?;
+        }
+        Ok(())
+    }
+
+    /// Advances the clock of `node` until its timer fires. No other step advances it, so the timer runs for its whole time.
+    fn fire(&mut self, node: NodeId, timer: Timer) -> anyhow::Result<()> {
+        let machine = usize::from(node.0);
+        let mut waited = Duration::ZERO;
+        while waited < TIMER_MAX {
+            for input in self.disks[machine].take_inputs() {
+                match input {
+                    Input::Timeout(fired) => {
+                        let is_early =
+                            fired == Timer::Election && waited + STEP < Timing::default().election_min;
+                        ensure!(
+                            fired == timer && !is_early,
+                            "the {fired:?} timer of {node} fires after {waited:?}"
+                        );
+                        return Ok(());
+                    }
+                    Input::Regroup(Regroup::UncountedHeartbeat) => bail!(Obstacle::StretchedTimer),
+                    Input::StepDown | Input::Transfer { .. } => bail!(Obstacle::OwnDecision),
+                    _ => {}
+                }
+            }
+            self.cluster.run_only(&[machine], STEP)?;
+            waited += STEP;
+        }
+        bail!("the {timer:?} timer of {node} has not fired after {waited:?}")
+    }
+
+    /// Ends the process of `node`. The cluster starts another when the machine runs again.
+    fn crash(&mut self, node: NodeId, keep: u8, store: StoreAfterCrash) -> anyhow::Result<()> {
+        let machine = usize::from(node.0);
+        if store == StoreAfterCrash::Kept {
+            // The node's timers fire, too. But what it sends is dropped, and what it appends is never synced.
+            self.disks[machine].release_flushes();
+            self.cluster.hosts[machine].pause(FLUSH_DELAY);
+            self.settle(&[machine])?;
+            self.gate.traffic().messages.clear();
+        }
+        let host = &mut self.cluster.hosts[machine];
+        // After `kill -9`, the page cache still has the record whose sync had begun.
+        host.kill();
+        if keep == 0 {
+            host.machine.discard_unsynced();
+            host.lose_power();
+        }
+        self.disks[machine] = Disk::install(&self.cluster, node, self.cluster.record);
+        Ok(())
+    }
+
+    /// Compares the messages that all servers have written to their connections with those of the model's `node`.
+    fn compare_messages(&mut self, node: NodeId, effects: &[Effect]) -> anyhow::Result<()> {
+        let sent = std::mem::take(&mut self.gate.traffic().messages);
+        let mut model = BTreeSet::new();
+        let mut real = BTreeSet::new();
+        for effect in effects {
+            if let Effect::Send { to, message } = effect {
+                model.insert(describe(node, *to, message));
+                // A server may drop an acknowledgement that it has sent before. The gate then repeats the earlier one.
+                if matches!(message, Message::Appended { .. })
+                    && self.sent.contains(&(node, *to, message.clone()))
+                {
+                    real.insert(describe(node, *to, message));
+                }
+            }
+        }
+        // When `node` restarts, its peers repeat their open questions on the new connections.
+        let compared = sent
+            .iter()
+            .filter(|(from, _, message)| *from == node || !message.is_question());
+        real.extend(compared.map(|(from, to, message)| describe(*from, *to, message)));
+        self.sent.extend(sent);
+        compare(&format!("{node} sends other messages"), model, real)
+    }
+
+    /// Compares what `node` tells a client: its status, and a read with the token of each acknowledged write.
+    fn compare_state(&mut self, node: NodeId, state: &State) -> anyhow::Result<()> {
+        let mut replica = state.replica(node).node().clone();
+        let status = self.status(node, partition())?;
+        let model = PartitionStatus {
+            epoch: replica.epoch(),
+            leader: replica.leader(),
+            serving: replica.serving(),
+            last: replica.log().last(),
+            durable: replica.durable(),
+            commit: replica.commit(),
+            applied: replica.applied(),
+            ..status.clone()
+        };
+        compare(
+            &format!("{node} has another state"),
+            [positions(&model)],
+            [positions(&status)],
+        )?;
+        for seen in state.ledger.acks.iter().map(|ack| ack.at).chain([EntryId::ZERO]) {
+            let read = RequestBody::Read {
+                key: KEY.into(),
+                seen,
+            };
+            let mut effects = Vec::new();
+            self.system
+                .rules
+                .step(&mut replica, no_op_request(read.clone()), &mut effects);
+            let model = effects.iter().filter_map(|effect| match effect {
+                Effect::Reply { reply, .. } => Some(reply.to_string()),
+                _ => None,
+            });
+            let what = format!("{node} has another reply to `{read}`");
+            let real = self.ask(node, to_replica(partition(), read))?;
+            compare(&what, model, [describe_reply(&real)])?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn status(&mut self, node: NodeId, partition: Partition) -> anyhow::Result<PartitionStatus> {
+        let ClientReply::Status(status) = self.ask(node, ClientRequest::Status)? else {
+            bail!("{node} does not tell its status");
+        };
+        let found = status.partitions.into_iter().find(|it| it.partition == partition);
+        found.with_context(|| format!("the status of {node} lacks {partition}"))
+    }
+
+    /// Sends a request that `node` must answer at once.
+    pub(super) fn ask(&mut self, node: NodeId, request: ClientRequest) -> anyhow::Result<ClientReply> {
+        let call = self.gate.own_call(node)?;
+        self.gate.request(&self.cluster, call, request.clone());
+        self.settle(&[])?;
+        if !self.gate.traffic().holds_messages {
+            // After the trace, the request may be behind packets that a fault has delayed.
+            self.cluster
+                .run_until(TIMER_MAX, || self.gate.traffic().replies[&call].is_some())?;
+        }
+        self.gate
+            .take_reply(call)
+            .with_context(|| format!("{node} does not answer {request:?}"))
+    }
+}
+
+/// A message names its entries by their ids. The validator and the reads check what is in them.
+fn describe(from: NodeId, to: NodeId, message: &Message) -> String {
+    format!("{from} → {to}: {message}")
+}
+
+pub(super) fn describe_reply(reply: &ClientReply) -> String {
+    match reply {
+        ClientReply::Partition(response) => response.reply.to_string(),
+        other => format!("{other:?}"),
+    }
+}
+
+fn positions(status: &PartitionStatus) -> String {
+    let leader = status
+        .leader
+        .map_or("none".to_owned(), |leader| leader.to_string());
+    format!(
+        "epoch {}, leader {leader}, serving {}, last {}, durable {}, commit {}, applied {}",
+        status.epoch, status.serving, status.last, status.durable, status.commit, status.applied
+    )
+}
+
+/// Fails with `what` and both sides, unless they have the same items.
+pub(super) fn compare(
+    what: &str,
+    model: impl IntoIterator<Item = String>,
+    real: impl IntoIterator<Item = String>,
+) -> anyhow::Result<()> {
+    let [model, real] = [Vec::from_iter(model), Vec::from_iter(real)].map(|mut items| {
+        items.sort();
+        if items.is_empty() {
+            "nothing".to_owned()
+        } else {
+            items.join("; ")
+        }
+    });
+    ensure!(model == real, "{what}\n  model:  {model}\n  server: {real}");
+    Ok(())
+}
