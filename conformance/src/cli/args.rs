@@ -2,6 +2,7 @@
 
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::layers::Layer;
+use clap::builder::ArgPredicate;
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use katakv_model_lib::Scope;
@@ -39,6 +40,7 @@ Examples:
   katakv-conformance --verbose            the same, with the tables of every part
   katakv-conformance --long               the long form, as in CI
   katakv-conformance report page          the main job, and its results as page/index.html
+  katakv-conformance replay --generated   the named tests of the three guarantees, also on whole servers
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
   katakv-conformance replay --guarantee failover
                                           every edge of the graphs in which a guarantee is checked
@@ -97,7 +99,7 @@ pub struct Output {
 }
 
 /// Which traces are replayed.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub struct TraceSelection {
     /// Replay every edge of these scopes: names, or TOML files. `replication` and `read-your-writes` stand
     /// for the scopes of that guarantee.
@@ -122,6 +124,15 @@ pub struct TraceSelection {
     /// Each node is a process of this build of `katakv`, and not a part of this program.
     #[arg(long, value_name = "PATH")]
     pub binary: Option<PathBuf>,
+    /// Replay on whole servers: the code of `katakv serve` on simulated machines, with the real router, Rust client and Redis
+    /// port. That is about a hundred times slower, and counts the traces that a server cannot follow.
+    #[arg(long, conflicts_with = "binary")]
+    pub servers: bool,
+    /// Run the generated tests of the guarantees, or those that have TEXT in their names. --data keeps only the
+    /// files of a test that fails on Lockstep.
+    #[arg(long, value_name = "TEXT", num_args = 0..=1, default_missing_value = "")]
+    #[arg(conflicts_with_all = ["scopes", "with", "traces", "trace", "shard", "binary", "servers"])]
+    pub generated: Option<String>,
 }
 
 /// Which steps of a recording are shown.
@@ -230,25 +241,36 @@ Examples:
         #[arg(long)]
         json: bool,
     },
-    /// Write traces that cover every edge of a scope's state graph, one trace a line.
+    /// Write traces that cover every edge of a scope's state graph, or the named tests of a guarantee.
     Generate {
-        /// The scope. `katakv-model scopes` lists them.
-        #[arg(value_parser = scope)]
-        scope: Scope,
+        /// The scope. `katakv-model scopes` lists them. The file has one trace a line, as JSON.
+        #[arg(value_parser = scope, required_unless_present = "guarantee")]
+        scope: Option<Scope>,
+        /// Select a trace for each scenario, witness, mutant and branch of this guarantee: replication, failover or
+        /// read-your-writes. The file is text, by default tests.trace.
+        #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with = "scope")]
+        guarantee: Option<&'static Guarantee>,
         /// The file to write.
         #[arg(long, short, value_name = "FILE", default_value = "traces.jsonl")]
+        #[arg(default_value_if("guarantee", ArgPredicate::IsPresent, "tests.trace"))]
         output: PathBuf,
     },
     /// Replay traces of the model on real nodes, and compare the whole state after each step.
     ///
-    /// A trace on which they diverge is shortened and written to divergence.json, with a page that draws it.
+    /// By default the nodes run as Lockstep: the real driver, log and store, without tasks, timers or sockets. A trace on
+    /// which they diverge is shortened and written to divergence.json, with a page that draws it.
+    #[command(after_help = "\
+Examples:
+  katakv-conformance replay tiny                           every transition of one scope
+  katakv-conformance replay tiny --servers --shard 1/200   some of them on whole servers
+  katakv-conformance replay --generated leader_crashes     some of the generated tests")]
     Replay {
         #[command(flatten)]
         selection: TraceSelection,
         #[command(flatten)]
         output: Output,
         /// Use a temporary directory on disk. The default is one in memory, which is some eight times faster.
-        #[arg(long, conflicts_with = "data")]
+        #[arg(long, conflicts_with_all = ["data", "servers"])]
         on_disk: bool,
     },
     /// Test your own implementation: any program, as one replica of our protocol, or with a protocol of its

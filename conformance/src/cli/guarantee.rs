@@ -1,59 +1,21 @@
-//! One guarantee in the main job: its safety and liveness in the model, and a sample of the same graphs on the
+//! One guarantee in the main job: its safety and liveness in the model, and its generated tests on the
 //! real code.
 
 use super::model::{self, liveness, liveness_summary, unless_cut_off, worst_of};
 use super::part::{Part, number};
-use super::replay::diverged;
-use crate::replay::harness;
 use katakv_core::Sound;
-use katakv_model_lib::System;
 use katakv_model_lib::scopes::{Guarantee, Selection};
 use katakv_model_search::check::Verdict;
 use katakv_model_search::guarantee::GuaranteeReport;
-use katakv_model_search::{random_walks, watchdog};
+use katakv_model_search::watchdog;
 use katakv_model_show::report::Report;
 use katakv_model_show::{guarantee as show, json, outcomes};
-use katakv_model_trace::Trace;
 use serde_json::json;
-use std::path::Path;
-
-/// How many random paths through each scope are replayed. Random paths need no graph in memory.
-const PATHS_SHORT: u64 = 8;
-const PATHS_LONG: u64 = 250;
 
 /// What the main job leaves out of each guarantee.
 pub const LEFT_OUT: &str = "the replay of all other transitions";
 
-/// Replays random paths through each scope of `guarantee`, on real nodes and the real client.
-pub fn replay_sample(guarantee: &Guarantee, is_long: bool, data_dir: &Path) -> anyhow::Result<Part> {
-    let mut traces = Vec::new();
-    for scope in guarantee.all_scopes() {
-        let system = System::new(scope, &Sound);
-        for number in 0..if is_long { PATHS_LONG } else { PATHS_SHORT } {
-            let steps = random_walks::path(&system, 0, number, usize::MAX);
-            traces.push(Trace::new(scope.name, None, steps));
-        }
-    }
-    let coverage = match harness::replay(&traces, data_dir, 1, |_| {}) {
-        Ok(coverage) => coverage,
-        Err(divergence) => return diverged(None, &traces, &divergence, data_dir, ""),
-    };
-    let transitions = coverage.edges().values().sum();
-    let requests = coverage.client_requests;
-    Ok(Part {
-        text: String::new(),
-        summary: format!(
-            "Real nodes match the model in {} transitions of its graphs, and the real client and router in {} \
-             requests.",
-            number(transitions),
-            number(requests)
-        ),
-        holds: requests > 0,
-        json: json!({"traces": traces.len(), "transitions": transitions, "client_requests": requests}),
-    })
-}
-
-/// Checks safety and liveness exhaustively, and reports them together with the `replayed` sample.
+/// Checks safety and liveness exhaustively, and reports them together with the `replayed` tests.
 ///
 /// `--long` searches every scope as Stateright actors. The short run does so only for the scope with a server's
 /// settings, and otherwise uses the plain model, which has the same states and is twice as fast.
@@ -118,6 +80,7 @@ pub fn check_selection(selection: &Selection, report: &mut Report, verbose: bool
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::generated;
     use katakv_model_lib::scopes::GUARANTEES;
     use katakv_model_show::report::PartResult;
 
@@ -129,11 +92,12 @@ mod tests {
             ..GUARANTEES[2]
         };
         let data_dir = crate::temporary_in_memory().unwrap();
-        let replayed = || replay_sample(&guarantee, false, data_dir.path()).unwrap();
+        let tests = generated::named(Some(&guarantee), "a read passes a stale follower").unwrap();
+        let replayed = || generated::replay(&tests, data_dir.path()).unwrap();
         let report = &mut Report::default();
         let mut part = check(&guarantee, false, replayed(), report);
         assert!(part.holds, "{}", part.text);
-        for said in ["\nLiveness holds ", "\nReal nodes match "] {
+        for said in ["\nLiveness holds ", "\nThe real code matches "] {
             assert!(part.summary.contains(said), "{}", part.summary);
         }
         let diverged = Part {

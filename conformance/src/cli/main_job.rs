@@ -11,10 +11,9 @@ mod verdict;
 
 use super::args::{COMPARED, JobFlags, REPLAYED, TraceSelection};
 use super::part::{Part, number};
-use super::{guarantee, mix, model, recorded, replay, simulate};
+use super::{generated, guarantee, mix, model, recorded, replay, simulate};
 use crate::data_dir::DataDir;
 use crate::machine::{self, Failure, Trouble};
-use crate::replay::traces::Shard;
 use crate::seeded_bugs::matrix::Matrix;
 use anyhow::Context;
 use katakv_model_lib::process::terminal::{Progress, note, say};
@@ -32,8 +31,8 @@ use std::{fs, panic, thread};
 
 const KILLS: usize = 3;
 
-/// The short run replays one of so many traces.
-const REPLAYED_ONE_OF: usize = 128;
+/// The only scope whose every transition the short run replays.
+const REPLAYED_SHORT: &str = "tiny with crashes=0";
 
 /// How many clusters are simulated: more than an hour on their clocks.
 const SEEDS: RangeInclusive<u64> = 1..=250;
@@ -150,7 +149,7 @@ impl Runner {
     /// The parts that only compute. They open no file and start no program, so they can run beside
     /// [`Runner::processes`]: a child process would share their file locks until it has started.
     ///
-    /// `samples` are the replays of the guarantees, which have run before for that reason.
+    /// `samples` are the generated tests of the guarantees, which have run before for that reason.
     fn searches(&mut self, samples: [anyhow::Result<Part>; 3]) {
         let is_long = self.flags.all;
         for (guarantee, replayed) in GUARANTEES.iter().zip(samples) {
@@ -251,18 +250,18 @@ impl Runner {
     }
 
     fn replay(&mut self, data_dir: &Path) {
-        let checks = "Real nodes, with their log files and wire format, follow paths of the model. After \
-                      each step their whole state must equal the model's. On some paths they also flush, \
-                      checkpoint and lose power between the steps.";
-        let rest = format!("{} of every {REPLAYED_ONE_OF} paths", REPLAYED_ONE_OF - 1);
+        let checks = "Real nodes take every transition of the model, as Lockstep: with their driver, log files, store \
+                      and wire format. After each step their whole state must equal the model's. On some paths they also \
+                      flush, checkpoint and lose power between the steps.";
+        let rest = format!("{} larger scopes", REPLAYED.len());
+        let scopes = if self.flags.all {
+            &REPLAYED[..]
+        } else {
+            &[REPLAYED_SHORT]
+        };
         let selection = TraceSelection {
-            binary: None,
-            scopes: REPLAYED.map(str::to_owned).into(),
-            guarantee: None,
-            with: Vec::new(),
-            traces: None,
-            trace: None,
-            shard: (!self.flags.all).then(|| Shard::first(REPLAYED_ONE_OF)),
+            scopes: scopes.iter().map(|scope| (*scope).to_owned()).collect(),
+            ..TraceSelection::default()
         };
         self.run_sample(Task::whole("replay", checks), rest, |report| {
             replay::replay(selection, data_dir, report)
@@ -374,7 +373,7 @@ pub fn run(
     job.print(verdict::INTRODUCTION);
     let samples = GUARANTEES
         .each_ref()
-        .map(|it| guarantee::replay_sample(it, flags.all, memory.path()));
+        .map(|it| generated::replay(&crate::generated::of(it), memory.path()));
     let processes = job.searches_beside_processes(samples, disk.path());
     job.mix(memory.path());
     if has_proof {

@@ -5,9 +5,11 @@
 //! | `args.rs` | commands, flags and their help |
 //! | `part.rs` | what every check returns: text, a summary, JSON, and whether it holds |
 //! | `main_job.rs` | all checks, the verdict, and the report page |
-//! | `guarantee.rs` | one of the three guarantees: checked in the model, and sampled on the real code |
+//! | `guarantee.rs` | one of the three guarantees: checked in the model, with its generated tests |
 //! | `model.rs` | `check` and `mutants`, which need the model alone |
 //! | `replay.rs` | `generate` and `replay` |
+//! | `server_steps.rs`, `servers.rs` | `replay` with server steps, and on whole servers |
+//! | `generated.rs` | `generate --guarantee` and `replay --generated` |
 //! | `test.rs` | `test`: any program as a replica |
 //! | `promises.rs` | `test --promises`: any program as all three replicas |
 //! | `simulate.rs` | `simulate`: whole clusters, each from one seed |
@@ -19,6 +21,7 @@
 #[doc(hidden)]
 pub mod args;
 mod former;
+mod generated;
 mod guarantee;
 mod main_job;
 mod mix;
@@ -29,6 +32,7 @@ mod promises;
 mod recorded;
 mod replay;
 mod server_steps;
+mod servers;
 mod simulate;
 mod test;
 mod visited_edges;
@@ -143,12 +147,26 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
             (guarantee::check_selection(&selection, report, !json), json)
         }
         Command::Mutants { json } => (model::mutants(&scopes::all(), report), json),
-        Command::Generate { scope, output } => (replay::generate(scope, &output)?, false),
+        Command::Generate {
+            scope,
+            guarantee,
+            output,
+        } => match (scope, guarantee) {
+            (Some(scope), _) => (replay::generate(scope, &output)?, false),
+            (_, guarantee) => (
+                generated::generate(guarantee.expect("clap requires one"), &output)?,
+                false,
+            ),
+        },
         Command::Replay {
             selection,
             on_disk,
             output,
         } => {
+            anyhow::ensure!(
+                !selection.servers || output.data.is_none(),
+                "whole servers have simulated disks, which leave no files: use --servers without --data"
+            );
             let data_dir = match on_disk {
                 true => DataDir::new(None)?,
                 false => DataDir::in_memory(output.data)?,

@@ -13,6 +13,7 @@ pub(super) fn number(number: usize) -> String {
 }
 
 /// The result of one check.
+#[derive(Default)]
 pub struct Part {
     /// All of it, for reading.
     pub text: String,

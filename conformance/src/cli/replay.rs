@@ -3,13 +3,15 @@
 use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
 use super::part::{Part, number};
-use super::server_steps;
+use super::{generated, server_steps, servers};
 use crate::data_dir::free_bytes;
 use crate::machine::{self, ensure_no_trouble};
 use crate::replay::harness::{self, Coverage, Divergence, Harness};
+use crate::replay::interleaved::Schedule;
 use crate::replay::real::Process;
+use crate::replay::servers::ServerTrace;
 use crate::replay::shrink::shrink_on;
-use crate::replay::traces::{Suite, load_with_claims, save};
+use crate::replay::traces::{Suite, load_with_claims, load_with_key, save};
 use anyhow::{Context, ensure};
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
 use katakv_model_lib::scopes::{Guarantee, Selection};
@@ -26,7 +28,7 @@ use tabular::{Table, row};
 /// So many traces come from `generate`, and not from a person.
 const GENERATED_MIN: usize = 500;
 
-const DIVERGENCE_FILE: &str = "divergence.json";
+pub const DIVERGENCE_FILE: &str = "divergence.json";
 
 /// Writes traces that cover every edge of `scope`.
 pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
@@ -51,6 +53,9 @@ pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
 
 /// Replays traces on real nodes below `data_dir`. The report gets the edges that were taken.
 pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
+    if let Some(filter) = &selection.generated {
+        return generated::replay(&generated::named(selection.guarantee, filter)?, data_dir);
+    }
     let (binary, files) = (selection.binary.as_deref(), machine::allow_open_files());
     if let Some(binary) = binary {
         let name = binary.display();
@@ -108,6 +113,10 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     if let Some(shard) = selection.shard {
         traces = shard.of(traces)?;
     }
+    let on_servers = server_traces(&selection, &traces)?;
+    if on_servers.len() == traces.len() {
+        return servers::replay(&on_servers, Path::new(DIVERGENCE_FILE));
+    }
     let ends = match is_from_file && traces.len() < GENERATED_MIN {
         true => bad_ends(&traces, &data_dir.join("mistakes"))?,
         false => Vec::new(),
@@ -148,9 +157,37 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
             &mut part,
         )?;
     }
+    if part.holds && !on_servers.is_empty() {
+        let saved = servers::replay(&on_servers, Path::new(DIVERGENCE_FILE))?;
+        part.holds = saved.holds;
+        part.text += &saved.text;
+        part.summary += &format!("\n{}", saved.summary);
+        part.json["servers"] = saved.json;
+    }
     part.text.insert_str(0, &text);
     part.json["counterexamples"] = json!(ends);
     Ok(part)
+}
+
+/// Those of `traces` that were saved with a setup for whole servers. With `--servers`, the others get one.
+fn server_traces(selection: &TraceSelection, traces: &[Trace]) -> anyhow::Result<Vec<ServerTrace>> {
+    let file = selection.traces.as_deref();
+    let mut saved: Vec<ServerTrace> = file.map_or(Ok(Vec::new()), |file| load_with_key(file, "servers"))?;
+    ensure!(
+        saved.is_empty() || selection.binary.is_none(),
+        "a trace for whole servers cannot be replayed with --binary"
+    );
+    if let Some(file) = file.filter(|_| selection.servers) {
+        ensure!(
+            Schedule::read(file)?.iter().all(|it| !traces.contains(&it.trace)),
+            "only Lockstep takes a trace with server steps: leave out --servers"
+        );
+    }
+    let with_setup = |trace: &Trace| match saved.iter().position(|it| it.trace == *trace) {
+        Some(position) => Some(saved.remove(position)),
+        None => selection.servers.then(|| ServerTrace::of(trace.clone())),
+    };
+    Ok(traces.iter().filter_map(with_setup).collect())
 }
 
 /// What the trace with this number claims, unless it has only looked for a state. Nodes take its steps, and evaluate no expression.
@@ -280,6 +317,7 @@ fn result(
     };
     let Coverage { traces, steps, .. } = coverage;
     let seconds = took.as_secs_f64();
+    text += "The nodes ran as Lockstep: driver, log and store, without tasks, timers or sockets.\n";
     text += &format!(
         "{traces} traces, {steps} steps, all nodes compared after each new one, in {seconds:.1} s\n"
     );
@@ -312,6 +350,7 @@ fn result(
                 "in_model": suite.edge_count(),
                 "replayed": coverage.edges_of(name),
             })).collect::<Vec<_>>(),
+            "engine": "lockstep",
             "traces": traces,
             "steps": steps,
             "client_requests": coverage.client_requests,

@@ -209,13 +209,8 @@ mod tests {
             part.text
         );
         let selection = TraceSelection {
-            scopes: Vec::new(),
-            guarantee: None,
-            with: Vec::new(),
             traces: Some(file.clone()),
-            trace: None,
-            shard: None,
-            binary: None,
+            ..TraceSelection::default()
         };
         let again = schedules(&selection, &Trace::read(&file).unwrap()).unwrap();
         assert_eq!((again.len(), again[0].segment_bytes), (2, 1));

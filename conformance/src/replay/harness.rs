@@ -93,7 +93,7 @@ impl Coverage {
         }
     }
 
-    fn merge(mut self, other: Coverage) -> Coverage {
+    pub(crate) fn merge(mut self, other: Coverage) -> Coverage {
         self.traces += other.traces;
         self.steps += other.steps;
         self.client_requests += other.client_requests;

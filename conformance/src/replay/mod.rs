@@ -8,6 +8,7 @@
 //! | `real` | real nodes whose disk, network and clock belong to the harness |
 //! | `harness` | replays traces, and compares the whole state after each step |
 //! | `interleaved` | replays traces with the server's own steps between the model's |
+//! | `servers` | replays traces on whole servers, in the simulation |
 //! | `shrink` | finds the shortest trace that still diverges |
 //! | `divergence_page` | draws it, with the states of model and node side by side |
 
@@ -17,5 +18,6 @@ pub mod harness;
 pub(crate) mod interleaved;
 mod model_run;
 pub mod real;
+pub(crate) mod servers;
 pub mod shrink;
 pub mod traces;

@@ -1,11 +1,11 @@
 //! The layers of tests that look for a seeded bug.
 
 use super::divergence::ShrunkDivergence;
+use crate::generated;
 use crate::machine::check_syncs;
 use crate::replay::harness;
-use crate::replay::interleaved::{self, Schedule, WALKS, walk};
 use crate::replay::traces::load;
-use anyhow::bail;
+use anyhow::{Context, bail};
 use clap::ValueEnum;
 use katakv_simulation::plan::LeftOut;
 use katakv_simulation::search::first_failure;
@@ -41,19 +41,15 @@ impl Layer {
 }
 
 /// Replays the traces of a file on real nodes in `nodes`. A divergence is shrunk and left in `output`. Then
-/// replays the long walks with server steps. Their shrunk divergence is the error.
+/// runs the generated tests, whose first failure is the error.
 pub fn replay(nodes: &Path, output: &Path, traces: &Path) -> anyhow::Result<()> {
     let traces = load(traces)?;
     if let Err(divergence) = harness::replay(&traces, nodes, 2, |_| {}) {
         ShrunkDivergence::save(&traces[divergence.trace], nodes, output)?;
         return Err(divergence.into());
     }
-    for number in 0..WALKS {
-        let schedule = Schedule::of(walk(number))?;
-        let nodes = nodes.join("server-steps");
-        if let Err(divergence) = interleaved::replay(number as usize, &schedule, &nodes) {
-            bail!("{}", interleaved::shrink(&schedule, divergence, &nodes).text());
-        }
+    for test in generated::all() {
+        test.run(&nodes.join("generated")).context(test.name)?;
     }
     check_syncs().map_err(anyhow::Error::msg)?;
     Ok(())

@@ -5,6 +5,7 @@
 mod ci;
 mod cli;
 mod documents;
+mod generated;
 mod help;
 mod reference;
 mod releases;

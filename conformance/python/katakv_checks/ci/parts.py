@@ -156,12 +156,15 @@ PARTS = (
     ),
     Part(
         "golden",
-        "the golden traces and pictures are what a search finds",
+        "the golden traces, pictures and generated tests are what a search finds",
         "computing",
-        ('"$programs/katakv-model" golden --check',),
+        (
+            '"$programs/katakv-model" golden --check',
+            "cargo test --workspace --locked --test checks generated:: -- --ignored",
+        ),
         needs=("build",),
-        paths=r"model/\w+/src/|specs/(traces|pictures)/",
-        seconds=300,
+        paths=r"model/\w+/src/|specs/(traces|pictures)/|conformance/(src/)?generated/",
+        seconds=400,
     ),
     Part(
         "explorer",
@@ -237,12 +240,25 @@ PARTS = (
         seconds=650,
     ),
     Part(
+        "guarantees",
+        "real nodes take every transition of the three guarantees",
+        "computing",
+        tuple(
+            f'"$programs/katakv-conformance" replay --guarantee {name}'
+            for name in ("replication", "failover", "read-your-writes")
+        ),
+        needs=("release",),
+        paths=rf"{PROTOCOL}|model/lib/src/|impl/(codec|storage|driver)/src/|conformance/src/replay/",
+        seconds=3000,
+    ),
+    Part(
         "long",
         "the main job in its long form",
         "alone",
         ('"$programs/katakv-conformance" report target/report --long',),
         needs=("install", "release"),
-        paths=rf"{STORE}|impl/redis/|model/(proof|lib|mutants|search)/src/|conformance/(validate/|simulation/)?src/",
+        paths=rf"{STORE}|impl/redis/|model/(proof|lib|mutants|search)/src/"
+        r"|conformance/(validate/|machines/|simulation/)?src/",
         seconds=550,
     ),
 )

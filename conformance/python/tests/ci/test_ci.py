@@ -25,6 +25,7 @@ OTHERS = {
     "portable",
     "recipes",
     "scope",
+    "guarantees",
     "long",
 }
 
@@ -39,12 +40,12 @@ def chosen(*paths, commits=0):
         ("specs/model.md", set()),
         ("specs/redis.md", {"documents"}),
         ("impl/redis/src/request.rs", {"redis", "documents", "long", "mutate"}),
-        ("impl/storage/src/wal/log.rs", {"upgrades", "faults", "operators", "long", "mutate"}),
+        ("impl/storage/src/wal/log.rs", {"upgrades", "faults", "operators", "guarantees", "long", "mutate"}),
         (
             "model/core/src/step.rs",
-            {"upgrades", "faults", "operators", "golden", "explorer", "scope", "long", "mutate"},
+            {"upgrades", "faults", "operators", "golden", "explorer", "scope", "guarantees", "long", "mutate"},
         ),
-        ("impl/storage/Cargo.toml", {"upgrades", "faults", "operators", "long"}),
+        ("impl/storage/Cargo.toml", {"upgrades", "faults", "operators", "guarantees", "long"}),
         ("model/page/worker.js", {"explorer"}),
         ("model/proof/src/protocol.txt", {"golden", "explorer", "cvc5", "long"}),
         ("Cargo.lock", OTHERS | {"mutate"}),

@@ -16,9 +16,9 @@ mod shrink;
 mod tests;
 mod walks;
 
-pub use schedule::Schedule;
+pub use schedule::{Inserted, Schedule, may_flush};
 pub use shrink::shrink;
-pub use walks::walk;
+pub use walks::{WORKLOADS, walk, walk_in};
 
 use crate::replay::harness::Divergence;
 use crate::replay::model_run::ModelRun;
@@ -87,7 +87,7 @@ fn take_steps(schedule: &Schedule, data_dir: &Path, at: &mut Divergence) -> Resu
             system,
             node,
             states: &states,
-            may_flush: schedule::may_flush(node, &trace.steps[taken..]),
+            may_flush: may_flush(node, &trace.steps[taken..]),
         };
         if let Some(step) = step.filter(|step| !is_at_client(&step.action)) {
             at.action = step.action.to_string();

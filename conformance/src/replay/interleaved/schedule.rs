@@ -1,19 +1,16 @@
 //! A trace with server steps between its own steps, and how a seed chooses them.
 
 use crate::replay::real::{ServerStep, is_at_client};
-use anyhow::Context;
+use crate::replay::traces::{checksum, load_with_key};
 use katakv_codec as codec;
 use katakv_core::{Log, NodeId, PARTITIONS};
 use katakv_model_lib::{Action, MemNode, State, StoreAfterCrash};
-use katakv_model_trace::{Trace, file};
+use katakv_model_trace::Trace;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::BufReader;
 use std::path::Path;
 
 /// As JSON, a schedule is a trace with three more keys. So every command that reads traces opens it.
@@ -39,7 +36,7 @@ impl Schedule {
     pub fn of(mut trace: Trace) -> anyhow::Result<Schedule> {
         trace.steps.truncate(realizable(&trace.steps));
         let states = trace.replay(&trace.system()?)?;
-        let mut random = StdRng::seed_from_u64(crc32c::crc32c(&serde_json::to_vec(&trace)?).into());
+        let mut random = StdRng::seed_from_u64(checksum(&trace).into());
         // One node does little background work, so that changes pile up in its memtable.
         let lazy = NodeId(random.random_range(0..3));
         let mut server_steps = Vec::new();
@@ -78,27 +75,9 @@ impl Schedule {
         })
     }
 
-    /// Reads the schedules of a file or folder. A file that begins with a plain trace has none.
+    /// Reads the schedules of a file or folder.
     pub fn read(path: &Path) -> anyhow::Result<Vec<Schedule>> {
-        let files = if path.is_dir() {
-            file::files(path)?
-        } else {
-            vec![path.to_owned()]
-        };
-        let mut schedules = Vec::new();
-        for path in files.iter().filter(|path| path.is_file()) {
-            let values =
-                serde_json::Deserializer::from_reader(BufReader::new(File::open(path)?)).into_iter::<Value>();
-            for json in values
-                .map_while(Result::ok)
-                .take_while(|json| json.get("server_steps").is_some())
-            {
-                let schedule = serde_json::from_value(json);
-                schedules
-                    .push(schedule.with_context(|| format!("{} has invalid server steps", path.display()))?);
-            }
-        }
-        Ok(schedules)
+        load_with_key(path, "server_steps")
     }
 
     /// Whether `node` is compared right after the first `steps` steps. A read sorts the memtable, so the flusher
@@ -176,7 +155,7 @@ pub(super) fn realizable(steps: &[Action]) -> usize {
 
 /// Whether `node` may write tables before the `later` steps. It may not if its next crash loses the store and
 /// comes before its next compaction: the model then expects the store of the last compaction.
-pub(super) fn may_flush(node: NodeId, later: &[Action]) -> bool {
+pub fn may_flush(node: NodeId, later: &[Action]) -> bool {
     let mut own = later.iter().filter(|action| action.node() == node);
     let next = own.find(|action| matches!(action, Action::Crash { .. } | Action::Compact { .. }));
     !matches!(

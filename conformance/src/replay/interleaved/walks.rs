@@ -11,12 +11,18 @@ use rand::{Rng, SeedableRng};
 
 const BOUNDS: &str = "epochs=9,heartbeats=20,compactions=12,crashes=4,push_commit=true,quarantine=true";
 
-/// The walks take these in turn.
-const WORKLOADS: [&str; 4] = [
-    "start=Leading,writes=8,deletes=true,disks=Immediate",
-    "start=Leading,writes=5,transactions=3,deletes=true,stores=[Kept,Lost]",
-    "start=Registered,writes=8,counts=true,ttl=1,ticks=6,expiries=3,disks=Immediate,stores=[Kept,Lost]",
-    "start=Leading,writes=8",
+/// The walks take these in turn: what they show, and their bounds.
+pub const WORKLOADS: [(&str, &str); 4] = [
+    ("deletes", "start=Leading,writes=8,deletes=true,disks=Immediate"),
+    (
+        "transactions",
+        "start=Leading,writes=5,transactions=3,deletes=true,stores=[Kept,Lost]",
+    ),
+    (
+        "counters and expiry",
+        "start=Registered,writes=8,counts=true,ttl=1,ticks=6,expiries=3,disks=Immediate,stores=[Kept,Lost]",
+    ),
+    ("overwrites", "start=Leading,writes=8"),
 ];
 
 const STEPS: usize = 120;
@@ -26,8 +32,15 @@ const PHASE_STEPS: u32 = 16;
 
 /// The walk that `number` decides.
 pub fn walk(number: u64) -> Trace {
-    let workload = WORKLOADS[number as usize % WORKLOADS.len()];
-    let scope = scopes::by_name(&format!("base with {BOUNDS},{workload}")).expect("the bounds are valid");
+    let (_, workload) = WORKLOADS[number as usize % WORKLOADS.len()];
+    walk_in(&format!("base with {BOUNDS},{workload}"), number, |steps, _| {
+        realizable(steps) == steps.len()
+    })
+}
+
+/// A walk through `scope`. `allows` gets the steps so far, and the state before the last of them.
+pub fn walk_in(scope: &str, number: u64, allows: fn(&[Action], &State) -> bool) -> Trace {
+    let scope = scopes::by_name(scope).expect("the bounds are valid");
     let system = System::new(scope, &Sound);
     let mut random = StdRng::seed_from_u64(number);
     let mut state = system.initial();
@@ -44,7 +57,7 @@ pub fn walk(number: u64) -> Trace {
         enabled.retain(|other| *other != action);
         let transition = system.perform(&state, &action);
         steps.push(action);
-        let Some(transition) = transition.filter(|_| realizable(&steps) == steps.len()) else {
+        let Some(transition) = transition.filter(|_| allows(&steps, &state)) else {
             steps.pop();
             continue;
         };

@@ -1,5 +1,5 @@
 //! Real nodes under the harness's control: the server's driver, with WAL files and stores in directories, and
-//! encoded bytes between them. Only time and delivery are not real.
+//! encoded bytes between them. The worker's loop, timers and connections are left to the replay on whole servers.
 //!
 //! | file | what it holds |
 //! |---|---|
@@ -33,7 +33,7 @@ mod snapshots;
 
 pub(super) use background::stepped;
 pub use cluster::RealCluster;
-pub(super) use cluster::server_steps::{Moment, ServerStep};
+pub(crate) use cluster::server_steps::{Moment, ServerStep};
 pub(super) use cluster::{fork, is_at_client};
 pub use mismatch::Mismatch;
 pub(crate) use program::Process;

@@ -1,0 +1,162 @@
+//! `generate --guarantee` and `replay --generated`: the named tests of the guarantees.
+
+use super::model::threads;
+use super::part::{Part, number};
+use super::replay::{DIVERGENCE_FILE, diverged};
+use super::{server_steps, servers};
+use crate::generated::{self, Case, Test};
+use crate::machine::{self, Trouble};
+use crate::replay::harness::{self, Coverage};
+use crate::replay::interleaved::Schedule;
+use anyhow::{Context, bail, ensure};
+use katakv_model_lib::process::terminal::{ParallelProgress, note};
+use katakv_model_lib::scopes::Guarantee;
+use katakv_model_proof::threads::side_by_side;
+use serde_json::{Value, json};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+use std::{fs, slice};
+
+/// Searches the traces of `guarantee`, and writes them to `output`.
+pub fn generate(guarantee: &Guarantee, output: &Path) -> anyhow::Result<Part> {
+    let cannot_write = || format!("cannot write {}", output.display());
+    // Now, and not after the search.
+    fs::File::options()
+        .append(true)
+        .create(true)
+        .open(output)
+        .with_context(cannot_write)?;
+    let (text, traces) = generated::select(guarantee)?;
+    fs::write(output, text).with_context(cannot_write)?;
+    let text = format!(
+        "{traces} named traces cover the scenarios, witnesses, mutants and branches of `{}`: {}",
+        guarantee.name,
+        output.display()
+    );
+    Ok(Part {
+        summary: text.clone(),
+        text,
+        holds: true,
+        json: Value::Null,
+    })
+}
+
+/// The tests of `guarantee`, or of all three, that have `filter` in their names.
+pub fn named(guarantee: Option<&Guarantee>, filter: &str) -> anyhow::Result<Vec<Test>> {
+    let mut tests = guarantee.map_or_else(generated::all, generated::of);
+    tests.retain(|test| test.name.contains(&filter.replace(['-', ' '], "_")));
+    ensure!(
+        !tests.is_empty(),
+        "no generated test has {filter:?} in its name{}. `cargo test --test traces -- --list` prints all names",
+        guarantee.map_or(String::new(), |it| format!(" and belongs to `{}`", it.name))
+    );
+    Ok(tests)
+}
+
+/// Runs `tests` until one fails, whose trace is shrunk and saved.
+pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
+    machine::allow_open_files();
+    let started = Instant::now();
+    let progress = ParallelProgress::new(tests.len(), "generated tests");
+    let has_failed = AtomicBool::new(false);
+    let results = side_by_side(tests, threads(), |number, test| {
+        progress.show(number);
+        let dir = data_dir.join(format!("generated-{number}"));
+        let result = (!has_failed.load(Ordering::Relaxed)).then(|| test.run(&dir))?;
+        has_failed.fetch_or(result.is_err(), Ordering::Relaxed);
+        if result.is_ok() {
+            // A test on whole servers has no directory.
+            let _ = fs::remove_dir_all(dir);
+        }
+        Some((number, result))
+    });
+    progress.clear();
+    let mut coverage = Coverage::default();
+    for (number, result) in results {
+        match result {
+            Ok(more) => coverage = coverage.merge(more),
+            Err(error) => return failed(&tests[number], &error, data_dir),
+        }
+    }
+    let on_servers = tests
+        .iter()
+        .filter(|test| matches!(test.case, Case::Servers(_)))
+        .count();
+    let not_followed = servers::count(tests.iter().filter_map(|test| match test.case {
+        Case::Lockstep(_, obstacle) => obstacle,
+        _ => None,
+    }));
+    let mut summary = format!(
+        "The real code matches the model in {} generated tests: {on_servers} on whole servers, and {} on Lockstep, which is a \
+         node's driver, log and store alone.",
+        number(tests.len()),
+        tests.len() - on_servers
+    );
+    if let traces @ 1.. = not_followed.values().sum::<usize>() {
+        summary += &format!(" Whole servers cannot follow {traces} of the selected traces.");
+    }
+    // The tests' disks are simulated, so they cannot tell whether a sync reaches the kernel.
+    let syncs = machine::check_syncs();
+    if let Err(wrong) = &syncs {
+        summary += &format!("\n{wrong}");
+    }
+    let names: String = tests.iter().map(|test| format!("ok  {}\n", test.name)).collect();
+    Ok(Part {
+        text: format!("{names}\n{summary}\n{}", servers::lines(&not_followed)),
+        summary,
+        holds: syncs.is_ok(),
+        json: json!({
+            "traces": tests.len(),
+            "on_servers": on_servers,
+            "not_followed": not_followed,
+            "transitions": coverage.edges().values().sum::<usize>(),
+            "client_requests": coverage.client_requests,
+            "seconds": started.elapsed().as_secs_f64(),
+        }),
+    })
+}
+
+fn failed(test: &Test, error: &anyhow::Error, data_dir: &Path) -> anyhow::Result<Part> {
+    let error = format!("{error:#}");
+    if let Some(trouble) = Trouble::in_text(&error) {
+        bail!(trouble);
+    }
+    let summary = format!(
+        "The generated test {} FAILS: {}",
+        test.name,
+        error.lines().next().unwrap_or_default()
+    );
+    note(&summary);
+    let shrunk = shrink(&test.case, data_dir)?.filter(|part| part.json.get("file").is_some());
+    let (text, mut json) = shrunk.map_or((error.clone(), json!({"diverged": error})), |part| {
+        (part.text, part.json)
+    });
+    json["test"] = json!(test.name);
+    Ok(Part {
+        text: format!("{} FAILS.\n{text}", test.name),
+        summary,
+        holds: false,
+        json,
+    })
+}
+
+/// Replays a failing case again, as `replay` does, which shrinks and saves a divergence.
+fn shrink(case: &Case, data_dir: &Path) -> anyhow::Result<Option<Part>> {
+    let file = Path::new(DIVERGENCE_FILE);
+    let schedule = match case {
+        Case::Outdated(_) => return Ok(None),
+        Case::Servers(trace) => return servers::replay(slice::from_ref(trace), file).map(Some),
+        Case::ServerSteps(schedule) => schedule.clone(),
+        Case::Lockstep(trace, _) => {
+            let traces = slice::from_ref(trace);
+            if let Err(divergence) = harness::replay(traces, data_dir, 1, |_| {}) {
+                return diverged(None, traces, &divergence, data_dir, "").map(Some);
+            }
+            Schedule::of(trace.clone())?
+        }
+    };
+    let mut part = Part::default();
+    server_steps::replay(&[schedule], data_dir, 1, file, &mut part)?;
+    Ok(Some(part))
+}

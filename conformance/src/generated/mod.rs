@@ -1,0 +1,150 @@
+//! The tests that are generated from the three guarantees. `cargo test`, the main job and `replay --generated` run them.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | `select` | searches a trace for each scenario, witness, mutant and branch. The results are kept in `conformance/generated` |
+//! | `walked` | tests from long walks: each server step with each fault, and each outage on whole servers |
+
+mod select;
+#[cfg(test)]
+mod tests;
+mod walked;
+
+pub(crate) use select::select;
+
+use crate::replay::harness::{self, Coverage};
+use crate::replay::interleaved::{self, Schedule};
+use crate::replay::servers::ServerTrace;
+use anyhow::{Context, anyhow, bail};
+use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
+use katakv_model_trace::Trace;
+use katakv_simulation::replay::{Obstacle, Verdict, obstacle_of_trace};
+use std::path::Path;
+use std::slice;
+
+/// What `generate --guarantee` has written, in the order of [`GUARANTEES`].
+const FILES: [&str; 3] = [
+    include_str!("../../generated/replication.trace"),
+    include_str!("../../generated/failover.trace"),
+    include_str!("../../generated/read-your-writes.trace"),
+];
+
+/// Begins each test in such a file. The test's name follows.
+const HEADING: &str = "Test ";
+
+pub struct Test {
+    /// Such as `failover::leader_crashes_during_flush`.
+    pub name: String,
+    pub(crate) case: Case,
+}
+
+pub(crate) enum Case {
+    /// A trace on `Lockstep`, first plain and then with server steps. If it has an obstacle, no test takes it on whole servers.
+    Lockstep(Trace, Option<Obstacle>),
+    ServerSteps(Schedule),
+    Servers(ServerTrace),
+    /// The model no longer has the test's trace.
+    Outdated(anyhow::Error),
+}
+
+/// The tests of all guarantees.
+pub fn all() -> Vec<Test> {
+    GUARANTEES.iter().flat_map(of).collect()
+}
+
+/// The tests of one guarantee.
+pub fn of(guarantee: &Guarantee) -> Vec<Test> {
+    let mut tests = Vec::new();
+    for (name, trace) in stored(guarantee) {
+        let cases = trace
+            .and_then(cases_of)
+            .unwrap_or_else(|error| vec![("", Case::Outdated(error))]);
+        tests.extend(cases.into_iter().map(|(suffix, case)| Test {
+            name: format!("{name}{suffix}"),
+            case,
+        }));
+    }
+    tests.extend(walked::tests(guarantee.name));
+    tests
+}
+
+/// The names and traces in the file of `guarantee`.
+fn stored(guarantee: &Guarantee) -> Vec<(&'static str, anyhow::Result<Trace>)> {
+    let name = guarantee.name;
+    let files = GUARANTEES.iter().zip(FILES).filter(|(it, _)| it.name == name);
+    let separator = format!("\n{HEADING}");
+    let texts = files.flat_map(|(_, file)| file.split(&separator).skip(1));
+    let parse = |text| {
+        let trace = Trace::from_text(text).map_err(anyhow::Error::from);
+        // The reader falls back on the rules of an earlier release, which it names as a mutant.
+        let current = trace.and_then(|trace| match trace.mutant {
+            None => Ok(trace),
+            Some(_) => Err(anyhow!("only an earlier protocol takes these steps")),
+        });
+        current.with_context(|| {
+            format!(
+                "the model no longer takes this trace. If the protocol was meant to change, run \
+                 `cargo run -- generate --guarantee {name} -o conformance/generated/{name}.trace`"
+            )
+        })
+    };
+    texts
+        .filter_map(|text| text.split_once('\n'))
+        .map(|(name, text)| (name.trim(), parse(text)))
+        .collect()
+}
+
+/// The ways in which `trace` is replayed, each with the end of its test's name.
+fn cases_of(trace: Trace) -> anyhow::Result<Vec<(&'static str, Case)>> {
+    let system = trace.system()?;
+    let obstacle = obstacle_of_trace(&system, &trace.steps)?;
+    let mut cases = vec![("", Case::Lockstep(trace.clone(), obstacle))];
+    if obstacle.is_none() {
+        let mut on_servers = ServerTrace::of(trace);
+        if system.scope.client.is_some() {
+            on_servers.servers.through_redis = true;
+            cases.push(("::on_servers_through_redis", Case::Servers(on_servers.clone())));
+            on_servers.servers.through_redis = false;
+        }
+        cases.push(("::on_servers", Case::Servers(on_servers)));
+    }
+    Ok(cases)
+}
+
+/// A test's name, made of words.
+fn name(parts: &[&str]) -> String {
+    let identifier = |part: &&str| {
+        let part = part.replace('\'', "").to_lowercase();
+        let words = part.split(|letter: char| !letter.is_alphanumeric());
+        Vec::from_iter(words.filter(|word| !word.is_empty())).join("_")
+    };
+    Vec::from_iter(parts.iter().map(identifier)).join("::")
+}
+
+impl Test {
+    /// Runs the test, with its nodes below `data_dir`.
+    pub fn run(&self, data_dir: &Path) -> anyhow::Result<Coverage> {
+        let with_server_steps = |schedule: &Schedule| {
+            interleaved::replay(0, schedule, &data_dir.join("server-steps"))
+                .context("Lockstep with server steps diverges from the model")
+        };
+        match &self.case {
+            Case::Lockstep(trace, _) => {
+                let coverage = harness::replay(slice::from_ref(trace), data_dir, 1, |_| {})
+                    .context("Lockstep diverges from the model")?;
+                with_server_steps(&Schedule::of(trace.clone())?)?;
+                return Ok(coverage);
+            }
+            Case::ServerSteps(schedule) => drop(with_server_steps(schedule)?),
+            Case::Servers(trace) => match trace.replay()? {
+                Verdict::Passed => {}
+                Verdict::NotFollowed(obstacle) => {
+                    bail!("whole servers could not follow the trace: {obstacle}")
+                }
+                Verdict::Diverged(divergence) => bail!("whole servers diverge from the model: {divergence}"),
+            },
+            Case::Outdated(error) => bail!("{error:#}"),
+        }
+        Ok(Coverage::default())
+    }
+}

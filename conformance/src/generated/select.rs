@@ -1,0 +1,277 @@
+//! Selects a guarantee's traces by what they cover. Each is a shortest path, if possible one that whole servers can take.
+
+use super::{HEADING, name};
+use crate::replay::shrink::possible;
+use anyhow::Context;
+use katakv_core::{Branch, Coverage, Rules, Sound};
+use katakv_model_lib::process::terminal::Progress;
+use katakv_model_lib::scopes::{self, Guarantee};
+use katakv_model_lib::system::observed::Watcher;
+use katakv_model_lib::system::step::Arrival;
+use katakv_model_lib::{Action, Scope, State, System};
+use katakv_model_mutants::{self as mutants, Killer, Mutant, guarantees};
+use katakv_model_search::find::{self, Answer, Goal};
+use katakv_model_search::{mutant_search, scenarios};
+use katakv_model_show::trace_source;
+use katakv_model_trace::Trace;
+use katakv_simulation::replay::obstacle_of_step;
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+/// The scopes in which each guarantee looks for further branches. They include the features nearest to it, such as retries.
+const FOR_BRANCHES: [(&str, &[&str]); 3] = [
+    (
+        "replication",
+        &[
+            "server",
+            "duplicates",
+            "snapshot-conflict",
+            "retried-refusals",
+            "client-evicted",
+            "increments",
+            "rebuild-twice",
+            "restored-late",
+        ],
+    ),
+    (
+        "failover",
+        &[
+            "election",
+            "pre-vote",
+            "transfer",
+            "transfers-and-elections",
+            "rebuild-production",
+            "move-leader",
+            "move-crash",
+            "move-back",
+            "recall with writes=0,transfers=1",
+            "rebuild-quorum",
+        ],
+    ),
+    (
+        "read-your-writes",
+        &["refusals", "rebuild-reads", "expiry with transfers=1"],
+    ),
+];
+
+/// After so many states, a search gives up that need not succeed.
+const STATES_MAX: usize = 100_000;
+
+/// A trace, and why it was selected.
+struct Selected {
+    name: String,
+    about: String,
+    trace: Trace,
+}
+
+/// Returns the text of the guarantee's file, and how many traces it has.
+pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
+    let mut progress = Progress::new();
+    let mut selected = Vec::new();
+    for (title, about, scope) in goals(guarantee)? {
+        progress.show(|| format!("searching: {title}"));
+        let goal = Goal::named(title).context("a scope names an unknown witness")?;
+        let steps = shortest(|| System::new(scope, &Sound), goal)
+            .with_context(|| format!("“{title}” never happens in {}", scope.name))?;
+        selected.push(Selected {
+            name: name(&[guarantee.name, title]),
+            about,
+            trace: Trace::new(scope.name, None, steps),
+        });
+    }
+    for mutant in mutants_of(guarantee) {
+        progress.show(|| format!("searching: {}", mutant.name));
+        selected.push(Selected {
+            name: name(&[guarantee.name, "mutant", mutant.name]),
+            about: format!(
+                "The correct protocol takes what it can of the counterexample to this bug: {}.",
+                mutant.description
+            ),
+            trace: counterexample(mutant)
+                .with_context(|| format!("{} has no counterexample", mutant.name))?,
+        });
+    }
+    let own = FOR_BRANCHES.iter().filter(|(of, _)| *of == guarantee.name);
+    for scope in own.flat_map(|(_, scopes)| *scopes) {
+        progress.show(|| format!("searching: the branches of {scope}"));
+        add_branches(guarantee, scope, &mut selected)?;
+    }
+    progress.clear();
+    let mut text = format!(
+        "Written by `katakv-conformance generate --guarantee {}`.\n",
+        guarantee.name
+    );
+    for Selected { name, about, trace } in &selected {
+        text += &trace.to_text(&format!("\n\n{HEADING}{name}\n{about}"))?;
+    }
+    Ok((text, selected.len()))
+}
+
+/// The guarantee's scenarios and witnesses: the name of each, a sentence about it, and the first scope that must show it.
+pub(super) fn goals(guarantee: &Guarantee) -> anyhow::Result<Vec<(&'static str, String, Scope)>> {
+    let mut goals = Vec::new();
+    for scenario in scenarios::of(guarantee.name) {
+        let about = format!("The scenario for the question: {}", scenario.question);
+        goals.push((scenario.name, about, scopes::by_name(scenario.scope)?));
+    }
+    let mut known = BTreeSet::new();
+    for scope in guarantee.all_scopes() {
+        let witnesses = scope.shows.iter().filter(|witness| known.insert(**witness));
+        goals.extend(witnesses.map(|witness| (*witness, format!("Witness: {witness}."), scope)));
+    }
+    Ok(goals)
+}
+
+/// The mutants that the guarantee must catch, and that have a counterexample.
+pub(super) fn mutants_of(guarantee: &Guarantee) -> impl Iterator<Item = &'static Mutant> {
+    let with_trace = mutants::ALL
+        .iter()
+        .filter(|mutant| !matches!(mutant.killed_by, Killer::Witness(_)));
+    with_trace.filter(|mutant| guarantees::assignments(mutant).any(|it| it.guarantee == guarantee.name))
+}
+
+/// The steps of a mutant's counterexample that the correct protocol takes, too.
+fn counterexample(mutant: &'static Mutant) -> Option<Trace> {
+    let for_servers = path(for_servers(mutant_search::system(mutant)), Goal::Violation);
+    let trace = for_servers
+        .map(|steps| Trace::new(mutant.scope, None, steps))
+        .or_else(|| trace_source::of_mutant(mutant))?;
+    possible(&Trace {
+        mutant: None,
+        ..trace
+    })
+}
+
+/// Adds a trace for each branch that `scope` takes, and that no `selected` trace does.
+fn add_branches(guarantee: &Guarantee, scope: &str, selected: &mut Vec<Selected>) -> anyhow::Result<()> {
+    // Many branches only ignore a message.
+    let joint = if scope.contains(" with ") { "," } else { " with " };
+    let mut scope = scopes::by_name(&format!("{scope}{joint}skip_no_op_deliveries=false"))?;
+    scope.stop.states_max = STATES_MAX;
+    loop {
+        let covered = branches_of(selected.iter().map(|it| &it.trace))?;
+        let system = || {
+            let recorder = Recorder::leaked();
+            let mut system = System::new(scope, recorder);
+            system
+                .watchers
+                .push(Box::new(OtherBranch(recorder, covered.clone())));
+            system
+        };
+        let Some(steps) = shortest(system, Goal::Flagged) else {
+            return Ok(());
+        };
+        let trace = Trace::new(scope.name, None, steps);
+        let taken = branches_of([&trace])?;
+        let branch = taken
+            .difference(&covered)
+            .next()
+            .context("the trace takes no new branch")?
+            .name();
+        let words: String = branch
+            .chars()
+            .flat_map(|letter| letter.is_uppercase().then_some(' ').into_iter().chain([letter]))
+            .collect();
+        selected.push(Selected {
+            name: name(&[guarantee.name, "branch", &words]),
+            about: format!("The last step takes the branch {branch} of the core."),
+            trace,
+        });
+    }
+}
+
+fn shortest(system: impl Fn() -> System, goal: Goal) -> Option<Vec<Action>> {
+    path(for_servers(system()), goal).or_else(|| path(system(), goal))
+}
+
+fn path(system: System, goal: Goal) -> Option<Vec<Action>> {
+    match find::until_stopped(&goal.prepare(system), &goal, &mut |_| true) {
+        Answer::Found(steps) => Some(steps),
+        Answer::Unreachable(_) | Answer::NotExhausted(_) => None,
+    }
+}
+
+/// The part of `system` that whole servers can take.
+fn for_servers(mut system: System) -> System {
+    struct WithoutObstacles;
+
+    impl Watcher for WithoutObstacles {
+        fn admits(&self, _: &System, _: &mut State, arrival: Arrival<'_>) -> bool {
+            arrival.is_none_or(|(before, action)| obstacle_of_step(&[], before, action).is_none())
+        }
+    }
+
+    system.scope.stop.states_max = STATES_MAX;
+    system.watchers.push(Box::new(WithoutObstacles));
+    system
+}
+
+/// Flags the state after a step that takes any branch but these. The model computes each step of a replica once, so the
+/// recorder sees only the first occurrence. That is the one on the shortest path.
+struct OtherBranch(&'static Recorder, BTreeSet<Branch>);
+
+impl Watcher for OtherBranch {
+    /// The setup tries steps that it does not take.
+    fn begins(&self, _: &System, _: &mut State, _: Arrival<'_>) {
+        self.0.take();
+    }
+
+    fn admits(&self, _: &System, state: &mut State, _: Arrival<'_>) -> bool {
+        let OtherBranch(recorder, covered) = self;
+        if !recorder.take().is_subset(covered) {
+            state.flag();
+        }
+        true
+    }
+}
+
+/// The branches of the core that `traces` take.
+pub(super) fn branches_of<'a>(
+    traces: impl IntoIterator<Item = &'a Trace>,
+) -> anyhow::Result<BTreeSet<Branch>> {
+    let recorder = Recorder::leaked();
+    let mut branches = BTreeSet::new();
+    for trace in traces {
+        let sound = trace.system()?;
+        let system = sound.alike(sound.scope, recorder);
+        let mut state = system.empty();
+        for action in sound.prelude().iter().chain(&trace.steps) {
+            state = system
+                .perform(&state, action)
+                .context("a step is not possible")?
+                .state;
+        }
+        branches.extend(recorder.take());
+    }
+    Ok(branches)
+}
+
+/// The correct rules, which note each branch that a step takes.
+#[derive(Default)]
+struct Recorder(Mutex<BTreeSet<Branch>>);
+
+impl Recorder {
+    /// A system needs rules that live for ever.
+    fn leaked() -> &'static Recorder {
+        Box::leak(Box::default())
+    }
+
+    fn take(&self) -> BTreeSet<Branch> {
+        std::mem::take(&mut self.0.lock().expect("nothing panics while it is locked"))
+    }
+}
+
+impl Rules for Recorder {
+    fn coverage(&self) -> Option<&dyn Coverage> {
+        Some(self)
+    }
+}
+
+impl Coverage for Recorder {
+    fn reached(&self, branch: Branch) {
+        self.0
+            .lock()
+            .expect("nothing panics while it is locked")
+            .insert(branch);
+    }
+}

@@ -1,0 +1,181 @@
+//! Tests from long walks through the model. A walk needs no search, so no file keeps them.
+
+use super::{Case, Test, name};
+use crate::replay::interleaved::{Inserted, Schedule, WALKS, WORKLOADS, may_flush, walk, walk_in};
+use crate::replay::real::ServerStep::{
+    self, BrokenTransfer, Checkpoint, Log, Merge, PowerFailure, Read, Store,
+};
+use crate::replay::servers::ServerTrace;
+use anyhow::Context;
+use katakv_core::Log as _;
+use katakv_model_lib::{Action, MemNode, State};
+use katakv_model_trace::Trace;
+use katakv_simulation::replay::{OUTAGES, Outage, obstacle_of_step};
+
+const CHECKPOINTS: [ServerStep; 2] = [Checkpoint { worker: 0 }, Checkpoint { worker: 1 }];
+
+/// Server steps that leave a piece of work half done, or just done.
+const WORK: [(&str, &[&[ServerStep]]); 7] = [
+    ("during flush", &[&[Store]]),
+    ("as flush ends", &[&[Store, Store]]),
+    ("during table merge", &[&[Merge, Store, Store, Store]]),
+    ("during checkpoint", &[&CHECKPOINTS, &[Store]]),
+    (
+        "after rotation and purge",
+        &[&CHECKPOINTS, &[Store, Store, Store], &CHECKPOINTS, &[Log]],
+    ),
+    ("with warm read cache", &[&[Read]]),
+    ("after broken transfer", &[&[BrokenTransfer]]),
+];
+
+/// After the fault, the node answers reads, finishes its work, and must survive a power failure.
+const AFTERWARDS: [&[ServerStep]; 3] = [
+    &[Read, Store, Store, Store],
+    &CHECKPOINTS,
+    &[Log, PowerFailure { syncs_ago: 0 }, Read],
+];
+
+/// A step of the model that interrupts a node's work.
+struct Fault {
+    guarantee: &'static str,
+    name: &'static str,
+    /// Gets the step, and its node before and after it.
+    is: fn(&Action, &MemNode, &MemNode) -> bool,
+}
+
+const FAULTS: [Fault; 4] = [
+    Fault {
+        guarantee: "replication",
+        name: "follower crashes",
+        is: |action, before, _| {
+            matches!(action, Action::Crash { .. }) && before.leader() != Some(before.id())
+        },
+    },
+    Fault {
+        guarantee: "failover",
+        name: "leader crashes",
+        is: |action, before, _| matches!(action, Action::Crash { .. }) && before.serving(),
+    },
+    Fault {
+        guarantee: "failover",
+        name: "write is rolled back",
+        is: |_, before, after| before.store().in_quarantine().len() < after.store().in_quarantine().len(),
+    },
+    Fault {
+        guarantee: "read-your-writes",
+        name: "snapshot replaces the store",
+        is: |_, before, after| after.log().compacted().index > before.applied().index,
+    },
+];
+
+/// In so many walks each fault is looked for.
+const WALKS_SEARCHED: u64 = 1_000;
+
+/// A server's settings, with budgets for a long walk.
+const SERVER: &str =
+    "server with network=Unordered,epochs=9,pre_votes=12,heartbeats=12,crashes=2,stores=[Kept,Lost]";
+
+/// Each outage follows one walk of each of these.
+const BEFORE_OUTAGE: [(&str, &str); 2] = [
+    (
+        "concurrent writes",
+        "writes=6,reads=2,levels=[Leader,Quorum,All],batches=[1,2]",
+    ),
+    ("a session", "writes=0,client={writes=[Leader,Leader],reads=6}"),
+];
+
+pub fn tests(guarantee: &str) -> Vec<Test> {
+    let mut tests = Vec::new();
+    let mut add = |words: &[&str], case: anyhow::Result<Case>| {
+        let name = name(&[&[guarantee], words].concat());
+        tests.push(Test {
+            name,
+            case: case.unwrap_or_else(Case::Outdated),
+        });
+    };
+    for fault in FAULTS.iter().filter(|fault| fault.guarantee == guarantee) {
+        let hit = (0..WALKS_SEARCHED).find_map(|number| fault.hit_in(walk(number)));
+        for (during, work) in WORK {
+            let hit = hit.clone().context("no walk through the model has this fault");
+            let schedule = hit.and_then(|(trace, at)| interrupted(work, trace, at));
+            add(
+                &[&format!("{} {during}", fault.name)],
+                schedule.map(Case::ServerSteps),
+            );
+        }
+    }
+    for (number, (workload, _)) in (0..WALKS)
+        .zip(WORKLOADS.iter().cycle())
+        .filter(|_| guarantee == "replication")
+    {
+        add(
+            &[
+                &format!("{workload} survive background work"),
+                &format!("walk {number}"),
+            ],
+            Schedule::of(walk(number)).map(Case::ServerSteps),
+        );
+    }
+    for (number, outage) in (0..)
+        .zip(&OUTAGES)
+        .filter(|(_, outage)| outage.guarantee == guarantee)
+    {
+        for (before, bounds) in BEFORE_OUTAGE {
+            add(
+                &[&format!("{} after {before}", outage.name), "on servers"],
+                Ok(Case::Servers(before_outage(outage, bounds, number))),
+            );
+        }
+    }
+    tests
+}
+
+impl Fault {
+    /// The index of the step at which this fault hits a node with unflushed changes, and `trace` until that node has synced its log.
+    fn hit_in(&self, mut trace: Trace) -> Option<(Trace, usize)> {
+        let states = trace.replay(&trace.system().ok()?).ok()?;
+        let at = (0..trace.steps.len()).find(|at| {
+            let node = trace.steps[*at].node();
+            let [before, after] = [*at, at + 1].map(|taken| states[taken].replica(node));
+            let has_crashed = trace.steps[..*at]
+                .iter()
+                .any(|step| matches!(step, Action::Crash { .. }) && step.node() == node);
+            let has_changes = before.node().store().contents().data != before.flushed().contents().data;
+            has_changes && !has_crashed && (self.is)(&trace.steps[*at], before.node(), after.node())
+        })?;
+        let node = trace.steps[at].node();
+        let is_synced = |taken: &usize| states[*taken].replica(node).disk().unsynced().is_empty();
+        trace.steps.truncate((at + 1..states.len()).find(is_synced)?);
+        may_flush(node, &trace.steps[at..]).then_some((trace, at))
+    }
+}
+
+/// The node of the step with index `at` begins `work` just before that step. A copy of its disk must recover at that moment.
+fn interrupted(work: &[&[ServerStep]], trace: Trace, at: usize) -> anyhow::Result<Schedule> {
+    let node = trace.steps[at].node();
+    let inserted = |after, steps: &[&[ServerStep]]| {
+        steps
+            .concat()
+            .into_iter()
+            .map(move |step| Inserted { after, node, step })
+    };
+    let server_steps = inserted(at, work)
+        .chain(inserted(at, &[&[PowerFailure { syncs_ago: 0 }]]))
+        .chain(inserted(trace.steps.len(), &AFTERWARDS))
+        .collect();
+    Ok(Schedule {
+        server_steps,
+        ..Schedule::of(trace)?
+    })
+}
+
+fn before_outage(outage: &Outage, bounds: &str, number: u64) -> ServerTrace {
+    let has_no_obstacle = |steps: &[Action], before: &State| {
+        steps
+            .split_last()
+            .is_none_or(|(last, earlier)| obstacle_of_step(earlier, before, last).is_none())
+    };
+    let mut trace = ServerTrace::of(walk_in(&format!("{SERVER},{bounds}"), number, has_no_obstacle));
+    trace.servers.outage = Some(outage.name.to_owned());
+    trace
+}

@@ -1,0 +1,172 @@
+//! A trace for whole servers: its file, and how it is shrunk. `katakv_simulation::replay` runs it.
+
+use super::shrink::possible;
+use katakv_model_lib::process::terminal::ParallelProgress;
+use katakv_model_search::shrink::fewer_steps;
+use katakv_model_trace::Trace;
+use katakv_simulation::replay::{Setup, Verdict, replay};
+use serde::{Deserialize, Serialize};
+
+const REPLAYS_MAX: usize = 60;
+
+/// As JSON, this is a trace with one more key. So every command that reads traces opens it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ServerTrace {
+    #[serde(flatten)]
+    pub trace: Trace,
+    pub servers: Setup,
+}
+
+impl ServerTrace {
+    /// The trace's checksum decides the setup, which has no outage.
+    pub fn of(trace: Trace) -> ServerTrace {
+        let seed = super::traces::checksum(&trace);
+        let servers = Setup {
+            seed,
+            through_redis: seed.is_multiple_of(2),
+            outage: None,
+        };
+        ServerTrace { trace, servers }
+    }
+
+    pub fn replay(&self) -> anyhow::Result<Verdict> {
+        replay(&self.trace.system()?, &self.trace.steps, &self.servers)
+    }
+
+    /// Leaves out steps for as long as the servers still diverge.
+    pub fn shrunk(&self) -> ServerTrace {
+        let progress = ParallelProgress::new(REPLAYS_MAX, "replays to shrink the trace");
+        let mut budget = 1..=REPLAYS_MAX;
+        let mut shortest = self.clone();
+        let mut diverges = |steps| {
+            progress.show(budget.next()?);
+            let trace = possible(&Trace {
+                steps,
+                ..self.trace.clone()
+            })?;
+            let mut attempt = ServerTrace {
+                trace,
+                ..self.clone()
+            };
+            let Ok(Verdict::Diverged(divergence)) = attempt.replay() else {
+                return None;
+            };
+            attempt.trace.steps.truncate(divergence.step);
+            shortest = attempt;
+            Some(shortest.trace.steps.clone())
+        };
+        // Many bugs show in the ending alone.
+        if let Some(steps) = diverges(Vec::new()).or_else(|| diverges(self.trace.steps.clone())) {
+            fewer_steps(steps, diverges);
+        }
+        progress.clear();
+        shortest
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_simulation::replay::Obstacle;
+    use std::path::Path;
+
+    /// Only the model runs the mutant, so the correct servers must differ from it.
+    fn counterexample(mutant: &str) -> ServerTrace {
+        let file = format!(
+            "{}/../specs/traces/mutants/{mutant}.trace",
+            env!("CARGO_MANIFEST_DIR")
+        );
+        ServerTrace::of(Trace::read(Path::new(&file)).unwrap().remove(0))
+    }
+
+    #[test]
+    fn messages_replies_state_reads_and_requests_are_compared() {
+        for (mutant, expected) in [
+            ("append-acknowledged-before-sync", "sends other messages"),
+            ("acknowledge-before-sync", "sends other replies"),
+            ("count-older-epochs", "has another state"),
+            ("no-owner-check", "has another reply to `get k, seen e1:2`"),
+            ("fallback-drops-token", "does not send the model's request"),
+        ] {
+            let verdict = counterexample(mutant).replay().unwrap();
+            assert!(
+                matches!(&verdict, Verdict::Diverged(it) if it.to_string().contains(expected)),
+                "{mutant}: {verdict:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn shrinking_keeps_only_the_steps_that_a_divergence_needs() {
+        let text = "scope: restart\nmutant: acknowledge-before-sync\nn1 hears no leader\n\
+                    a client writes at n0, to be acknowledged at level leader";
+        let trace = ServerTrace::of(Trace::from_text(text).unwrap());
+        let shrunk = trace.shrunk();
+        assert_eq!(shrunk.trace.steps, trace.trace.steps[1..]);
+        assert_eq!(shrunk.servers, trace.servers);
+        assert!(matches!(shrunk.replay().unwrap(), Verdict::Diverged(it) if it.step == 1));
+    }
+
+    #[test]
+    fn a_trace_of_an_earlier_release_is_not_followed() {
+        let text = include_str!("../../../specs/traces/saved/a-new-leader-knows-less.trace");
+        let verdict = ServerTrace::of(Trace::from_text(text).unwrap()).replay().unwrap();
+        assert!(
+            matches!(verdict, Verdict::NotFollowed(Obstacle::EarlierRelease)),
+            "{verdict:?}"
+        );
+    }
+
+    #[test]
+    fn a_trace_with_an_obstacle_does_not_pass() {
+        const WRITE: &str = "a client writes at n0, to be acknowledged at level quorum";
+        const SYNC: &str = "n0 syncs its oldest unsynced record";
+        const CAMPAIGN: &str = "n1 hears no leader";
+        const KEEP: &str = "n0 crashes, with nothing unsynced, and restarts";
+        const LOSE: &str = "n0 crashes, with nothing unsynced and nothing of its store, and restarts";
+        let cases: [(&[&str], _); 8] = [
+            (
+                &[
+                    WRITE,
+                    WRITE,
+                    SYNC,
+                    "n0 crashes, keeping 1 of 1 unsynced records, and restarts",
+                ],
+                None,
+            ),
+            (&[LOSE, KEEP, LOSE], None),
+            (&[WRITE, WRITE, WRITE, SYNC], Some(Obstacle::GroupCommit)),
+            (
+                &[
+                    WRITE,
+                    WRITE,
+                    "n0 crashes, keeping 2 of 2 unsynced records, and restarts",
+                ],
+                Some(Obstacle::GroupCommit),
+            ),
+            (&[CAMPAIGN, CAMPAIGN], Some(Obstacle::StretchedTimer)),
+            (&[KEEP, LOSE], Some(Obstacle::FlushedStore)),
+            (&[KEEP, KEEP], None),
+            (
+                &["n0's store is synced, and its log compacted"],
+                Some(Obstacle::OwnDecision),
+            ),
+        ];
+        for (steps, expected) in cases {
+            let text = format!(
+                "scope: restart with writes=3,epochs=3,crashes=3,compactions=1\n{}",
+                steps.join("\n")
+            );
+            match (
+                ServerTrace::of(Trace::from_text(&text).unwrap())
+                    .replay()
+                    .unwrap(),
+                expected,
+            ) {
+                (Verdict::Passed, None) => {}
+                (Verdict::NotFollowed(found), Some(expected)) if found == expected => {}
+                (verdict, _) => panic!("{text}\n{verdict:?}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! The commands for generated tests and for whole servers. The tests themselves are the program `traces`.
+
+use super::cli::run;
+use serde_json::{Value, json};
+use std::fs;
+
+fn replay(args: &[&str], expected: i32) -> Value {
+    let (code, out, err) = run(&[&["replay", "--json"], args].concat());
+    assert_eq!(code, expected, "{out}{err}");
+    serde_json::from_str(&out).expect("it is JSON")
+}
+
+#[test]
+fn generated_tests_are_chosen_by_guarantee_and_name() {
+    let found = replay(&["--generated", "only the fresher follower"], 0);
+    assert_eq!([&found["traces"], &found["on_servers"]], [2, 1], "{found}");
+    assert!(found["transitions"].as_u64() > Some(0), "{found}");
+
+    let found = replay(
+        &[
+            "--guarantee",
+            "replication",
+            "--generated",
+            "snapshot-before-sync",
+        ],
+        0,
+    );
+    assert_eq!([&found["traces"], &found["on_servers"]], [1, 0], "{found}");
+    assert_eq!(
+        Vec::from_iter(found["not_followed"].as_object().unwrap().values()),
+        [1]
+    );
+
+    let (code, _, err) = run(&[
+        "replay",
+        "--guarantee",
+        "replication",
+        "--generated",
+        "failover::",
+    ]);
+    assert!(code == 1 && err.contains("no generated test has"), "{err}");
+}
+
+#[test]
+fn a_trace_that_servers_cannot_follow_is_counted_and_does_not_pass() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("two.trace");
+    let text = "scope: tiny\n1. n0 hears no leader\n\nscope: compaction\n1. n0's store is synced, and its log compacted\n";
+    fs::write(&file, text).unwrap();
+    let args = ["--servers", "--traces", file.to_str().unwrap(), "--trace=1"];
+    let found = replay(&args[..3], 0);
+    assert_eq!([&found["traces"], &found["steps"]], [1, 1], "{found}");
+    assert_eq!(
+        Vec::from_iter(found["not_followed"].as_object().unwrap().values()),
+        [1]
+    );
+    assert_eq!(replay(&args, 1)["traces"], 0);
+}
+
+#[test]
+fn a_saved_trace_runs_on_whole_servers_with_its_setup() {
+    let dir = tempfile::tempdir().unwrap();
+    let save = |name: &str, outage: Option<&str>| {
+        let mut trace = json!(katakv_model::Trace::new("server", None, Vec::new()));
+        trace["servers"] = json!({"seed": 1, "through_redis": true, "outage": outage});
+        fs::write(dir.path().join(name), trace.to_string()).unwrap();
+    };
+    let folder = dir.path().to_str().unwrap();
+    save("a.json", None);
+    assert_eq!(replay(&["--traces", folder], 0)["engine"], "servers");
+
+    fs::write(
+        dir.path().join("b.trace"),
+        "scope: server\n1. n1 hears no leader\n",
+    )
+    .unwrap();
+    let found = replay(&["--traces", folder], 0);
+    assert_eq!(
+        [&found["engine"], &found["servers"]["engine"]],
+        ["lockstep", "servers"]
+    );
+
+    save("a.json", Some("a flood"));
+    let (code, _, err) = run(&["replay", "--traces", folder]);
+    assert!(code == 1 && err.contains("the leader is killed"), "{err}");
+}
+
+#[test]
+#[ignore = "it searches for a minute; the part `golden` of CI runs it"]
+fn the_stored_traces_are_those_that_generate_selects() {
+    let dir = tempfile::tempdir().unwrap();
+    for name in katakv_model_lib::scopes::GUARANTEES.iter().map(|it| it.name) {
+        let file = dir.path().join(name);
+        let (code, out, err) = run(&["generate", "--guarantee", name, "-o", file.to_str().unwrap()]);
+        assert_eq!(code, 0, "{out}{err}");
+        let stored = format!("{}/generated/{name}.trace", env!("CARGO_MANIFEST_DIR"));
+        let is_current = fs::read(file).unwrap() == fs::read(&stored).unwrap();
+        assert!(
+            is_current,
+            "run `cargo run -- generate --guarantee {name} -o {stored}`"
+        );
+    }
+}
+
+#[test]
+fn whole_servers_refuse_what_they_would_ignore() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("divergence.json");
+    let saved = json!({"scope": "tiny", "mutant": null, "steps": [], "partition": 1, "segment_bytes": 214, "server_steps": []});
+    fs::write(&file, saved.to_string()).unwrap();
+    let path = file.to_str().unwrap();
+    for (args, expected) in [
+        (["--traces", path], "only Lockstep"),
+        (["--data", path], "simulated disks"),
+    ] {
+        let (code, _, err) = run(&[&["replay", "--servers"], &args[..]].concat());
+        assert!(code == 1 && err.contains(expected), "{args:?}: {err}");
+    }
+}
