@@ -12,7 +12,7 @@ use anyhow::{Context, bail, ensure};
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
 use katakv_model_lib::scopes::Guarantee;
 use katakv_model_proof::threads::side_by_side;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -34,12 +34,7 @@ pub fn generate(guarantee: &Guarantee, output: &Path) -> anyhow::Result<Part> {
         guarantee.name,
         output.display()
     );
-    Ok(Part {
-        summary: text.clone(),
-        text,
-        holds: true,
-        json: Value::Null,
-    })
+    Ok(Part::done(text))
 }
 
 /// The tests of `guarantee`, or of all three, that have `filter` in their names.

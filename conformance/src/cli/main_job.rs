@@ -149,10 +149,10 @@ impl Runner {
     /// The parts that only compute. They open no file and start no program, so they can run beside
     /// [`Runner::processes`]: a child process would share their file locks until it has started.
     ///
-    /// `samples` are the generated tests of the guarantees, which have run before for that reason.
-    fn searches(&mut self, samples: [anyhow::Result<Part>; 3]) {
+    /// `replays` are the results of the guarantees' generated tests, which have run before for that reason.
+    fn searches(&mut self, replays: [anyhow::Result<Part>; 3]) {
         let is_long = self.flags.all;
-        for (guarantee, replayed) in GUARANTEES.iter().zip(samples) {
+        for (guarantee, replayed) in GUARANTEES.iter().zip(replays) {
             let task = Task {
                 left_out: Some(guarantee::LEFT_OUT.to_owned()),
                 ..Task::whole(guarantee.name, guarantee.says)
@@ -212,17 +212,17 @@ impl Runner {
     }
 
     /// Runs the searches, and returns the processes that have run meanwhile.
-    fn searches_beside_processes(&mut self, samples: [anyhow::Result<Part>; 3], data_dir: &Path) -> Runner {
+    fn searches_beside_processes(&mut self, replays: [anyhow::Result<Part>; 3], data_dir: &Path) -> Runner {
         let mut processes = Runner::new(self.flags);
         // Tables and steps are printed line by line, and must not mix.
         if self.flags.verbose {
-            self.searches(samples);
+            self.searches(replays);
             processes.processes(data_dir);
             return processes;
         }
         thread::scope(|threads| {
             let waiting = threads.spawn(|| processes.processes(data_dir));
-            self.searches(samples);
+            self.searches(replays);
             if !waiting.is_finished() {
                 note("Waiting for the real processes.\n");
             }
@@ -371,10 +371,10 @@ pub fn run(
 
     let mut job = Runner::new(flags);
     job.print(verdict::INTRODUCTION);
-    let samples = GUARANTEES
+    let replays = GUARANTEES
         .each_ref()
         .map(|it| generated::replay(&crate::generated::of(it), memory.path()));
-    let processes = job.searches_beside_processes(samples, disk.path());
+    let processes = job.searches_beside_processes(replays, disk.path());
     job.mix(memory.path());
     if has_proof {
         job.prove();

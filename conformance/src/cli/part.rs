@@ -25,6 +25,16 @@ pub struct Part {
 }
 
 impl Part {
+    /// The result of a command that checks nothing, and only says what it has done.
+    pub(super) fn done(text: String) -> Part {
+        Part {
+            summary: text.clone(),
+            text,
+            holds: true,
+            json: Value::Null,
+        }
+    }
+
     /// Prints the text or the JSON, and returns whether the check holds.
     pub fn print(mut self, json: bool) -> bool {
         if json {

@@ -19,7 +19,7 @@ use katakv_model_lib::{Scope, scopes};
 use katakv_model_search::watchdog;
 use katakv_model_show::report::{Edges, Report};
 use katakv_model_trace::{Claimed, Question, Trace};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -43,12 +43,7 @@ pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
         scope.name,
         output.display()
     );
-    Ok(Part {
-        summary: text.clone(),
-        text,
-        holds: true,
-        json: Value::Null,
-    })
+    Ok(Part::done(text))
 }
 
 /// Replays traces on real nodes below `data_dir`. The report gets the edges that were taken.
@@ -169,7 +164,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     Ok(part)
 }
 
-/// Those of `traces` that were saved with a setup for whole servers. With `--servers`, the others get one.
+/// Returns the `traces` that were saved with a setup for whole servers. With `--servers`, the others get one.
 fn server_traces(selection: &TraceSelection, traces: &[Trace]) -> anyhow::Result<Vec<ServerTrace>> {
     let file = selection.traces.as_deref();
     let mut saved: Vec<ServerTrace> = file.map_or(Ok(Vec::new()), |file| load_with_key(file, "servers"))?;

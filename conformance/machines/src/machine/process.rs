@@ -64,7 +64,7 @@ impl<T: Send + 'static> Process<T> {
         self.main.as_ref().expect(RUNS).is_finished()
     }
 
-    /// It was stopped for so long, and does not know.
+    /// Advances the process's clock by `time`, as after a pause that the process has not noticed.
     pub fn skip(&self, time: Duration) {
         self.block_on(async { tokio::time::advance(time).await });
     }

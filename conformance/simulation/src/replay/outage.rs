@@ -47,7 +47,7 @@ enum Conditions {
     /// All sessions write at the moment of the fault.
     Crowd,
     Idle,
-    /// The same fault has come and gone once before.
+    /// The outage's fault occurs, ends, and occurs again.
     Repeated,
     SlowLinks,
     StalledLinks,

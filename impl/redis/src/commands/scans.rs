@@ -238,7 +238,7 @@ fn remove_all<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerF
 }
 
 async fn remove_pages(connection: &mut Connection) -> Result<Answer, Failure> {
-    /// It does not look at the keys first, so it has no conditions.
+    /// The removal does not read the keys first, so its transaction has no conditions.
     const REMOVE: &Command = &Command {
         keys: Keys::ALL,
         ..FLUSH

@@ -56,7 +56,7 @@ pub struct Cluster {
     pub(super) detours: Arc<Detours>,
     /// How long session reads take at each node, and whose turn it is.
     pub(super) spread: Arc<parking_lot::Mutex<Spread>>,
-    /// The same for the pages of scans, which take too long to be compared with reads of one key.
+    /// How long the pages of scans take at each node. Pages take too long to be compared with reads of one key.
     pub(super) scan_spread: Arc<parking_lot::Mutex<Spread>>,
 }
 
