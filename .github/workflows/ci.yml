@@ -15,13 +15,19 @@ jobs:
   check:
     runs-on: ubuntu-latest
     # The checks install Debian's packages, and read the sources of its Redis 7.0.
-    container: rust:1-bookworm
-    timeout-minutes: 120
+    container:
+      image: rust:1-bookworm
+      # The examples of --help need namespaces, and the power failures need loop devices.
+      options: --privileged --volume /dev:/dev --sysctl net.ipv6.conf.all.disable_ipv6=0
+    # For `--all`. Any other run has a limit of its own.
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@v7
         with:
           # The releases are built from the history.
           fetch-depth: 0
+      # The checks fetch Kubernetes, Go and some linters with it.
+      - uses: mamba-org/setup-micromamba@v2
       - run: rustup target add wasm32-unknown-unknown
       - name: The parts that the change calls for, or all of them
         env:

@@ -2,12 +2,11 @@
 
 import math
 import os
-import re
 import signal
 import subprocess
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import groupby
@@ -15,9 +14,8 @@ from pathlib import Path
 from typing import TextIO
 
 from katakv_checks.ci.parts import BUILD_SECONDS, Part
+from katakv_checks.ci.skips import LEFT_OUT, not_excluded
 
-#: How a check says that it has left something out.
-LEFT_OUT = re.compile(r"^NOT (?:CHECKED|RUN|INSTALLED):.*", re.MULTILINE)
 #: So much of the end of its output is shown if a part passes.
 TAIL_LINES = 25
 #: An optional part starts only if this many times its estimate is left. So a part that reaches the limit has failed.
@@ -67,6 +65,19 @@ class Run:
                 with suppress(ProcessLookupError):
                     os.killpg(group, signal.SIGTERM)
         return all(result.verdict == "passed" or result.lacks_time for result in self.results.values())
+
+    def fail_skips(self, excluded: Collection[str]) -> bool:
+        """Fails each part that has skipped a check which is not `excluded`, and returns whether there is one.
+
+        Call it after the run, so that a skip stops no other part.
+        """
+        has_failed = False
+        for part, result in self.results.items():
+            if result.verdict == "passed" and (names := not_excluded(result.left_out, part, excluded)):
+                result.verdict = "FAILED"
+                result.why = f"a check could not run: see below, or add `--except {','.join(names)}`"
+                has_failed = True
+        return has_failed
 
     def side_by_side(self, parts: Sequence[Part]) -> None:
         """A part that is `alone` waits for all parts before it, and those after it wait for that part."""
@@ -167,7 +178,7 @@ class Run:
         """A row for each of the `known` parts, and then all that they have left out."""
         lines = [f"{'part':<10} {'seconds':>7}  {'result':<8} why"]
         for part in known:
-            result = self.results.get(part.name, Result(why="nothing calls for it"))
+            result = self.results.get(part.name, Result(why=reasons.get(part.name, "nothing calls for it")))
             seconds = "" if result.verdict in ("not run", "stopped") else f"{result.seconds:.0f}"
             lines.append(f"{part.name:<10} {seconds:>7}  {result.verdict:<8} {result.why or reasons[part.name]}")
         lines.append(f"{'in all':<10} {time.monotonic() - self.began:>7.0f}")

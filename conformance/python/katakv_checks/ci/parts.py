@@ -34,6 +34,9 @@ PYTHON = r"conformance/python/(katakv_checks/\w+\.|req|run)"
 #: What these change may break anything.
 EVERYTHING = r"\.ci/|\.cargo/config|Cargo\.(toml|lock)$|rust-toolchain|conformance/python/katakv_checks/ci/"
 
+#: The main job passes without z3.
+REPORT_MISSING_Z3 = "z3 --version || echo 'NOT CHECKED: the proof. It needs z3'"
+
 PARTS = (
     Part("install", "programs and packages that are missing", "fetching", (".ci/install",)),
     Part("build", "the tests and their programs", "waiting", ("cargo test --workspace --locked --no-run",)),
@@ -84,7 +87,7 @@ PARTS = (
         "main",
         "the main job, with a page of the run in target/report",
         "alone",
-        ('"$programs/katakv-conformance" report target/report',),
+        ('"$programs/katakv-conformance" report target/report', REPORT_MISSING_Z3),
         needs=("install", "build"),
         is_always_run=True,
     ),
@@ -255,7 +258,7 @@ PARTS = (
         "long",
         "the main job in its long form",
         "alone",
-        ('"$programs/katakv-conformance" report target/report --long',),
+        ('"$programs/katakv-conformance" report target/report --long', REPORT_MISSING_Z3),
         needs=("install", "release"),
         paths=rf"{STORE}|impl/redis/|model/(proof|lib|mutants|search)/src/"
         r"|conformance/(validate/|machines/|simulation/)?src/",
