@@ -8,9 +8,9 @@ use crate::explain::Explainer;
 use crate::mix::dice::Dice;
 use crate::own::Shown;
 use katakv_core::{Log, NodeId, Role};
-use katakv_model_lib::MemNode;
 use katakv_model_lib::scopes;
 use katakv_model_lib::world::digest::digest;
+use katakv_model_lib::{Action, MemNode};
 use std::collections::HashMap;
 use std::mem::discriminant;
 
