@@ -14,7 +14,7 @@
 //! | `cli` | the commands, and the main job that runs every check |
 #![allow(
     missing_docs,
-    reason = "a test suite: nobody depends on this crate, and most names say it all"
+    reason = "this crate is mainly used as a program. Its public paths are stable all the same"
 )]
 
 pub mod cli;

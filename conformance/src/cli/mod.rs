@@ -2,7 +2,7 @@
 //!
 //! | file | what it holds |
 //! |---|---|
-//! | `args.rs` | commands, flags and their help |
+//! | `args` | commands, flags and their help |
 //! | `part.rs` | what every check returns: text, a summary, JSON, and whether it holds |
 //! | `main_job.rs` | all checks, the verdict, and the report page |
 //! | `guarantee.rs` | one of the three guarantees: checked in the model, with its generated tests |
