@@ -7,11 +7,11 @@ use super::{generated, server_steps, servers};
 use crate::data_dir::free_bytes;
 use crate::machine::{self, ensure_no_trouble};
 use crate::replay::harness::{self, Coverage, Divergence, Harness};
-use crate::replay::interleaved::Schedule;
 use crate::replay::real::Process;
+use crate::replay::saved::{self, Saved};
 use crate::replay::servers::ServerTrace;
 use crate::replay::shrink::shrink_on;
-use crate::replay::traces::{Suite, load_with_claims, load_with_key, save};
+use crate::replay::traces::{Suite, save};
 use anyhow::{Context, ensure};
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
 use katakv_model_lib::scopes::{Guarantee, Selection};
@@ -62,14 +62,16 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
             process.version
         ));
     }
-    let from_file = selection
+    let (from_file, saved) = selection
         .traces
         .as_deref()
         .map(|file| {
             let stop = watchdog::within_free_memory(Scope::BASE.stop);
-            watchdog::within(stop, &file.display().to_string(), 1, || load_with_claims(file))
+            watchdog::within(stop, &file.display().to_string(), 1, || saved::read(file))
         })
-        .transpose()?;
+        .transpose()?
+        .unzip();
+    let mut saved = saved.unwrap_or_default();
     let numbered = from_file.iter().flatten().enumerate();
     let chosen = numbered.filter(|(number, _)| selection.trace.is_none_or(|only| only == *number));
     let claims = Vec::from_iter(chosen.filter_map(claim));
@@ -108,7 +110,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     if let Some(shard) = selection.shard {
         traces = shard.of(traces)?;
     }
-    let on_servers = server_traces(&selection, &traces)?;
+    let on_servers = server_traces(&selection, &traces, &mut saved)?;
     if on_servers.len() == traces.len() {
         return servers::replay(&on_servers, Path::new(DIVERGENCE_FILE));
     }
@@ -142,7 +144,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     if traces.iter().any(|trace| trace.mutant.is_some()) {
         text += "Sound nodes take the same steps: the mistake is in nothing that a replay asks them.\n";
     }
-    let schedules = server_steps::schedules(&selection, &traces)?;
+    let schedules = server_steps::schedules(&selection, &traces, saved.schedules)?;
     if !schedules.is_empty() {
         server_steps::replay(
             &schedules,
@@ -165,21 +167,23 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
 }
 
 /// Returns the `traces` that were saved with a setup for whole servers. With `--servers`, the others get one.
-fn server_traces(selection: &TraceSelection, traces: &[Trace]) -> anyhow::Result<Vec<ServerTrace>> {
-    let file = selection.traces.as_deref();
-    let mut saved: Vec<ServerTrace> = file.map_or(Ok(Vec::new()), |file| load_with_key(file, "servers"))?;
+fn server_traces(
+    selection: &TraceSelection,
+    traces: &[Trace],
+    saved: &mut Saved,
+) -> anyhow::Result<Vec<ServerTrace>> {
     ensure!(
-        saved.is_empty() || selection.binary.is_none(),
+        saved.on_servers.is_empty() || selection.binary.is_none(),
         "a trace for whole servers cannot be replayed with --binary"
     );
-    if let Some(file) = file.filter(|_| selection.servers) {
+    if selection.servers {
         ensure!(
-            Schedule::read(file)?.iter().all(|it| !traces.contains(&it.trace)),
+            saved.schedules.iter().all(|it| !traces.contains(&it.trace)),
             "only Lockstep takes a trace with server steps: leave out --servers"
         );
     }
-    let with_setup = |trace: &Trace| match saved.iter().position(|it| it.trace == *trace) {
-        Some(position) => Some(saved.remove(position)),
+    let with_setup = |trace: &Trace| match saved.on_servers.iter().position(|it| it.trace == *trace) {
+        Some(position) => Some(saved.on_servers.remove(position)),
         None => selection.servers.then(|| ServerTrace::of(trace.clone())),
     };
     Ok(traces.iter().filter_map(with_setup).collect())

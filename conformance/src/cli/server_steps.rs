@@ -20,12 +20,12 @@ use std::time::Instant;
 /// For so many traces of the plain replay, one gets server steps, and one long walk is added.
 const ONE_OF: usize = 500;
 
-/// Chooses what to replay with server steps, given the `traces` of the plain replay.
-pub fn schedules(selection: &TraceSelection, traces: &[Trace]) -> anyhow::Result<Vec<Schedule>> {
-    let mut saved = selection
-        .traces
-        .as_deref()
-        .map_or(Ok(Vec::new()), Schedule::read)?;
+/// Chooses what to replay with server steps, given the `traces` of the plain replay and the schedules of their file.
+pub fn schedules(
+    selection: &TraceSelection,
+    traces: &[Trace],
+    mut saved: Vec<Schedule>,
+) -> anyhow::Result<Vec<Schedule>> {
     saved.retain(|schedule| traces.contains(&schedule.trace));
     if selection.binary.is_some() {
         anyhow::ensure!(
@@ -212,7 +212,8 @@ mod tests {
             traces: Some(file.clone()),
             ..TraceSelection::default()
         };
-        let again = schedules(&selection, &Trace::read(&file).unwrap()).unwrap();
+        let (_, saved) = crate::replay::saved::read(&file).unwrap();
+        let again = schedules(&selection, &Trace::read(&file).unwrap(), saved.schedules).unwrap();
         assert_eq!((again.len(), again[0].segment_bytes), (2, 1));
     }
 }

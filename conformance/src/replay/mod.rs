@@ -9,6 +9,7 @@
 //! | `harness` | replays traces, and compares the whole state after each step |
 //! | `interleaved` | replays traces with the server's own steps between the model's |
 //! | `servers` | replays traces on whole servers, in the simulation |
+//! | `saved` | reads the traces that those two have saved |
 //! | `shrink` | finds the shortest trace that still diverges |
 //! | `divergence_page` | draws it, with the states of model and node side by side |
 
@@ -18,6 +19,7 @@ pub mod harness;
 pub(crate) mod interleaved;
 mod model_run;
 pub mod real;
+pub(crate) mod saved;
 pub(crate) mod servers;
 pub mod shrink;
 pub mod traces;

@@ -7,13 +7,11 @@ use katakv_model_lib::{Scope, ScopeSet, System, scopes};
 use katakv_model_search::check;
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_search::graph::Graph;
-use katakv_model_trace::file::{ReadError, files};
+use katakv_model_trace::file::{ReadError, Visitor, read_visiting};
 use katakv_model_trace::{Claimed, Trace};
-use serde::de::DeserializeOwned;
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{BufReader, BufWriter, Write};
+use std::io::{BufWriter, Write};
 use std::path::Path;
 
 #[doc(inline)]
@@ -117,15 +115,15 @@ pub fn save(traces: &[Trace], file: &Path) -> anyhow::Result<()> {
 
 /// Reads the traces of a file or a folder, as text or as JSON.
 pub fn load(file: &Path) -> anyhow::Result<Vec<Trace>> {
-    Ok(load_with_claims(file)?
+    Ok(load_with_claims(file, &mut |_| Ok(()))?
         .into_iter()
         .map(|claimed| claimed.trace)
         .collect())
 }
 
 /// The same, each with what it is meant to show.
-pub(crate) fn load_with_claims(file: &Path) -> anyhow::Result<Vec<Claimed>> {
-    let traces = Claimed::read(file).map_err(|error| match error {
+pub(crate) fn load_with_claims(file: &Path, visit: &mut Visitor<'_>) -> anyhow::Result<Vec<Claimed>> {
+    let traces = read_visiting(file, visit).map_err(|error| match error {
         ReadError::Io(..) => {
             anyhow!("{error}; `katakv-conformance generate` and `katakv-model find` write traces")
         }
@@ -136,28 +134,6 @@ pub(crate) fn load_with_claims(file: &Path) -> anyhow::Result<Vec<Claimed>> {
         "{} has no traces: nothing would be checked",
         file.display()
     );
-    Ok(traces)
-}
-
-/// Reads the JSON traces of a file or folder that have one more `key`. A file that begins with a plain trace has none.
-pub(crate) fn load_with_key<T: DeserializeOwned>(path: &Path, key: &str) -> anyhow::Result<Vec<T>> {
-    let files = if path.is_dir() {
-        files(path)?
-    } else {
-        vec![path.to_owned()]
-    };
-    let mut traces = Vec::new();
-    for path in files.iter().filter(|path| path.is_file()) {
-        let values =
-            serde_json::Deserializer::from_reader(BufReader::new(fs::File::open(path)?)).into_iter::<Value>();
-        for json in values
-            .map_while(Result::ok)
-            .filter(|json| json.get(key).is_some())
-        {
-            let trace = serde_json::from_value(json);
-            traces.push(trace.with_context(|| format!("{} has invalid `{key}`", path.display()))?);
-        }
-    }
     Ok(traces)
 }
 
@@ -178,14 +154,6 @@ pub fn sample<T>(all: Vec<T>, count: usize) -> impl Iterator<Item = (usize, T)> 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_key_is_found_behind_a_trace_without_it() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        fs::write(&file, "{}\n{\"servers\": 1}\n{}\n").unwrap();
-        let found: Vec<Value> = load_with_key(file.path(), "servers").unwrap();
-        assert_eq!(found, [serde_json::json!({"servers": 1})]);
-    }
 
     #[test]
     fn a_sample_has_as_many_as_were_asked_for() {

@@ -42,23 +42,35 @@ impl Trace {
 impl Claimed {
     /// As [`Trace::read`], each with its claim.
     pub fn read(path: &Path) -> Result<Vec<Claimed>, ReadError> {
-        let cannot_read = |error| ReadError::Io(path.to_owned(), error);
-        if path.is_dir() {
-            let files = files(path).map_err(cannot_read)?;
-            let traces: Result<Vec<_>, _> = files.iter().map(|file| Claimed::read(file)).collect();
-            return Ok(traces?.concat());
-        }
-        let text = text_file::read(path, bytes_max).map_err(cannot_read)?;
-        Claimed::parse(&text).map_err(|unreadable| ReadError::Line(path.to_owned(), unreadable))
+        read_visiting(path, &mut |_| Ok(()))
     }
 
     /// The traces in the text of a file.
     pub fn parse(text: &str) -> Result<Vec<Claimed>, Unreadable> {
-        match text_file::is_json(text) {
-            true => parse_json(text).map(crate::json::under_their_rules),
-            false if text.trim().is_empty() => Ok(Vec::new()),
-            false => text::parse(text),
-        }
+        parse(text, &mut |_| Ok(()))
+    }
+}
+
+/// Reads further keys from the JSON of a trace. An error makes the trace unreadable.
+pub type Visitor<'a> = dyn FnMut(&Value) -> Result<(), String> + 'a;
+
+/// As [`Claimed::read`], and calls `visit` for each trace that is stored as JSON.
+pub fn read_visiting(path: &Path, visit: &mut Visitor<'_>) -> Result<Vec<Claimed>, ReadError> {
+    let cannot_read = |error| ReadError::Io(path.to_owned(), error);
+    if path.is_dir() {
+        let files = files(path).map_err(cannot_read)?;
+        let traces: Result<Vec<_>, _> = files.iter().map(|file| read_visiting(file, visit)).collect();
+        return Ok(traces?.concat());
+    }
+    let text = text_file::read(path, bytes_max).map_err(cannot_read)?;
+    parse(&text, visit).map_err(|unreadable| ReadError::Line(path.to_owned(), unreadable))
+}
+
+fn parse(text: &str, visit: &mut Visitor<'_>) -> Result<Vec<Claimed>, Unreadable> {
+    match text_file::is_json(text) {
+        true => parse_json(text, visit).map(crate::json::under_their_rules),
+        false if text.trim().is_empty() => Ok(Vec::new()),
+        false => text::parse(text),
     }
 }
 
@@ -91,7 +103,7 @@ fn traces_in(json: &Value) -> Vec<&Value> {
 }
 
 /// Any number of values, one after the other.
-fn parse_json(text: &str) -> Result<Vec<Claimed>, Unreadable> {
+fn parse_json(text: &str, visit: &mut Visitor<'_>) -> Result<Vec<Claimed>, Unreadable> {
     let (mut stream, mut traces) = (serde_json::Deserializer::from_str(text).into_iter(), Vec::new());
     loop {
         let after = text[stream.byte_offset()..].trim_start();
@@ -117,6 +129,7 @@ fn parse_json(text: &str) -> Result<Vec<Claimed>, Unreadable> {
                 return Err(wrong(line(), &format_args!("write \"mutant\" for {key:?}")));
             }
             traces.push(Claimed::from_json(json).map_err(|error| wrong(line(), &error))?);
+            visit(json).map_err(|why| wrong(line(), &why))?;
         }
     }
 }

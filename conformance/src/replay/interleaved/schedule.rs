@@ -1,7 +1,7 @@
 //! A trace with server steps between its own steps, and how a seed chooses them.
 
 use crate::replay::real::{ServerStep, is_at_client};
-use crate::replay::traces::{checksum, load_with_key};
+use crate::replay::traces::checksum;
 use katakv_codec as codec;
 use katakv_core::{Log, NodeId, PARTITIONS};
 use katakv_model_lib::{Action, MemNode, State, StoreAfterCrash};
@@ -11,7 +11,6 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::path::Path;
 
 /// As JSON, a schedule is a trace with three more keys. So every command that reads traces opens it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -73,11 +72,6 @@ impl Schedule {
             segment_bytes: log_bytes + random.random_range(200..400),
             server_steps,
         })
-    }
-
-    /// Reads the schedules of a file or folder.
-    pub fn read(path: &Path) -> anyhow::Result<Vec<Schedule>> {
-        load_with_key(path, "server_steps")
     }
 
     /// Whether `node` is compared right after the first `steps` steps. A read sorts the memtable, so the flusher

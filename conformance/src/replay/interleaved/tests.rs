@@ -145,7 +145,8 @@ fn a_divergence_is_shrunk_and_saved_with_its_server_steps() {
     let file = dir.path().join("divergence.json");
     let expected = shortest.divergence.to_string();
     assert!(shortest.save_with_page(&file).unwrap().unwrap().exists());
-    let saved = &Schedule::read(dir.path()).unwrap()[0];
+    let (_, saved) = crate::replay::saved::read(dir.path()).unwrap();
+    let saved = &saved.schedules[0];
     assert_eq!(replay(0, saved, &nodes).unwrap_err().to_string(), expected);
     assert_eq!(
         trace_source::find(file.to_str().unwrap(), None, 0).unwrap(),
