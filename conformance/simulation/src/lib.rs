@@ -30,7 +30,7 @@ mod cluster;
 pub mod data_dir;
 #[cfg(test)]
 mod directories;
-mod history;
+pub mod history;
 pub mod picture;
 pub mod plan;
 mod promises;

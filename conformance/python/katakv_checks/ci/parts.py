@@ -42,10 +42,13 @@ PARTS = (
     Part("build", "the tests and their programs", "waiting", ("cargo test --workspace --locked --no-run",)),
     Part(
         "tests",
-        "README's test command",
+        "README's test command, and Porcupine's check of linearizability",
         "waiting",
         # Without a browser, z3 or ZooKeeper their tests fail here. Elsewhere they are skipped, with a message.
-        ("KATAKV_BROWSER=required KATAKV_Z3=required KATAKV_ZOOKEEPER=required cargo test --workspace --locked",),
+        (
+            "KATAKV_BROWSER=required KATAKV_Z3=required KATAKV_ZOOKEEPER=required cargo test --workspace --locked",
+            "cargo test --workspace --locked --test porcupine",
+        ),
         needs=("install", "build"),
         is_always_run=True,
     ),
@@ -66,6 +69,7 @@ PARTS = (
             "bash .ci/links",
             "bash .ci/purity",
             "cargo clippy --workspace --all-targets --locked -- -D warnings",
+            "cargo clippy --workspace --test porcupine --locked -- -D warnings",
             "cargo clippy -p katakv --no-default-features --locked -- -D warnings",
             "bash .ci/audit",
             ".ci/scripts",

@@ -5,7 +5,6 @@
 //! partition. `elsewhere` reads another partition. A page says `after:k` if it begins there, and `until:k` if it ends there.
 
 mod operation;
-mod porcupine;
 
 use super::{Excuses, broken_promises};
 use crate::history::Operation;

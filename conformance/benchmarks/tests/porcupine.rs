@@ -1,12 +1,12 @@
 //! A second judge of linearizability: Porcupine searches an order that explains the answers.
 //!
 //! Our own judge reads that order off the places in the log. This one gets no order: each key is a register, and a
-//! version is only a name. `porcupine-rs` depends on Criterion, so only this test builds it, and the main job does not.
+//! version is only a name.
 
-use crate::history::{Answer, Operation, Read, Request};
-use crate::plan::{LeftOut, Seed};
-use crate::run::run;
 use katakv_client::client::{AckLevel, Bytes, EntryId, Error, Op};
+use katakv_simulation::history::{Answer, Operation, Read, Request};
+use katakv_simulation::plan::{LeftOut, Seed};
+use katakv_simulation::run::run;
 use porcupine_rs::{CheckResult, Model, check_operations_timeout};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

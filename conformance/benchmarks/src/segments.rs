@@ -9,8 +9,8 @@
 //! memory, where a sync does nothing.
 //!
 //! ```sh
-//! cargo bench -p katakv --bench segments              # 40 rounds
-//! cargo bench -p katakv --bench segments -- 100       # 100 rounds
+//! cargo bench --bench segments              # 40 rounds
+//! cargo bench --bench segments -- 100       # 100 rounds
 //! ```
 #![allow(clippy::print_stdout)]
 
