@@ -61,17 +61,13 @@ def measure_port(cluster: Cluster, rounds: int) -> None:
 
 
 def measure_client(katakv: Path, folder: Path, rounds: int) -> None:
-    redis = {"Redis": "redis, log always synced", "Redis, `WAIT 1`": "redis, the same, WAIT 1"}
-    for load, flags, others in [
-        ("own client, 64 puts", ["--against", "etcd,redis"], {"etcd": "etcd", **redis}),
-        ("the same, shared connections", ["--against", "etcd", "--shared"], {"etcd": "etcd"}),
-    ]:
-        options = [*flags, "--clients", 64, "--seconds", SECONDS, "--rounds", rounds, "--data", folder, "--json"]
-        rates: dict[str, list[float]] = {}
-        for report in json.loads(run(katakv, "bench", *options).stdout):
-            rates.setdefault(report["system"], []).append(report["puts"]["per_second"])
-        for other, system in others.items():
-            show(load, other, list(zip(rates["katakv, level quorum"], rates[system], strict=True)))
+    options = ["--clients", 64, "--seconds", SECONDS, "--rounds", rounds, "--data", folder, "--json"]
+    rates: dict[str, list[float]] = {}
+    for report in json.loads(run(katakv, "bench", "--against", "etcd,redis", *options).stdout):
+        rates.setdefault(report["system"], []).append(report["puts"]["per_second"])
+    others = {"etcd": "etcd", "Redis": "redis, log always synced", "Redis, `WAIT 1`": "redis, the same, WAIT 1"}
+    for other, system in others.items():
+        show("own client, 64 puts", other, list(zip(rates["katakv, level quorum"], rates[system], strict=True)))
 
 
 def main(katakv: Path, folder: Path, rounds: int) -> None:
