@@ -32,7 +32,7 @@ CHECKS = {
     "go-kit": Check("Go 1.26 or micromamba", r": the kit for Go|INSTALLED: Go "),
     "history": Check("a clone with all commits", r": the upgrade from|: small mistakes"),
     "ipv6": Check("the address ::1", r": this machine has no IPv6"),
-    "kubernetes": Check("the programs of Kubernetes, or micromamba", r": Kubernetes|: there is no kube"),
+    "kubernetes": Check("its programs or micromamba, and a network namespace", r": Kubernetes|no kube-apiserver"),
     "namespaces": Check("the right to create namespaces", r": the examples of --help"),
     "power": Check("root, loop devices and mkfs.ext4", r": real power failures"),
     "proof": Check("z3", r": the proof"),

@@ -65,9 +65,11 @@ def test_an_exclusion_that_cannot_work_is_wrong_usage(run, arguments):
 
 def test_each_skip_in_the_sources_has_a_name_and_each_name_a_skip():
     files = [*ROOT.glob(".ci/*"), ROOT / "conformance/examples/libraries/check"]
-    for pattern in "*/run", "python/katakv_checks/*.py", "python/tests/redis/*.py", "mutate/src/**/*.rs":
+    tests = ["python/tests/redis/*.py", "python/tests/operators/*.py"]
+    for pattern in "*/run", "python/katakv_checks/*.py", "mutate/src/**/*.rs", *tests:
         files += ROOT.glob(f"conformance/{pattern}")
-    sources = "\n".join(file.read_text() for file in files).replace('pytest.skip("', '"SKIPPED: ')
+    sources = "\n".join(file.read_text() for file in files)
+    sources = re.sub(r'(pytest\.skip\(|skipif\(.*reason=)"', '"SKIPPED: ', sources)
     lines = [re.sub("{.*?}", "1", line) for line in re.findall('"((?:NOT [A-Z]+|SKIPPED): .*)', sources)]
     assert not_excluded([*lines, REPORT_MISSING_Z3], "unnamed", []) == sorted(CHECKS)
     assert CHECKS.keys().isdisjoint(part.name for part in PARTS)
