@@ -2,7 +2,7 @@
 //! property is in the specification, and figures that the code decides are right.
 
 use katakv::server::{CHECKPOINT_BYTES, DISK_RESERVE_BYTES, TTL_KEYS_MAX, Timing};
-use katakv_core::{Limits, WRITES_IN_FLIGHT_MAX};
+use katakv_core::{Limits, Message, Rules, Sound, WRITES_IN_FLIGHT_MAX};
 use katakv_model::show::table::grouped;
 use katakv_model::{ScopeSet, mutants, properties, scopes};
 use katakv_model_lib::scopes::Guarantee;
@@ -50,6 +50,7 @@ fn code(text: &str) -> Vec<String> {
 /// The words of each command for one of our programs, in a line of code.
 fn commands(line: &str) -> Vec<Vec<String>> {
     let line = line
+        .trim_start_matches("$ ")
         .replace("cargo run --release ", "cargo run ")
         .replace("cargo run --bin katakv-model -- ", "katakv-model ")
         .replace("cargo model ", "katakv-model ")
@@ -239,6 +240,48 @@ fn every_property_is_in_the_specification() {
     let names = properties::ALL.iter().map(|property| property.name);
     let missing: Vec<&str> = names.filter(|name| !named.contains(name)).collect();
     assert!(missing.is_empty(), "no document names these: {missing:#?}");
+}
+
+#[test]
+fn the_protocol_lists_every_message_with_its_fields_and_whether_it_is_held() {
+    // Zeros are valid in every field, so this decodes one message of each variant.
+    let decode = |variant| katakv_codec::decode_prefix::<Message>(&[&[variant][..], &[0; 99]].concat());
+    let mut expected = BTreeSet::new();
+    for variant in 0..=u8::MAX {
+        let message = match decode(variant) {
+            Ok((message, _)) => message,
+            Err(error) if error.to_string().contains("variant index") => break,
+            Err(error) => panic!("variant {variant}: {error}"),
+        };
+        let json = serde_json::to_value(&message).unwrap();
+        let (name, fields) = json.as_object().unwrap().iter().next().unwrap();
+        let fields = fields
+            .as_object()
+            .unwrap()
+            .keys()
+            .filter(|field| *field != "epoch");
+        expected.insert((
+            format!("`{name}`"),
+            BTreeSet::from_iter(fields.cloned()),
+            Sound.waits_for_sync(&message),
+        ));
+    }
+    let page = std::fs::read_to_string(root().join("specs/protocol.md")).unwrap();
+    let section = page
+        .split("\n## ")
+        .find(|text| text.starts_with("Messages"))
+        .unwrap();
+    let rows = section.lines().filter(|line| line.starts_with("| `"));
+    let listed = BTreeSet::from_iter(rows.map(|row| {
+        let cells = Vec::from_iter(row.split('|').map(str::trim));
+        let fields = inline_code(cells[2]).map(str::to_owned).collect();
+        (cells[1].to_owned(), fields, cells[3] == "yes")
+    }));
+    let different = Vec::from_iter(expected.symmetric_difference(&listed));
+    assert!(
+        different.is_empty(),
+        "specs/protocol.md and `Message` differ: {different:?}"
+    );
 }
 
 #[test]
