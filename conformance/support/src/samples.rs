@@ -7,9 +7,11 @@ use katakv::node::driver::Driver;
 use katakv::server::{self, ServerConfig};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
+use std::sync::OnceLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tempfile::TempDir;
 use tokio::task::JoinSet;
@@ -39,11 +41,14 @@ impl Samples {
     pub fn of(release: &str) -> Samples {
         let (dir, folder) = (tempfile::tempdir().unwrap(), folder().join(release));
         let mut tar = Command::new("tar");
-        let unpack = tar
-            .arg("-xJf")
-            .arg(folder.join("samples.tar.xz"))
-            .current_dir(dir.path());
-        assert!(unpack.status().unwrap().success(), "tar and xz are needed");
+        tar.args(["-xf", "-"]).current_dir(dir.path());
+        let mut tar = tar.stdin(Stdio::piped()).spawn().unwrap();
+        tar.stdin
+            .take()
+            .unwrap()
+            .write_all(sparse_archive(release))
+            .unwrap();
+        assert!(tar.wait().unwrap().success());
         let expected = std::fs::read(folder.join("expected.json")).unwrap();
         let expected = serde_json::from_slice(&expected).unwrap();
         Samples { dir, expected }
@@ -52,6 +57,24 @@ impl Samples {
     pub fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
+}
+
+/// The samples as an uncompressed archive with holes. They are about 150 MB, mostly zeros, so they are decompressed only once.
+fn sparse_archive(release: &str) -> &'static [u8] {
+    const REPACK: &str = r#"mkdir full; tar -xJf "$0" -C full
+        cp -a --sparse=always full sparse; tar -b1 -cSf - -C sparse ."#;
+    static ARCHIVES: [OnceLock<Vec<u8>>; RELEASES.len()] = [const { OnceLock::new() }; _];
+    let position = RELEASES.iter().position(|known| *known == release).unwrap();
+    ARCHIVES[position].get_or_init(|| {
+        let dir = tempfile::tempdir().unwrap();
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-ec", REPACK])
+            .arg(folder().join(release).join("samples.tar.xz"));
+        let output = shell.current_dir(&dir).stderr(Stdio::inherit()).output().unwrap();
+        assert!(output.status.success(), "GNU tar, cp and xz are needed");
+        output.stdout
+    })
 }
 
 /// The content of every file in `dir` and below.
