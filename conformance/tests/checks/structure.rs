@@ -155,3 +155,11 @@ fn no_crate_has_more_than_15_000_lines() {
         assert!((1..=15_000).contains(&lines), "{member} has {lines} lines");
     }
 }
+
+/// The dev profile would not evaluate them.
+#[test]
+fn the_model_has_no_debug_assertions() {
+    let files = sources(&root().join("model"), |_| true);
+    let mut lines = files.iter().flat_map(|text| text.lines());
+    assert_eq!(lines.find(|line| line.contains("debug_assert")), None);
+}
