@@ -145,7 +145,7 @@ fn the_limits_are_those_of_the_manual() {
 }
 
 #[test]
-fn prove_prints_its_text_or_its_questions_and_draws_a_counterexample() {
+fn prove_prints_its_text_or_its_questions() {
     assert_eq!(
         run(&["prove", "--protocol"], 0).trim_end(),
         katakv_model::proof::TEXT.trim_end()
@@ -160,26 +160,6 @@ fn prove_prints_its_text_or_its_questions_and_draws_a_counterexample() {
             run(&[&["prove"], &words[..]].concat(), 2).contains(hint),
             "{hint}"
         );
-    }
-    if katakv_model_proof::is_there_for_tests() {
-        let dir = tempfile::tempdir().unwrap();
-        let file = dir.path().join("older.svg");
-        let printed = run(
-            &[
-                "prove",
-                "--wrong",
-                "count-older-epochs",
-                "-o",
-                &file.to_string_lossy(),
-            ],
-            0,
-        );
-        assert!(printed.contains("commit(a = n0"), "{printed}");
-        assert!(std::fs::read_to_string(file).unwrap().starts_with("<svg"));
-        let all = run(&["prove", "--wrong"], 0);
-        let names = Vec::from_iter(all.lines().filter_map(|line| line.split(' ').next()));
-        let wrong = katakv_model::proof::wrong_protocols();
-        assert_eq!(names, Vec::from_iter(wrong.iter().map(|wrong| wrong.name)));
     }
 }
 

@@ -29,6 +29,10 @@ use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
 
+/// As in the program: searches are faster than with the allocator of the system.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const COUNTEREXAMPLE: &str = include_str!("../../../../specs/traces/mutants/vote-not-persisted.trace");
 
 fn scope(name: &str) -> Scope {

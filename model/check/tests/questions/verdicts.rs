@@ -2,6 +2,7 @@
 
 use crate::{in_file, run};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
@@ -154,6 +155,7 @@ fn a_solver_that_is_silent_unsure_or_finds_everything_impossible_proves_nothing(
     assert!(written.unwrap().success());
     std::fs::set_permissions(&z3, PermissionsExt::from_mode(0o700)).unwrap();
     let path = format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap());
+    let mut outputs = BTreeMap::new();
     for (words, answer, code, said) in [
         ("prove", "/", 1, "0 answers to"),
         ("prove", "what/p", 1, "it has answered `what`"),
@@ -180,10 +182,15 @@ fn a_solver_that_is_silent_unsure_or_finds_everything_impossible_proves_nothing(
             "\"counterexample\": null",
         ),
     ] {
-        let output = program(words)
-            .envs([("PATH", &*path), ("ANSWER", answer)])
-            .output()
-            .unwrap();
+        let output = outputs
+            .entry((words, answer))
+            .or_insert_with(|| {
+                program(words)
+                    .envs([("PATH", &*path), ("ANSWER", answer)])
+                    .output()
+                    .unwrap()
+            })
+            .clone();
         let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert_eq!(output.status.code(), Some(code), "{words}: {printed}");
         assert!(printed.contains(said), "{words}: {printed}");

@@ -4,20 +4,28 @@ use katakv_core::Sound;
 use katakv_model::actors::{Actors, ActorsState};
 use katakv_model::search::{check, mutant_search};
 use katakv_model::{Disks, NetworkKind, Scope, System, mutants, properties, scopes};
+use katakv_model_lib::world::digest::{Digest, Digests, digest};
 use stateright::Model;
 use std::collections::HashSet;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{BuildHasherDefault, Hash};
 
 fn find(name: &str) -> Scope {
     scopes::find(name).expect("it is a scope")
 }
 
 /// Every state of a model, as `identity` tells them apart.
-fn reachable<M: Model, I: Copy + Eq + Hash>(model: &M, identity: impl Fn(&M::State) -> I) -> HashSet<I> {
+fn reachable<M: Model, I: Copy + Eq + Hash>(
+    model: &M,
+    identity: impl Fn(&M::State) -> I,
+) -> HashSet<I, BuildHasherDefault<Digest>> {
     let mut frontier = model.init_states();
-    let mut seen: HashSet<I> = frontier.iter().map(&identity).collect();
+    let mut seen: HashSet<I, _> = frontier.iter().map(&identity).collect();
+    let mut actions = Vec::new();
     while let Some(state) = frontier.pop() {
-        let next = model.next_steps(&state).into_iter().map(|(_, next)| next);
+        model.actions(&state, &mut actions);
+        let next = actions
+            .drain(..)
+            .filter_map(|action| model.next_state(&state, action));
         frontier.extend(next.filter(|next| seen.insert(identity(next))));
     }
     seen
@@ -71,11 +79,9 @@ fn the_actors_reach_the_states_of(scope: Scope) {
     let own = reachable(&System::new(scope, &Sound), |state| state.digest());
     let actors = Actors::new(System::new(scope, &Sound));
     let actors = reachable(&actors, |state: &ActorsState| {
-        let mut hasher = DefaultHasher::new();
-        state.actors.hash(&mut hasher);
-        (hasher.finish(), state.view.digest())
+        (digest(&state.actors), state.view.digest())
     });
-    let views: HashSet<u64> = actors.iter().map(|(_, view)| *view).collect();
+    let views: Digests = actors.iter().map(|(_, view)| *view).collect();
     assert!(own == views, "{}", scope.name);
     assert_eq!(actors.len(), views.len(), "{}", scope.name);
 }

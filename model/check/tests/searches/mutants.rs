@@ -6,7 +6,25 @@ use katakv_model::search::matrix::Matrix;
 use katakv_model::search::mutant_search::{self, MutantResult};
 use katakv_model::show::golden;
 use katakv_model::{Trace, mutants, properties, scopes};
+use katakv_model_proof::threads::side_by_side;
 use std::path::Path;
+use std::sync::OnceLock;
+
+/// The result of a mutant's search. Only the first test that asks for it searches.
+pub fn searched(name: &str) -> MutantResult {
+    static RESULTS: [OnceLock<MutantResult>; mutants::ALL.len()] = [const { OnceLock::new() }; _];
+    let position = mutants::ALL
+        .iter()
+        .position(|mutant| mutant.name == name)
+        .expect("it is a mutant");
+    let result = RESULTS[position].get_or_init(|| mutant_search::run(&mutants::ALL[position]));
+    MutantResult {
+        killed_by: result.killed_by.clone(),
+        also: result.also.clone(),
+        trace: result.trace.clone(),
+        ..*result
+    }
+}
 
 /// The steps of the mutant's golden trace, if it has one.
 fn golden_length(mutant: &Mutant) -> Option<usize> {
@@ -18,8 +36,7 @@ fn golden_length(mutant: &Mutant) -> Option<usize> {
 
 #[test]
 fn every_mutant_is_killed_as_expected_and_every_property_is_needed() {
-    let all: Vec<_> = mutants::ALL.iter().collect();
-    let mutant_results = mutant_search::run_all(&all, 2, |_, _| {});
+    let mutant_results = side_by_side(mutants::ALL, 2, |_, mutant| Some(searched(mutant.name)));
     let matrix = Matrix::of(&mutant_results);
     assert!(matrix.holds(), "{}", matrix.render());
     for MutantResult {

@@ -1,7 +1,6 @@
 //! The proof, and its tie to the code. Without z3 the tests that need it say so and pass, unless `KATAKV_Z3` is `required`.
 
 use katakv_core::{Rules, Sound};
-use katakv_model::diagram::{self, TraceSteps};
 use katakv_model::proof::{self, refinement};
 use katakv_model::search::check::{self, SearchOptions, Verdict};
 use katakv_model::search::{mutant_search, shortest};
@@ -26,25 +25,39 @@ fn the_protocol_is_proved() {
     }
 }
 
+/// The folder of a `z3` that solves each script only once.
+const CACHING_Z3: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/searches/caching");
+
 #[test]
-fn each_wrong_protocol_has_a_counterexample_that_is_drawn() {
+fn each_wrong_protocol_has_a_counterexample_that_is_drawn_and_listed() {
     let all = proof::wrong_protocols();
     assert!(all.len() >= 10);
-    for wrong in all.iter().filter(|_| is_there_for_tests()) {
-        let found = wrong
-            .refute()
-            .unwrap()
-            .unwrap_or_else(|| panic!("{} is not refuted", wrong.name));
+    if !is_there_for_tests() {
+        return;
+    }
+    let cache = tempfile::tempdir().unwrap();
+    let path = format!("{CACHING_Z3}:{}", std::env::var("PATH").unwrap());
+    let refute = |arguments: &[&str]| {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_katakv-model"));
+        program.args(["prove", "--wrong"]).args(arguments);
+        let output = program.env("PATH", &path).current_dir(&cache).output().unwrap();
+        assert!(output.status.success(), "{arguments:?}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    for wrong in &all {
+        let file = format!("{}.svg", wrong.name);
+        let found = refute(&[wrong.name, "-o", &file]);
+        assert!(found.contains(&format!(" 1. {}(a = n0", wrong.action)), "{found}");
+        let picture = std::fs::read_to_string(cache.path().join(file)).unwrap();
         assert!(
-            found.action.starts_with(&format!("{}(a = n0", wrong.action)),
-            "{found}"
-        );
-        let picture = diagram::picture(&TraceSteps::of_counterexample(&found));
-        assert!(
-            picture.contains("is violated") && !picture.contains("the_"),
+            picture.starts_with("<svg") && picture.contains("is violated") && !picture.contains("the_"),
             "{found}"
         );
     }
+    assert!(refute(&["count-older-epochs"]).contains("commit(a = n0"));
+    let listed = refute(&[]);
+    let names = Vec::from_iter(listed.lines().filter_map(|line| line.split(' ').next()));
+    assert_eq!(names, Vec::from_iter(all.iter().map(|wrong| wrong.name)));
 }
 
 #[test]
@@ -137,7 +150,7 @@ fn mutants_leave_the_protocol_where_they_make_their_mistake() {
         ("life-id-from-logs", "begins no life with a new id"),
         ("reads-join-a-round", "is later than its last round"),
     ] {
-        let caught = mutant_search::run(mutants::find(name).unwrap());
+        let caught = crate::mutants::searched(name);
         let (_, how) =
             mutant_search::departure(&caught).unwrap_or_else(|| panic!("{name} refines the protocol"));
         assert!(how.contains(says), "{name}: {how}");

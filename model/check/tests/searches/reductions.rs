@@ -4,6 +4,7 @@ use katakv_core::{AckLevel, Sound};
 use katakv_model::search::check::{self, ScopeReport};
 use katakv_model::search::shortest;
 use katakv_model::{Scope, System, mutants, properties, scopes};
+use std::sync::LazyLock;
 
 fn exhaust(scope: Scope) -> ScopeReport {
     let report = check::exhaust(System::new(scope, &Sound).with_all_witnesses(), 2, |_| {});
@@ -11,8 +12,8 @@ fn exhaust(scope: Scope) -> ScopeReport {
     report
 }
 
-/// The smallest default scope, and one of two epochs.
-fn small() -> [Scope; 2] {
+/// The smallest default scope, and one of two epochs, each searched with all reductions.
+static REDUCED: LazyLock<[(Scope, ScopeReport); 2]> = LazyLock::new(|| {
     let tiny = scopes::find("tiny").expect("it is a default scope");
     let two_epochs = Scope {
         epochs: 2,
@@ -20,13 +21,13 @@ fn small() -> [Scope; 2] {
         crashes: 0,
         ..tiny
     };
-    [tiny, two_epochs]
-}
+    [tiny, two_epochs].map(|scope| (scope, exhaust(scope)))
+});
 
 #[test]
 fn renaming_changes_no_verdict_and_saves_at_most_a_factor_of_six() {
-    for scope in small() {
-        let (on, off) = (exhaust(scope), exhaust(scope.without_symmetry()));
+    for (scope, on) in REDUCED.iter() {
+        let off = exhaust(scope.without_symmetry());
         assert_eq!(on.shown, off.shown);
         assert!(on.unique < off.unique && off.unique <= 6 * on.unique);
     }
@@ -34,8 +35,8 @@ fn renaming_changes_no_verdict_and_saves_at_most_a_factor_of_six() {
 
 #[test]
 fn dropping_dead_messages_changes_no_verdict() {
-    for scope in small() {
-        let (on, off) = (exhaust(scope), exhaust(scope.with_dead_messages()));
+    for (scope, on) in REDUCED.iter() {
+        let off = exhaust(scope.with_dead_messages());
         assert_eq!(on.shown, off.shown);
         assert!(on.unique <= off.unique);
     }
@@ -43,8 +44,8 @@ fn dropping_dead_messages_changes_no_verdict() {
 
 #[test]
 fn skipping_no_op_deliveries_changes_no_verdict() {
-    for scope in small() {
-        let (on, off) = (exhaust(scope), exhaust(scope.with_no_op_deliveries()));
+    for (scope, on) in REDUCED.iter() {
+        let off = exhaust(scope.with_no_op_deliveries());
         assert_eq!(on.shown, off.shown);
         assert!(on.unique <= off.unique);
     }
@@ -70,9 +71,10 @@ fn mutants_are_as_near_without_the_reductions() {
             });
             search.found.map(|(steps, _)| steps.len())
         };
-        assert!(length(scope).is_some(), "{name}");
-        assert_eq!(length(scope), length(scope.without_symmetry()), "{name}");
-        assert_eq!(length(scope), length(scope.with_dead_messages()), "{name}");
-        assert_eq!(length(scope), length(scope.with_no_op_deliveries()), "{name}");
+        let reduced = length(scope);
+        assert!(reduced.is_some(), "{name}");
+        assert_eq!(reduced, length(scope.without_symmetry()), "{name}");
+        assert_eq!(reduced, length(scope.with_dead_messages()), "{name}");
+        assert_eq!(reduced, length(scope.with_no_op_deliveries()), "{name}");
     }
 }

@@ -19,39 +19,50 @@ fn perform(system: &System, state: &State, action: &Action) -> Option<State> {
     system.perform(state, action).map(|transition| transition.state)
 }
 
+/// A random walk: each action, with the state after it unless the model skips the action.
+fn random_walk(system: &System, mut state: State, mut random: u64) -> Vec<(Action, Option<State>)> {
+    let mut steps = Vec::new();
+    for _ in 0..STEPS {
+        let mut enabled = Vec::new();
+        system.enabled(&state, &mut enabled);
+        if enabled.is_empty() {
+            break;
+        }
+        // Knuth's generator: its upper bits are random enough for a walk.
+        random = random
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
+        let action = enabled.swap_remove((random >> 33) as usize % enabled.len());
+        let next = perform(system, &state, &action);
+        state = next.clone().unwrap_or(state);
+        steps.push((action, next));
+    }
+    steps
+}
+
 #[test]
 fn a_state_and_its_renamings_share_a_digest() {
     // A scope that names replicas, in a move or as those that fail, renames nothing.
     for scope in scopes::all().into_iter().filter(|scope| scope.symmetry) {
         let system = System::new(scope, &Sound);
+        let initial = system.initial();
+        let walks = Vec::from_iter((0..WALKS).map(|seed| random_walk(&system, initial.clone(), seed)));
         for renaming in Renaming::ALL.into_iter().skip(1) {
             let start = after(
                 &system,
                 system.prelude().iter().map(|step| step.renamed(renaming)),
             );
-            for walk in 0..WALKS {
-                let (mut one, mut other) = (system.initial(), start.clone());
-                let mut random = walk;
-                for step in 0..STEPS {
+            assert_eq!(initial.digest(), start.digest(), "{}: {renaming:?}", scope.name);
+            for (walk, steps) in walks.iter().enumerate() {
+                let (mut one, mut other) = (&initial, start.clone());
+                for (step, (action, next)) in steps.iter().enumerate() {
+                    let renamed = perform(&system, &other, &action.renamed(renaming));
                     assert_eq!(
-                        one.digest(),
-                        other.digest(),
-                        "{}: {renaming:?}, walk {walk}, step {step}",
+                        next.as_ref().map(State::digest),
+                        renamed.as_ref().map(State::digest),
+                        "{}: {renaming:?}, walk {walk}, step {step}: {action}",
                         scope.name
                     );
-                    let mut enabled = Vec::new();
-                    system.enabled(&one, &mut enabled);
-                    if enabled.is_empty() {
-                        break;
-                    }
-                    // Knuth's generator: its upper bits are random enough for a walk.
-                    random = random
-                        .wrapping_mul(6_364_136_223_846_793_005)
-                        .wrapping_add(1_442_695_040_888_963_407);
-                    let action = &enabled[(random >> 33) as usize % enabled.len()];
-                    let next = perform(&system, &one, action);
-                    let renamed = perform(&system, &other, &action.renamed(renaming));
-                    assert_eq!(next.is_some(), renamed.is_some(), "{}: {action}", scope.name);
                     if let (Some(next), Some(renamed)) = (next, renamed) {
                         (one, other) = (next, renamed);
                     }

@@ -86,13 +86,16 @@ fn ask(seed: u64, verdicts: &mut BTreeMap<String, usize>) -> Option<()> {
     let prefix = graph.follow(&from.steps)?;
     let start = prefix.last()?;
     let everything = Predicate::new("true", |_| true);
-    let (samples, _) = graph.search(start, &everything);
+    let (samples, has_all_samples) = graph.search(start, &everything);
     for _ in 0..QUERIES_PER_SEED {
         let sample = &samples[dice.below(samples.len())].1;
         let only = Some(Predicate::draw(dice, sample).negated());
         let only = only.filter(|only| dice.below(2) == 0 && only.holds(start));
+        let (moments, is_whole) = match &only {
+            Some(only) => graph.search(start, only),
+            None => (samples.clone(), has_all_samples),
+        };
         let only = only.as_ref().unwrap_or(&everything);
-        let (moments, is_whole) = graph.search(start, only);
         let case = Case {
             scope,
             mutant,
