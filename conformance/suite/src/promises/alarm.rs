@@ -69,6 +69,8 @@ pub enum Kind {
     CannotStart,
     /// The user has overridden one of the node's declared features with an invalid value, by `--offer`.
     InvalidOffer,
+    /// The budget has ended. This is never a finding.
+    Interrupted,
 }
 
 impl Kind {
@@ -76,6 +78,7 @@ impl Kind {
         match self {
             Kind::Breaks(guarantee) => guarantee.name(),
             Kind::Exits => "exits",
+            Kind::Interrupted => "interrupted",
             Kind::Hangs => "hangs",
             Kind::Garbles => "no-answer",
             Kind::NotDeterministic => "not-deterministic",

@@ -4,9 +4,11 @@
 //! One execution that breaks a guarantee proves the bug, so a finding stands even if no replay repeats it.
 
 use super::alarm::{Alarm, Guarantee, Kind};
+use super::budget::Budget;
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::path::{Path, Replays};
+use super::plan::Plan;
 use super::recovery::{SHORT_TIME_LIMIT, TIME_LIMIT};
 use super::shrink::shrink;
 use super::story::{Story, sentence};
@@ -56,6 +58,7 @@ impl Finding {
     /// The finding for an `alarm` at the end of `path`.
     pub(super) fn new(
         nodes: &mut Nodes,
+        plan: &Plan,
         offers: &Offers,
         path: &Path,
         alarm: &Alarm,
@@ -66,7 +69,7 @@ impl Finding {
         } else {
             Finding::replayed
         };
-        let finding = make(nodes, offers, path, alarm);
+        let finding = make(nodes, plan, offers, path, alarm);
         nodes.has_diverged |= finding.story.is_some() && !finding.is_reproducible();
         if !(offers.deterministic && nodes.has_diverged) {
             return finding;
@@ -81,12 +84,12 @@ impl Finding {
             ..path.clone()
         };
         nodes.expect_nondeterminism();
-        make(nodes, &offers, &path, alarm)
+        make(nodes, plan, &offers, &path, alarm)
     }
 
     /// Builds a finding from a shortened `path` on which new processes raise `alarm` again. Falls back to the
     /// whole path if the shorter one does not reproduce the alarm.
-    fn shrunk(nodes: &mut Nodes, offers: &Offers, path: &Path, alarm: &Alarm) -> Finding {
+    fn shrunk(nodes: &mut Nodes, plan: &Plan, offers: &Offers, path: &Path, alarm: &Alarm) -> Finding {
         // With a short time limit an attempt is cheap, but may end at a path on which the node is merely slow.
         let time_limits: &[f64] = match alarm.kind {
             Kind::NotDeterministic => &[],
@@ -95,19 +98,19 @@ impl Finding {
             _ => &[TIME_LIMIT],
         };
         for time_limit in time_limits {
-            let shorter = shrink(nodes, offers, path, alarm.kind, *time_limit);
-            let mut finding = Finding::replayed(nodes, offers, &shorter, alarm);
+            let shorter = shrink(nodes, plan, offers, path, alarm.kind, *time_limit);
+            let mut finding = Finding::replayed(nodes, plan, offers, &shorter, alarm);
             if finding.is_reproducible() {
                 finding.walked = path.steps.len();
                 return finding;
             }
         }
-        Finding::replayed(nodes, offers, path, alarm)
+        Finding::replayed(nodes, plan, offers, path, alarm)
     }
 
     /// Builds a finding by replaying `path` on new processes. The finding shows the last replay that raises
     /// the same kind of alarm as `first`. If none does, it shows the original execution.
-    fn replayed(nodes: &mut Nodes, offers: &Offers, path: &Path, first: &Alarm) -> Finding {
+    fn replayed(nodes: &mut Nodes, plan: &Plan, offers: &Offers, path: &Path, first: &Alarm) -> Finding {
         let tried = match first.kind {
             Kind::NotDeterministic => 0,
             _ if offers.deterministic => 1,
@@ -122,6 +125,9 @@ impl Finding {
             walked: path.steps.len(),
             replays: Replays { tried, repeated: 0 },
         };
+        // The limits only shorten a wait for progress. An interrupted replay would look like nondeterminism.
+        nodes.budget = Budget::new(Some("replaying"), plan.steps, plan.time);
+        nodes.budget.interrupts = false;
         for _ in 0..tried {
             nodes.keep_logs();
             let replayed = path.replay(nodes, offers, TIME_LIMIT);
@@ -132,6 +138,7 @@ impl Finding {
             }
             nodes.tidy();
         }
+        nodes.budget.progress.clear();
         finding.path.replays = Some(finding.replays);
         if finding.is_reproducible() || !matches!(first.kind, Kind::NotDeterministic | Kind::Hangs) {
             let mut recorded = nodes.playback(&finding.alarm);

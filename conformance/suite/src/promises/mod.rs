@@ -16,6 +16,7 @@
 //! | `judge` | what clients were told, and whether that fits together |
 //! | `recovery` | the faults end, perhaps but one, and a new write must succeed |
 //! | `plan`, `search` | what to search; where walks begin, and their branches |
+//! | `budget` | the limits of steps and time, and the line of progress |
 //! | `schedule` | which steps a walk takes |
 //! | `scripted` | guided scenarios, made of whole elections and partitions |
 //! | `path`, `shrink` | steps as a file, and their replay; a shorter path to the same alarm |
@@ -25,6 +26,7 @@
 mod action;
 mod alarm;
 mod answer;
+mod budget;
 mod closest;
 mod connections;
 mod explore;

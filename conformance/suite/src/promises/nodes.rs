@@ -10,6 +10,7 @@
 
 use super::alarm::{Alarm, Kind};
 use super::answer::Answer;
+use super::budget::Budget;
 use super::offers::REPLICAS_MAX;
 use crate::printed::printable;
 use crate::process::{Broken, Process, Program};
@@ -51,7 +52,10 @@ pub struct Exchange {
 }
 
 pub struct Nodes {
-    program: Program,
+    pub program: Program,
+    pub budget: Budget,
+    /// The most steps that a successful recovery has taken.
+    pub slowest_recovery: usize,
     /// Each with the place of its last exchange.
     processes: [Option<(Process, usize)>; REPLICAS_MAX],
     exchanges: Vec<Arc<Exchange>>,
@@ -70,7 +74,7 @@ pub struct Nodes {
     /// Whether the order of the messages to one replica counts.
     pub keep_order: bool,
     /// How long an answer may take, if that is less than the program's timeout. The first answer of a process
-    /// has the whole timeout.
+    /// has the whole timeout. If this is set, a hang is not tried again.
     pub hurry: Option<Duration>,
 }
 
@@ -78,6 +82,8 @@ impl Nodes {
     pub fn new(program: &Program) -> Nodes {
         Nodes {
             program: program.clone(),
+            budget: Budget::new(None, usize::MAX, Duration::MAX),
+            slowest_recovery: 0,
             processes: Default::default(),
             exchanges: Vec::new(),
             known: HashMap::new(),
@@ -248,12 +254,17 @@ impl Nodes {
 
     /// The process of `node`, and the place of its last exchange. The caller puts it back, unless it fails.
     fn process(&mut self, node: u8) -> Result<(Process, Option<usize>), Alarm> {
-        if let Some((process, at)) = self.processes[usize::from(node)].take() {
+        if let Some((mut process, at)) = self.processes[usize::from(node)].take() {
+            process.timeout = self.timeout();
             return Ok((process, Some(at)));
         }
         let started = self.program.start();
         let process = started.map_err(|error| Alarm::new(Kind::CannotStart, format!("{error:#}")))?;
         Ok((process, None))
+    }
+
+    fn timeout(&self) -> Duration {
+        self.program.timeout.min(self.hurry.unwrap_or(Duration::MAX))
     }
 
     /// The exchanges from a start up to `last`.
@@ -273,16 +284,19 @@ impl Nodes {
         input: &str,
         earlier: Option<&Arc<Exchange>>,
     ) -> Result<Arc<Exchange>, Alarm> {
+        process.begin_answer();
+        let received = process.receive();
+        self.budget.inputs += 1;
+        if let Err(Broken::Hangs(waited)) = received {
+            self.budget.hung += waited;
+        }
         let failed = |process: &mut Process, broken: Broken, line: Option<String>| Alarm {
             answers: Vec::from_iter(line),
             stderr: process.stderr(),
             ..self.alarm(node, previous, input, &broken)
         };
-        process.begin_answer();
-        let bytes = process
-            .receive()
-            .map_err(|broken| failed(process, broken, None))?;
-        process.timeout = self.program.timeout.min(self.hurry.unwrap_or(Duration::MAX));
+        let bytes = received.map_err(|broken| failed(process, broken, None))?;
+        process.timeout = self.timeout();
         if let Some(earlier) = earlier.filter(|earlier| earlier.line.as_bytes() == bytes.trim_ascii()) {
             return Ok(Arc::clone(earlier));
         }

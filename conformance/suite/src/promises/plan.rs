@@ -14,6 +14,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// What to search.
+#[derive(Clone)]
 pub struct Plan {
     /// Decides every step.
     pub seed: u64,
@@ -51,7 +52,13 @@ impl Plan {
     pub fn replay(&self, program: &Program, file: &std::path::Path) -> anyhow::Result<Verdict> {
         let saved = Path::read(file)?;
         let replaced = saved.offers.clone();
-        let mut verdict = self.verdict(program, &replaced, |search, offers| search.replay(saved, offers))?;
+        let unlimited = Plan {
+            time: Duration::MAX,
+            steps: usize::MAX,
+            ..self.clone()
+        };
+        let mut verdict =
+            unlimited.verdict(program, &replaced, |search, offers| search.replay(saved, offers))?;
         verdict.replayed = Some(file.to_owned());
         Ok(verdict)
     }
@@ -84,7 +91,7 @@ impl Plan {
         };
         let (mut nodes, effort, found) = search.end(raised);
         let shrinks = effort.replayed.is_none();
-        let finding = |(path, alarm)| Finding::new(&mut nodes, &offers, &path, &alarm, shrinks);
+        let finding = |(path, alarm)| Finding::new(&mut nodes, self, &offers, &path, &alarm, shrinks);
         let findings = found.into_iter().map(finding).collect();
         nodes.finish();
         Ok(Verdict {

@@ -2,27 +2,34 @@
 
 use super::action::Action;
 use super::alarm::Kind;
+use super::budget::Budget;
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::path::Path;
-use katakv_model_lib::process::terminal::Progress;
+use super::plan::Plan;
+use katakv_model_lib::process::terminal::note;
 use katakv_model_search::shrink::fewer_steps;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The budget for shrinking, in steps over all attempts. Unlike a time limit, it gives the same result on
-/// every machine.
+/// The most steps of all attempts together.
 const STEPS_MAX: usize = 150_000;
 
-/// An attempt that costs a new process, or the wait for a hang, counts as this many further steps.
+/// Shrinking gets as many inputs as the search had steps, and as much time, but at least these.
+const INPUTS_MIN: usize = 10_000;
+const TIME_MIN: Duration = Duration::from_secs(10);
+
+/// All hangs together may take this many times the timeout of one answer.
+const TIMEOUTS_MAX: u32 = 3;
+
+/// An attempt that costs a new process counts as this many further steps.
 const RESTART_STEPS: usize = 200;
-const HANG_STEPS: usize = 2000;
 
 /// How many replays a nondeterministic node gets to reproduce the alarm on the whole path, before shrinking
 /// is given up.
 const TRIES: usize = 8;
 
-/// While a hang is shrunk, an answer that takes longer counts as one.
+/// Once the node has hung, an answer that takes longer counts as a hang.
 const HANG: Duration = Duration::from_millis(300);
 
 /// So many steps in a row are left out at most, at every place. A round trip with its syncs has about that
@@ -35,32 +42,43 @@ struct Shrinker<'a> {
     kind: Kind,
     time_limit: f64,
     best: Path,
-    steps: usize,
-    progress: Progress,
+    inputs_max: usize,
 }
 
 /// `path` leads to an alarm of this `kind`. The attempts have this `time_limit`, so the result needs a
 /// replay with all of it.
-pub fn shrink(nodes: &mut Nodes, offers: &Offers, path: &Path, kind: Kind, time_limit: f64) -> Path {
-    nodes.hurry = (kind == Kind::Hangs).then_some(HANG);
+pub fn shrink(
+    nodes: &mut Nodes,
+    plan: &Plan,
+    offers: &Offers,
+    path: &Path,
+    kind: Kind,
+    time_limit: f64,
+) -> Path {
+    nodes.budget.progress.clear();
+    note(format_args!("Shrinking a path of {} steps.", path.steps.len()));
+    nodes.budget = Budget::new(Some("shrinking"), STEPS_MAX, plan.time.max(TIME_MIN));
     let mut shrinker = Shrinker {
         nodes,
         offers,
         kind,
         time_limit,
         best: path.clone(),
-        steps: 0,
-        progress: Progress::new(),
+        inputs_max: plan.steps.max(INPUTS_MIN),
     };
     // Give up if even the whole path does not reproduce the alarm. A failed attempt with fewer steps would
     // then say nothing about whether those steps are needed.
     if !offers.deterministic && !(0..TRIES).any(|_| shrinker.attempt(path.steps.clone())) {
-        shrinker.steps += STEPS_MAX;
+        shrinker.inputs_max = 0;
     }
     shrinker.end_all_faults();
     loop {
         let before = shrinker.best.steps.len();
         fewer_steps(shrinker.best.steps.clone(), |steps| {
+            if shrinker.is_over() {
+                // Leaves `fewer_steps` nothing to try.
+                return Some(Vec::new());
+            }
             shrinker.attempt(steps).then(|| shrinker.best.steps.clone())
         });
         shrinker.leave_out_runs();
@@ -69,15 +87,23 @@ pub fn shrink(nodes: &mut Nodes, offers: &Offers, path: &Path, kind: Kind, time_
             break;
         }
     }
+    if shrinker.is_over() {
+        shrinker.nodes.budget.progress.clear();
+        note(
+            "Shrinking has stopped early, so a shorter path may exist. Its limits are in specs/promises.md.",
+        );
+    }
     shrinker.renumber_writes();
-    shrinker.progress.clear();
     shrinker.nodes.hurry = None;
     shrinker.best
 }
 
 impl Shrinker<'_> {
     fn is_over(&self) -> bool {
-        self.steps > STEPS_MAX
+        let budget = &self.nodes.budget;
+        budget.is_spent()
+            || budget.inputs >= self.inputs_max
+            || budget.hung / TIMEOUTS_MAX >= self.nodes.program.timeout
     }
 
     /// Keeps `steps` as the best ones, if they lead to the alarm.
@@ -86,8 +112,6 @@ impl Shrinker<'_> {
     }
 
     fn replay(&mut self, steps: Vec<Action>) -> bool {
-        self.progress
-            .show(|| format!("shrinking a finding of {} steps", self.best.steps.len()));
         let mut shown = self.shows(&self.best.with_steps(steps));
         // A nondeterministic node must raise the alarm twice, so that one lucky execution does not replace a
         // path that reproduces it reliably.
@@ -102,18 +126,18 @@ impl Shrinker<'_> {
     /// Replays `path`. If that raises the same kind of alarm again, returns the steps that were taken.
     fn shows(&mut self, path: &Path) -> Option<Path> {
         self.nodes.tidy();
+        let has_hung = self.kind == Kind::Hangs || !self.nodes.budget.hung.is_zero();
+        self.nodes.hurry = Some(if has_hung { HANG } else { Duration::MAX });
         let replayed = path.replay(self.nodes, self.offers, self.time_limit);
         let kind = replayed.alarm.map(|alarm| alarm.kind);
-        self.charge(replayed.world.steps, kind);
+        self.charge(kind);
         (kind == Some(self.kind)).then_some(replayed.taken)
     }
 
-    /// Counts an attempt of this many `steps` against the budget.
-    fn charge(&mut self, steps: usize, ending: Option<Kind>) {
-        self.steps += steps;
-        self.steps += match ending {
+    /// Counts the `ending` of an attempt against the budget.
+    fn charge(&mut self, ending: Option<Kind>) {
+        self.nodes.budget.steps += match ending {
             None | Some(Kind::Breaks(_)) => 0,
-            Some(Kind::Hangs) => HANG_STEPS,
             // Use up the budget. The caller then shrinks again, and treats the node as nondeterministic.
             Some(Kind::NotDeterministic) => STEPS_MAX,
             Some(_) => RESTART_STEPS,
@@ -132,7 +156,7 @@ impl Shrinker<'_> {
     fn leave_out_runs(&mut self) {
         for length in (2..=RUN_MAX).rev() {
             let mut first = 0;
-            while first + length <= self.best.steps.len() {
+            while first + length <= self.best.steps.len() && !self.is_over() {
                 let mut steps = self.best.steps.clone();
                 steps.drain(first..first + length);
                 if !self.attempt(steps) {
@@ -144,7 +168,7 @@ impl Shrinker<'_> {
 
     fn simplify_steps(&mut self) {
         let mut place = 0;
-        while place < self.best.steps.len() {
+        while place < self.best.steps.len() && !self.is_over() {
             let mut plainer = plainer(&self.best.steps, place).into_iter();
             let is_simplified = plainer.any(|step| {
                 let mut steps = self.best.steps.clone();

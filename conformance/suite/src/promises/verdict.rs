@@ -36,6 +36,8 @@ pub struct Effort {
     pub time: Duration,
     /// Whether a finding has ended the search.
     pub is_cut_short: bool,
+    /// A line about the wait for progress that the end of the budget has interrupted, if any.
+    pub undecided: String,
     pub rounds: usize,
     pub walks: usize,
     pub steps: usize,
@@ -43,7 +45,7 @@ pub struct Effort {
     /// How many walks and branches were dropped because the node answered differently while it was being
     /// restored to their starting state.
     pub diverged: usize,
-    /// How often the latest leader has said other `members` than before.
+    /// How often a leader has said other `members` than before.
     pub changes: usize,
     /// How often each scenario was played to its end, and how often it has reached its goal.
     pub scenarios: BTreeMap<Scenario, (usize, usize)>,
@@ -60,6 +62,7 @@ pub struct Effort {
 impl Effort {
     /// Counts what the judge of `world` has done since the last time.
     pub fn collect(&mut self, world: &mut World) {
+        self.changes += std::mem::take(&mut world.changes);
         self.depth = self.depth.max(world.steps);
         for (sum, count) in self
             .judged
@@ -76,7 +79,7 @@ impl Effort {
         *reached += usize::from(has_reached_goal);
     }
 
-    pub fn sizes(&self) -> String {
+    fn sizes(&self) -> String {
         let [steps, walks, crashes] = [self.steps, self.walks, self.crashes].map(grouped);
         format!("{steps} steps in {walks} walks, with {crashes} crashes")
     }
@@ -188,7 +191,7 @@ impl Verdict {
     /// The report's warnings about what has weakened the search or the replay, such as a nondeterministic
     /// node.
     fn caveats(&self) -> String {
-        let mut text = String::new();
+        let mut text = self.effort.undecided.clone();
         if !self.offers.deterministic {
             let diverged = grouped(self.effort.diverged);
             text += &match self.replayed {

@@ -8,6 +8,7 @@ use super::judge::{Heard, Judge, Objection};
 use super::nodes::{Exchange, Nodes};
 use super::offers::{Links, Offers, Setup};
 use super::payload::Payload;
+use super::schedule::seems_to_lead;
 use crate::lines::json;
 use crate::printed::printable;
 use katakv_model_lib::process::text::joined;
@@ -33,6 +34,8 @@ pub struct World {
     pub sent: usize,
     /// How many steps were taken.
     pub steps: usize,
+    /// How often a leader has said other `members`, since the search has last collected this.
+    pub changes: usize,
     /// Every input to a replica so far, with its answer.
     history: Vec<Arc<Exchange>>,
     /// The seeds of all starts so far.
@@ -162,6 +165,7 @@ impl World {
             network: Vec::new(),
             sent: 0,
             steps: 0,
+            changes: 0,
             history: Vec::new(),
             seeds: BTreeSet::new(),
         }
@@ -226,6 +230,7 @@ impl World {
             let letter = self.pick_up(self.place_of(action).expect("the step is possible"));
             return self.deliver(nodes, &letter);
         }
+        nodes.budget.step()?;
         self.steps += 1;
         let node = action.node();
         if let Action::Join { .. } = action {
@@ -275,6 +280,7 @@ impl World {
 
     /// Delivers a letter that has left the network.
     pub fn deliver(&mut self, nodes: &mut Nodes, letter: &Letter) -> Result<(), Alarm> {
+        nodes.budget.step()?;
         self.steps += 1;
         self.connections.receive(letter);
         let heard = &mut self.replicas[usize::from(letter.to)].heard;
@@ -327,6 +333,8 @@ impl World {
 
     fn apply(&mut self, nodes: &Nodes, node: u8, exchange: Arc<Exchange>) -> Result<(), Alarm> {
         self.history.push(Arc::clone(&exchange));
+        let is_change = self.replica(node).members() != exchange.answer.members.as_ref();
+        self.changes += usize::from(is_change && seems_to_lead(self, node));
         let started = self.nodes();
         let replica = &mut self.replicas[usize::from(node)];
         let answer = &exchange.answer;

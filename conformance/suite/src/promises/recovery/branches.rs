@@ -1,7 +1,7 @@
 //! What if a fault began right now, and lasted? These short recoveries judge no progress, but read
 //! what the replicas have kept.
 
-use super::{Fault, Recovery, SHORT_TIME_LIMIT, STEPS_EACH};
+use super::{Fault, Recovery, SHORT_TIME_LIMIT, STEPS_EACH, read_newest};
 use crate::lines::Level;
 use crate::promises::action::Action;
 use crate::promises::alarm::Alarm;
@@ -23,7 +23,9 @@ pub fn fail_over(
 ) -> Result<(), Alarm> {
     world.take_closest(nodes, &world.due(&Vec::from_iter(world.nodes()), away), taken)?;
     let level = world.setup.offers.weakest_level();
-    Recovery::new(world, nodes, Some(Fault::Away(away)), taken).run(level, SHORT_TIME_LIMIT)
+    let mut recovery = Recovery::new(world, nodes, Some(Fault::Away(away)), taken);
+    recovery.run(level, SHORT_TIME_LIMIT)?;
+    recovery.heal()
 }
 
 /// Two `leaders` cannot reach each other, and both get writes. The other replicas must not follow both.
@@ -121,7 +123,7 @@ pub fn read_at_deposed(
         node: leader,
         key: None,
     };
-    let mut asks = vec![read.clone()];
+    let mut asks = vec![read];
     asks.extend(world.timeouts(leader));
     world.take_closest(nodes, &asks, taken)?;
     world.flush(nodes, leader, taken)?;
@@ -134,13 +136,13 @@ pub fn read_at_deposed(
     Recovery::new(world, nodes, Some(Fault::Away(leader)), taken).run(Level::Quorum, SHORT_TIME_LIMIT)?;
     world.network = held;
     let late = world.network.iter().map(|letter| letter.delivery());
-    let steps = Vec::from_iter([read].into_iter().chain(late));
+    let steps = Vec::from_iter([read_newest(leader)].into_iter().chain(late));
     world.take_closest(nodes, &steps, taken)?;
     world.flush(nodes, leader, taken)
 }
 
 impl Recovery<'_> {
-    fn fire_timers_of(&mut self, node: u8) -> Result<(), Alarm> {
+    pub(super) fn fire_timers_of(&mut self, node: u8) -> Result<(), Alarm> {
         let timeouts = self.world.timeouts(node);
         self.world.take_closest(self.nodes, &timeouts, self.taken)?;
         self.settle()

@@ -21,7 +21,6 @@ use super::offers::{Links, Reads};
 use super::schedule::seems_to_lead;
 use super::world::World;
 use crate::lines::Level;
-use katakv_model_lib::process::terminal::Progress;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_search::mix::dice::Dice;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -41,6 +40,11 @@ const WAVES_MAX: usize = 16;
 
 /// The time limit also ends after so many steps for each of its beats, and for each step before the recovery.
 const STEPS_EACH: usize = 6;
+
+/// Once the budget is spent, a cluster counts as stalled after this many steps, which fit into the grace
+/// period. It must also have taken this many times the steps of its slowest recovery so far.
+const STALL_STEPS_MIN: usize = 6000;
+const SLOWDOWN_MAX: usize = 4;
 
 /// How often each replica is asked again for a key that no replica has answered.
 const READ_RETRIES: usize = 3;
@@ -64,17 +68,6 @@ struct Recovery<'a> {
     now: f64,
     /// For each replica and timer: the step that has started it, and when it fires.
     deadlines: BTreeMap<(u8, String), (usize, f64)>,
-    progress: Progress,
-    has_shown_progress: bool,
-}
-
-impl Drop for Recovery<'_> {
-    /// Most recoveries are short, and leave the line of the search as it is.
-    fn drop(&mut self) {
-        if self.has_shown_progress {
-            self.progress.clear();
-        }
-    }
 }
 
 /// Runs until a write at `level` is acknowledged and read everywhere, or the `time_limit` ends. The steps go to
@@ -90,18 +83,36 @@ pub fn recover(
     let is_judged = !world.setup.without.contains(&Guarantee::Progress);
     let time_limit = if is_judged { time_limit } else { SHORT_TIME_LIMIT };
     let mut recovery = Recovery::new(world, nodes, lasting, taken);
-    recovery.run(level, time_limit)?;
+    recovery.run(level, time_limit).map_err(|mut alarm| {
+        if alarm.kind == Kind::Interrupted && is_judged {
+            let steps = grouped(recovery.taken.len());
+            alarm.why =
+                format!("The limit has ended a wait for a new write after {steps} steps, undecided.\n");
+        }
+        alarm
+    })?;
     recovery.world.judge.judged[Guarantee::Progress as usize] += 1;
     match recovery.lack().filter(|_| is_judged) {
         Some(lack) => {
             let steps = grouped(recovery.taken.len());
             let except = Fault::exception(lasting);
-            let why = format!("The faults have ended{except}, and {steps} steps later {lack}");
+            let mut why = format!("The faults have ended{except}, and {steps} steps later {lack}");
+            if recovery.is_cut_short() {
+                why += ". --steps or --seconds has shortened this wait, and --replay waits in full";
+            }
             let alarm = Alarm::new(Kind::Breaks(Guarantee::Progress), why);
             Err(recovery.world.with_history(alarm))
         }
-        None => Ok(()),
+        None => {
+            recovery.nodes.slowest_recovery = recovery.nodes.slowest_recovery.max(recovery.taken.len());
+            recovery.heal()
+        }
     }
+}
+
+fn read_newest(node: u8) -> Action {
+    let key = Some(KEY.to_owned());
+    Action::Read { node, key }
 }
 
 impl<'a> Recovery<'a> {
@@ -124,8 +135,6 @@ impl<'a> Recovery<'a> {
             steps_max: 0,
             now: 0.0,
             deadlines: BTreeMap::new(),
-            progress: Progress::new(),
-            has_shown_progress: false,
             world,
             nodes,
             taken,
@@ -139,7 +148,7 @@ impl<'a> Recovery<'a> {
         let judge = &mut self.world.judge;
         let acknowledged = judge.writes.values().filter(|fate| fate.acknowledged.is_some());
         judge.unread = acknowledged.map(|fate| fate.write.key.clone()).collect();
-        while self.now < time_limit && self.taken.len() < self.steps_max {
+        while self.now < time_limit && !self.is_over() {
             self.put(level)?;
             // Clients come ever more seldom, so that what they cause does not keep the replicas from catching
             // up.
@@ -151,6 +160,39 @@ impl<'a> Recovery<'a> {
                 if self.lack().is_none() {
                     return self.retry_reads();
                 }
+            }
+        }
+        Ok(())
+    }
+
+    fn is_cut_short(&self) -> bool {
+        let patience = STALL_STEPS_MIN.max(SLOWDOWN_MAX * self.nodes.slowest_recovery);
+        self.taken.len() >= patience && self.nodes.budget.is_spent()
+    }
+
+    fn is_over(&self) -> bool {
+        self.taken.len() >= self.steps_max || self.is_cut_short()
+    }
+
+    /// Ends the lasting fault. The replicas that it has cut off are asked for the newest key before they hear
+    /// any news, since a deposed leader may serve only one stale read.
+    fn heal(&mut self) -> Result<(), Alarm> {
+        let Some(fault) = self.lasting.take().filter(|_| self.acknowledged().is_some()) else {
+            return Ok(());
+        };
+        self.present = self.world.nodes().collect();
+        while let Some(step) = self.world.reconnection(|_, _| true) {
+            self.take(step)?;
+        }
+        for &node in fault.nodes() {
+            self.world
+                .take_closest(self.nodes, &[read_newest(node)], self.taken)?;
+        }
+        self.settle()?;
+        for &node in fault.nodes() {
+            // A leader may confirm its reads only with its next heartbeat.
+            if self.present.contains(&node) && seems_to_lead(self.world, node) {
+                self.fire_timers_of(node)?;
             }
         }
         Ok(())
@@ -244,11 +286,6 @@ impl<'a> Recovery<'a> {
 
     /// Syncs and delivers, until nothing is left or the clock must go on.
     fn settle(&mut self) -> Result<(), Alarm> {
-        self.progress.show(|| {
-            self.has_shown_progress = true;
-            let [steps, most] = [self.taken.len(), self.steps_max].map(grouped);
-            format!("waiting for a new write: {steps} of at most {most} steps")
-        });
         for _ in 0..WAVES_MAX {
             while let Some(step) = self.world.reconnection(|node, peer| self.reaches(node, peer)) {
                 self.take(step)?;
@@ -275,7 +312,10 @@ impl<'a> Recovery<'a> {
             {
                 break;
             }
-            for letter in wave.iter().take(self.steps_max.saturating_sub(self.taken.len())) {
+            for letter in &wave {
+                if self.is_over() {
+                    break;
+                }
                 if self.world.is_early(letter) {
                     self.take(Action::Disconnect {
                         node: letter.to,
@@ -296,7 +336,7 @@ impl<'a> Recovery<'a> {
         let Some((timeout, due)) = self.next_timer() else {
             return Ok(false);
         };
-        if due > until.min(time_limit) || self.taken.len() >= self.steps_max {
+        if due > until.min(time_limit) || self.is_over() {
             return Ok(false);
         }
         self.now = due;

@@ -22,6 +22,7 @@ mod turns;
 mod weights;
 
 pub use cuts::Cuts;
+pub use members::change_members;
 pub use situation::{Habits, Moment, seems_to_lead};
 
 use super::action::Action;
@@ -131,7 +132,7 @@ impl Schedule {
                     set_aside(world, |letter| letter.number == number);
                 }
                 Choice::Change(node) => {
-                    self.plan_change(world, node);
+                    self.planned.extend(change_members(world, node, &mut self.dice));
                     return self.next(world, habits);
                 }
                 choice => return self.detailed(world, choice),

@@ -61,7 +61,8 @@ impl Schedule {
             self.planned.push_back(put);
         }
         if habits.seems_to_lead(before) && world.setup.changes_members() && self.dice.below(2) == 0 {
-            self.plan_change(world, before);
+            self.planned
+                .extend(super::change_members(world, before, &mut self.dice));
         }
         self.crash_the_doomed();
         if let Some(crashing) = crashing {

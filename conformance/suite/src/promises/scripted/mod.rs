@@ -3,6 +3,7 @@
 //!
 //! | file | what it holds |
 //! |---|---|
+//! | `phases` | random partitions, with random requests and faults |
 //! | `figure_eight` | figure 8 of the Raft paper |
 //! | `duel` | two candidates in one epoch |
 //! | `partitions` | random leaders, each of which reaches a random part of the cluster |
@@ -12,6 +13,7 @@ mod challenge;
 mod duel;
 mod figure_eight;
 mod partitions;
+mod phases;
 
 pub use challenge::Upset;
 pub use duel::interludes;
@@ -185,7 +187,14 @@ impl<'a> Script<'a> {
         let answers = self.world.replica(node).disk.len();
         let follows = self.sees_leader && !seems_to_lead(self.world, node);
         let is_doomed = self.tear.is_some();
-        for _ in 0..TICKS_MAX {
+        // A replica that waits for its disk, or is no member, may well stay silent.
+        let is_outsider = self
+            .world
+            .replica(node)
+            .members()
+            .is_some_and(|members| !members.contains(&node));
+        let may_idle = self.stalled == Some(node) || (follows && is_outsider);
+        for _ in 0..if may_idle { TICKS_MAX / 8 } else { TICKS_MAX } {
             for timeout in self.world.timeouts(node) {
                 let sent = self.world.sent;
                 self.step(&timeout)?;

@@ -6,6 +6,7 @@ mod tries;
 
 use super::action::Action;
 use super::alarm::{Alarm, Guarantee, Kind};
+use super::budget::Budget;
 use super::finding::{REPLAYS, file_stem};
 use super::nodes::Nodes;
 use super::offers::{Offers, Setup};
@@ -20,12 +21,11 @@ use super::world::World;
 use crate::lines::Level;
 use crate::printed::printable;
 use crate::process::Program;
-use katakv_model_lib::process::terminal::{Progress, note};
+use katakv_model_lib::process::terminal::note;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_search::mix::archive::{Archive, PathEnd};
 use katakv_model_search::mix::dice::Dice;
 use scenarios::Sequences;
-use std::collections::BTreeSet;
 use std::fs;
 use std::sync::Arc;
 use std::time::Instant;
@@ -67,12 +67,6 @@ struct End {
     depth: usize,
 }
 
-impl End {
-    fn leaders_members(&self) -> Option<&BTreeSet<u8>> {
-        self.world.replica(self.habits.last_to_lead()?).members()
-    }
-}
-
 impl PathEnd for End {
     fn cost(&self) -> (usize, usize) {
         (self.world.steps, 0)
@@ -86,7 +80,6 @@ pub struct Search<'a> {
     plan: &'a Plan,
     pub nodes: Nodes,
     started: Instant,
-    progress: Progress,
     effort: Effort,
     failovers: Tries,
     splits: Tries,
@@ -107,7 +100,6 @@ impl<'a> Search<'a> {
             plan,
             nodes: Nodes::new(program),
             started: Instant::now(),
-            progress: Progress::new(),
             failovers: Tries::default(),
             splits: Tries::default(),
             fault_turn: 0,
@@ -124,7 +116,8 @@ impl<'a> Search<'a> {
 
     /// Returns the processes, the effort, and all that was found. `last` has ended the search.
     pub fn end(mut self, last: Option<Raised>) -> (Nodes, Effort, Vec<(Path, Alarm)>) {
-        self.progress.clear();
+        self.nodes.budget.progress.clear();
+        self.effort.steps = self.steps();
         self.effort.time = self.started.elapsed();
         self.effort.is_cut_short = last.is_some();
         self.found.extend(last.map(|raised| *raised));
@@ -132,6 +125,23 @@ impl<'a> Search<'a> {
     }
 
     pub fn run(&mut self, offers: &Offers) -> Result<(), Raised> {
+        self.nodes.budget = Budget::new(Some("searching"), self.plan.steps, self.plan.time);
+        let Err(raised) = self.rounds(offers) else {
+            return Ok(());
+        };
+        let (path, alarm) = &*raised;
+        match alarm.kind {
+            Kind::Interrupted => {
+                self.effort.undecided.clone_from(&alarm.why);
+                return Ok(());
+            }
+            Kind::NotDeterministic | Kind::CannotStart => {}
+            _ => self.announce(path, alarm, ""),
+        }
+        Err(raised)
+    }
+
+    fn rounds(&mut self, offers: &Offers) -> Result<(), Raised> {
         // Without any fault first, and twice. That gives the plainest error for a node that does not work at
         // all, or whose answers differ from process to process.
         let mut path = Path::new(&Setup::plain(offers, &self.plan.without), Vec::new());
@@ -163,6 +173,7 @@ impl<'a> Search<'a> {
     }
 
     pub fn replay(&mut self, mut path: Path, offers: &Offers) -> Result<(), Raised> {
+        self.nodes.budget.stage = Some("replaying");
         path.without.extend(&self.plan.without);
         self.effort.without.clone_from(&path.without);
         path.lasting = path.lasting.filter(|fault| fault.is_tolerated(offers));
@@ -188,7 +199,6 @@ impl<'a> Search<'a> {
             unchanged,
             alarm,
         } = path.replay(&mut self.nodes, offers, TIME_LIMIT);
-        self.effort.steps += world.steps;
         self.effort.collect(&mut world);
         if let Some((count, _)) = &mut self.effort.replayed {
             *count = unchanged;
@@ -196,8 +206,12 @@ impl<'a> Search<'a> {
         alarm.map_or(Ok(world), |alarm| Err(Box::new((taken, alarm))))
     }
 
+    fn steps(&self) -> usize {
+        self.nodes.budget.steps
+    }
+
     fn goes_on(&self) -> bool {
-        self.effort.steps < self.plan.steps && self.started.elapsed() < self.plan.time
+        !self.nodes.budget.is_spent()
     }
 
     /// Decides whether the search continues after `outcome`. A differing answer from a node that is known to
@@ -215,32 +229,24 @@ impl<'a> Search<'a> {
         }
         // Each further hang would cost the whole timeout, and the other kinds make all results doubtful.
         let is_harmless = matches!(alarm.kind, Kind::Breaks(_) | Kind::Exits | Kind::Garbles);
-        if !is_harmless {
+        if !is_harmless || !self.plan.keeps_going || self.found.len() + 1 == FINDINGS_MAX {
             return Err(raised);
         }
-        self.announce(path, alarm);
-        if !self.plan.keeps_going || self.found.len() + 1 == FINDINGS_MAX {
-            return Err(raised);
-        }
+        self.announce(path, alarm, ", and the search goes on");
         self.found.push(*raised);
         Ok(())
     }
 
     /// Names a finding and saves its path before it is shrunk, so that Ctrl-C or a time limit cannot erase it.
-    fn announce(&mut self, path: &Path, alarm: &Alarm) {
+    fn announce(&mut self, path: &Path, alarm: &Alarm, next: &str) {
         let summary = sentence(alarm);
         if let Some(dir) = &self.plan.output {
             let file = dir.join(file_stem(self.found.len())).with_extension("json");
             // Ignore a failure here. The final report writes the file again, and reports any error.
             let _ = fs::create_dir_all(dir).and_then(|()| fs::write(file, path.to_text(&summary)));
         }
-        self.progress.clear();
-        let steps = grouped(self.effort.steps);
-        let next = if self.plan.keeps_going {
-            ", and the search goes on"
-        } else {
-            ""
-        };
+        self.nodes.budget.progress.clear();
+        let steps = grouped(self.steps());
         let cause = alarm
             .cause()
             .map(|line| format!(" Its stderr: {}", printable(line)));
@@ -292,9 +298,7 @@ impl<'a> Search<'a> {
                 walked = self.recover(&round, end, dice);
             }
             self.get_past(walked)?;
-            self.play_partitions(sequences, &setup.offers)?;
-            self.progress
-                .show(|| format!("searching: {}", self.effort.sizes()));
+            self.play_sequences(sequences, &setup.offers)?;
         }
         Ok(())
     }
@@ -320,13 +324,10 @@ impl<'a> Search<'a> {
         while end.depth < goal && end.world.steps < steps_max {
             let action = schedule.next(&mut end.world, &end.habits);
             round.extend(end, action.clone());
-            self.effort.steps += 1;
             self.effort.crashes += usize::from(matches!(action, Action::Crash { .. }));
-            let members = end.leaders_members().cloned();
             let taken = end.world.take(&mut self.nodes, &action);
             self.effort.collect(&mut end.world);
             taken.map_err(|alarm| Box::new((round.path(end), alarm)))?;
-            self.effort.changes += usize::from(end.leaders_members() != members.as_ref());
             let moment = end.habits.note(&end.world, &action);
             self.try_branches(round, end, &action, moment)?;
             if end.depth < round.depth {
@@ -351,7 +352,6 @@ impl<'a> Search<'a> {
         let mut world = end.world.clone();
         let mut steps = Vec::new();
         let outcome = run(&mut world, &mut self.nodes, &mut steps);
-        self.effort.steps += steps.len();
         self.effort.collect(&mut world);
         outcome.map_err(|alarm| {
             let mut path = round.path(end);
@@ -387,9 +387,19 @@ impl<'a> Search<'a> {
         faults[turn % faults.len()].filter(|fault| fault.may_last(world))
     }
 
-    fn recover(&mut self, round: &Round, mut end: End, dice: &mut Dice) -> Result<(), Raised> {
-        let level = dice.one_of(&end.world.setup.offers.levels);
+    fn recover(&mut self, round: &Round, end: End, dice: &mut Dice) -> Result<(), Raised> {
         let lasting = self.next_lasting_fault(&end.world);
+        self.recover_with(round, end, lasting, dice)
+    }
+
+    fn recover_with(
+        &mut self,
+        round: &Round,
+        mut end: End,
+        lasting: Option<Fault>,
+        dice: &mut Dice,
+    ) -> Result<(), Raised> {
+        let level = dice.one_of(&end.world.setup.offers.levels);
         let level = lasting.map_or(level, |_| Level::Quorum);
         let mut steps = Vec::new();
         let time_limit = if self.has_stalled() {
@@ -405,7 +415,6 @@ impl<'a> Search<'a> {
             time_limit,
             &mut steps,
         );
-        self.effort.steps += steps.len();
         self.effort.collect(&mut end.world);
         recovered.map_err(|alarm| {
             Box::new((

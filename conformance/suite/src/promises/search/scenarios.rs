@@ -4,14 +4,15 @@ use super::{End, Raised, Round, Search};
 use crate::promises::action::Action;
 use crate::promises::alarm::Alarm;
 use crate::promises::offers::{Offers, Setup};
-use crate::promises::recovery::read_at_deposed;
+use crate::promises::recovery::{Fault, read_at_deposed};
 use crate::promises::scripted::{Partition, Scenario, Script, Upset, interludes};
 use crate::promises::settings::Settings;
 use katakv_model_search::mix::dice::Dice;
 use std::sync::Arc;
 
-/// Sequences of network partitions, together with figure 8, get one in this many of the search's steps.
-const PARTITIONS_EVERY: usize = 3;
+/// The shares of the search's steps, in percent: of random phases, and of scripted partitions with figure 8.
+const PHASES_PERCENT: usize = 35;
+const SCRIPTS_PERCENT: usize = 22;
 
 /// One scenario is charged at most this many steps, so that a long wait for a stalled cluster does not use up
 /// the budget of all scenarios.
@@ -23,11 +24,13 @@ const LENGTHS: [usize; 4] = [4, 5, 7, 10];
 /// How many crash points are tried in an election. Each lies between two consecutive syncs of a voter.
 const GAPS_MAX: usize = 4;
 
-/// Draws the settings and random choices for sequences of network partitions. Each sequence starts a new
+/// Draws the settings and random choices for random phases and scripted partitions. Each starts a new
 /// cluster, so it can give the nodes other settings.
 pub struct Sequences {
     settings: Settings,
     dice: Dice,
+    /// The steps that random phases have had.
+    phase_steps: usize,
 }
 
 impl Sequences {
@@ -35,7 +38,20 @@ impl Sequences {
         Sequences {
             settings: Settings::new(offers),
             dice,
+            phase_steps: 0,
         }
+    }
+
+    fn next_setup(&mut self, plain: Setup) -> Arc<Setup> {
+        // Take the smallest of three random sizes. A small cluster reaches a given assignment of roles more
+        // often, and in fewer steps.
+        let sizes = [0; 3].map(|_| self.dice.one_of(&plain.offers.replicas));
+        Arc::new(Setup {
+            seed: self.dice.word() as u32,
+            replicas: sizes.into_iter().fold(u8::MAX, u8::min),
+            limits: self.settings.next(&mut self.dice, 1),
+            ..plain
+        })
     }
 }
 
@@ -67,38 +83,52 @@ impl Search<'_> {
         self.get_past(recovered)
     }
 
-    /// Plays a sequence of network partitions, or the Raft paper's figure 8. Does nothing if these scenarios
-    /// have used up their share of the search's steps.
-    pub(super) fn play_partitions(
+    /// Plays random phases and scripts on new clusters, until both have had their share of the steps.
+    pub(super) fn play_sequences(
         &mut self,
         sequences: &mut Sequences,
         offers: &Offers,
     ) -> Result<(), Raised> {
-        let before = self.effort.steps;
-        if self.sequence_steps * PARTITIONS_EVERY > before || !self.goes_on() {
-            return Ok(());
+        while self.goes_on() && !self.nodes.is_full() {
+            let before = self.steps();
+            let phases_are_due = 100 * sequences.phase_steps < PHASES_PERCENT * before;
+            let scripts_are_due =
+                100 * (self.sequence_steps - sequences.phase_steps) < SCRIPTS_PERCENT * before;
+            if !phases_are_due && !scripts_are_due {
+                break;
+            }
+            let setup = sequences.next_setup(Setup::plain(offers, &self.plan.without));
+            let dice = &mut sequences.dice;
+            if !scripts_are_due {
+                self.play_phases(&setup, dice)?;
+            } else if dice.below(3) == 0 {
+                self.play_figure_eight(&setup)?;
+            } else {
+                self.play_partitions(&setup, dice)?;
+            }
+            let charged = (self.steps() - before).min(CHARGED_STEPS_MAX);
+            self.sequence_steps += charged;
+            if !scripts_are_due {
+                sequences.phase_steps += charged;
+            }
         }
-        let Sequences { settings, dice } = sequences;
-        // Take the smallest of three random sizes. A small cluster reaches a given assignment of roles more
-        // often, and in fewer steps.
-        let sizes = [0; 3].map(|_| dice.one_of(&offers.replicas));
-        let setup = Setup {
-            seed: dice.word() as u32,
-            replicas: sizes.into_iter().fold(u8::MAX, u8::min),
-            limits: settings.next(dice, 1),
-            ..Setup::plain(offers, &self.plan.without)
-        };
-        let setup = Arc::new(setup);
-        if dice.below(3) == 0 {
-            self.play_figure_eight(&setup)?;
-        } else {
-            self.play_sequence(&setup, dice)?;
-        }
-        self.sequence_steps += (self.effort.steps - before).min(CHARGED_STEPS_MAX);
         Ok(())
     }
 
-    fn play_sequence(&mut self, setup: &Arc<Setup>, dice: &mut Dice) -> Result<(), Raised> {
+    fn play_phases(&mut self, setup: &Arc<Setup>, dice: &mut Dice) -> Result<(), Raised> {
+        let mut round = Round::default();
+        let mut end = self.start(setup)?;
+        let Some(side) = self.play(&mut round, &mut end, dice.word(), |script| script.phases())? else {
+            return Ok(());
+        };
+        // If a replica of the last majority stays away, progress needs one that has fallen behind.
+        let away = Fault::Away(dice.one_of(&side));
+        let lasts = dice.below(3) > 0 && end.world.judge.has_acknowledged() && away.may_last(&end.world);
+        let recovered = self.recover_with(&round, end, lasts.then_some(away), dice);
+        self.get_past(recovered)
+    }
+
+    fn play_partitions(&mut self, setup: &Arc<Setup>, dice: &mut Dice) -> Result<(), Raised> {
         let mut round = Round::default();
         let mut end = self.start(setup)?;
         let mut played: Vec<(End, Partition)> = Vec::new();
@@ -188,7 +218,6 @@ impl Search<'_> {
             self.sees_leader,
         );
         let outcome = run(&mut script);
-        self.effort.steps += steps.len();
         self.effort.collect(&mut end.world);
         for step in steps {
             self.effort.crashes += usize::from(matches!(step, Action::Crash { .. }));

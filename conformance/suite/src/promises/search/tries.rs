@@ -59,7 +59,7 @@ impl Search<'_> {
     /// What if the leader failed right after this step of `node`? A state in which that loses a write may
     /// last for one step.
     fn try_failover(&mut self, round: &Round, end: &End, node: u8) -> Result<(), Raised> {
-        let before = self.effort.steps;
+        let before = self.steps();
         let kind = end.habits.last_step(&end.world, node);
         let Some(kind) = kind.filter(|kind| {
             self.failovers
@@ -76,7 +76,7 @@ impl Search<'_> {
         let outcome = self.branch(round, end, |world, nodes, steps| {
             fail_over(world, nodes, away, steps)
         });
-        self.failovers.count(kind, self.effort.steps - before);
+        self.failovers.count(kind, self.steps() - before);
         outcome
     }
 
@@ -125,7 +125,7 @@ impl Search<'_> {
         let Some(leader) = end.habits.leader().filter(|_| world.setup.changes_members()) else {
             return Ok(());
         };
-        let before = self.effort.steps;
+        let before = self.steps();
         let mut dice = Dice::new([before as u64]);
         // The leader's side may get one new replica.
         let count = REPLICAS_MAX.min(world.replicas.len() + 1) as u8;
@@ -144,7 +144,7 @@ impl Search<'_> {
         let outcome = self.branch(round, end, |world, nodes, steps| {
             split(world, nodes, leader, &side, steps)
         });
-        self.splits.count(kind, self.effort.steps - before);
+        self.splits.count(kind, self.steps() - before);
         outcome
     }
 }

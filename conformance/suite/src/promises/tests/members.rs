@@ -61,13 +61,13 @@ fn some_mistakes_show_only_with_five_replicas() {
     ] {
         let program = raft(&[mistake]);
         assert!(fixed(3, 1000).search(&program).unwrap().findings.is_empty());
-        assert_eq!(finding(&program, &fixed(5, 10_000))["kind"], kind);
+        assert_eq!(finding(&program, &fixed(5, 30_000))["kind"], kind);
     }
 }
 
 #[test]
 fn a_minority_may_stay_away_after_a_membership_change() {
-    let finding = finding(&raft(&["needs-all-after-a-change"]), &plan(1, 10_000));
+    let finding = finding(&raft(&["needs-all-after-a-change"]), &plan(1, 30_000));
     assert_eq!(finding["kind"], "progress");
     assert!(!finding["path"]["lasting"].is_null(), "{finding}");
 }

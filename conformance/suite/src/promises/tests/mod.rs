@@ -5,6 +5,7 @@ mod clauses;
 mod designs;
 mod findings;
 mod judging;
+mod limits;
 mod members;
 mod nondeterminism;
 mod offers;

@@ -143,7 +143,7 @@ fn a_node_may_rely_on_being_told_of_each_lost_connection() {
 }
 
 /// `node.py` with linearizable reads. A leader answers a get if a follower confirms it and `is_recent` holds.
-fn confirming_reads(is_recent: &str) -> Program {
+fn confirming_reads(is_recent: &str, further_edits: &[[&str; 2]]) -> Program {
     let answers = format!(
         "self.followers[sender].silence = 0
                 for get in [get for get in self.gets if {is_recent}]:
@@ -170,17 +170,40 @@ fn confirming_reads(is_recent: &str) -> Program {
         ],
         ["self.followers[sender].silence = 0", &answers],
     ];
-    offering("{'reads': 'linearizable'}", &edits)
+    offering("{'reads': 'linearizable'}", &[&edits, further_edits].concat())
 }
 
 #[test]
 fn a_deposed_leader_must_not_take_old_replies_for_a_confirmation() {
-    let (text, _) = assert_nothing_found(&confirming_reads("get['id'] <= message['last']"), 2000);
+    let (text, _) = assert_nothing_found(&confirming_reads("get['id'] <= message['last']", &[]), 2000);
     assert!(text.contains("linearizable  nothing found"), "{text}");
     assert_eq!(
-        finding(&confirming_reads("True"), &plan(0, 2000))["kind"],
+        finding(&confirming_reads("True", &[]), &plan(0, 2000))["kind"],
         "linearizable"
     );
+}
+
+#[test]
+fn a_deposed_leader_must_not_take_a_refusal_for_a_confirmation() {
+    // The leader serves only its oldest get, and then steps down.
+    let higher_epoch = r#"if message["epoch"] > self.epoch:"#;
+    let serves = format!(
+        "{higher_epoch}
+            if self.role is Role.LEADER and self.applied >= self.barrier and message['type'] == 'refused':
+                for get in self.gets[:1]:
+                    self.on_get(get['id'], get['key'], EntryId(0, 0))"
+    );
+    let lower_epoch = r#"if message["epoch"] < self.epoch:"#;
+    let refuses = format!(
+        "{lower_epoch}
+            if message['type'] == 'confirm':
+                return self.send(sender, 'refused')"
+    );
+    let program = confirming_reads(
+        "get['id'] <= message['last']",
+        &[[higher_epoch, &serves], [lower_epoch, &refuses]],
+    );
+    assert_eq!(finding(&program, &plan(0, 3000))["kind"], "linearizable");
 }
 
 #[test]

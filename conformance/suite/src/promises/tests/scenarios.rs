@@ -7,7 +7,7 @@ use crate::promises::{alarm::Kind, recovery::TIME_LIMIT, search::Search, world::
 #[test]
 fn scenarios_reach_their_goals_with_three_syncs_for_a_vote() {
     for traits in ["", "no-leads ticks"] {
-        let (text, json) = assert_nothing_found(&blocking(traits), 2000);
+        let (text, json) = assert_nothing_found(&blocking(traits), 5000);
         let scenarios = json["scenarios"].as_array().unwrap();
         let reached = scenarios
             .iter()
@@ -33,7 +33,7 @@ fn mistakes_of_storage_are_found_on_paths_that_replay() {
     // out.
     for (mistake, seed) in [
         ("figure-8 no-leads ticks", 1),
-        ("torn-vote", 1),
+        ("torn-vote", 6),
         ("recovery-keeps-suffix", 1),
         ("old-snapshot-overwrites", 3),
         ("step-down-forgets-vote no-leads ticks", 1),

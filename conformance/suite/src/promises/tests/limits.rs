@@ -1,0 +1,44 @@
+//! No node makes a search, or the shrinking of its finding, run far beyond its limits.
+
+use super::*;
+use crate::promises::budget::Budget;
+use crate::promises::{alarm::Kind, nodes::Nodes, offers::Offers, path::Path, shrink::shrink};
+
+#[test]
+fn a_livelock_is_reported_and_replayed_within_the_steps() {
+    let echoes = "{'offers': {'links': 'unordered'}, 'messages': [{'to': 0, 'message': 0}] * 2}";
+    let (text, json) = search(&answering(echoes), 6500);
+    assert_eq!(json["finding"]["reproducible"], true, "{text}");
+    assert!(json["steps"].as_u64() < Some(6600), "{text}");
+    assert!(
+        text.contains("and 6 50") && text.contains("shortened this wait"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_step_after_the_grace_period_is_refused() {
+    let mut budget = Budget::new(None, 10, Duration::MAX);
+    assert_eq!((0..10_000).find(|_| budget.step().is_err()), Some(7010));
+}
+
+#[test]
+fn shrinking_gives_up_after_three_timeouts() {
+    let timeout = Duration::from_millis(20);
+    let mut nodes = Nodes::new(&Program {
+        timeout,
+        ..script("sh", "sleep 60")
+    });
+    let steps = vec![json!({"type": "read", "node": 0}); 20];
+    let path: Path = serde_json::from_value(json!({"format": 1, "steps": steps})).unwrap();
+    shrink(
+        &mut nodes,
+        &plan(0, 1),
+        &Offers::default(),
+        &path,
+        Kind::Exits,
+        0.0,
+    );
+    // One more attempt renumbers the writes.
+    assert_eq!(nodes.budget.hung, 4 * timeout);
+}
