@@ -34,7 +34,7 @@ struct Replica {
 
 fn config(limits: Limits, seed: u64) -> Config {
     let tick = Replica::TICK.as_millis() as u64;
-    // openraft 0.9 draws election timeouts from a generator that cannot be seeded. To keep runs
+    // openraft 0.9 draws election timeouts from `thread_rng`, which cannot be seeded. To keep runs
     // deterministic, derive the timeout from `seed`, and configure a range with only that value.
     let timeout = 3 * tick + seed % (3 * tick);
     let config = Config {
