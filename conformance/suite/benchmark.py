@@ -72,7 +72,7 @@ def steps_to_bugs(search: Search, seed: int, steps: int) -> dict[str, int]:
                 if len(found) == len(search.symptoms) or line.startswith("Shrinking"):
                     run.terminate()
                     return found
-    if run.returncode and "nothing found;" not in notes:
+    if run.returncode and "nothing found;" not in notes and "UNDECIDED" not in notes:
         sys.exit(f"{', '.join(search.symptoms)}: the search with seed {seed} has failed.\n{notes}")
     return found
 

@@ -114,6 +114,6 @@ impl Promises {
                 _ => note("There is no path for the Explorer."),
             }
         }
-        Ok(verdict.findings.is_empty())
+        Ok(verdict.passes())
     }
 }

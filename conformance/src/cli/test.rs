@@ -21,7 +21,7 @@ is its network, its clock and its disk. specs/your-node.md describes the lines. 
   --promises  The program is all replicas of any protocol. Random walks with crashes and lost
               messages look for a broken guarantee: see specs/promises.md.
 
-The exit code is 0 if nothing was found, 1 after a finding or an error, and 2 for wrong usage.
+The exit code is 0 if nothing was found, 1 after a finding, an undecided wait or an error, and 2 for wrong usage.
 
 Examples:
   katakv-conformance test -- python3 conformance/examples/node/node.py

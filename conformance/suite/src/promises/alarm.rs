@@ -71,6 +71,8 @@ pub enum Kind {
     InvalidOffer,
     /// The budget has ended. This is never a finding.
     Interrupted,
+    /// The budget has ended a long wait for progress. Only a full wait can tell a stalled node from a slow one.
+    Undecided,
 }
 
 impl Kind {
@@ -78,6 +80,7 @@ impl Kind {
         match self {
             Kind::Breaks(guarantee) => guarantee.name(),
             Kind::Exits => "exits",
+            Kind::Undecided => "undecided",
             Kind::Interrupted => "interrupted",
             Kind::Hangs => "hangs",
             Kind::Garbles => "no-answer",

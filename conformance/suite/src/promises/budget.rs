@@ -11,6 +11,10 @@ use std::time::{Duration, Instant};
 const GRACE_STEPS: usize = 7000;
 const GRACE_TIME: Duration = Duration::from_secs(10);
 
+/// Shrinking and replaying each get the limits of the search, but at least these.
+pub const INPUTS_MIN: usize = 10_000;
+pub const TIME_MIN: Duration = Duration::from_secs(10);
+
 pub struct Budget {
     /// Names the stage in the line of progress. Without a name, no line is shown.
     pub stage: Option<&'static str>,

@@ -4,7 +4,7 @@
 //! One execution that breaks a guarantee proves the bug, so a finding stands even if no replay repeats it.
 
 use super::alarm::{Alarm, Guarantee, Kind};
-use super::budget::Budget;
+use super::budget::{Budget, INPUTS_MIN, TIME_MIN};
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::path::{Path, Replays};
@@ -111,7 +111,7 @@ impl Finding {
     /// Builds a finding by replaying `path` on new processes. The finding shows the last replay that raises
     /// the same kind of alarm as `first`. If none does, it shows the original execution.
     fn replayed(nodes: &mut Nodes, plan: &Plan, offers: &Offers, path: &Path, first: &Alarm) -> Finding {
-        let tried = match first.kind {
+        let tries_max = match first.kind {
             Kind::NotDeterministic => 0,
             _ if offers.deterministic => 1,
             // Replay these alarms less often, since each replay waits until a long time limit expires.
@@ -123,12 +123,20 @@ impl Finding {
             path: path.clone(),
             story: None,
             walked: path.steps.len(),
-            replays: Replays { tried, repeated: 0 },
+            replays: Replays {
+                tried: 0,
+                repeated: 0,
+            },
         };
-        // The limits only shorten a wait for progress. An interrupted replay would look like nondeterminism.
-        nodes.budget = Budget::new(Some("replaying"), plan.steps, plan.time);
+        // An interrupted replay would look like nondeterminism. So the limits only reduce the number of replays.
+        nodes.budget = Budget::new(
+            Some("replaying"),
+            plan.steps.max(INPUTS_MIN),
+            plan.time.max(TIME_MIN),
+        );
         nodes.budget.interrupts = false;
-        for _ in 0..tried {
+        while finding.replays.tried < tries_max && !nodes.budget.is_spent() {
+            finding.replays.tried += 1;
             nodes.keep_logs();
             let replayed = path.replay(nodes, offers, TIME_LIMIT);
             if let Some(alarm) = replayed.alarm.filter(|alarm| alarm.kind == first.kind) {

@@ -107,7 +107,7 @@ impl Path {
         steps: Vec<Action>,
         alarm: &Alarm,
     ) -> Path {
-        if alarm.kind == Kind::Breaks(Guarantee::Progress) {
+        if matches!(alarm.kind, Kind::Breaks(Guarantee::Progress) | Kind::Undecided) {
             self.recovery = Some(level);
             self.lasting = lasting;
         } else {

@@ -2,7 +2,7 @@
 
 use super::action::Action;
 use super::alarm::Kind;
-use super::budget::Budget;
+use super::budget::{Budget, INPUTS_MIN, TIME_MIN};
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::path::Path;
@@ -14,10 +14,6 @@ use std::time::Duration;
 
 /// The most steps of all attempts together.
 const STEPS_MAX: usize = 150_000;
-
-/// Shrinking gets as many inputs as the search had steps, and as much time, but at least these.
-const INPUTS_MIN: usize = 10_000;
-const TIME_MIN: Duration = Duration::from_secs(10);
 
 /// All hangs together may take this many times the timeout of one answer.
 const TIMEOUTS_MAX: u32 = 3;

@@ -4,7 +4,7 @@
 use super::alarm::Guarantee;
 use super::finding::{Finding, REPLAYS, file_stem};
 use super::offers::{Links, Offers, Reads};
-use super::path::Replays;
+use super::path::{self, Replays};
 use super::recovery::Fault;
 use super::scripted::Scenario;
 use super::world::World;
@@ -15,6 +15,7 @@ use katakv_model_search::check;
 use katakv_model_show::junit::Case;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -36,8 +37,8 @@ pub struct Effort {
     pub time: Duration,
     /// Whether a finding has ended the search.
     pub is_cut_short: bool,
-    /// A line about the wait for progress that the end of the budget has interrupted, if any.
-    pub undecided: String,
+    /// The path to a long wait for progress that the limits have interrupted, and what the cluster had not done.
+    pub undecided: Option<(path::Path, String)>,
     pub rounds: usize,
     pub walks: usize,
     pub steps: usize,
@@ -94,6 +95,11 @@ enum Standing {
 }
 
 impl Verdict {
+    /// Whether nothing was found, and nothing is undecided.
+    pub fn passes(&self) -> bool {
+        self.findings.is_empty() && self.effort.undecided.is_none()
+    }
+
     fn guarantees(&self) -> impl Iterator<Item = Guarantee> {
         Guarantee::ALL
             .into_iter()
@@ -112,6 +118,7 @@ impl Verdict {
         Standing::NotTested(match guarantee {
             _ if self.failures(Some(guarantee)).next().is_some() => return Standing::Broken,
             _ if self.effort.without.contains(&guarantee) => "--without leaves it out",
+            Guarantee::Progress if self.effort.undecided.is_some() => "undecided within the limits",
             Guarantee::Agreement if self.offers.reads == Reads::None => "the node offers no reads",
             Guarantee::Sessions if !self.offers.has_sessions() => "the node offers no session reads",
             _ if self.effort.is_cut_short => "the finding has ended the search",
@@ -191,7 +198,7 @@ impl Verdict {
     /// The report's warnings about what has weakened the search or the replay, such as a nondeterministic
     /// node.
     fn caveats(&self) -> String {
-        let mut text = self.effort.undecided.clone();
+        let mut text = String::new();
         if !self.offers.deterministic {
             let diverged = grouped(self.effort.diverged);
             text += &match self.replayed {
@@ -248,6 +255,21 @@ impl Verdict {
             }
         }
         json["finding"] = json["findings"].get(0).cloned().into();
+        if let Some((path, why)) = &self.effort.undecided {
+            let file = dir.join("undecided.json");
+            if let Err(error) = fs::create_dir_all(dir).and_then(|()| fs::write(&file, path.to_text(why))) {
+                note(format_args!(
+                    "{}: {error}; choose another directory with --output",
+                    file.display()
+                ));
+            }
+            json["undecided"] = json!({"why": why, "file": file.display().to_string()});
+            text += &format!(
+                "UNDECIDED. {why}.\nThe search has reached its limit, so the node may be stalled or merely slow. Raise \
+                 --steps or --seconds, or wait in full:\n  katakv-conformance test --replay {} -- COMMAND\n\n",
+                file.display()
+            );
+        }
         let width = self
             .guarantees()
             .fold(0, |width, guarantee| guarantee.name().len().max(width));
@@ -266,7 +288,7 @@ impl Verdict {
         }
         text += &self.caveats();
         text += &self.searched();
-        if self.findings.is_empty() {
+        if self.passes() {
             text += "\nNothing was found on these paths. That proves nothing about the others.";
         }
         (text, json)
@@ -288,8 +310,13 @@ impl Verdict {
             json!({"scenario": name, "played": played, "reached": reached})
         });
         let replayed = |(unchanged, saved)| json!({"unchanged": unchanged, "saved": saved});
+        let result = match (&self.findings[..], &effort.undecided) {
+            ([], None) => "nothing found",
+            ([], Some(_)) => "undecided",
+            _ => "failed",
+        };
         json!({
-            "result": if self.findings.is_empty() { "nothing found" } else { "failed" },
+            "result": result,
             "promises": Vec::from_iter(guarantees),
             "offers": self.offers,
             "not_offered": self.not_offered(),

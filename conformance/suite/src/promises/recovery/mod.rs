@@ -41,9 +41,8 @@ const WAVES_MAX: usize = 16;
 /// The time limit also ends after so many steps for each of its beats, and for each step before the recovery.
 const STEPS_EACH: usize = 6;
 
-/// Once the budget is spent, a cluster counts as stalled after this many steps, which fit into the grace
-/// period. It must also have taken this many times the steps of its slowest recovery so far.
-const STALL_STEPS_MIN: usize = 6000;
+/// An interrupted wait is reported as undecided if it has taken more than this many times the steps of the
+/// slowest recovery so far. A shorter one was merely under way when the search ended.
 const SLOWDOWN_MAX: usize = 4;
 
 /// How often each replica is asked again for a key that no replica has answered.
@@ -83,23 +82,18 @@ pub fn recover(
     let is_judged = !world.setup.without.contains(&Guarantee::Progress);
     let time_limit = if is_judged { time_limit } else { SHORT_TIME_LIMIT };
     let mut recovery = Recovery::new(world, nodes, lasting, taken);
-    recovery.run(level, time_limit).map_err(|mut alarm| {
-        if alarm.kind == Kind::Interrupted && is_judged {
-            let steps = grouped(recovery.taken.len());
-            alarm.why =
-                format!("The limit has ended a wait for a new write after {steps} steps, undecided.\n");
+    recovery.run(level, time_limit).map_err(|alarm| {
+        let is_long = recovery.taken.len() > SLOWDOWN_MAX * recovery.nodes.slowest_recovery;
+        match recovery.stall() {
+            Some(why) if alarm.kind == Kind::Interrupted && is_judged && is_long => {
+                Alarm::new(Kind::Undecided, why)
+            }
+            _ => alarm,
         }
-        alarm
     })?;
     recovery.world.judge.judged[Guarantee::Progress as usize] += 1;
-    match recovery.lack().filter(|_| is_judged) {
-        Some(lack) => {
-            let steps = grouped(recovery.taken.len());
-            let except = Fault::exception(lasting);
-            let mut why = format!("The faults have ended{except}, and {steps} steps later {lack}");
-            if recovery.is_cut_short() {
-                why += ". --steps or --seconds has shortened this wait, and --replay waits in full";
-            }
+    match recovery.stall().filter(|_| is_judged) {
+        Some(why) => {
             let alarm = Alarm::new(Kind::Breaks(Guarantee::Progress), why);
             Err(recovery.world.with_history(alarm))
         }
@@ -165,13 +159,17 @@ impl<'a> Recovery<'a> {
         Ok(())
     }
 
-    fn is_cut_short(&self) -> bool {
-        let patience = STALL_STEPS_MIN.max(SLOWDOWN_MAX * self.nodes.slowest_recovery);
-        self.taken.len() >= patience && self.nodes.budget.is_spent()
+    /// Says what the cluster has failed to do so far, if anything.
+    fn stall(&self) -> Option<String> {
+        let (except, steps) = (Fault::exception(self.lasting), grouped(self.taken.len()));
+        Some(format!(
+            "The faults have ended{except}, and {steps} steps later {}",
+            self.lack()?
+        ))
     }
 
     fn is_over(&self) -> bool {
-        self.taken.len() >= self.steps_max || self.is_cut_short()
+        self.taken.len() >= self.steps_max
     }
 
     /// Ends the lasting fault. The replicas that it has cut off are asked for the newest key before they hear

@@ -131,8 +131,9 @@ impl<'a> Search<'a> {
         };
         let (path, alarm) = &*raised;
         match alarm.kind {
-            Kind::Interrupted => {
-                self.effort.undecided.clone_from(&alarm.why);
+            Kind::Interrupted => return Ok(()),
+            Kind::Undecided => {
+                self.effort.undecided = Some((path.clone(), alarm.why.clone()));
                 return Ok(());
             }
             Kind::NotDeterministic | Kind::CannotStart => {}

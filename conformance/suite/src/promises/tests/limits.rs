@@ -5,15 +5,18 @@ use crate::promises::budget::Budget;
 use crate::promises::{alarm::Kind, nodes::Nodes, offers::Offers, path::Path, shrink::shrink};
 
 #[test]
-fn a_livelock_is_reported_and_replayed_within_the_steps() {
-    let echoes = "{'offers': {'links': 'unordered'}, 'messages': [{'to': 0, 'message': 0}] * 2}";
-    let (text, json) = search(&answering(echoes), 6500);
-    assert_eq!(json["finding"]["reproducible"], true, "{text}");
-    assert!(json["steps"].as_u64() < Some(6600), "{text}");
-    assert!(
-        text.contains("and 6 50") && text.contains("shortened this wait"),
-        "{text}"
+fn a_livelock_is_undecided_within_the_steps_and_its_replay_decides() {
+    let echoes = answering("{'offers': {'links': 'unordered'}, 'messages': [{'to': 0, 'message': 0}] * 2}");
+    let (verdict, dir) = (
+        plan(0, 500).search(&echoes).unwrap(),
+        tempfile::tempdir().unwrap(),
     );
+    let (text, json) = verdict.tell(dir.path());
+    assert!(!verdict.passes() && verdict.findings.is_empty(), "{text}");
+    assert!(json["result"] == "undecided" && json["steps"] == 7500, "{json}");
+    assert!(text.contains("progress    not tested: undecided"), "{text}");
+    let replayed = plan(0, 500).replay(&echoes, &dir.path().join("undecided.json"));
+    assert_eq!(told(&replayed.unwrap()).1["finding"]["kind"], "progress");
 }
 
 #[test]
