@@ -156,6 +156,7 @@ impl disk::File for File {
                 bytes: inode.content.bytes.len() as u64,
                 inode: born.unwrap_or(1),
                 device: 1,
+                links: 1,
                 file_system: None,
                 created: born.map(|born| UNIX_EPOCH + Duration::from_secs(seconds(born))),
             })

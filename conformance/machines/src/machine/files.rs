@@ -195,6 +195,7 @@ pub(crate) fn metadata(found: fs::Metadata) -> Metadata {
         bytes: found.len(),
         inode: found.ino(),
         device: found.dev(),
+        links: 1,
         file_system: None,
         created: found.created().ok(),
     }

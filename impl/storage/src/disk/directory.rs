@@ -3,6 +3,7 @@
 use super::{Mode, disk};
 use std::ffi::OsString;
 use std::io::{self, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Creates a directory and its missing parents, and makes their names durable. Other users cannot look into it.
@@ -58,6 +59,27 @@ pub fn remove(dir: &Path) -> io::Result<()> {
 /// Where a directory is that will be replaced: without links, and without the slash that a shell adds.
 pub fn resolved(dir: &Path) -> PathBuf {
     std::fs::canonicalize(dir).unwrap_or_else(|_| dir.components().collect())
+}
+
+/// Whether `path` is a symbolic link or a mount point, so that renaming it would not move its content.
+pub fn is_elsewhere(path: &Path) -> bool {
+    let (Ok(own), Ok(parent)) = (path.symlink_metadata(), parent(path).metadata()) else {
+        return false;
+    };
+    own.is_symlink() || (own.is_dir() && own.dev() != parent.dev()) || is_mount_root(path)
+}
+
+/// A bind mount may have the same device as its parent.
+#[cfg(target_os = "linux")]
+fn is_mount_root(path: &Path) -> bool {
+    use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags, statx};
+    let found = statx(CWD, path, AtFlags::empty(), StatxFlags::empty());
+    found.is_ok_and(|found| found.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
+}
+
+#[cfg(not(target_os = "linux"))]
+fn is_mount_root(_: &Path) -> bool {
+    false
 }
 
 /// The path with `suffix` after its last name.

@@ -7,14 +7,16 @@
 //! - `tree`: what the store needs of any tables
 //! - `directory`: directories whose names survive a crash
 //! - `small_file`: text files with a checksum
+//! - `uncached`: reads that bypass the page cache
 //! - `owner`: whose file it is, when a permission is lacking
 
 pub mod directory;
-mod lsm;
+pub(crate) mod lsm;
 mod os;
 pub(crate) mod owner;
 pub mod small_file;
 pub mod tree;
+pub(crate) mod uncached;
 
 use std::any::Any;
 use std::cell::Cell;
@@ -56,6 +58,11 @@ pub trait Disk: Sync {
 
     /// Opens the tables in `dir`, or creates them.
     fn open_tree(&self, dir: &Path) -> io::Result<Box<dyn Tree>>;
+
+    /// Opens the existing tables in `dir` for reading. This changes no file.
+    fn read_tree(&self, dir: &Path) -> io::Result<Box<dyn Tree>> {
+        self.open_tree(dir)
+    }
 
     /// Checks that `dir` has a tree with all its files. This creates, changes and locks nothing. An error of the
     /// kind `InvalidData` names the file that is missing or damaged.
@@ -105,10 +112,19 @@ pub struct Metadata {
     pub bytes: u64,
     pub inode: u64,
     pub device: u64,
+    /// How many hard links the file has.
+    pub links: u64,
     /// Of an open file: a number of its file system that stays when the device gets another one, if there is any.
     pub file_system: Option<u64>,
     /// If the file system says it.
     pub created: Option<SystemTime>,
+}
+
+impl Metadata {
+    /// Identifies a file for as long as it is open. An inode alone is unique only within one file system.
+    pub fn id(&self) -> (u64, u64) {
+        (self.device, self.inode)
+    }
 }
 
 /// Keeps a directory locked until it is dropped.

@@ -1,5 +1,6 @@
 //! The files of the operating system.
 
+use super::lsm::read_only::ReadOnlyTree;
 use super::lsm::{LsmTree, files};
 use super::tree::Tree;
 use super::{Depth, Disk, File, Lock, Metadata, Mode};
@@ -87,6 +88,10 @@ impl Disk for Os {
         Ok(Box::new(LsmTree::open(dir)?))
     }
 
+    fn read_tree(&self, dir: &Path) -> io::Result<Box<dyn Tree>> {
+        Ok(Box::new(ReadOnlyTree::open(dir)?))
+    }
+
     fn check_tree(&self, dir: &Path, depth: Depth) -> io::Result<()> {
         files::check(dir, depth)
     }
@@ -138,6 +143,7 @@ fn metadata(found: fs::Metadata) -> Metadata {
         bytes: found.len(),
         inode: found.ino(),
         device: found.dev(),
+        links: found.nlink(),
         file_system: None,
         created: found.created().ok(),
     }

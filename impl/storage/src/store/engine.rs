@@ -9,7 +9,7 @@ use super::changes::Changes;
 use super::error::StoreError;
 use super::layout::{
     FORMAT, GENERATION_PREFIX_BYTES, IDENTITY, KINDS, RECEIPT, VALUE, decode_number, generation_key,
-    generations_end, partition_end, position_key, quarantine_key, quarantined_id, row_key,
+    generations_end, identity_row, partition_end, position_key, quarantine_key, quarantined_id, row_key,
 };
 use crate::disk::disk;
 use crate::disk::tree::{Slice, Tree};
@@ -50,8 +50,12 @@ pub(super) struct Engine {
 }
 
 impl Engine {
-    pub(super) fn open(dir: &Path, identity: Identity, expected: Expected) -> Result<Engine, StoreError> {
-        let tree = disk().open_tree(dir).map_err(StoreError::opening(dir))?;
+    pub(super) fn new(
+        dir: &Path,
+        tree: Box<dyn Tree>,
+        identity: Identity,
+        expected: Expected,
+    ) -> Result<Engine, StoreError> {
         let engine = Engine {
             dir: dir.to_owned(),
             tree,
@@ -69,7 +73,7 @@ impl Engine {
             if !may_be_new || version.runs() > 0 {
                 return Err(StoreError::NoIdentity { dir });
             }
-            let row = [&[FORMAT], &expected.0[..]].concat();
+            let row = identity_row(expected);
             let written = self
                 .tree
                 .write(&mut iter::once(Ok((IDENTITY.into(), Some(row.into())))));

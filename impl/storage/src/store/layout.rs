@@ -14,6 +14,7 @@
 //! generation of the partition's data. Other generations are snapshots that are coming in, or garbage.
 //! Releases up to 0.5.0 write no receipt and never read one, but remove it with its generation.
 
+use crate::wal::Identity;
 use katakv_codec as codec;
 use katakv_core::{Bytes, ClientRecord, EntryId, Epoch, Index, Partition, Versioned};
 use std::ops::Range;
@@ -47,6 +48,10 @@ pub(super) const RECEIPT: u8 = 255;
 
 /// No partition has this number.
 pub(super) const IDENTITY: [u8; 1] = [255];
+
+pub(super) fn identity_row(identity: Identity) -> Vec<u8> {
+    [&[FORMAT], &identity.0[..]].concat()
+}
 
 pub(super) fn position_key(partition: Partition) -> Vec<u8> {
     vec![partition.0, POSITION]

@@ -30,7 +30,7 @@
 //! in the engine yet, `flusher.rs` moves it there. `engine.rs` wraps the tree, and `layout.rs` has the format of its
 //! rows, `format_3.rs` an earlier one. `snapshot.rs` reads the data of one moment, `scan.rs` a page of it.
 //! `staging.rs` takes in a snapshot of another node. `garbage_collector.rs` removes the data that it replaces,
-//! and compacts the tables.
+//! and compacts the tables. `salvage.rs` copies the intact partitions of a damaged store.
 
 mod changes;
 mod engine;
@@ -42,6 +42,7 @@ mod layout;
 mod memtable;
 mod partition;
 mod recent_reads;
+mod salvage;
 mod scan;
 mod snapshot;
 mod staging;
@@ -182,7 +183,31 @@ impl Stores {
         expected: Expected,
         bytes_max: usize,
     ) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
-        let engine = Engine::open(dir, identity, expected)?;
+        let tree = disk().open_tree(dir).map_err(StoreError::opening(dir))?;
+        Stores::new(Engine::new(dir, tree, identity, expected)?, expected, bytes_max)
+    }
+
+    /// Verifies every table of the store in `dir`, and opens the store without changing any file.
+    #[doc(hidden)]
+    pub fn open_read_only(
+        dir: &Path,
+        identity: Identity,
+        expected: Expected,
+    ) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
+        Stores::check_files(dir, Depth::Contents)?;
+        let tree = disk().read_tree(dir).map_err(StoreError::opening(dir))?;
+        Stores::new(
+            Engine::new(dir, tree, identity, expected)?,
+            expected,
+            MEMTABLE_BYTES_MAX,
+        )
+    }
+
+    fn new(
+        engine: Engine,
+        expected: Expected,
+        bytes_max: usize,
+    ) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
         let (mut positions, mut last_generation) = (Vec::new(), 0);
         for partition in Partition::all() {
             let position = engine.position(partition)?;

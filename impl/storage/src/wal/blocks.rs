@@ -15,6 +15,7 @@ use std::io;
 
 use super::format::{self, Layout};
 use crate::disk::File;
+use crate::disk::uncached::aligned;
 use katakv_platform::Mechanism;
 
 const BLOCK_BYTES: usize = format::BLOCK_BYTES as usize;
@@ -88,13 +89,6 @@ impl BlockWriter {
         }
         Ok(())
     }
-}
-
-/// So many bytes of `memory` that begin at a block. What it has to add are zeros.
-fn aligned(memory: &mut Vec<u8>, bytes: usize) -> &mut [u8] {
-    memory.resize(memory.len().max(bytes + BLOCK_BYTES), 0);
-    let address = memory.as_ptr().addr();
-    &mut memory[address.next_multiple_of(BLOCK_BYTES) - address..][..bytes]
 }
 
 #[cfg(test)]

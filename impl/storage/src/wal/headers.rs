@@ -86,7 +86,12 @@ pub(super) fn read(file: &Path, known: &RangeInclusive<u32>) -> Result<Option<(u
 }
 
 /// Checks that an intact header is the one which belongs here.
-fn check(file: PathBuf, header: Header, number: u64, identity: Identity) -> Result<Header, WalError> {
+pub(super) fn check(
+    file: PathBuf,
+    header: Header,
+    number: u64,
+    identity: Identity,
+) -> Result<Header, WalError> {
     if header.identity != identity {
         return Err(WalError::WrongIdentity {
             file,

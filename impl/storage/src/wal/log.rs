@@ -167,7 +167,7 @@ impl Wal {
             .metadata()
             .map_err(WalError::io("find", &file))?;
         let named = disk().metadata(&file).map_err(WalError::io("find", &file))?;
-        if open.inode != named.inode {
+        if open.id() != named.id() {
             return Err(WalError::MissingSegment { file });
         }
         Ok(())

@@ -132,3 +132,4 @@ pub use group_commit::{GroupResult, Synced, WalHandle};
 pub use log::{Appended, Wal, WalConfig};
 pub use open::ScannedLog;
 pub use recovery::{RecoveryReport, TornTail};
+pub(crate) use recovery::{closed_segments, verify_closed};

@@ -1,14 +1,19 @@
 //! Reads the log back: finds the valid records and where the log ends. It changes nothing; `repair.rs` does.
 
 use std::cmp::Ordering;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use super::directory::Directory;
+use super::directory::{Directory, segment_path};
 use super::error::{DamagedPart, ReplayError, WalError};
-use super::format::{HEADER_BYTES, Header, Identity, Lsn, RECORD_HEADER_BYTES, Record, seals_of, used_bytes};
+use super::format::{
+    HEADER_BYTES, Header, Identity, Lsn, RECORD_HEADER_BYTES, Record, VERSION, VERSION_2, seals_of,
+    used_bytes,
+};
 use super::headers::{self, Segments};
-use super::newest::Newest;
+use super::newest::{Newest, list_segments};
 use crate::disk::disk;
+use crate::disk::uncached::Uncached;
 
 /// What [`Wal::open`](super::Wal::open) found.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -92,7 +97,7 @@ pub(super) fn scan(
         let prefix = replay_segment(&file, &content, header, &mut replay)?;
         report.last_lsn = prefix.last_lsn;
         if let Some((_, successor)) = headers.get(n + 1) {
-            check_complete(directory, file, &prefix, successor)?;
+            check_complete(&directory.path, file, &prefix, successor)?;
             continue;
         }
         let used = used_bytes(&content);
@@ -139,6 +144,32 @@ pub(super) fn scan(
     })
 }
 
+/// The number and the file of each segment in `dir` that gets no more records. The log may be open.
+pub(crate) fn closed_segments(dir: &Path) -> Result<Vec<(u64, PathBuf)>, WalError> {
+    let (mut numbers, newest) = list_segments(dir)?;
+    numbers.retain(|number| newest.is_some_and(|newest| *number < newest.number));
+    Ok(numbers
+        .into_iter()
+        .map(|number| (number, segment_path(dir, number)))
+        .collect())
+}
+
+/// Checks one closed segment as [`scan`] does, but reads it from the disk and not from the page cache.
+pub(crate) fn verify_closed(dir: &Path, number: u64, identity: Identity) -> Result<(), WalError> {
+    let [file, next] = [number, number + 1].map(|number| segment_path(dir, number));
+    let mut content = Vec::with_capacity(disk().metadata(&file).map_or(0, |file| file.bytes as usize));
+    let read = Uncached::open(&file).and_then(|mut file| file.read_to_end(&mut content));
+    read.map_err(WalError::io("read", &file))?;
+    let (_, header) = Header::decode(&content).ok_or_else(|| WalError::damaged_header(file.clone()))?;
+    let header = headers::check(file.clone(), header, number, identity)?;
+    let prefix = replay_segment(&file, &content, &header, &mut |_, _, _| Ok(()))?;
+    // The successor says where this segment must end. If its header is damaged, its own check reports that.
+    match headers::read(&next, &(VERSION_2..=VERSION))? {
+        Some((_, successor)) => check_complete(dir, file, &prefix, &successor),
+        None => Ok(()),
+    }
+}
+
 /// The valid records at the beginning of a segment.
 struct ValidPrefix {
     /// Where the last of them ends.
@@ -182,7 +213,7 @@ fn replay_segment(
 /// A segment with a successor was synced to its end, so its records must reach up to the successor's first
 /// one.
 fn check_complete(
-    directory: &Directory,
+    dir: &Path,
     file: PathBuf,
     prefix: &ValidPrefix,
     successor: &Header,
@@ -190,9 +221,7 @@ fn check_complete(
     match prefix.last_lsn.next().cmp(&successor.first_lsn) {
         Ordering::Equal => Ok(()),
         Ordering::Less => Err(damaged_record(file, prefix)),
-        Ordering::Greater => Err(WalError::damaged_header(
-            directory.segment_path(successor.segment),
-        )),
+        Ordering::Greater => Err(WalError::damaged_header(segment_path(dir, successor.segment))),
     }
 }
 

@@ -3,11 +3,17 @@
 //! It has no journal, because the node's log has every entry that the tables lack. It has no memtable and no
 //! threads either, because the store has its own. Each write adds tables, and is atomic and durable.
 //!
-//! `version.rs` reads the tables of one moment. `files.rs` checks that no file is missing or damaged.
-//! `strays.rs` and `unlisted.rs` protect the files that do not belong to the tree.
+//! `version.rs` reads the tables of one moment, and `read_only.rs` those of a stopped node. `files.rs` checks that
+//! no file is missing or damaged, with `manifest.rs`, `table_file.rs` and `short_writes.rs`. `strays.rs` and
+//! `unlisted.rs` protect the files that do not belong to the tree.
 
-pub(super) mod files;
+pub(crate) mod error;
+pub(crate) mod files;
+pub(crate) mod manifest;
+pub(crate) mod read_only;
+pub(crate) mod short_writes;
 mod strays;
+pub(crate) mod table_file;
 #[cfg(test)]
 mod tests;
 mod unlisted;
@@ -15,6 +21,7 @@ mod version;
 
 use super::tree::{Slice, Tree, Version, Write};
 use super::{Depth, Lock, directory, disk};
+use error::io_error;
 use lsm_tree::compaction::Leveled;
 use lsm_tree::config::CompressionPolicy;
 use lsm_tree::{
@@ -22,7 +29,7 @@ use lsm_tree::{
     SequenceNumberCounter, ValueType,
 };
 use parking_lot::Mutex;
-use std::io::ErrorKind::{InvalidData, InvalidInput, ResourceBusy, UnexpectedEof};
+use std::io::ErrorKind::{InvalidData, ResourceBusy};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -71,9 +78,11 @@ impl LsmTree {
         let _lock = disk().lock(dir)?.ok_or(ResourceBusy)?;
         // A killed process may have left a manifest whose name is not durable. From now on the node relies on it.
         disk().sync(dir)?;
+        let mut sheltered = Vec::new();
         if !files::is_vacant(dir)? {
             files::check(dir, Depth::Trailers)?;
             strays::set_aside(dir)?;
+            sheltered = strays::shelter(dir)?;
             unlisted::hide(dir)?;
         }
         let writes = SequenceNumberCounter::default();
@@ -85,6 +94,7 @@ impl LsmTree {
             .data_block_compression_policy(CompressionPolicy::new(compression));
         let opened = config.open();
         let leftovers = Mutex::new(unlisted::put_back(dir)?);
+        strays::put_back(dir, sheltered)?;
         let tree = opened.map_err(|error| with_damaged_file(dir, error))?;
         writes.set(tree.get_highest_persisted_seqno().map_or(0, |last| last + 1));
         Ok(LsmTree {
@@ -119,8 +129,16 @@ impl LsmTree {
             .inspect_err(|_| self.has_failed.store(true, Ordering::Release))?;
         let mut former = self.former.lock();
         let newest = LsmVersion::newest(&self.tree);
-        former.push(mem::replace(&mut *self.version.lock(), newest));
+        let previous = mem::replace(&mut *self.version.lock(), newest.clone());
+        let added = newest.tables_not_in(&previous);
+        former.push(previous);
         drop(former);
+        for table in added {
+            // The table is valid either way, and the scrub tries again.
+            if let Err(error) = short_writes::correct_new(&self.tree.tree_config().path, &table) {
+                tracing::warn!(%error, "cannot check the checksum of {}", table.path.display());
+            }
+        }
         self.remove_unused_files();
         Ok(())
     }
@@ -182,14 +200,6 @@ impl Tree for LsmTree {
         // Writes do not wait for this.
         drop(unused);
         !self.former.lock().is_empty()
-    }
-}
-
-fn io_error(error: lsm_tree::Error) -> io::Error {
-    match error {
-        // A damaged offset points behind the end of its file, or to where no file can reach.
-        lsm_tree::Error::Io(error) if !matches!(error.kind(), UnexpectedEof | InvalidInput) => error,
-        damage => io::Error::new(InvalidData, damage),
     }
 }
 

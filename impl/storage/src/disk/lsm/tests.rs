@@ -283,3 +283,61 @@ fn opening_a_tree_with_an_older_manifest_deletes_nothing() {
     assert_eq!(exist(), [false; 3]);
     assert_eq!(read(&tree.version()).unwrap(), [(1, 1)].into());
 }
+
+#[test]
+fn the_checksums_within_a_table_cover_every_byte() {
+    let dir = tempfile::tempdir().unwrap();
+    write(&LsmTree::open(dir.path()).unwrap(), [(1, Some(1))]);
+    let table = manifest::Manifest::read(dir.path())
+        .unwrap()
+        .tables()
+        .next()
+        .unwrap();
+    let whole = fs::read(table.path()).unwrap();
+    table.check_blocks(&whole).unwrap();
+    for place in 0..whole.len() {
+        let mut damaged = whole.clone();
+        damaged[place] ^= 1 << (place % 8);
+        fs::write(table.path(), &damaged).unwrap();
+        assert!(table.check_blocks(&damaged).is_err(), "byte {place}");
+    }
+}
+
+#[test]
+fn files_of_other_programs_stay_where_they_are() {
+    let dir = tempfile::tempdir().unwrap();
+    write(&LsmTree::open(dir.path()).unwrap(), [(1, Some(1))]);
+    let names = [
+        "verify.txt",
+        "version",
+        "v1.bak",
+        "v01",
+        "hidden-notes",
+        "hidden-values",
+    ];
+    for name in names {
+        fs::write(dir.path().join(name), name).unwrap();
+    }
+    write(&LsmTree::open(dir.path()).unwrap(), [(2, Some(2))]);
+    for name in names {
+        assert_eq!(fs::read_to_string(dir.path().join(name)).expect(name), name);
+    }
+    assert!(!dir.path().join("strays").exists());
+}
+
+#[test]
+fn a_lost_table_costs_only_the_keys_between_its_neighbours() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
+    for key in [10, 20, 30] {
+        write(&tree, [(key, Some(0)), (key + 2, Some(0))]);
+    }
+    assert_eq!(tree.version().runs(), 1);
+    fs::remove_file(dir.path().join("tables/1")).unwrap();
+    let damaged = read_only::DamagedTree::open(dir.path()).unwrap();
+    let count = |(from, end)| damaged.range(&[from], &[end]).ok().map(Iterator::count);
+    assert_eq!(
+        [(0, 12), (0, 13), (29, 40), (30, 40)].map(count),
+        [Some(1), None, None, Some(2)]
+    );
+}

@@ -4,7 +4,7 @@
 //! has restored an older manifest, they hold the newest data, and only a comparison with the node's log can
 //! tell. So the files are hidden while `lsm-tree` opens the tree, and deleted only before the first write.
 
-use super::files;
+use super::manifest::Manifest;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -14,10 +14,10 @@ const HIDDEN: &str = "hidden-";
 
 /// Hides the unlisted files of the tree in `dir`.
 pub(super) fn hide(dir: &Path) -> io::Result<()> {
-    let manifest = files::Manifest::read(dir)?;
-    let mut listed = BTreeSet::from_iter(manifest.tables.into_iter().map(|(table, _)| table));
+    let manifest = Manifest::read(dir)?;
+    let mut listed = BTreeSet::from_iter(manifest.runs.iter().flatten().map(|table| table.path()));
     listed.insert(manifest.file);
-    let manifests = names(dir)?.into_iter().filter(|name| name.starts_with('v'));
+    let manifests = names(dir)?.into_iter().filter(|name| is_manifest(name));
     for name in manifests.chain(names(&dir.join("tables"))?) {
         let file = usual_path(dir, &name);
         if !listed.contains(&file) && file.is_file() {
@@ -31,7 +31,8 @@ pub(super) fn hide(dir: &Path) -> io::Result<()> {
 pub(super) fn put_back(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut unlisted = Vec::new();
     for hidden in names(dir)? {
-        let Some(name) = hidden.strip_prefix(HIDDEN) else {
+        let name = hidden.strip_prefix(HIDDEN);
+        let Some(name) = name.filter(|name| is_number(name) || is_manifest(name)) else {
             continue;
         };
         let file = usual_path(dir, name);
@@ -46,8 +47,17 @@ pub(super) fn put_back(dir: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(unlisted)
 }
 
+/// Whether `name` is a number exactly as the library writes it, which is how tables are named.
+pub(super) fn is_number(name: &str) -> bool {
+    name.parse::<u64>().is_ok_and(|number| name == number.to_string())
+}
+
+pub(super) fn is_manifest(name: &str) -> bool {
+    name.strip_prefix('v').is_some_and(is_number)
+}
+
 fn usual_path(dir: &Path, name: &str) -> PathBuf {
-    if name.starts_with('v') {
+    if is_manifest(name) {
         dir.join(name)
     } else {
         dir.join("tables").join(name)

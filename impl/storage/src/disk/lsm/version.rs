@@ -1,10 +1,11 @@
 //! A version of the tree: its tables at one moment. Their files stay on the disk for as long as it exists.
 
-use super::{files, io_error};
+use super::error::{in_file, io_error};
 use crate::disk::tree::{self, Version};
 use crate::merge::merge;
 use lsm_tree::table::filter::standard_bloom;
 use lsm_tree::{AbstractTree, AnyTree, SeqNo, Slice, Table};
+use std::collections::BTreeSet;
 use std::io;
 use std::iter;
 use std::ops::Bound;
@@ -18,7 +19,7 @@ type Run = Vec<Table>;
 
 /// The rows of one moment: its runs, the newest first. It is cheap to clone.
 #[derive(Clone)]
-pub(super) struct LsmVersion(Arc<[Run]>);
+pub(super) struct LsmVersion(pub(super) Arc<[Run]>);
 
 /// Rows that are being read.
 struct Reading {
@@ -99,6 +100,15 @@ impl LsmVersion {
         LsmVersion(runs.map(|run| run.to_vec()).collect())
     }
 
+    pub(super) fn tables_not_in(&self, other: &LsmVersion) -> Vec<Table> {
+        let known = BTreeSet::from_iter(other.0.iter().flatten().map(Table::id));
+        let tables = self.0.iter().flatten();
+        tables
+            .filter(|table| !known.contains(&table.id()))
+            .cloned()
+            .collect()
+    }
+
     /// Whether it has a clone.
     pub(super) fn is_shared(&self) -> bool {
         Arc::strong_count(&self.0) > 1
@@ -112,7 +122,7 @@ impl LsmVersion {
 
 /// For `map_err` on a read of `table`: adds the table's path to an error that shows damage.
 fn in_table(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
-    |error| files::in_file(&table.path)(io_error(error))
+    |error| in_file(&table.path)(io_error(error))
 }
 
 /// The tables of a run that do not end before `key`.

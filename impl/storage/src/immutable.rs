@@ -1,0 +1,78 @@
+//! The files of a running node that never change: its tables, and the closed segments of its log. They can be verified
+//! without a lock, one at a time. A compaction or a purge may delete one at any moment.
+
+use crate::disk::lsm::files;
+use crate::disk::lsm::manifest::Manifest;
+pub use crate::disk::lsm::short_writes::Correction;
+use crate::disk::lsm::table_file::TableFile;
+use crate::wal::{self, Identity, WalError};
+use serde::{Deserialize, Serialize};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+/// Names an immutable file within its data directory. Of two files of one kind, the newer one is greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum FileId {
+    Table(u64),
+    Segment(u64),
+}
+
+/// A table or a closed segment.
+#[derive(Debug)]
+pub struct ImmutableFile {
+    pub path: PathBuf,
+    kind: Kind,
+}
+
+#[derive(Debug)]
+enum Kind {
+    Table(TableFile),
+    Segment(u64),
+}
+
+/// Lists the immutable files of the data directory `dir`. A concurrent compaction or purge can make this fail.
+pub fn list(dir: &Path) -> io::Result<Vec<ImmutableFile>> {
+    let tables = Manifest::read(&dir.join("store"))?.tables();
+    let tables = tables.map(|table| (table.path(), Kind::Table(table)));
+    let segments = wal::closed_segments(&dir.join("wal"))
+        .map_err(io_error)?
+        .into_iter();
+    let all = tables.chain(segments.map(|(number, path)| (path, Kind::Segment(number))));
+    Ok(all.map(|(path, kind)| ImmutableFile { path, kind }).collect())
+}
+
+impl ImmutableFile {
+    pub fn id(&self) -> FileId {
+        match &self.kind {
+            Kind::Table(table) => FileId::Table(table.id),
+            Kind::Segment(number) => FileId::Segment(*number),
+        }
+    }
+
+    /// Reads the whole file from the disk, and verifies it as `check-data` does. Damage has the kind `InvalidData`.
+    pub fn verify(&self, identity: Identity) -> io::Result<Option<Correction>> {
+        match &self.kind {
+            Kind::Table(table) => files::verify(table),
+            Kind::Segment(number) => {
+                let dir = self.path.parent().expect("a segment is in the log's directory");
+                wal::verify_closed(dir, *number, identity)
+                    .map(|()| None)
+                    .map_err(io_error)
+            }
+        }
+    }
+}
+
+/// Whether `error` shows that the process lacks memory or descriptors, and so says nothing about a file.
+pub fn is_transient(error: &io::Error) -> bool {
+    use rustix::io::Errno;
+    error.kind() == ErrorKind::OutOfMemory
+        || matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
+}
+
+fn io_error(error: WalError) -> io::Error {
+    match error {
+        WalError::Io { source, .. } => source,
+        damage => io::Error::new(ErrorKind::InvalidData, damage),
+    }
+}

@@ -1,0 +1,64 @@
+//! Copies the intact partitions of a store that may be damaged.
+//!
+//! Partitions share tables, but the rows of each are one range of keys. So a damaged block costs only the partitions
+//! whose range reaches it.
+
+use super::layout::{IDENTITY, identity_row, partition_end};
+use super::{StoreError, Stores};
+use crate::disk::disk;
+use crate::disk::lsm::error::is_unreadable;
+use crate::disk::lsm::read_only::DamagedTree;
+use crate::disk::tree::Tree;
+use crate::wal::Identity;
+use katakv_core::Partition;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::{io, iter};
+
+impl Stores {
+    /// Creates a store in `to` with each partition that can be read completely in `from`, which stays unchanged.
+    /// Returns the other partitions, which are empty in the copy, each with its error.
+    ///
+    /// The copy has the identity of the original. Only if that is unreadable, it gets `identity`.
+    #[doc(hidden)]
+    pub fn copy_intact(
+        from: &Path,
+        to: &Path,
+        identity: Identity,
+    ) -> Result<BTreeMap<Partition, StoreError>, StoreError> {
+        let source = DamagedTree::open(from).map_err(StoreError::opening(from))?;
+        let target = disk().open_tree(to).map_err(StoreError::opening(to))?;
+        let failed = |error| StoreError::engine("write a copy of the store", to)(error);
+        let mut damaged = BTreeMap::new();
+        for partition in Partition::all() {
+            let damage = copy(&source, &*target, &[partition.0], &partition_end(partition));
+            if let Some(error) = damage.map_err(failed)? {
+                damaged.insert(partition, StoreError::engine("read", from)(error));
+            }
+        }
+        if copy(&source, &*target, &IDENTITY, &[u8::MAX; 2])
+            .map_err(failed)?
+            .is_some()
+        {
+            let row = (IDENTITY.into(), Some(identity_row(identity).into()));
+            target.write(&mut iter::once(Ok(row))).map_err(failed)?;
+        }
+        Ok(damaged)
+    }
+}
+
+/// Copies all rows from the key `from` on and before `end`. If one is unreadable, copies none and returns the reason.
+fn copy(source: &DamagedTree, target: &dyn Tree, from: &[u8], end: &[u8]) -> io::Result<Option<io::Error>> {
+    let rows = match source.range(from, end) {
+        Ok(rows) => rows,
+        Err(error) => return Ok(Some(error)),
+    };
+    let mut is_damaged = false;
+    let rows = rows.inspect(|row| is_damaged |= row.as_ref().is_err_and(is_unreadable));
+    // The key is copied, because the new table's index would otherwise keep each block in memory.
+    let written = target.write(&mut rows.map(|row| row.map(|(key, row)| (key[..].into(), Some(row)))));
+    match written {
+        Err(error) if is_damaged => Ok(Some(error)),
+        written => written.map(|()| None),
+    }
+}
