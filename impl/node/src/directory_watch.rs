@@ -22,8 +22,8 @@ const LOOKS_UNTIL_RENEWAL: u64 = 5;
 pub(crate) struct DirectoryWatch {
     /// `None` if the directory has no valid `origin`. A program that embeds a node need not use one.
     dir: Option<PathBuf>,
-    /// The inode of the log's directory. The node's lock keeps that directory open, so no other gets its number.
-    log_inode: Option<u64>,
+    /// The device and inode of the log's directory. The node's lock keeps that directory open, so no other gets its number.
+    log_inode: Option<(u64, u64)>,
     writer: DirWriter,
     has_written: AtomicBool,
 }
@@ -93,12 +93,12 @@ impl DirectoryWatch {
     }
 }
 
-fn inode(path: &Path) -> Option<u64> {
-    Some(disk().metadata(path).ok()?.inode)
+fn inode(path: &Path) -> Option<(u64, u64)> {
+    Some(disk().metadata(path).ok()?.id())
 }
 
 /// Returns an error if the path `part` now leads to another inode than the `original` one.
-fn replaced(part: PathBuf, original: u64) -> Option<OpenError> {
+fn replaced(part: PathBuf, original: (u64, u64)) -> Option<OpenError> {
     (inode(&part)? != original).then_some(OpenError::MissingPart { part })
 }
 

@@ -5,7 +5,7 @@
 
 use super::{OpenError, founding_file, origin, survey, version_file};
 use katakv_core::Origin;
-use katakv_core::data_dir::Condition;
+use katakv_core::data_dir::{Condition, Part};
 use katakv_storage::disk::{directory, disk};
 use katakv_storage::wal::{Wal, WalError};
 use std::io::{self, ErrorKind};
@@ -82,7 +82,7 @@ pub fn make<T, E: From<OpenError>>(
 
 /// Removes all that an earlier attempt has left, so that nothing of it gets into the new directory.
 fn clear(dir: &Path) -> io::Result<()> {
-    for entry in content(dir)?.iter().filter(|entry| !entry.ends_with(UNFINISHED)) {
+    for entry in content(dir)?.iter().filter(|entry| is_part(entry)) {
         if disk().metadata(entry)?.is_dir {
             directory::remove(entry)?;
         } else {
@@ -90,6 +90,16 @@ fn clear(dir: &Path) -> io::Result<()> {
         }
     }
     disk().sync(dir)
+}
+
+/// Whether a node or [`make`] creates a file or a folder of this name.
+fn is_part(entry: &Path) -> bool {
+    let name = entry.file_name().unwrap_or_default().to_string_lossy();
+    let name = name.trim_end_matches(".unfinished");
+    let mut parts = survey::LISTED
+        .into_iter()
+        .chain([Part::Log, Part::Store, Part::Origin]);
+    parts.any(|part| survey::name(part) == name) || origin::is_stamp(name)
 }
 
 /// Removes the mark of a directory that is being made, if `dir` has it.
@@ -105,12 +115,14 @@ pub(super) fn finish(dir: &Path) -> io::Result<()> {
 /// Empties `dir`, and keeps its content so that somebody can examine it. Returns where: beside `dir` if it can be moved there,
 /// and otherwise below it. No node starts from that content without `--moved`.
 pub(super) fn set_aside(dir: &Path) -> Result<Option<PathBuf>, OpenError> {
+    check_movable(dir).map_err(OpenError::directory(dir))?;
     // What cannot be surveyed may be data.
     if is_vacant(dir).unwrap_or(false) {
         return Ok(None);
     }
     // Held until the end, so that this fails if a node still runs there.
-    let _lock = Wal::lock(&dir.join("wal"))?;
+    let wal = dir.join("wal");
+    let _lock = directory::exists(&wal).then(|| Wal::lock(&wal)).transpose()?;
     // With that mark, the last parts that wait to be moved would look like those of a vacant directory.
     finish(dir).map_err(OpenError::directory(dir))?;
     let beside = unused(|number| directory::with_suffix(dir, &format!(".{LOST}{number}")));
@@ -123,6 +135,26 @@ pub(super) fn set_aside(dir: &Path) -> Result<Option<PathBuf>, OpenError> {
         moved => moved.map(|()| beside),
     };
     moved.map(Some).map_err(OpenError::directory(dir))
+}
+
+/// Fails if a part of `dir` is on another disk. A mount point cannot be moved, and moving a symbolic link would put the
+/// new log or store on the wrong disk.
+fn check_movable(dir: &Path) -> io::Result<()> {
+    let mut parts = content(dir)?;
+    parts.retain(|part| !part.is_symlink());
+    parts.extend(["wal", "store", "store/tables"].map(|name| dir.join(name)));
+    let Some(part) = parts.iter().find(|part| directory::is_elsewhere(part)) else {
+        return Ok(());
+    };
+    let why = format!(
+        "{} is a mount point or a symbolic link, so its content cannot be set aside. Nothing was changed.\n\
+         1. Unmount it or remove the link. Keep its content: `katakv recover` needs it beside the rest of the old data.\n\
+         2. Run this command again.\n\
+         3. Move the new content of that folder to an empty folder of the other disk, and mount or link that.\n\
+         4. Start the node; with --moved if you have moved both `wal` and `store`",
+        part.display()
+    );
+    Err(io::Error::new(ErrorKind::Unsupported, why))
 }
 
 fn unused(path: impl Fn(u32) -> PathBuf) -> PathBuf {
@@ -197,5 +229,30 @@ mod tests {
             assert!(origin::read(&kept).unwrap().unwrap().is_copy);
         }
         assert_eq!(set_aside(&dir).unwrap(), None);
+    }
+
+    #[test]
+    fn a_directory_with_a_part_on_another_disk_is_refused_unchanged() {
+        for name in ["wal", "store", "store/tables"] {
+            let [dir, disk] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+            let part = dir.path().join(name);
+            fs::create_dir_all(part.parent().unwrap()).unwrap();
+            std::os::unix::fs::symlink(disk.path(), &part).unwrap();
+            origin::mark(dir.path()).unwrap();
+            let error = set_aside(dir.path()).unwrap_err().to_string();
+            assert!(error.contains(&format!("{name} is a mount point or")), "{error}");
+            assert!(part.is_symlink() && origin::is_marked(dir.path()).unwrap());
+        }
+        assert!(directory::is_elsewhere("/dev".as_ref()), "a mount point");
+    }
+
+    #[test]
+    fn a_second_attempt_deletes_only_what_the_first_one_has_created() {
+        let dir = tempfile::tempdir().unwrap();
+        let files =
+            [UNFINISHED, "layout", "layout.unfinished", "layout.txt"].map(|name| dir.path().join(name));
+        files.iter().for_each(|file| fs::write(file, "").unwrap());
+        make(dir.path(), &Origin::Joining, || Ok::<_, OpenError>(())).unwrap();
+        assert_eq!(files.map(|file| file.exists()), [false, false, false, true]);
     }
 }

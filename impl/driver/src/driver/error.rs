@@ -38,7 +38,11 @@ pub enum OpenError {
     #[error(transparent)]
     Limit(#[from] LimitError),
     /// The data directory cannot be created. Check its parent.
-    #[error("cannot create {}: {source}. Check its parent directory", dir.display())]
+    #[error(
+        "cannot create {}: {source}{}",
+        dir.display(),
+        if source.kind() == io::ErrorKind::Unsupported { "" } else { ". Check its parent directory" }
+    )]
     Directory { dir: PathBuf, source: io::Error },
     /// A directory that should be checked does not exist. Name the data directory of a node.
     #[error(

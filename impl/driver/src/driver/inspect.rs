@@ -2,11 +2,10 @@
 //!
 //! A start reads the whole log, but little of the store. This also verifies the checksum of each table, reads
 //! every key, and checks that the entry which wrote the key is in the partition's epoch history. It changes
-//! nothing in the log. The store's engine opens its files as at any start.
+//! no file, so the disk may be mounted read-only.
 
 use super::{OpenError, StoppedNode, survey};
 use katakv_core::{EntryId, HardState, Index, Log, Partition, RecoverError, Store};
-use katakv_storage::disk::Depth;
 use katakv_storage::store::{FIRST_EPOCH_MIN, SnapshotCheck, StoreError, Stores};
 use katakv_storage::wal::{Identity, RecoveryReport};
 use std::path::Path;
@@ -74,9 +73,8 @@ impl PartitionInspection {
 pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
     survey::check_parts(dir, &survey::of(dir)?)?;
     let mut node = StoppedNode::read(dir)?;
-    let folder = dir.join("store");
-    Stores::check_files(&folder, Depth::Contents)?;
-    let (stores, partitions) = node.open_store(&folder)?;
+    let (stores, partitions) =
+        Stores::open_read_only(&dir.join("store"), node.identity, node.expected_store)?;
     match node.check_replicas(&stores, &partitions) {
         // The log and the store disagree. Go on, because the loop below reports that for each partition.
         Err(OpenError::Recover { .. }) => {}

@@ -8,16 +8,19 @@
 //! A file system without times of creation may give the new file the inode of an earlier one. There each `origin` also has a
 //! *stamp*: an empty file with a random name. A copy that is written over the directory leaves the newer stamp in place.
 //!
+//! A copy that is made of hard links (`cp -al`) has the very same file. But folders cannot be linked, so the file also records
+//! when they were created. And a node that replaces the file invalidates the old one, if that has another link.
+//!
 //! The file also lists the directory's other small files, so that the loss of one is noticed.
 
 use super::survey::{self, LISTED};
 use katakv_core::data_dir::Part;
-use katakv_storage::disk::{File, Mode, directory, disk, small_file};
+use katakv_storage::disk::{File, Metadata, Mode, directory, disk, small_file};
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 /// The file's name.
@@ -40,6 +43,41 @@ struct Content {
     files: Option<BTreeSet<String>>,
     /// The stamps that the directory may have: that of this file, and earlier ones that are about to be removed.
     stamps: Option<BTreeSet<String>>,
+    /// See [`folders_created`]. Releases up to 0.6.0 do not write this.
+    folders_created_ns: Option<Vec<u64>>,
+}
+
+impl Content {
+    fn read(file: &Path) -> io::Result<Content> {
+        toml::from_str(&small_file::read(file)?).map_err(|why| io::Error::new(ErrorKind::InvalidData, why))
+    }
+
+    /// The text of the file, padded to at least `bytes_min`.
+    fn text(&self, bytes_min: usize) -> io::Result<String> {
+        let text = COMMENT.to_owned() + &toml::to_string(self).map_err(io::Error::other)?;
+        let padding = "\n".repeat(bytes_min.saturating_sub(text.len()));
+        Ok(small_file::with_checksum(&(text + &padding)))
+    }
+
+    /// Whether both the log and the store are copies. One alone may be, because an operator may move it to another disk.
+    fn has_other_folders(&self, dir: &Path) -> bool {
+        let both = self.folders_created_ns.as_ref().zip(folders_created(dir));
+        both.is_some_and(|(recorded, now)| recorded.iter().zip(now).all(|(recorded, now)| *recorded != now))
+    }
+}
+
+/// When the folders of the log and the store were created, if the file system says that.
+fn folders_created(dir: &Path) -> Option<Vec<u64>> {
+    let created = |folder: PathBuf| created_ns(&disk().metadata(&folder).ok()?).filter(|ns| *ns > 0);
+    [dir.join("wal"), dir.join("store")]
+        .into_iter()
+        .map(created)
+        .collect()
+}
+
+fn created_ns(metadata: &Metadata) -> Option<u64> {
+    let since = metadata.created?.duration_since(UNIX_EPOCH).ok()?;
+    since.as_nanos().try_into().ok()
 }
 
 /// Which file a file is.
@@ -57,12 +95,9 @@ struct FileIdentity {
 impl FileIdentity {
     fn of(file: &dyn File) -> io::Result<FileIdentity> {
         let metadata = file.metadata()?;
-        let since = metadata
-            .created
-            .and_then(|created| created.duration_since(UNIX_EPOCH).ok());
         Ok(FileIdentity {
             inode: metadata.inode,
-            created_ns: since.and_then(|since| since.as_nanos().try_into().ok()),
+            created_ns: created_ns(&metadata),
             device: metadata.device,
             file_system: metadata.file_system.map(|id| format!("{id:x}")),
         })
@@ -101,12 +136,11 @@ pub(super) struct Mark {
 pub(super) fn read(dir: &Path) -> io::Result<Option<Mark>> {
     let is_set_aside = is_set_aside(dir);
     let path = dir.join(if is_set_aside { SET_ASIDE } else { FILE });
-    let text = match small_file::read(&path) {
+    let content = match Content::read(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        text => text?,
+        content => content?,
     };
-    let content: Content =
-        toml::from_str(&text).map_err(|why| io::Error::new(ErrorKind::InvalidData, why))?;
+    let has_other_folders = content.has_other_folders(dir);
     let now = FileIdentity::of(&*disk().open(&path, Mode::Read)?)?;
     let stamps = stamps(dir)?;
     let has_later_stamp = content.stamps.is_some_and(|known| !known.is_superset(&stamps));
@@ -117,7 +151,7 @@ pub(super) fn read(dir: &Path) -> io::Result<Option<Mark>> {
         parts.collect()
     };
     Ok(Some(Mark {
-        is_copy: is_set_aside || has_later_stamp || !content.own.is_same_file(&now),
+        is_copy: has_other_folders || is_set_aside || has_later_stamp || !content.own.is_same_file(&now),
         listed: content.files.map(parts),
     }))
 }
@@ -127,13 +161,15 @@ pub(super) fn is_set_aside(dir: &Path) -> bool {
     directory::exists(&dir.join(SET_ASIDE))
 }
 
+pub(super) fn is_stamp(name: &str) -> bool {
+    let digits = name.strip_prefix(STAMP);
+    digits.is_some_and(|digits| u64::from_str_radix(digits, 16).is_ok())
+}
+
 fn stamps(dir: &Path) -> io::Result<BTreeSet<String>> {
     let entries = disk().list(dir)?;
     let names = entries.iter().filter_map(|entry| entry.file_name()?.to_str());
-    Ok(names
-        .filter(|name| name.starts_with(STAMP))
-        .map(String::from)
-        .collect())
+    Ok(names.filter(|name| is_stamp(name)).map(String::from).collect())
 }
 
 /// The small files that `dir` has, or has had. `None` while it lacks `founding`, as the directory of an older release may.
@@ -169,12 +205,16 @@ pub(super) fn mark_with(dir: &Path, listed: Option<BTreeSet<Part>>) -> io::Resul
                 .collect()
         }),
         stamps: Some(outdated.iter().chain(&stamp).cloned().collect()),
+        folders_created_ns: folders_created(dir),
     };
-    let text = toml::to_string(&content).map_err(io::Error::other)?;
-    file.write_all(small_file::with_checksum(&[COMMENT, &text].concat()).as_bytes())?;
+    file.write_all(content.text(0)?.as_bytes())?;
     file.sync_all()?;
+    let linked = LinkedFile::open(&dir.join(FILE));
     disk().rename(&unfinished, &dir.join(FILE))?;
     disk().sync(dir)?;
+    if let Some(linked) = linked {
+        linked.invalidate(content.own)?;
+    }
 
     outdated.extend(is_set_aside(dir).then(|| SET_ASIDE.to_owned()));
     if stamp.is_none() && outdated.is_empty() {
@@ -187,6 +227,27 @@ pub(super) fn mark_with(dir: &Path, listed: Option<BTreeSet<Part>>) -> io::Resul
         disk().remove_file(&dir.join(name))?;
     }
     disk().sync(dir)
+}
+
+/// A file `origin` that is about to be replaced, and that a copy of the directory shares through a hard link.
+struct LinkedFile(Box<dyn File>, Content);
+
+impl LinkedFile {
+    fn open(path: &Path) -> Option<LinkedFile> {
+        disk().metadata(path).ok().filter(|file| file.links > 1)?;
+        Some(LinkedFile(
+            disk().open(path, Mode::Write).ok()?,
+            Content::read(path).ok()?,
+        ))
+    }
+
+    /// Makes the file name its `successor` instead of itself, so that it looks like any other copy.
+    fn invalidate(self, successor: FileIdentity) -> io::Result<()> {
+        let LinkedFile(file, mut content) = self;
+        content.own = successor;
+        file.write_all_at(content.text(file.metadata()?.bytes as usize)?.as_bytes(), 0)?;
+        file.sync_all()
+    }
 }
 
 /// Whether `dir` is the directory that was marked, and no copy.
@@ -273,5 +334,34 @@ mod tests {
         mark_with(dir.path(), listed.clone()).unwrap();
         renew(dir.path());
         assert_eq!(read(dir.path()).unwrap().unwrap().listed, listed);
+    }
+
+    #[test]
+    fn a_copy_of_hard_links_is_noticed_once_the_original_has_run() {
+        let [dir, copy] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let (dir, copy) = (dir.path(), copy.path());
+        mark(dir).unwrap();
+        fs::hard_link(dir.join(FILE), copy.join(FILE)).unwrap();
+        renew(dir);
+        assert!(is_marked(dir).unwrap() && !is_marked(copy).unwrap());
+    }
+
+    #[test]
+    fn a_directory_is_a_copy_if_all_its_folders_are_new() {
+        let dir = tempfile::tempdir().unwrap();
+        let (dir, file) = (dir.path(), dir.path().join(FILE));
+        for folder in ["wal", "store"] {
+            fs::create_dir(dir.join(folder)).unwrap();
+        }
+        mark(dir).unwrap();
+        let mut content = Content::read(&file).unwrap();
+        let has_times = content.own.created().is_some();
+        assert_eq!(content.folders_created_ns.is_some(), has_times);
+        for folder in 0..2 {
+            assert!(is_marked(dir).unwrap());
+            content.folders_created_ns.get_or_insert(vec![0; 2])[folder] = 1;
+            fs::write(&file, content.text(0).unwrap()).unwrap();
+        }
+        assert_eq!(is_marked(dir).unwrap(), !has_times);
     }
 }

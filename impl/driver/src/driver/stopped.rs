@@ -28,7 +28,7 @@ pub struct StoppedNode {
     pub(super) identity: Identity,
     pub(super) scanned: ScannedLog,
     pub(super) log: LogReplay,
-    expected_store: Expected,
+    pub(super) expected_store: Expected,
     /// The placement under which the directory was made, if that is known.
     placement: Option<Placement>,
     /// Whether the node knows of a change of nodes or placement.
@@ -137,21 +137,30 @@ impl StoppedNode {
     /// Checks that the log and the store agree on each partition that the node holds.
     #[doc(hidden)]
     pub fn check_replicas(&self, stores: &Stores, partitions: &[PartitionStore]) -> Result<(), OpenError> {
-        for ((partition, recovery), store) in Partition::all().zip(&self.log.recoveries).zip(partitions) {
-            if !self.holds(partition, store) {
-                continue;
-            }
-            let checked = recovery.check_store(store);
-            // Report a failed read of the store first, since `check_store` mistakes it for missing data.
-            if let Some(failure) = stores.failure() {
-                return Err(failure.into());
-            }
-            if checked == Err(RecoverError::NoCheckpoint) {
-                return Err(self.scanned.missing_beginning().into());
-            }
-            checked.map_err(OpenError::recover(&self.dir, partition))?;
+        let mut replicas = Partition::all().zip(partitions);
+        replicas.try_for_each(|(partition, store)| self.check_replica(stores, partition, store))
+    }
+
+    /// Checks that the log and the store agree on `partition`, if the node holds it.
+    #[doc(hidden)]
+    pub fn check_replica(
+        &self,
+        stores: &Stores,
+        partition: Partition,
+        store: &PartitionStore,
+    ) -> Result<(), OpenError> {
+        if !self.holds(partition, store) {
+            return Ok(());
         }
-        Ok(())
+        let checked = self.log.recoveries[usize::from(partition.0)].check_store(store);
+        // Report a failed read of the store first, since `check_store` mistakes it for missing data.
+        if let Some(failure) = stores.failure() {
+            return Err(failure.into());
+        }
+        if checked == Err(RecoverError::NoCheckpoint) {
+            return Err(self.scanned.missing_beginning().into());
+        }
+        checked.map_err(OpenError::recover(&self.dir, partition))
     }
 
     /// Whether the placement, the log or the store shows that the node has a replica of `partition`. A
