@@ -138,6 +138,14 @@ async fn what_cannot_be_recovered_is_refused_and_leaves_nothing() {
     std::fs::write(segment, bytes).unwrap();
     recover(only, &backup, 7).await;
     assert!(!backup.exists());
+    let partly = recover(
+        &[data.clone(), nodes.data(NodeId(1))],
+        &dir.path().join("partly"),
+        0,
+    )
+    .await;
+    partly.notes(&format!("leaving out {}", data.display()));
+    assert_eq!(partly.stdout.matches("WARNING").count(), 10);
     let printed = recover(&[dir.path().join("twin")], &backup, 0).await.stdout;
     assert_eq!(printed.matches("EMPTY").count(), 10, "{printed}");
 

@@ -49,9 +49,10 @@ pub(crate) struct BackupArgs {
 ///
 /// The backup has everything in the node's log and store, also writes that were never acknowledged. The command prints
 /// for each partition what may be missing, and changes nothing in DIR. Go on with `katakv restore`, under a new cluster
-/// id. Name all nodes that are left: each partition is taken from the one that has most of it. If the directories are
-/// of several histories, as after a second founding, the command lists them and ends with code 2. If the log or
-/// the store of one is damaged, the command names the file and ends with code 7.
+/// id. Name all nodes that are left, damaged ones too: each partition is taken from its newest intact copy. If a damaged
+/// copy may be newer, the partition's line has a WARNING. If a partition has no intact copy, the command names the
+/// damaged file and ends with code 7. If the directories are of several histories, as after a second bootstrap, it lists
+/// them and ends with code 2.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -131,7 +132,8 @@ pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
     let saved = recovered.map_err(|error| match error {
         RecoverError::Node(error) => super::check_data::failure(
             error,
-            "No backup was made. Run `katakv recover` again without this directory",
+            "No backup was made, because no other directory has an intact copy of this data. Name the directories \
+             of more nodes. If you leave this one out, the backup lacks the partitions that only it has",
         ),
         RecoverError::Backup(error) => failed(error),
         error => CliError::new(Code::Usage, error),

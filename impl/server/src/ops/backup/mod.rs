@@ -24,6 +24,7 @@ mod manifest;
 mod recover;
 mod repartition;
 mod restore;
+mod survivors;
 
 pub use create::create;
 pub use error::BackupError;

@@ -1,23 +1,19 @@
 //! Makes a backup from the disks of stopped nodes, when too few are left for a majority.
 //!
-//! For each partition it takes the log that the core chooses (`salvage`), and applies all of it. The store's engine
-//! changes its files when it opens them, so that happens in a copy.
+//! For each partition it takes the log that the core chooses (`salvage`), and applies all of it to a copy of an intact
+//! store. `survivors.rs` reads the disks, and makes that choice.
 
 use super::create::Unfinished;
 use super::files::Writer;
+use super::survivors::{Choice, Survivors};
 use super::{BackupError, Manifest, PartitionManifest, histories};
-use katakv_common::placement::Layout;
-use katakv_core::{
-    AckLevel, EntryId, EpochHistory, Log, NodeId, Partition, Recovery, Store, Survivor, salvage,
-};
+use katakv_core::{AckLevel, EntryId, EpochHistory, Log, NodeId, Partition, Store};
 use katakv_node::driver::data_dir::may_be_set_aside;
-use katakv_node::driver::replica_log::ReplicaLog;
-use katakv_node::driver::{OpenError, StoppedNode, layout_file, owner_of};
-use katakv_storage::disk::{Depth, directory};
-use katakv_storage::store::{PartitionStore, StoreError, Stores};
+use katakv_node::driver::{OpenError, StoppedNode, owner_of};
+use katakv_storage::disk::{directory, disk};
+use katakv_storage::store::StoreError;
+use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::{fmt, fs, io};
 
 const PAGE_BYTES: usize = 256 << 10;
 
@@ -40,7 +36,7 @@ pub enum RecoverError {
     Inside(PathBuf),
     /// The directories of each history, in words.
     #[error(
-        "the directories are of {} histories, one a line:\n  {}\nName the directories of one history. Each history can go into a \
+        "the directories belong to {} histories, which are listed one per line:\n  {}\nName the directories of one history. Each history can go into a \
          backup of its own",
         .0.len(),
         .0.join("\n  ")
@@ -71,6 +67,8 @@ pub struct Source {
     pub committed: EntryId,
     /// What may be missing after that.
     pub missing: Missing,
+    /// Whether a damaged directory has a newer log of the partition, or is unreadable and may have more committed entries.
+    pub may_be_older: bool,
 }
 
 /// The backup of one partition.
@@ -95,6 +93,7 @@ impl fmt::Display for Recovered {
             node,
             committed,
             missing,
+            may_be_older,
         }) = self.source
         else {
             return write!(
@@ -111,12 +110,16 @@ impl fmt::Display for Recovered {
             f,
             "{partition}  {items} items, the log of {node} up to {last}; writes at {levels} after {committed} may be missing"
         )?;
-        match missing {
-            Missing::AtLevelQuorum => {
-                write!(f, ", and at level all if {node} was replaced while it was away")
-            }
-            _ => Ok(()),
+        if missing == Missing::AtLevelQuorum {
+            write!(f, ", and at level all if {node} was replaced while it was away")?;
         }
+        if may_be_older {
+            write!(
+                f,
+                ". WARNING: this copy may be older than that of a damaged directory"
+            )?;
+        }
+        Ok(())
     }
 }
 
@@ -124,14 +127,17 @@ impl fmt::Display for Recovered {
 /// exist. It changes nothing of the nodes. While it runs, `dir` needs room for a copy of their stores, too. `done` gets
 /// each partition, but the backup is there only when this returns.
 ///
+/// Each partition comes from a directory in which it is intact. Damage is logged as a warning, and is an error only if
+/// it leaves a partition without an intact copy.
+///
 /// # Errors
 /// [`RecoverError`]. Then nothing of the backup is left in `dir`.
 pub fn recover(nodes: &[PathBuf], dir: &Path, done: impl FnMut(Recovered)) -> Result<Manifest, RecoverError> {
     let mut stopped: Vec<(StoppedNode, &Path)> = Vec::new();
+    let mut survivors = Survivors::default();
     for data in nodes {
-        let is_data = |ancestor: &Path| {
-            directory::exists(ancestor) && directory::resolved(ancestor) == directory::resolved(data)
-        };
+        let id = |dir: &Path| disk().metadata(dir).ok().map(|dir| dir.id());
+        let is_data = |ancestor: &Path| id(ancestor).is_some_and(|ancestor| Some(ancestor) == id(data));
         if std::path::absolute(dir)
             .map_err(BackupError::io("find", dir))?
             .ancestors()
@@ -139,7 +145,13 @@ pub fn recover(nodes: &[PathBuf], dir: &Path, done: impl FnMut(Recovered)) -> Re
         {
             return Err(RecoverError::Inside(dir.to_owned()));
         }
-        let node = StoppedNode::read(data)?;
+        let node = match StoppedNode::read(data) {
+            Ok(node) => node,
+            Err(error) => {
+                survivors.leave_out(data, error)?;
+                continue;
+            }
+        };
         let (cluster, id) = node.owner();
         let are_both_current = |other: &Path| !may_be_set_aside(data) && !may_be_set_aside(other);
         if let Some((other, _)) = stopped.iter().find(|(other, path)| {
@@ -158,140 +170,77 @@ pub fn recover(nodes: &[PathBuf], dir: &Path, done: impl FnMut(Recovered)) -> Re
         }
         stopped.push((node, data));
     }
-    let (cluster, _) = stopped.first().ok_or(RecoverError::NoNode)?.0.owner();
+    let Some((cluster, _)) = stopped.first().map(|(node, _)| node.owner()) else {
+        return Err(survivors.unreadable.map_or(RecoverError::NoNode, Into::into));
+    };
     histories::check(&stopped)?;
     let unfinished = Unfinished::claim(dir)?;
     let copies = dir.join("stores.unfinished");
-    let partitions = write(&mut stopped, &copies, dir, done);
+    let partitions = write(&mut stopped, survivors, &copies, dir, done);
     let removed = directory::remove(&copies).map_err(BackupError::io("remove", &copies));
     let partitions = partitions?;
     removed?;
     Ok(unfinished.finish(Manifest { cluster, partitions })?)
 }
 
-/// One node's log of a partition, and the copy of its store.
-struct Replica {
-    node: NodeId,
-    partition: Partition,
-    log: Recovery<ReplicaLog>,
-    store: PartitionStore,
-    stores: Arc<Stores>,
-    data: PathBuf,
-}
-
-impl Replica {
-    fn survivor(&self, layouts: &[Layout]) -> Survivor {
-        let (hard, log) = self.log.state();
-        let mut survivor = Survivor::of(self.node, hard, log);
-        let heard = layouts
-            .iter()
-            .map(|layout| (layout.changed_at(self.partition), layout.members(self.partition)));
-        survivor.heard = heard.max();
-        survivor.is_set_aside = may_be_set_aside(&self.data);
-        survivor
-    }
-}
-
 fn write(
     nodes: &mut [(StoppedNode, &Path)],
+    mut survivors: Survivors,
     copies: &Path,
     dir: &Path,
     mut done: impl FnMut(Recovered),
 ) -> Result<Vec<PartitionManifest>, RecoverError> {
-    let (mut replicas, mut layouts) = (Vec::new(), Vec::new());
     for (place, (stopped, data)) in nodes.iter_mut().enumerate() {
-        // A damaged file is no reason to leave the data behind.
-        layouts.extend(layout_file::read(data).ok().flatten().map(|saved| saved.layout));
-        let (store, node) = (data.join("store"), stopped.owner().1);
-        let copy = copies.join(place.to_string());
-        Stores::check_files(&store, Depth::Contents).map_err(OpenError::from)?;
-        copy_all(&store, &copy).map_err(BackupError::io("copy", &store))?;
-        let (stores, partitions) = stopped.open_store(&copy)?;
-        stopped.check_replicas(&stores, &partitions)?;
-        let stores = Arc::new(stores);
-        replicas.extend(
-            stopped
-                .take_replicas(partitions)
-                .into_iter()
-                .map(|(partition, log, store)| Replica {
-                    node,
-                    partition,
-                    log,
-                    store,
-                    stores: Arc::clone(&stores),
-                    data: data.to_owned(),
-                }),
-        );
+        match survivors.add(stopped, data, &copies.join(place.to_string())) {
+            Ok(()) => {}
+            Err(OpenError::Store(StoreError::Engine { dir, source, .. })) if dir.starts_with(copies) => {
+                return Err(BackupError::io("write", &dir)(source).into());
+            }
+            Err(error) => survivors.leave_out(data, error)?,
+        }
     }
-    let write = |partition| {
-        let own = replicas
-            .extract_if(.., |replica| replica.partition == partition)
-            .collect();
-        let recovered = write_partition(partition, own, &layouts, dir)?;
+    let choices = Partition::all().map(|partition| survivors.choose(partition));
+    let choices = choices.collect::<Result<Vec<_>, _>>()?;
+    let write = |(partition, choice)| {
+        let recovered = write_partition(partition, choice, dir)?;
         done(recovered);
         Ok(recovered.manifest)
     };
-    Partition::all().map(write).collect()
+    Partition::all().zip(choices).map(write).collect()
 }
 
 fn write_partition(
     partition: Partition,
-    replicas: Vec<Replica>,
-    layouts: &[Layout],
+    choice: Option<Choice>,
     dir: &Path,
 ) -> Result<Recovered, RecoverError> {
-    let Some(kept) = salvage(&Vec::from_iter(
-        replicas.iter().map(|replica| replica.survivor(layouts)),
-    )) else {
+    let Some(choice) = choice else {
         let manifest = Writer::create(dir, partition, EpochHistory::default())?.finish()?;
         return Ok(Recovered {
             manifest,
             source: None,
         });
     };
-    let winner = replicas.into_iter().nth(kept.place);
-    let winner = winner.expect("it is one of them");
-    let (node, committed) = (winner.node, winner.store.applied());
-    let missing = match kept.has_writes_at {
-        Some(AckLevel::All) => Missing::AtLevelQuorum,
-        Some(_) => Missing::AtLevelLeader,
-        None => Missing::AtAnyLevel,
-    };
-    let (_, log) = winner.log.state();
+    let source = Some(Source {
+        node: choice.node,
+        committed: choice.store.applied(),
+        missing: match choice.has_writes_at {
+            Some(AckLevel::All) => Missing::AtLevelQuorum,
+            Some(_) => Missing::AtLevelLeader,
+            None => Missing::AtAnyLevel,
+        },
+        may_be_older: choice.may_be_older,
+    });
+    let (_, log) = choice.log.state();
     let history = log.epoch_history(log.last().index).with_group(None);
     let mut writer = Writer::create(dir, partition, history)?;
-    winner.log.apply_all(winner.store).expect("log and store agree");
-    let snapshot = winner.stores.snapshot(partition);
+    choice.log.apply_all(choice.store).expect("log and store agree");
+    let snapshot = choice.stores.snapshot(partition);
     for page in snapshot.pages(None, PAGE_BYTES) {
-        writer.page(&snapshot.passed_on(page).map_err(failed)?.items)?;
+        writer.page(&snapshot.passed_on(page).map_err(OpenError::from)?.items)?;
     }
-    let source = Some(Source {
-        node,
-        committed,
-        missing,
-    });
     Ok(Recovered {
         manifest: writer.finish()?,
         source,
     })
-}
-
-fn failed(error: Arc<StoreError>) -> RecoverError {
-    OpenError::from(error).into()
-}
-
-fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from)? {
-        let name = entry?.file_name();
-        match (from.join(&name), to.join(&name)) {
-            (from, to) if from.is_dir() => copy_all(&from, &to)?,
-            // Not `fs::copy`: the original may be read-only, and the copy must not be.
-            (from, to) => drop(io::copy(
-                &mut fs::File::open(from)?,
-                &mut fs::File::create_new(to)?,
-            )?),
-        }
-    }
-    Ok(())
 }
