@@ -84,6 +84,7 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
 
 /// Waits for an exclusive lock on the session file, which is created empty if it is missing. The lock ends when the
 /// result is dropped, or when [`store`] replaces the file.
+#[doc(hidden)]
 pub fn lock(path: &Path) -> Result<File, SessionFileError> {
     let lock = || loop {
         // NFS locks only a file that is open for writing. But a read-only file can be replaced, too.

@@ -31,9 +31,7 @@ mod tests;
 mod token;
 
 pub use crate::wire::WrongCluster;
-#[doc(hidden)]
-pub use file::lock;
-pub use file::{SessionFileError, load, store};
+pub use file::{SessionFileError, load, lock, store};
 pub use merge::MergeError;
 pub use token::{TOKEN_BYTES_MAX, TokenError};
 
