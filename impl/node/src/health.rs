@@ -7,6 +7,7 @@ use super::metrics::Metrics;
 pub use super::peer_connection::PeerHealth;
 use super::peer_outlooks::PeerOutlooks;
 use super::peers::Peers;
+use super::scrub::Scrub;
 use super::standing::Standing;
 use katakv_common::clock::Clock;
 use katakv_common::wire::health::{HealthAnswer, HealthQuestion};
@@ -36,6 +37,7 @@ pub struct Health {
     /// Whether its replicas may do their duty at all.
     pub standing: Arc<Standing>,
     pub peer_outlooks: Arc<PeerOutlooks>,
+    pub scrub: Arc<Scrub>,
     /// Of the log and the store, once they are open.
     stopwatches: OnceLock<[Arc<Stopwatch>; 2]>,
     store_is_full: AtomicBool,

@@ -12,6 +12,7 @@
 //! - `standing` knows how its cluster was founded, and stops partitions that meet another history.
 //! - `dir_lock` keeps the data directory locked until the node's last write has ended.
 //! - `directory_watch` keeps the data directory distinct from its copies, and notices if it is deleted.
+//! - `scrub` looks for damaged files in the background.
 //! - `upgrade` has the version that the node uses.
 //! - `config`, `timing`, `bounds` and `disk_space` are its limits, `error` says why it ends.
 
@@ -39,6 +40,7 @@ pub mod peers;
 pub(crate) mod rates;
 mod recording;
 pub(crate) mod reply_slot;
+pub mod scrub;
 pub mod service;
 pub mod snapshots;
 pub mod standing;

@@ -5,10 +5,11 @@
 
 use super::standing::Standing;
 use super::worker_progress::WorkerProgress;
-use katakv_common::wire::PartitionStatus;
+use katakv_common::wire::{PartitionStatus, ScrubReport};
 use katakv_core::{Ailment, Partition};
 use katakv_net::capacity::counters::{BoundCounters, metrics_text};
 use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
@@ -86,6 +87,10 @@ pub struct Metrics {
     pub progress: WorkerProgress,
     /// How many more nodes of the cluster may fail. Set for each scrape.
     pub failure_tolerance: Gauge,
+    pub(crate) scrub_bytes: Counter,
+    pub(crate) scrub_passes: Counter,
+    scrub_damaged_files: Gauge,
+    scrub_pass_age: Gauge<f64, AtomicU64>,
     registry: Registry,
     sync: Histogram,
     requests: Family<KindLabel, Histogram, fn() -> Histogram>,
@@ -146,12 +151,37 @@ impl Default for Metrics {
         let failure_tolerance = Gauge::default();
         let help = "How many more nodes may fail without a pause of any partition, as this node sees it";
         registry.register("failure_tolerance", help, Gauge::clone(&failure_tolerance));
+        let (scrub_bytes, scrub_passes) = (Counter::default(), Counter::default());
+        registry.register(
+            "scrub_bytes",
+            "How many bytes the scrub has read",
+            Counter::clone(&scrub_bytes),
+        );
+        registry.register(
+            "scrub_passes",
+            "How many passes the scrub has completed",
+            Counter::clone(&scrub_passes),
+        );
+        let (scrub_damaged_files, scrub_pass_age) = (Gauge::default(), Gauge::default());
+        let help = "How many files of this node the scrub has found damaged; `katakv status` names them";
+        registry.register("scrub_damaged_files", help, Gauge::clone(&scrub_damaged_files));
+        let help = "The time since the scrub's last complete pass; infinite if there is none";
+        registry.register_with_unit(
+            "scrub_pass_age",
+            help,
+            Unit::Seconds,
+            Gauge::clone(&scrub_pass_age),
+        );
         let bounds = BoundCounters::default();
         bounds.register(&mut registry);
         let metrics = Metrics {
             bounds,
             progress: WorkerProgress::default(),
             failure_tolerance,
+            scrub_bytes,
+            scrub_passes,
+            scrub_damaged_files,
+            scrub_pass_age,
             registry,
             sync,
             requests,
@@ -190,6 +220,13 @@ impl Metrics {
     pub fn stands(&self, standing: &Standing) {
         let stopped = Partition::all().filter(|partition| standing.stops(*partition));
         self.other_history.set(stopped.count() as i64);
+    }
+
+    /// Notes what the scrub has found.
+    pub fn scrubbed(&self, report: &ScrubReport) {
+        self.scrub_damaged_files.set(report.damaged.len() as i64);
+        self.scrub_pass_age
+            .set(report.pass_age_ms.map_or(f64::INFINITY, |ms| ms as f64 / 1000.0));
     }
 
     /// A request got its reply.

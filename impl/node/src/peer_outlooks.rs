@@ -30,11 +30,8 @@ impl PeerOutlooks {
     /// reports. Each call triggers a new poll. A link is bad if either end says so, because a firewall may
     /// block only one direction, and releases before 0.5.0 report nothing.
     pub(crate) fn links_of(&self, node: NodeId) -> Option<BTreeMap<NodeId, Obstacle>> {
-        self.wanted.notify_one();
-        let latest = self.latest.lock();
-        let (_, outlooks) = latest.as_ref().filter(|(at, _)| at.elapsed() < VALID_FOR)?;
         let mut links = BTreeMap::new();
-        for outlook in outlooks {
+        for outlook in self.recent()? {
             for &(peer, obstacle) in &outlook.peers {
                 if [outlook.node, peer].contains(&node) && !matches!(obstacle, Obstacle::Sick(_)) {
                     let other_end = if peer == node { outlook.node } else { peer };
@@ -46,11 +43,24 @@ impl PeerOutlooks {
         Some(links)
     }
 
+    /// Whether there are recent reports, and they show no damaged file on `node`. Each call triggers a new poll.
+    pub(crate) fn is_intact(&self, node: NodeId) -> bool {
+        let shows_damage = |outlook: &Outlook| outlook.node == node && outlook.is_damaged();
+        self.recent()
+            .is_some_and(|outlooks| !outlooks.iter().any(shows_damage))
+    }
+
+    fn recent(&self) -> Option<Vec<Outlook>> {
+        self.wanted.notify_one();
+        let (at, outlooks) = self.latest.lock().clone()?;
+        (at.elapsed() < VALID_FOR).then_some(outlooks)
+    }
+
     pub(crate) fn set(&self, outlooks: Vec<Outlook>) {
         *self.latest.lock() = Some((Instant::now(), outlooks));
     }
 
-    /// Polls the nodes whenever `links_of` has been called. Never returns.
+    /// Polls the nodes whenever a worker has asked for their reports. Never returns.
     pub async fn run(self: Arc<Self>, cluster: Cluster) {
         loop {
             self.wanted.notified().await;

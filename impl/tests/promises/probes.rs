@@ -2,22 +2,24 @@
 
 use crate::{settled, until, unused_address};
 use katakv_core::NodeId;
+use katakv_test_support::cli::Cli;
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
+async fn get(address: SocketAddr, route: &str) -> std::io::Result<String> {
+    let (mut stream, mut answer) = (TcpStream::connect(address).await?, String::new());
+    stream
+        .write_all(format!("GET {route} HTTP/1.0\r\n\r\n").as_bytes())
+        .await?;
+    stream.read_to_string(&mut answer).await.map(|_| answer)
+}
+
 /// Waits until a route answers with this code, and with a body that ends with `text`.
 async fn answers(address: SocketAddr, route: &str, code: u16, text: &str) {
-    let ask = async || {
-        let (mut stream, mut answer) = (TcpStream::connect(address).await?, String::new());
-        stream
-            .write_all(format!("GET {route} HTTP/1.0\r\n\r\n").as_bytes())
-            .await?;
-        stream.read_to_string(&mut answer).await.map(|_| answer)
-    };
     let is_it = |answer: String| answer.contains(&format!(" {code} ")) && answer.trim_end().ends_with(text);
     until(&format!("{route} says {code} {text}"), async || {
-        ask().await.is_ok_and(is_it)
+        get(address, route).await.is_ok_and(is_it)
     })
     .await;
 }
@@ -58,4 +60,63 @@ async fn a_node_may_stop_only_while_both_of_its_peers_count() {
     nodes.restart(NodeId(1));
     nodes.restart(NodeId(2));
     answers(http, "/stopz", 200, "may stop").await;
+}
+
+#[tokio::test]
+async fn a_damaged_file_is_reported_and_protects_the_other_nodes_until_the_rebuild() {
+    let (mut nodes, [good, damaged]) = (settled().await, [unused_address(), unused_address()]);
+    nodes.restart_with(NodeId(0), &format!("--http {good}"));
+    nodes.restart_with(NodeId(1), &format!("--http {damaged} --scrub-interval 100ms"));
+    answers(good, "/stopz", 200, "may stop").await;
+
+    until("n1 leads p0", async || {
+        nodes.cli().output("transfer-leadership p0 --to 1").await.code == Some(0)
+    })
+    .await;
+
+    // The first table holds only the node's identity, which a running node does not read.
+    let table = nodes.data(NodeId(1)).join("store/tables/0");
+    let file = std::fs::File::options().write(true).open(table).unwrap();
+    std::os::unix::fs::FileExt::write_all_at(&file, b"rot", 40).unwrap();
+    answers(good, "/stopz", 503, "n1 has a damaged file, and must be rebuilt").await;
+    nodes
+        .wait_for(NodeId(1), |replicas| {
+            replicas.iter().all(|replica| !replica.serving)
+        })
+        .await;
+    answers(damaged, "/stopz", 200, "may stop").await;
+    until("the metrics show it", async || {
+        let metrics = get(damaged, "/metrics").await.unwrap_or_default();
+        let is_positive =
+            |name| metrics.contains(&format!("\n{name} ")) && !metrics.contains(&format!("\n{name} 0\n"));
+        [
+            "katakv_scrub_damaged_files",
+            "katakv_scrub_bytes_total",
+            "katakv_scrub_passes_total",
+        ]
+        .into_iter()
+        .all(is_positive)
+    })
+    .await;
+    let router = unused_address();
+    let _router = nodes.start_router(router);
+    until("status shows it through a router", async || {
+        let status = Cli::new(&format!("--router {router}"))
+            .output("status")
+            .await
+            .stdout;
+        [
+            "DAMAGED: store/tables/0 of n1",
+            "katakv rebuild --id 1",
+            "tolerance: 0",
+        ]
+        .iter()
+        .all(|text| status.contains(text))
+    })
+    .await;
+
+    nodes.kill(NodeId(1));
+    Cli::new("").run(&nodes.command("rebuild", NodeId(1)), 0).await;
+    nodes.restart(NodeId(1));
+    answers(good, "/stopz", 200, "may stop").await;
 }

@@ -15,7 +15,7 @@ use katakv_core::{NodeId, Partition};
 use katakv_machines::{Fate, Network, STEP};
 use katakv_node::driver::Driver;
 use katakv_server::router::Router;
-use katakv_server::server::{ServeError, ServerConfig, serve_joining};
+use katakv_server::server::{Extras, ServeError, ServerConfig, serve_with_extras};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -213,7 +213,11 @@ impl<'a> World<'a> {
         let join = self.file.lock().join.clone();
         let main = async move {
             Driver::check_directory(&config.data)?;
-            serve_joining(config, Default::default(), join, stopped).await
+            let extras = Extras {
+                join,
+                ..Extras::default()
+            };
+            serve_with_extras(config, extras, stopped).await
         };
         self.host(id).start(Box::pin(main), Some(stop));
     }

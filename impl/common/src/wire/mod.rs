@@ -51,7 +51,7 @@ pub use role::{InvalidRole, Role};
 pub use status::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 pub use upgrade::{ClusterVersions, NodeVersions, UpgradeStep};
 #[doc(hidden)]
-pub use upgrade::{Hindrances, Outlook, UpgradeFrame, UpgradeReply, UpgradeRequest};
+pub use upgrade::{Hindrances, Outlook, ScrubReport, UpgradeFrame, UpgradeReply, UpgradeRequest};
 
 /// Its name before 0.1.0.
 #[deprecated(note = "use `InvalidClusterId`")]

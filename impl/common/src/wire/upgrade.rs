@@ -40,6 +40,8 @@ pub enum UpgradeRequest {
     /// Who cannot take over. A node answers for itself, a router for all nodes. A program before 0.5.0 closes the
     /// connection.
     Outlooks,
+    /// As `Outlooks`, with what each node's scrub has found. A program before 0.7.0 closes the connection.
+    OutlooksWithScrubs,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +57,38 @@ pub enum UpgradeReply {
     /// Only on the wire: in place of `Layout`, to a program that speaks version 14.
     WholeLayout(ClusterId, Box<WholeLayout>),
     Outlooks(Vec<Outlook>),
+    OutlooksWithScrubs(Vec<(Outlook, Option<ScrubReport>)>),
+}
+
+impl UpgradeReply {
+    /// The reply to [`UpgradeRequest::OutlooksWithScrubs`].
+    pub fn with_scrubs(outlooks: Vec<Outlook>) -> UpgradeReply {
+        let split = |mut outlook: Outlook| {
+            let scrub = outlook.scrub.take();
+            (outlook, scrub)
+        };
+        UpgradeReply::OutlooksWithScrubs(outlooks.into_iter().map(split).collect())
+    }
+
+    /// The outlooks in either kind of reply that has them.
+    pub fn into_outlooks(self) -> Option<Vec<Outlook>> {
+        let join = |(outlook, scrub)| Outlook { scrub, ..outlook };
+        match self {
+            UpgradeReply::Outlooks(outlooks) => Some(outlooks),
+            UpgradeReply::OutlooksWithScrubs(pairs) => Some(pairs.into_iter().map(join).collect()),
+            _ => None,
+        }
+    }
+}
+
+/// What the background verification of a node's files has found.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct ScrubReport {
+    /// How long ago the last complete pass ended, if there was one.
+    pub pass_age_ms: Option<u64>,
+    /// The paths of the damaged files, within the data directory.
+    pub damaged: Vec<String>,
 }
 
 /// Who cannot take over, as one node sees it.
@@ -66,15 +100,24 @@ pub struct Outlook {
     pub peers: Vec<(NodeId, Obstacle)>,
     /// Each partition that the node serves, with the followers whose replicas have an obstacle.
     pub followers: Vec<(Partition, Vec<(NodeId, Obstacle)>)>,
+    /// `None` if the node does not scrub, or does not say. The released bytes of an outlook have no room for this.
+    #[serde(skip)]
+    pub scrub: Option<ScrubReport>,
 }
 
 impl Outlook {
+    /// Whether the node's scrub has found a damaged file.
+    pub fn is_damaged(&self) -> bool {
+        self.scrub.as_ref().is_some_and(|scrub| !scrub.damaged.is_empty())
+    }
+
     /// Stands for a node that has not answered. That must not look like a node with nothing to report.
     pub fn of_silent(node: NodeId) -> Outlook {
         Outlook {
             node,
             peers: vec![(node, Obstacle::Silent)],
             followers: Vec::new(),
+            scrub: None,
         }
     }
 }
@@ -249,9 +292,20 @@ mod tests {
             node: NodeId(10),
             peers: vec![(NodeId(11), Silent)],
             followers: vec![(Partition(9), vec![(NodeId(12), Learner)])],
+            scrub: Some(ScrubReport {
+                pass_age_ms: Some(13),
+                damaged: vec!["a".to_owned()],
+            }),
         }]);
         assert_eq!(katakv_codec::encode(&UpgradeRequest::Outlooks), [8]);
         assert_eq!(katakv_codec::encode(&reply), [7, 1, 10, 1, 11, 5, 1, 9, 1, 12, 1]);
+
+        let outlooks = reply.into_outlooks().unwrap();
+        let bytes = katakv_codec::encode(&UpgradeReply::with_scrubs(outlooks.clone()));
+        assert_eq!(katakv_codec::encode(&UpgradeRequest::OutlooksWithScrubs), [9]);
+        assert_eq!(bytes, [8, 1, 10, 1, 11, 5, 1, 9, 1, 12, 1, 1, 1, 13, 1, 1, b'a']);
+        let received: UpgradeReply = katakv_codec::decode(&bytes).unwrap();
+        assert_eq!(received.into_outlooks(), Some(outlooks));
     }
 
     #[test]

@@ -74,6 +74,8 @@ pub mod origin;
 pub(crate) mod output;
 pub mod replica_log;
 mod replicas;
+#[doc(hidden)]
+pub mod scrub;
 mod stopped;
 #[doc(hidden)]
 pub mod survey;

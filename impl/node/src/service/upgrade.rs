@@ -43,6 +43,9 @@ pub(super) async fn execute(
             return Ok(UpgradeReply::Hindrances(vec![own]));
         }
         UpgradeRequest::Outlooks => return Ok(UpgradeReply::Outlooks(vec![outlook(shared).await])),
+        UpgradeRequest::OutlooksWithScrubs => {
+            return Ok(UpgradeReply::with_scrubs(vec![outlook(shared).await]));
+        }
         UpgradeRequest::Layout { later_than } => return Ok(layout::layout(shared, later_than).await),
         UpgradeRequest::Change(change) => {
             if !is_correction_by_replica(shared, holder, &change) {
@@ -85,5 +88,6 @@ async fn outlook(shared: &Shared) -> Outlook {
         node: shared.config.id,
         peers: shared.health.obstacles().collect(),
         followers: followers.collect(),
+        scrub: shared.health.scrub.report(),
     }
 }

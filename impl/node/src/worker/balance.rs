@@ -4,7 +4,7 @@
 //! The placement says who should lead each partition (`Placement::leaders`), so nodes need not agree on it. Any
 //! other leader transfers its leadership once it has led for a while. Clients wait for a moment, as for every
 //! leadership transfer. So the balancer passes over a node that has had trouble lately, or loses what it gets.
-//! It also passes over a node that would reach fewer replicas than the current leader does.
+//! It also passes over a node that would reach fewer replicas than the current leader does, or has a damaged file.
 
 use super::Worker;
 use crate::error::ServeError;
@@ -65,10 +65,16 @@ impl Worker {
     /// Transfers a partition that another node should lead, and can.
     pub(super) fn balance_leaders(&mut self) -> Result<(), ServeError> {
         let now = Instant::now();
-        let Some(after) = self.balance.after.filter(|_| self.balance.next <= now) else {
+        if now < self.balance.next {
+            return Ok(());
+        }
+        self.balance.next = now + PAUSE.min(self.balance.after.unwrap_or(PAUSE));
+        if self.health.scrub.has_findings() {
+            return self.hand_over_to_intact_nodes();
+        }
+        let Some(after) = self.balance.after else {
             return Ok(());
         };
-        self.balance.next = now + PAUSE.min(after);
         self.back_off(after, now);
         let wanted = self.moves.layout.now().placement().leaders();
         for partition in self.driver.partitions() {
@@ -94,7 +100,7 @@ impl Worker {
             let of_target = |peer| target_links.get(&peer).copied();
             let of_leader = |peer| own_links.get(&peer).copied();
             let backoff = self.balance.backoffs.entry(to).or_default();
-            if has_worse_link(members, of_target, of_leader) {
+            if has_worse_link(members, of_target, of_leader) || !self.health.peer_outlooks.is_intact(to) {
                 backoff.note_trouble(now, after);
             } else if due <= now && backoff.until <= Some(now) {
                 self.balance.given.insert(partition, (to, now));

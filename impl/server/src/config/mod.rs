@@ -29,6 +29,7 @@ use katakv_common::security::SecuritySettings;
 use katakv_common::wire::ClusterId;
 use katakv_common::{Address, text};
 use katakv_core::NodeId;
+use katakv_node::scrub::ScrubSettings;
 use serde::Deserialize;
 use std::io::ErrorKind;
 use std::num::{NonZeroU32, NonZeroU64, NonZeroUsize};
@@ -93,6 +94,9 @@ pub struct ConfigFile {
     wal: WalSection,
     #[serde(default)]
     disk: DiskSection,
+    #[serde(default)]
+    #[doc(hidden)]
+    pub scrub: ScrubSettings,
     /// The bounds on the connections of each node and each router.
     #[serde(default)]
     #[doc(hidden)]
@@ -323,7 +327,7 @@ mod tests {
                 workers,
                 ..file.server(NodeId(0), PathBuf::new())
             };
-            (format!("{config:?}"), file.router.prefer, file.redis)
+            (format!("{config:?}"), file.router.prefer, file.redis, file.scrub)
         };
         assert_eq!(server(EXAMPLE), server(MINIMAL));
         let example: ConfigFile = EXAMPLE.parse().unwrap();

@@ -49,6 +49,7 @@ impl<'a> Reports<'a> {
                 own_obstacle(&of, member)
                     .or_else(|| self.of_link(member, member))
                     .filter(|_| !is_out_of_sight(member))
+                    .or_else(|| self.outlook(member)?.is_damaged().then_some(Obstacle::Damaged))
                     .or_else(|| self.sickness(member))
                     .or_else(|| find(unfit.as_ref()?, member))
             };
@@ -104,7 +105,7 @@ impl<'a> Reports<'a> {
         links
     }
 
-    /// Adds the failure tolerance and the bad links to the JSON of a status.
+    /// Adds the failure tolerance, the bad links and the results of the scrubs to the JSON of a status.
     pub fn add_json(self, status: &mut Value, layout: Option<&Layout>) {
         let tolerance = layout.map(|layout| self.failure_tolerance(layout));
         status["failure_tolerance"] = tolerance.into();
@@ -113,6 +114,13 @@ impl<'a> Reports<'a> {
             json!({ "from": from, "to": link.node.to_string(), "why": link.obstacle.to_string() })
         };
         status["bad_links"] = self.bad_links().into_iter().map(of_link).collect();
+        for (id, node) in (0..=u8::MAX).zip(status["nodes"].as_array_mut().into_iter().flatten()) {
+            let scrub = self
+                .outlook(NodeId(id))
+                .and_then(|outlook| outlook.scrub.as_ref());
+            node["scrub_pass_age_ms"] = scrub.and_then(|scrub| scrub.pass_age_ms).into();
+            node["damaged_files"] = scrub.map(|scrub| scrub.damaged.clone()).into();
+        }
     }
 
     fn outlook(&self, node: NodeId) -> Option<&Outlook> {
@@ -218,6 +226,7 @@ mod tests {
                 followers: Partition::all()
                     .map(|partition| (partition, Vec::new()))
                     .collect(),
+                scrub: Some(Default::default()),
             };
             Cluster {
                 status: ClusterStatus {
@@ -281,6 +290,19 @@ mod tests {
             &[0, 1],
             0,
             "p0 needs n0, because n2 does not answer",
+        );
+        check(
+            |it| {
+                it.outlooks[1]
+                    .scrub
+                    .as_mut()
+                    .unwrap()
+                    .damaged
+                    .push("file".to_owned())
+            },
+            &[0, 2],
+            0,
+            "n1 has a damaged file",
         );
         check(|it| it.p3(1).recalling = true, &[0, 2], 0, "n1 has restarted");
         check(

@@ -58,6 +58,7 @@ use katakv_node::inbox::Inbox;
 use katakv_node::metrics::Metrics;
 use katakv_node::peer_connection::PeerConnection;
 use katakv_node::peers::{self, Peers};
+use katakv_node::scrub::{self, ScrubSettings};
 use katakv_node::service::connection::{self, Shared};
 use katakv_node::service::peer::InboundPeers;
 use katakv_node::upgrade::Upgrade;
@@ -96,24 +97,37 @@ pub async fn serve_with(
     redis: RedisSettings,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
-    serve_joining(config, redis, Vec::new(), stop).await
+    let extras = Extras {
+        redis,
+        ..Extras::default()
+    };
+    serve_with_extras(config, extras, stop).await
 }
 
-/// As [`serve_with`]. While a peer is silent, the node asks at the addresses of `join` which nodes there are, and where.
+/// The settings of a node for which the released [`ServerConfig`] has no fields.
 #[doc(hidden)]
-pub async fn serve_joining(
+#[derive(Debug, Default)]
+pub struct Extras {
+    pub redis: RedisSettings,
+    /// While a peer is silent, the node asks at these addresses which nodes there are, and where.
+    pub join: Vec<Address>,
+    pub scrub: ScrubSettings,
+}
+
+/// As [`serve`], with all settings.
+#[doc(hidden)]
+pub async fn serve_with_extras(
     mut config: ServerConfig,
-    redis: RedisSettings,
-    mut join: Vec<Address>,
+    mut extras: Extras,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
     config.read_layout()?;
     let own = config.listen()?;
     // Only an address that the node binds is certain to be its own. Its published address may have gone to the
     // very peer that it is looking for, as when containers get their addresses in another order.
-    join.retain(|address| !own.contains(address));
+    extras.join.retain(|address| !own.contains(address));
     let listeners = Listener::bind_all(own).await?;
-    serve_until(stop, |stop| boxed(config, redis, join, listeners, stop)).await
+    serve_until(stop, |stop| boxed(config, extras, listeners, stop)).await
 }
 
 /// As [`serve`], with a listener that is already bound, so that the operating system can choose the port.
@@ -123,27 +137,22 @@ pub async fn serve_on(
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
     let listeners = vec![Listener::Tcp(Box::new(listener))];
-    serve_until(stop, |stop| {
-        boxed(config, RedisSettings::default(), Vec::new(), listeners, stop)
-    })
-    .await
+    serve_until(stop, |stop| boxed(config, Extras::default(), listeners, stop)).await
 }
 
 /// [`run`], compiled in this crate alone.
 fn boxed(
     config: ServerConfig,
-    redis_settings: RedisSettings,
-    join: Vec<Address>,
+    extras: Extras,
     listeners: Vec<Listener>,
     stop: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, Result<(), ServeError>> {
-    Box::pin(run(config, redis_settings, join, listeners, stop))
+    Box::pin(run(config, extras, listeners, stop))
 }
 
 async fn run(
     mut config: ServerConfig,
-    redis_settings: RedisSettings,
-    join: Vec<Address>,
+    extras: Extras,
     mut listeners: Vec<Listener>,
     stop: BoxFuture<'static, ()>,
 ) -> Result<(), ServeError> {
@@ -161,7 +170,7 @@ async fn run(
     };
     let cluster = Cluster::new(config.nodes.clone(), options)
         .with_cluster_id(config.cluster)
-        .with_join(join.clone());
+        .with_join(extras.join.clone());
     // For the probes, forwarded requests and clients of Redis. What the node asks on its own account needs no role.
     let cluster = cluster.with_credentials(credentials.clone()).for_client(None);
     cluster.known.merge(&layout);
@@ -225,6 +234,14 @@ async fn run(
         let ended = workers.join_next().await.expect("there is one task");
         return ended.map_err(|_| ServeError::Panicked)?;
     };
+    let target = scrub::Target {
+        dir: config.data.clone(),
+        identity: config.driver().identity(),
+        writer: dir.clone(),
+    };
+    if let Some(scrubbing) = Arc::clone(&health.scrub).start(target, extras.scrub, Arc::clone(&metrics)) {
+        tasks.spawn(scrubbing);
+    }
     let state = version_file::read(&config.data)?;
     let upgrade = Upgrade::new(dir.clone(), config.driver().identity(), state);
     tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));
@@ -258,7 +275,7 @@ async fn run(
         cluster.clone(),
         inbox.clone(),
     ));
-    if !join.is_empty() {
+    if !extras.join.is_empty() {
         tasks.spawn(addresses::find_peers(cluster.clone(), Arc::clone(&health)));
     }
     let standing = Arc::clone(&health.standing);
@@ -310,7 +327,7 @@ async fn run(
             closing.clone(),
             Arc::clone(&health.clock),
         );
-        accepting.spawn(gateway.run(redis_settings, listener));
+        accepting.spawn(gateway.run(extras.redis, listener));
     }
     let shared = Arc::new(Shared {
         config,

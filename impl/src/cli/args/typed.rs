@@ -44,6 +44,10 @@ pub(crate) fn bytes<const MAX: u64>(text: &str) -> Result<u32, String> {
     within(typed::size_in(1, text)?, 1..=MAX)
 }
 
+pub(crate) fn size(text: &str) -> Result<u64, String> {
+    typed::size_in(1, text)
+}
+
 pub(crate) fn mib(text: &str) -> Result<u32, String> {
     within(typed::size_in(1 << 20, text)?, 0..=u32::MAX.into())
 }

@@ -14,7 +14,7 @@ use katakv_net::listener::Listener;
 use katakv_node::driver::{Driver, OpenError};
 use katakv_node::event_log::EventLogConfig;
 use katakv_node::peers::after_removal;
-use katakv_server::server::{self, ServeError, ServerConfig};
+use katakv_server::server::{self, Extras, ServeError, ServerConfig};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -72,6 +72,12 @@ pub(crate) struct Args {
     /// Reject writes, except deletes, while the disk has less free space than this, in MiB; 0 for no reserve
     #[arg(long, value_name = "MIB", value_parser = typed::mib)]
     disk_reserve_mib: Option<u32>,
+    /// How many bytes a second the node reads in the background to find damaged files; 0 for none [default: 4MiB]
+    #[arg(long, value_name = "SIZE", value_parser = typed::size)]
+    scrub_rate: Option<u64>,
+    /// The shortest time from the start of one scrub pass to the start of the next [default: 1m]
+    #[arg(long, value_name = "TIME", value_parser = typed::ms)]
+    scrub_interval: Option<u32>,
     #[command(flatten)]
     security: ServerSecurityArgs,
     /// Accept a data directory that was copied here, or set aside by `katakv rebuild`. Only if the node has not run anywhere since: the copy must
@@ -141,6 +147,9 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     raise_small_reserve(&mut config);
     config.security = args.security.settings(config.security);
     let join = args.node_args.join.addresses(file.as_ref());
+    let mut scrub = file.map(|file| file.scrub).unwrap_or_default();
+    scrub.rate_bytes = args.scrub_rate.unwrap_or(scrub.rate_bytes);
+    scrub.interval_ms = args.scrub_interval.unwrap_or(scrub.interval_ms);
     block_on(config.workers.get().min(PARTITIONS.into()), async {
         let stop = shutdown::requested(args.exit_with_parent)?;
         let accepted = if args.moved {
@@ -149,7 +158,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
             checked
         };
         let served = match accepted {
-            Ok(()) => server::serve_joining(config, redis, join, stop).await,
+            Ok(()) => server::serve_with_extras(config, Extras { redis, join, scrub }, stop).await,
             Err(error) => Err(error),
         };
         result(served, &rebuild)

@@ -116,7 +116,7 @@ fn layout() -> Layout {
 }
 
 /// Creates a directory of the given kind, whose node has not started yet.
-fn make(kind: Kind) -> Directory {
+pub fn make(kind: Kind) -> Directory {
     let id = if let Kind::Added = kind { 4 } else { 2 };
     let wal = WalConfig {
         segment_bytes: SEGMENT_BYTES,

@@ -4,6 +4,7 @@
 //! - `directories.rs` lists the directories, and `follower.rs` is the node that writes them
 //! - `harm.rs` derives the damage from a listing of a directory
 //! - `oracle.rs` says what must follow: a refusal that names the file, or a node that has lost nothing
+//! - `scrub.rs` damages files under a running node, and `two_disks.rs` gives `recover` two damaged directories
 //!
 //! By default the tests take a sample of the cases. With `LONG=1` they take every single damage and many more
 //! pairs. `--nocapture` shows their numbers.
@@ -12,6 +13,8 @@ mod directories;
 mod follower;
 mod harm;
 mod oracle;
+mod scrub;
+mod two_disks;
 
 use directories::{Directory, Kind};
 use harm::Damage;
@@ -144,4 +147,19 @@ fn a_node_whose_files_vanish_while_it_runs_is_refused_or_intact_at_its_next_star
         }
     }
     tally.finish("running");
+}
+
+/// A read-only mount needs privileges. Instead, the folder's timestamp shows whether a file was renamed.
+#[test]
+fn check_data_leaves_a_leftover_table_alone() {
+    let directory = directories::make(Kind::Original);
+    let tables = directory.path().join("store/tables");
+    std::fs::write(tables.join("99"), "left by a crash").unwrap();
+    let folder = std::fs::File::open(tables).unwrap();
+    folder.set_modified(std::time::UNIX_EPOCH).unwrap();
+    assert!(oracle::passes_check_data(&directory));
+    assert_eq!(
+        folder.metadata().unwrap().modified().unwrap(),
+        std::time::UNIX_EPOCH
+    );
 }

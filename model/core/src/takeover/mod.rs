@@ -53,6 +53,9 @@ pub enum Obstacle {
     Congested,
     /// The link to the node stalls again and again.
     Lossy,
+    /// The node's scrub has found a damaged file, so any read may end the node. This is never sent: older programs
+    /// do not know it.
+    Damaged,
 }
 
 impl Obstacle {
@@ -83,6 +86,7 @@ impl fmt::Display for Obstacle {
             }
             Obstacle::Congested => f.write_str("takes more than a second to answer"),
             Obstacle::Lossy => f.write_str("often answers late, as if packets were lost"),
+            Obstacle::Damaged => f.write_str("has a damaged file, and must be rebuilt"),
         }
     }
 }

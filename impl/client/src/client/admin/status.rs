@@ -22,40 +22,42 @@ impl Client {
     }
 }
 
+/// The questions about outlooks, newest first. An older program closes the connection if it does not know one.
+const OUTLOOKS: [UpgradeRequest; 2] = [UpgradeRequest::OutlooksWithScrubs, UpgradeRequest::Outlooks];
+
 impl Cluster {
-    /// What each node answers. An older program may close the connection instead.
-    async fn answers_to(
-        &self,
-        question: UpgradeRequest,
-    ) -> impl Iterator<Item = (NodeId, Result<Answer, AttemptError>)> {
-        let within = self.short_timeout().with_wait(SILENCE);
-        let ask = |cluster: Cluster, node| {
-            let question = question.clone();
-            async move { cluster.ask_once(node, question, within).await }
-        };
-        let answers = self.ask_each(ask).await.into_iter();
-        answers.filter_map(|(node, answer)| Some((node, answer?)))
+    async fn answer_of(&self, node: NodeId, question: UpgradeRequest) -> Result<Answer, AttemptError> {
+        self.ask_once(node, question, self.short_timeout().with_wait(SILENCE))
+            .await
     }
 
     pub(super) async fn hindrances(&self) -> Vec<Hindrances> {
-        let answers = self.answers_to(UpgradeRequest::Hindrances).await;
+        let ask =
+            |cluster: Cluster, node| async move { cluster.answer_of(node, UpgradeRequest::Hindrances).await };
         let own = |(_, answer)| match answer {
-            Ok(Answer::Reply(_, UpgradeReply::Hindrances(own))) => own,
+            Some(Ok(Answer::Reply(_, UpgradeReply::Hindrances(own)))) => own,
             _ => Vec::new(),
         };
-        answers.flat_map(own).collect()
+        self.ask_each(ask).await.into_iter().flat_map(own).collect()
     }
 
     /// Who cannot take over, as far as the programs of the nodes can say.
     #[doc(hidden)]
     pub async fn outlooks(&self) -> Vec<Outlook> {
-        let answers = self.answers_to(UpgradeRequest::Outlooks).await;
-        let own = |(node, answer)| match answer {
-            Ok(Answer::Reply(_, UpgradeReply::Outlooks(own))) => own,
-            Ok(Answer::Silence) | Err(AttemptError::Failed(CallError::Broken { .. })) => Vec::new(),
-            _ => vec![Outlook::of_silent(node)],
-        };
-        answers.flat_map(own).collect()
+        let answers = self.ask_each(Cluster::outlook_of).await.into_iter();
+        answers.filter_map(|(_, own)| own).flatten().collect()
+    }
+
+    async fn outlook_of(self, node: NodeId) -> Vec<Outlook> {
+        for question in OUTLOOKS {
+            let own = match self.answer_of(node, question).await {
+                Ok(Answer::Reply(_, reply)) => reply.into_outlooks(),
+                Ok(Answer::Silence) | Err(AttemptError::Failed(CallError::Broken { .. })) => continue,
+                _ => None,
+            };
+            return own.unwrap_or_else(|| vec![Outlook::of_silent(node)]);
+        }
+        Vec::new()
     }
 }
 
@@ -72,9 +74,11 @@ impl Client {
     /// Who cannot take over, as far as the programs of the router and the nodes can say.
     #[doc(hidden)]
     pub async fn outlooks(&self) -> Vec<Outlook> {
-        match self.ask_operators_question(UpgradeRequest::Outlooks).await {
-            Ok(UpgradeReply::Outlooks(all)) => all,
-            _ => Vec::new(),
+        for question in OUTLOOKS {
+            if let Ok(reply) = self.ask_operators_question(question).await {
+                return reply.into_outlooks().unwrap_or_default();
+            }
         }
+        Vec::new()
     }
 }

@@ -28,6 +28,9 @@ impl Cluster {
             }
             UpgradeRequest::Hindrances => return Ok(UpgradeReply::Hindrances(self.hindrances().await)),
             UpgradeRequest::Outlooks => return Ok(UpgradeReply::Outlooks(self.outlooks().await)),
+            UpgradeRequest::OutlooksWithScrubs => {
+                return Ok(UpgradeReply::with_scrubs(self.outlooks().await));
+            }
             UpgradeRequest::Layout { .. } => self.refresh_layout().await?,
             UpgradeRequest::Change(change) => self.change_layout(change).await?,
             UpgradeRequest::Promise(_) | UpgradeRequest::Use(_) => {

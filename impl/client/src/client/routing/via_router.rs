@@ -81,7 +81,10 @@ impl RouterClient {
             }
             Ok(Answer::Reply(
                 _,
-                reply @ (UpgradeReply::Layout(..) | UpgradeReply::Hindrances(_) | UpgradeReply::Outlooks(_)),
+                reply @ (UpgradeReply::Layout(..)
+                | UpgradeReply::Hindrances(_)
+                | UpgradeReply::Outlooks(_)
+                | UpgradeReply::OutlooksWithScrubs(_)),
             )) => Ok(reply),
             Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => Err(error),
             Ok(Answer::Reply(..)) => Err(failed(&AttemptError::UnexpectedReply, false)),

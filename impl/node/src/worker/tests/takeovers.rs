@@ -119,6 +119,7 @@ async fn the_balancer_waits_until_its_target_has_reached_all_replicas_for_a_whil
                 assert_eq!(single.target(partition), None, "{reports}");
                 if report != ' ' {
                     single.worker.health.peer_outlooks.set(vec![Outlook {
+                        scrub: None,
                         node,
                         peers: Vec::from_iter((report == 'x').then_some((other_end, Obstacle::Silent))),
                         followers: Vec::new(),
@@ -128,6 +129,25 @@ async fn the_balancer_waits_until_its_target_has_reached_all_replicas_for_a_whil
             }
             assert_eq!(single.target(partition), Some(TO), "{reports}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_balancer_passes_over_a_damaged_node() {
+    let (mut single, partition) = unbalanced().await;
+    let mut outlook = Outlook {
+        peers: Vec::new(),
+        ..Outlook::of_silent(TO)
+    };
+    outlook
+        .scrub
+        .get_or_insert_default()
+        .damaged
+        .push("file".to_owned());
+    for _second in 0..10 {
+        single.worker.health.peer_outlooks.set(vec![outlook.clone()]);
+        single.pass_heartbeats(20).await;
+        assert_eq!(single.target(partition), None);
     }
 }
 

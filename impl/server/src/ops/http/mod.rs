@@ -8,6 +8,8 @@
 
 mod node;
 mod survey;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use node::NodeProbe;
 
@@ -35,7 +37,7 @@ use std::future::pending;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use survey::LatestSurvey;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
 /// The format of the text for Prometheus.
@@ -48,8 +50,8 @@ const PAGE_POLICY: &str =
 
 /// How old the reports of the nodes may be for `/status` and `/metrics`. `/stopz` always gets new ones.
 const SURVEY_AGE_MAX: Duration = Duration::from_secs(1);
-/// How long `/metrics` waits for the nodes' reports. On a timeout it shows a failure tolerance of 0.
-const SCRAPE_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long `/metrics` waits for the nodes' reports. On a timeout it shows the previous failure tolerance.
+const SCRAPE_WAIT_MAX: Duration = Duration::from_millis(50);
 /// How long `/readyz` omits its "must not stop" warning after `why_needed` has found a stop to be safe.
 const REFUTED_FOR: Duration = Duration::from_secs(5);
 /// The longest wait that `/stopz?wait=SECONDS` accepts.
@@ -69,9 +71,11 @@ pub(crate) struct HttpState {
     survey: Arc<LatestSurvey>,
     /// The warning about a sick or silent peer that `why_needed` last found harmless, and when it did.
     refuted: Arc<Mutex<Option<(String, Instant)>>>,
+    /// Each permit protects one `/stopz` request from losing its connection. The other places stay free for probes.
+    protected: Arc<Semaphore>,
 }
 
-/// Serves for ever. A new connection takes the place of the oldest one, so a probe always finds a place.
+/// Serves for ever. A new connection takes the place of the oldest unprotected one, so a probe always finds a place.
 pub(crate) async fn run(listener: Listener, http_state: HttpState) {
     let max = (bounds::HTTP_CONNECTIONS_MAX, bounds::HTTP_CONNECTIONS_MAX);
     let counters = http_state.bounds.clone();
@@ -84,7 +88,7 @@ pub(crate) async fn run(listener: Listener, http_state: HttpState) {
 async fn serve(
     socket: Socket,
     connection: Arc<ConnectionHandle>,
-    _place: Place,
+    place: Place,
     http_state: HttpState,
 ) -> Result<(), ConnectionError> {
     let accepted = stream::accept_anyone(socket, http_state.credentials.as_ref());
@@ -98,8 +102,18 @@ async fn serve(
         return Ok(());
     };
     let asked_to_wait = OnceLock::new();
+    let protection = OnceLock::new();
     let answer = service_fn(|request: Request<Incoming>| {
         asked_to_wait.get_or_init(|| stop_wait(request.uri()).unwrap_or_default());
+        // Kubernetes stops a pod at once if the connection of its preStop hook breaks.
+        if request.uri().path() == "/stopz"
+            && let Place::Taken(share) = &place
+            && protection
+                .get_or_init(|| http_state.protected.try_acquire())
+                .is_ok()
+        {
+            share.keep();
+        }
         let http_state = http_state.clone();
         async move { Ok::<_, Infallible>(http_state.answer(request.method(), request.uri()).await) }
     });
@@ -135,6 +149,7 @@ impl HttpState {
             credentials,
             survey: Arc::default(),
             refuted: Arc::default(),
+            protected: Arc::new(Semaphore::new(bounds::HTTP_CONNECTIONS_MAX / 2)),
         }
     }
 
@@ -194,10 +209,19 @@ impl HttpState {
         let Some((_, node)) = &self.node else {
             return Some(self.bounds.text());
         };
-        let survey = timeout(SCRAPE_WAIT_MAX, self.survey.get(&self.cluster, SURVEY_AGE_MAX)).await;
-        let layout = self.cluster.layout();
-        let tolerance = survey.map_or(0, |survey| survey.reports().failure_tolerance(&layout));
-        node.metrics(tolerance).await
+        let tolerance = node.metrics.failure_tolerance.clone();
+        if self.unfit_peer().is_some() {
+            tolerance.set(0);
+        } else {
+            // The task outlives a timeout, so that the next scrape gets its result.
+            let HttpState { survey, cluster, .. } = self.clone();
+            let refresh = tokio::spawn(async move {
+                let survey = survey.get(&cluster, SURVEY_AGE_MAX).await;
+                tolerance.set(survey.reports().failure_tolerance(&cluster.layout()).into());
+            });
+            let _ = timeout(SCRAPE_WAIT_MAX, refresh).await;
+        }
+        node.metrics().await
     }
 
     fn unfit_peer(&self) -> Option<String> {
@@ -284,108 +308,4 @@ fn with(
         .headers_mut()
         .insert(header, HeaderValue::from_static(value));
     response
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use katakv_client::client::ClientOptions;
-    use katakv_common::placement::Nodes;
-    use katakv_common::security::authority::{self, Wanted};
-    use katakv_common::wire::ClusterId;
-    use katakv_node::inbox::Inbox;
-    use katakv_node::metrics::Metrics;
-    use tokio::net::UnixStream;
-
-    /// The answers of a node of which nothing runs but this.
-    fn node_alone() -> (HttpState, Arc<Metrics>) {
-        let metrics = Arc::<Metrics>::default();
-        let probe = NodeProbe {
-            health: Arc::default(),
-            inbox: Inbox::new(1).0,
-            metrics: Arc::clone(&metrics),
-        };
-        let nobody = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
-        let cluster = Cluster::new(Nodes::from([nobody; 3]), ClientOptions::default());
-        let http_state = HttpState::new(Some((NodeId(0), probe)), cluster, BoundCounters::default(), None);
-        (http_state, metrics)
-    }
-
-    async fn status_code(http_state: &HttpState, path: &str) -> u16 {
-        http_state
-            .answer(&Method::GET, &path.parse().unwrap())
-            .await
-            .status()
-            .as_u16()
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_node_with_a_worker_that_hangs_is_to_be_restarted() {
-        let (http_state, metrics) = node_alone();
-        let next_event = || metrics.progress.wait(0, std::future::ready(()));
-        next_event().await;
-        assert_eq!(status_code(&http_state, "/livez").await, 200);
-        tokio::time::advance(bounds::ITERATION_TIMEOUT).await;
-        assert_eq!(status_code(&http_state, "/livez").await, 503);
-        next_event().await;
-        assert_eq!(status_code(&http_state, "/livez").await, 200);
-    }
-
-    #[tokio::test]
-    async fn a_node_whose_workers_do_not_answer_is_not_ready() {
-        let (http_state, _) = node_alone();
-        for path in ["/readyz", "/metrics"] {
-            assert_eq!(status_code(&http_state, path).await, 503, "{path}");
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_needed_node_says_so_after_the_requested_wait() {
-        let (http_state, _) = node_alone();
-        for (query, code, minutes) in [
-            ("", 503, 0),
-            ("other=1&wait=60s", 503, 1),
-            ("wait=3601", 400, 0),
-            ("wait=soon", 400, 0),
-        ] {
-            let began = Instant::now();
-            assert_eq!(status_code(&http_state, &format!("/stopz?{query}")).await, code);
-            assert_eq!(began.elapsed().as_secs() / 60, minutes, "{query}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_router_is_ready_when_a_node_has_answered() {
-        let router = HttpState {
-            node: None,
-            ..node_alone().0
-        };
-        assert_eq!(status_code(&router, "/readyz").await, 503);
-        router.cluster.check_cluster(ClusterId(7)).unwrap();
-        assert_eq!(status_code(&router, "/readyz").await, 200);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_silent_connection_is_closed_as_soon_as_another_one_takes_its_place() {
-        let dir = tempfile::tempdir().unwrap();
-        authority::issue(dir.path(), &Wanted::default()).unwrap();
-        let credentials = Credentials::open(dir.path().join("node0")).unwrap();
-        // With them, it begins with TLS.
-        for credentials in [Some(credentials), None] {
-            let http_state = HttpState {
-                credentials,
-                ..node_alone().0
-            };
-            let counters = BoundCounters::default();
-            let places = Places::new(Bound::HttpConnections, (1, 1), (0, 0), Duration::ZERO, counters);
-            let connection = || Arc::new(ConnectionHandle::new(([127, 0, 0, 1], 1).into()));
-            let (silent, newer) = (connection(), connection());
-            let place = places.enter(&silent).unwrap();
-            let (socket, _other_end) = UnixStream::pair().unwrap();
-            let serving = serve(Socket::Unix(socket), silent, place, http_state);
-            let _place = places.enter(&newer).unwrap();
-            let served = serving.await;
-            assert!(matches!(served, Err(ConnectionError::Idle)), "{served:?}");
-        }
-    }
 }

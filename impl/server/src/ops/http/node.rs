@@ -52,9 +52,10 @@ impl NodeProbe {
     }
 
     /// The metrics, if the workers answer in time.
-    pub(super) async fn metrics(&self, failure_tolerance: u8) -> Option<String> {
-        self.metrics.failure_tolerance.set(failure_tolerance.into());
+    pub(super) async fn metrics(&self) -> Option<String> {
         self.metrics.stands(&self.health.standing);
+        self.metrics
+            .scrubbed(&self.health.scrub.report().unwrap_or_default());
         let reports = self.inbox.reports().await?.into_iter();
         Some(
             self.metrics

@@ -8,7 +8,7 @@ use crate::cli::exit::{CliError, Code};
 use crate::cli::{former, print};
 use katakv_client::client::Error;
 use katakv_common::placement::Layout;
-use katakv_common::wire::Hindrances;
+use katakv_common::wire::{Hindrances, Outlook};
 use katakv_server::ops::status;
 use katakv_server::ops::takeover::Reports;
 use serde_json::Value;
@@ -19,7 +19,7 @@ use std::time::Instant;
 /// The table has four positions of each replica: the last entry in its log, the last one on disk, the last
 /// one that it knows to be committed, and the last one applied. Below are the disk use of each node, the
 /// followers that are behind, and acknowledged entries that only the leader has, what moves, which nodes wait
-/// or have stopped, the bad links, and how many more nodes may fail. Last come the program of each node,
+/// or have stopped, damaged files, the bad links, and how many more nodes may fail. Last come the program of each node,
 /// the nodes that are sick, and what an upgrade waits for. Exit code 5 if no node answers.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -71,12 +71,44 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         |known| versions::table(&known),
     );
     print::result(format_args!(
-        "{}{}{}\n{}",
+        "{}{}{}{}\n{}",
         table::of(&cluster, layout.as_ref()),
         hindrances.iter().flat_map(lines).collect::<String>(),
+        scrubs(&outlooks),
         tolerance(reports, layout.as_ref()),
         versions.trim_end()
     ))
+}
+
+/// The age of each node's last scrub pass, and the damaged files.
+fn scrubs(outlooks: &[Outlook]) -> String {
+    let (mut ages, mut findings) = (Vec::new(), String::new());
+    for Outlook { node, scrub, .. } in outlooks {
+        let Some(scrub) = scrub else {
+            ages.push(format!("{node} off or unknown"));
+            continue;
+        };
+        ages.push(match scrub.pass_age_ms {
+            Some(ms) => format!("{node} {} s ago", ms / 1000),
+            None => format!("{node} not yet"),
+        });
+        if !scrub.damaged.is_empty() {
+            findings += &format!(
+                "DAMAGED: {} of {node}. Check its disk. Then stop {node}, and run `katakv rebuild --id {}` with its \
+                 --data and --config\n",
+                scrub.damaged.join(", ").escape_debug(),
+                node.0
+            );
+        }
+    }
+    if findings.lines().count() > 1 {
+        findings += "Several nodes are damaged. Wait until they lead nothing, rebuild them in turn, and keep their \
+                     old data for `katakv recover`\n";
+    }
+    if ages.is_empty() {
+        return String::new();
+    }
+    format!("\nlast complete scrub: {}\n{findings}", ages.join(", "))
 }
 
 /// The bad links, and how many more nodes may fail.

@@ -135,6 +135,7 @@ fn a_replica_does_not_leave_two_that_cannot_hear_each_other() {
     ] {
         let mut seen = work(true, states).seen;
         seen.outlooks.push(katakv_common::wire::Outlook {
+            scrub: None,
             node: NodeId(0),
             peers: vec![(MOVE.to, obstacle)],
             followers: Vec::new(),

@@ -1,0 +1,100 @@
+//! The scrub: verifies the tables and closed log segments of a running node, one file at a time.
+//!
+//! A pass goes from the newest file of each kind to the oldest. So it ends however fast the node writes, and one
+//! [`FileId`] says how far it has come. The file `scrub` keeps that position and the findings across restarts. Nothing
+//! depends on that file: without it, a new pass begins.
+
+use katakv_storage::disk::{disk, small_file};
+use katakv_storage::immutable::{self, Correction, FileId};
+use katakv_storage::wal::Identity;
+use serde::{Deserialize, Serialize};
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+const FILE: &str = "scrub";
+
+/// The scrub's progress and findings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct State {
+    /// When the last complete pass ended, in Unix milliseconds.
+    pub completed_ms: Option<u64>,
+    /// The file that the current pass has verified last.
+    position: Option<FileId>,
+    /// The damaged files that the node still uses.
+    pub findings: Vec<Finding>,
+}
+
+/// A file that is damaged or unreadable.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Finding {
+    id: FileId,
+    /// The path within the data directory.
+    pub file: String,
+}
+
+/// The result of [`State::step`].
+#[derive(Debug)]
+pub struct Verified {
+    /// The size of the file.
+    pub bytes: u64,
+    /// A correction of the file's checksum, to be saved.
+    pub correction: Option<Correction>,
+}
+
+impl State {
+    /// Reads the state that was saved in the data directory `dir`, if there is an intact one.
+    pub fn load(dir: &Path) -> State {
+        let text = small_file::read(&dir.join(FILE)).unwrap_or_default();
+        toml::from_str(&text).unwrap_or_default()
+    }
+
+    /// Saves the state durably. The caller must hold the lock of `dir`.
+    pub fn save(&self, dir: &Path) -> io::Result<()> {
+        small_file::write(&dir.join(FILE), &toml::to_string(self).map_err(io::Error::other)?)
+    }
+
+    /// Verifies the next file of the pass. If none is left, completes the pass and returns `None`.
+    ///
+    /// # Errors
+    /// The files cannot be listed, or the process lacks resources. The state is unchanged then.
+    pub fn step(&mut self, dir: &Path, identity: Identity, unix_ms: u64) -> io::Result<Option<Verified>> {
+        let mut left = immutable::list(dir)?;
+        left.retain(|file| self.position.is_none_or(|position| file.id() < position));
+        let Some(file) = left.into_iter().max_by_key(|file| file.id()) else {
+            (self.position, self.completed_ms) = (None, Some(unix_ms));
+            return Ok(None);
+        };
+        let bytes = disk().metadata(&file.path).map_or(0, |file| file.bytes);
+        let (correction, damage) = match file.verify(identity) {
+            Ok(correction) => (correction, None),
+            Err(error) if immutable::is_transient(&error) => return Err(error),
+            Err(error) => (None, Some(error)),
+        };
+
+        // A file that was compacted or purged, even during the read, no longer matters.
+        let in_use = immutable::list(dir)?;
+        let is_in_use = |id| in_use.iter().any(|file| file.id() == id);
+        let id = file.id();
+        self.findings
+            .retain(|finding| finding.id != id && is_in_use(finding.id));
+        if let Some(error) = damage.filter(|_| is_in_use(id)) {
+            let what = match error.kind() {
+                ErrorKind::InvalidData => "is damaged".to_owned(),
+                _ => format!("cannot be read: {error}"),
+            };
+            tracing::error!(
+                "scrub: {} {what}. Check the disk. Then stop this node, and run `katakv rebuild` for it",
+                file.path.display()
+            );
+            let file = file
+                .path
+                .strip_prefix(dir)
+                .unwrap_or(&file.path)
+                .display()
+                .to_string();
+            self.findings.push(Finding { id, file });
+        }
+        self.position = Some(id);
+        Ok(Some(Verified { bytes, correction }))
+    }
+}

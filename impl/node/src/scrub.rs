@@ -1,0 +1,185 @@
+//! Runs the [scrub](crate::driver::scrub) in the background at a bounded rate, and reports its findings.
+//!
+//! The scrub never stops the node: most of a damaged node's data is intact, and a peer may need it. After a finding
+//! the node gives its leaderships away, and `/stopz` no longer releases the nodes that have the good copies.
+
+use crate::dir_lock::DirWriter;
+use crate::driver::scrub::State;
+use crate::metrics::Metrics;
+use katakv_common::wire::ScrubReport;
+use katakv_platform::{blocking, unix_ms};
+use katakv_storage::wal::Identity;
+use parking_lot::Mutex;
+use serde::Deserialize;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, sleep_until};
+
+/// The pause after an error.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// The shortest pause after a file. Saving the position costs two syncs, however small the file is.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+
+/// The section `[scrub]` of the configuration file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct ScrubSettings {
+    /// How many bytes the scrub reads in a second, on average. 0 switches it off.
+    pub rate_bytes: u64,
+    /// The shortest time from the start of one pass to the start of the next.
+    pub interval_ms: u32,
+}
+
+impl Default for ScrubSettings {
+    fn default() -> ScrubSettings {
+        ScrubSettings {
+            rate_bytes: 4 << 20,
+            interval_ms: 60_000,
+        }
+    }
+}
+
+/// The scrub of one node. It has no state while it is switched off.
+#[derive(Debug, Default)]
+pub struct Scrub(Mutex<Option<State>>);
+
+/// The data directory that a scrub verifies.
+#[derive(Clone, Debug)]
+pub struct Target {
+    pub dir: PathBuf,
+    pub identity: Identity,
+    pub writer: DirWriter,
+}
+
+impl Scrub {
+    pub(crate) fn has_findings(&self) -> bool {
+        self.0
+            .lock()
+            .as_ref()
+            .is_some_and(|state| !state.findings.is_empty())
+    }
+
+    /// `None` if the scrub is switched off.
+    pub fn report(&self) -> Option<ScrubReport> {
+        self.0.lock().as_ref().map(|state| ScrubReport {
+            pass_age_ms: state.completed_ms.map(|at| unix_ms().saturating_sub(at)),
+            damaged: state
+                .findings
+                .iter()
+                .map(|finding| finding.file.clone())
+                .collect(),
+        })
+    }
+
+    /// Loads the findings of earlier runs at once, so that a restart never hides them. Returns the background task.
+    pub fn start(
+        self: Arc<Self>,
+        target: Target,
+        settings: ScrubSettings,
+        metrics: Arc<Metrics>,
+    ) -> Option<impl Future<Output = ()>> {
+        // A simulation has no threads, and keeps its tables in memory.
+        if settings.rate_bytes == 0 || !katakv_platform::current().has_threads() {
+            return None;
+        }
+        *self.0.lock() = Some(State::load(&target.dir));
+        Some(async move {
+            loop {
+                let next_pass = Instant::now() + Duration::from_millis(settings.interval_ms.into());
+                self.pass(&target, settings.rate_bytes, &metrics).await;
+                sleep_until(next_pass).await;
+            }
+        })
+    }
+
+    /// Finishes the current pass. The pause follows each file, so even a node that restarts often makes progress.
+    async fn pass(&self, target: &Target, rate_bytes: u64, metrics: &Metrics) {
+        loop {
+            match self.step(target).await {
+                Ok(Some(bytes)) => {
+                    metrics.scrub_bytes.inc_by(bytes);
+                    sleep(Duration::from_secs_f64(bytes as f64 / rate_bytes as f64).max(PAUSE_MIN)).await;
+                }
+                Ok(None) => {
+                    metrics.scrub_passes.inc();
+                    return;
+                }
+                // Usually a compaction has just replaced the manifest. A lasting error shows in the age of the pass.
+                Err(error) => {
+                    tracing::debug!(%error, "the scrub tries again");
+                    sleep(RETRY_AFTER).await;
+                }
+            }
+        }
+    }
+
+    /// Verifies one file, and saves the state. Returns the size of the file, or `None` at the end of the pass.
+    async fn step(&self, target: &Target) -> std::io::Result<Option<u64>> {
+        let mut state = self.0.lock().clone().unwrap_or_default();
+        let Target {
+            dir,
+            identity,
+            writer,
+        } = target.clone();
+        let (verified, state) = blocking(move || (state.step(&dir, identity, unix_ms()), state)).await;
+        let (bytes, correction) = verified?.map(|file| (file.bytes, file.correction)).unzip();
+        *self.0.lock() = Some(state.clone());
+        let saved = writer.write(move |dir| {
+            correction
+                .flatten()
+                .map_or(Ok(()), |correction| correction.save())?;
+            state.save(dir)
+        });
+        // The disk may be full. The scrub goes on, and repeats some work after a restart.
+        if let Err(error) = saved.await {
+            tracing::debug!(%error, "cannot save the progress of the scrub");
+        }
+        Ok(bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::ServerConfig;
+    use crate::dir_lock::DirLock;
+    use crate::driver::Driver;
+    use katakv_common::wire::ClusterId;
+    use katakv_core::NodeId;
+    use std::fs;
+    use tokio::time::timeout;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_scrub_keeps_its_rate_and_its_interval_and_a_restart_keeps_its_progress() {
+        let dir = tempfile::tempdir().unwrap();
+        let nodes = [std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3];
+        let config = ServerConfig::new(ClusterId(1), NodeId(0), nodes, dir.path().to_owned());
+        Driver::init(dir.path(), config.driver()).unwrap();
+        fs::write(dir.path().join("store/tables/0"), [0; 1000]).unwrap();
+        let lock = DirLock::of(dir.path());
+        let target = Target {
+            identity: config.driver().identity(),
+            dir: config.data,
+            writer: lock.writer(),
+        };
+        // Returns the report at the start, and how many bytes and passes follow.
+        let run = async |rate_bytes, seconds| {
+            let (scrub, metrics) = (Arc::<Scrub>::default(), Arc::<Metrics>::default());
+            let settings = ScrubSettings {
+                rate_bytes,
+                interval_ms: 60_000,
+            };
+            let running = Arc::clone(&scrub).start(target.clone(), settings, Arc::clone(&metrics))?;
+            let report = scrub.report()?;
+            timeout(Duration::from_secs(seconds), running).await.unwrap_err();
+            let counts = (metrics.scrub_bytes.get(), metrics.scrub_passes.get());
+            Some((report.damaged.concat(), report.pass_age_ms.is_some(), counts))
+        };
+        let table = || "store/tables/0".to_owned();
+        assert_eq!(run(0, 1).await, None);
+        assert_eq!(run(100, 9).await, Some((String::new(), false, (1000, 0))));
+        assert_eq!(run(100, 1).await, Some((table(), false, (0, 1))));
+        assert_eq!(run(100, 71).await, Some((table(), true, (2000, 2))));
+    }
+}
