@@ -115,13 +115,17 @@ spec:
           ports:
             - {name: katakv, containerPort: 7101}
             - {name: http, containerPort: 7201}
+          # The preStop hook also runs after a failed probe, and a hung node never answers it. So these two probes
+          # have a short grace period of their own.
           startupProbe:
             httpGet: {path: /livez, port: http, scheme: HTTPS}
             failureThreshold: 300
             periodSeconds: 2
+            terminationGracePeriodSeconds: 5
           livenessProbe:
             httpGet: {path: /livez, port: http, scheme: HTTPS}
             failureThreshold: 6
+            terminationGracePeriodSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: http, scheme: HTTPS}
             periodSeconds: 2

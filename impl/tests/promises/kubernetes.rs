@@ -115,7 +115,10 @@ fn each_id_up_to_six_gets_its_own_key() {
 /// after `$ROUNDS` rounds.
 const STAND_INS: &str = r#"
     sleep() { (( --ROUNDS > 0 )) || exit 99; }
+    unset KUBERNETES_SERVICE_HOST
     command() {
+        [ "$2" = --request-timeout=15s ] || return 1
+        set -- "$1" "${@:3}"
         case "$*" in
             "kubectl --namespace storage get statefulset/"*) echo "storage 3 2 $OBSERVED new" ;;
             "kubectl --namespace storage get pods "*) echo "$PODS" ;;
@@ -195,6 +198,7 @@ fn roll_takes_no_node_away_that_the_others_need() {
         (all_new, "1", "", 99),
         (one_old, "1", "", 99),
         (one_old, "2", "Error from server (TooManyRequests)", 99),
+        (one_old, "2", "context deadline exceeded", 99),
         (one_old, "2", "Error from server (Forbidden)", 1),
     ] {
         assert_eq!(

@@ -1,6 +1,6 @@
 """Stands in for the kubelet: runs the containers of each pod as processes, and reports their probes to the API server.
 
-A pod gets a folder in place of its file system, and an address on the loopback interface in place of its network. As with the real
+A pod gets a folder in place of its file system, and a local address in place of its network. As with the real
 one, a volume follows its source while the pod runs, and a `subPath` of it does not.
 """
 
@@ -16,6 +16,8 @@ import time
 import urllib.request
 from datetime import UTC, datetime
 
+#: What the real kubelet leaves between SIGTERM and SIGKILL, even if the preStop hook has used up the grace period.
+GRACE_SECONDS_MIN = 2
 UNVERIFIED = ssl._create_unverified_context()
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=UNVERIFIED))
 
@@ -39,6 +41,10 @@ class Pod:
         self.host = kubelet.host(self.name)
         [self.container] = self.spec["containers"]
         self.process, self.is_ready = None, None
+        #: A probe that is one failure away from its threshold. A test sets this, and need not wait for minutes.
+        self.last_chance = None
+        #: The grace period that the process has last outlived.
+        self.killed_after_seconds = None
         self.mount(is_first=True)
         for container in self.spec.get("initContainers", []):
             assert self.start(container).wait() == 0, self.log.read_text()
@@ -108,16 +114,27 @@ class Pod:
         except OSError:
             return False
 
-    def stop(self):
+    def stop(self, failed_probe=None):
         """Returns whether its preStop hook has succeeded. The process is stopped in any case."""
+        field = "terminationGracePeriodSeconds"
+        grace_seconds = self.container.get(failed_probe, {}).get(field, self.spec[field])
+        end = time.monotonic() + grace_seconds
         hook = self.container.get("lifecycle", {}).get("preStop")
-        has_agreed = hook and self.probe(hook, self.spec["terminationGracePeriodSeconds"])
+        has_agreed = hook and self.probe(hook, grace_seconds)
         self.process.terminate()
-        self.process.wait()
+        try:
+            self.process.wait(max(GRACE_SECONDS_MIN, end - time.monotonic()))
+        except subprocess.TimeoutExpired:
+            self.process.kill()
+            self.process.wait()
+            self.killed_after_seconds = grace_seconds
         return has_agreed
 
     def follow(self):
         self.mount(is_first=False)
+        if self.last_chance and not self.probe(self.container[self.last_chance], seconds=1):
+            self.stop(self.last_chance)
+            self.last_chance = None
         if self.name in self.kubelet.down:
             self.process.kill()
         elif self.process.poll() is not None:

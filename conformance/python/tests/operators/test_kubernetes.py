@@ -1,10 +1,11 @@
 """The commands of specs/deployment.md, on a real API server with its controllers."""
 
 import os
-import random
 import re
 import secrets
 import shutil
+import signal
+import socket
 import subprocess
 import time
 
@@ -13,25 +14,26 @@ from conftest import KATAKV, ROOT
 from katakv_checks.cluster import run, until
 from kubelet import Api, Kubelet
 
-pytestmark = pytest.mark.skipif(not shutil.which("kube-apiserver"), reason="there is no kube-apiserver")
+#: The first three bytes of the addresses that conformance/operators/run has made local.
+NETWORK = os.environ.get("POD_NETWORK")
+pytestmark = pytest.mark.skipif(not (NETWORK and shutil.which("kube-apiserver")), reason="no kube-apiserver, or no network namespace")
 
 DEPLOY, ROLL, REPLACE_SECRETS, SCALE = re.findall(r"```sh\n(.*?)```", (ROOT / "specs/deployment.md").read_text(), re.DOTALL)
 ALL = ["katakv-0", "katakv-1", "katakv-2"]
-#: The API server's proxy refuses pods at loopback addresses. So `roll`, which runs `command kubectl`, asks them directly.
-POD_PROXY = """
-command() {
-    [[ $* =~ pods/https:(.*):([0-9]+)/proxy(/[a-z]+) ]] || { builtin command "$@"; return; }
-    host=$(builtin command kubectl get pod "${BASH_REMATCH[1]}" --output 'jsonpath={.status.podIP}')
-    curl --silent --fail --insecure --noproxy '*' "https://$host:${BASH_REMATCH[2]}${BASH_REMATCH[3]}"
-}
-export -f command
+#: Gives kubectl what it has inside a pod: a service account, and no kubeconfig. It needs a mount namespace.
+AS_IN_A_POD = f"""
+mount -t tmpfs none /var/run/
+mkdir -p /var/run/secrets/kubernetes.io
+cp -r serviceaccount /var/run/secrets/kubernetes.io
+unset KUBECONFIG
+export KUBERNETES_SERVICE_HOST={NETWORK}.1 KUBERNETES_SERVICE_PORT=6443
 """
 
 
 @pytest.fixture
 def kubelet(tmp_path, start, monkeypatch):
-    network, token = f"127.{random.randint(1, 254)}.{random.randint(1, 254)}", secrets.token_hex()
-    host = f"{network}.1"
+    token = secrets.token_hex()
+    host = f"{NETWORK}.1"
     monkeypatch.chdir(tmp_path)
     for name, value in {"HOME": tmp_path, "KUBECONFIG": tmp_path / "kubeconfig", "PATH": f"{KATAKV.parent}:{os.environ['PATH']}"}.items():
         monkeypatch.setenv(name, str(value))
@@ -50,9 +52,14 @@ def kubelet(tmp_path, start, monkeypatch):
     run("kubectl", "config", "set-context", "test", "--cluster=test", "--user=test")
     run("kubectl", "config", "use-context", "test")
     until("the API server is ready", lambda: run("kubectl", "get", "namespace", "default", code=None).returncode == 0)
+    account = tmp_path / "serviceaccount"
+    account.mkdir()
+    (account / "token").write_text(token)
+    (account / "namespace").write_text("default")
+    shutil.copy("api/apiserver.crt", account / "ca.crt")
     start("kube-controller-manager", "--kubeconfig=kubeconfig", "--controllers=statefulset,deployment,replicaset,disruption",
           "--leader-elect=false", "--secure-port=0")
-    kubelet = Kubelet(Api(f"{host}:6443", token), tmp_path, network, KATAKV.parent)
+    kubelet = Kubelet(Api(f"{host}:6443", token), tmp_path, NETWORK, KATAKV.parent)
     kubelet.start()
     yield kubelet
     kubelet.is_over = True
@@ -90,12 +97,12 @@ def test_the_life_of_a_cluster(kubelet, start):
     kubelet.down = set()
     assert_all_kept()
 
-    # A restart of all, while one is down.
+    # A restart of all from inside a pod, while one is down.
     kubelet.down = {"katakv-0"}
     until("it is down", lambda: kubelet.ready() == ALL[1:])
     kubelet.stopped.clear()
-    rolling = start("bash", "-euc", POD_PROXY + ROLL)
-    until("it waits", lambda: "katakv-1 waits" in (kubelet.folder / "bash.log").read_text())
+    rolling = start("unshare", "--mount", "bash", "-euc", AS_IN_A_POD + ROLL)
+    until("it waits", lambda: "katakv-1 waits" in (kubelet.folder / "unshare.log").read_text())
     time.sleep(2)
     assert kubelet.ready() == ALL[1:]
     kubelet.down = set()
@@ -112,8 +119,31 @@ def test_the_life_of_a_cluster(kubelet, start):
     assert len(kubelet.stopped) == 3
     assert_all_kept()
 
+    # A frozen node answers neither its probes nor its preStop hook.
+    [frozen] = (pod for pod in kubelet.pods.values() if pod.name == "katakv-1")
+    for probe in ("livenessProbe", "startupProbe"):
+        process = frozen.process
+        process.send_signal(signal.SIGSTOP)
+        frozen.last_chance = probe
+        until("it is restarted", lambda old=process: frozen.process is not old)
+        assert process.returncode == -signal.SIGKILL and frozen.killed_after_seconds <= 5, probe
+        assert_all_kept()
+
+    # A restart of all from a workstation.
+    run("bash", "-euc", ROLL)
+    assert sorted(name for name, _, _ in kubelet.stopped[3:]) == ALL
+    until("the old routers are gone", lambda: len(kubelet.pods) == 5)
+    assert_all_kept()
+
     run("bash", "-euc", kubelet.resolved(SCALE).replace("katakv-router:7100", router()))
     assert_all_kept([*ALL[1:], "katakv-3"])
     kubelet.lose_volume("katakv-3")
     until("it is down", lambda: kubelet.stopped[-1][0] == "katakv-3")
     assert_all_kept([*ALL[1:], "katakv-3"])
+
+
+def test_roll_in_a_pod_gives_up_on_a_silent_api_server(tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        environment = [f"HOME={tmp_path}", "KUBECONFIG=", "KUBERNETES_SERVICE_HOST=127.0.0.1"]
+        server = f"--server=http://127.0.0.1:{silent.getsockname()[1]}"
+        assert "deadline exceeded after 15 s" in run("env", *environment, ROOT / "impl/deploy/roll", server, code=124).stderr
