@@ -2,6 +2,7 @@
 
 - `cluster`: three nodes and a router; `ward`: the same, with faults
 - `sick`, `power`, `moves`: sick nodes, power failures, and what a move costs
+- `soak`: an hour of load and faults on gigabytes of data
 - `speed`: this store against Redis and etcd
 - `offered`, `public_paths`, `rolling`, `samples`: what the releases have offered and stored, and an upgrade from them
 - `ci`: which parts CI runs, and how

@@ -1,6 +1,7 @@
 """A cluster of real processes whose nodes can be given faults, and the questions that each case asks."""
 
 import binascii
+import http.client
 import itertools
 import os
 import socket
@@ -21,6 +22,7 @@ from katakv_checks.cluster import NODES, ROUTER, Cluster, run, until
 REDIS_PORT = 7300
 PARTITIONS = range(10)
 SLOTS = 16384
+OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def key(partition: int, name: str) -> str:
@@ -72,11 +74,18 @@ class Ward(Cluster):
         return redis.Redis(self.host, REDIS_PORT, socket_timeout=60, retry=Retry(NoBackoff(), 0))
 
     def probe(self, node: int, route: str) -> int:
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         try:
-            return int(opener.open(f"http://{self.address(7200 + node)}{route}", timeout=60).status)
+            return int(OPENER.open(f"http://{self.address(7200 + node)}{route}", timeout=60).status)
         except urllib.error.HTTPError as error:
             return error.code
+
+    def metrics(self, node: int) -> dict[str, float]:
+        """Empty if the node does not answer."""
+        try:
+            lines = OPENER.open(f"http://{self.address(7200 + node)}/metrics", timeout=60).read().decode().splitlines()
+        except (OSError, http.client.HTTPException):
+            return {}
+        return {name: float(value) for name, value in (line.rsplit(" ", 1) for line in lines if line[:1].isalpha())}
 
     def leaders(self) -> list[tuple[str, int]]:
         return [(partition["leader"], partition["epoch"]) for partition in self.status()["partitions"]]

@@ -119,7 +119,7 @@ PARTS = (
         "waiting",
         ("conformance/faults/run",),
         needs=("install", "release"),
-        paths=rf"{STORE}|conformance/faults/|{PYTHON}",
+        paths=rf"{STORE}|conformance/faults/|conformance/python/\w+/soak/|{PYTHON}",
         seconds=300,
     ),
     Part(
@@ -129,7 +129,7 @@ PARTS = (
         ("conformance/operators/run",),
         needs=("install", "release"),
         paths=rf"{STORE}|impl/(src|deploy)/|conformance/(python/tests/)?operators/|{PYTHON}",
-        seconds=400,
+        seconds=470,
     ),
     Part(
         "documents",

@@ -1,0 +1,165 @@
+"""The soak test: four real nodes and a router, under load and faults.
+
+The test fills the nodes with random data. Then it overwrites, deletes and sets TTLs at all three levels, while it kills
+and rebuilds nodes, moves partitions and flips bits. It reads each write back, and again before it replaces it. At the
+end it runs check-data on each node, and reads every key from each replica. A write may be missing only if its level
+was `leader` and its session got LOST.
+
+Memory and descriptors must level off in n0 and the router, which are never restarted. So must disk space.
+
+Exit codes: 0 it holds; 1 it fails, and the data is kept; 2 wrong usage; 3 the run exercised too little to tell.
+"""
+
+import argparse
+import math
+import os
+import shutil
+import signal
+import sys
+import tempfile
+import threading
+import time
+import traceback
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+from random import Random
+
+from katakv_checks.cluster import ADDED, run
+from katakv_checks.soak.faults import FAULTS, schedule
+from katakv_checks.soak.verdict import FAILS, judge
+from katakv_checks.soak.watched import ALL_NODES, SCRUB, Watched
+from katakv_checks.soak.writer import LEVELS, Writer
+
+#: As a multiple of one node's live data: four nodes, each of which may be rewriting its store, and one set aside.
+DISK_FACTOR = 11
+
+
+def positive(text: str) -> float:
+    if not 0 < float(text) < math.inf:
+        raise ValueError(text)
+    return float(text)
+
+
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        "conformance/faults/run soak", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("katakv", type=Path, help="the program, such as target/release/katakv")
+    for name, default, meaning in [
+        ("--minutes", 60, "how long load and faults last, without the filling and the final check"),
+        ("--node-mb", 2000, "the least live data on each node"),
+        ("--mb-per-second", 1.5, "the bound on the write rate, after the filling"),
+        ("--pause-seconds", 30, "the time between two faults"),
+    ]:
+        parser.add_argument(name, type=positive, default=default, metavar="N", help=f"{meaning} (default: {default})")
+    parser.add_argument("--seed", type=int, default=1, help="decides writes and faults, not their timing (default: 1)")
+    options = parser.parse_args()
+    if not shutil.which(options.katakv.resolve()):
+        parser.error(f"{options.katakv} is no program. Build one: cargo build --release")
+    needed_mb = DISK_FACTOR * options.node_mb + 2000
+    if shutil.disk_usage(tempfile.gettempdir()).free < needed_mb * 1e6:
+        parser.error(f"{tempfile.gettempdir()} needs {needed_mb:,.0f} MB free. Set TMPDIR, or lower --node-mb")
+    return options
+
+
+def load_with_faults(ward: Watched, pool: ThreadPoolExecutor, options: argparse.Namespace) -> None:
+    is_over = threading.Event()
+    rate = options.mb_per_second * 1e6 / len(ward.writers)
+    random = Random(options.seed)
+    faults = schedule(random)
+    ward.load_began = time.monotonic()
+    end = ward.load_began + 60 * options.minutes
+    try:
+        ward.tasks = [pool.submit(writer.run, rate, is_over) for writer in ward.writers]
+        while time.monotonic() + options.pause_seconds < end:
+            ward.pause(options.pause_seconds)
+            name = next(faults)
+            began = time.monotonic()
+            FAULTS[name](ward, Random(random.random()))
+            ward.placement()
+            ward.await_writes()
+            ward.faults[name] += 1
+            ward.say(f"{name}: over after {time.monotonic() - began:.0f} s")
+        ward.pause(end - time.monotonic())
+    finally:
+        is_over.set()
+    ward.load_began = None
+    ward.finish_tasks()
+
+
+def verify_every_replica(ward: Watched, pool: ThreadPoolExecutor) -> None:
+    """A leader answers reads from its own store, so each replica leads in turn."""
+    for node in ALL_NODES:
+        ward.stop(node, signal.SIGKILL)
+    for node in ALL_NODES:
+        ward.say(f"check-data on n{node % ADDED}")
+        run(ward.katakv, "check-data", ward.data(node))
+    ward.config.write_text(ward.config.read_text() + "balance_after_ms = 0\n")
+    for node in ALL_NODES:
+        ward.start(node, *SCRUB)
+
+    def leader(partition: int) -> object:
+        status = ward.status()
+        return status and status["partitions"][partition]["leader"]
+
+    def is_verified(node: int, partition: int) -> bool:
+        """Only a change of leaders is a reason to try again. A wrong read fails at once."""
+        if ward.ask("transfer-leadership", f"p{partition}", "--to", node, code=None).returncode != 0:
+            return False
+        ward.tasks = [pool.submit(writer.verify_partition, partition) for writer in ward.writers]
+        ward.finish_tasks()
+        return leader(partition) == f"n{node}"
+
+    for node, partitions in ward.placement().items():
+        ward.say(f"reading every key of n{node % ADDED}")
+        for partition in partitions:
+            ward.wait(f"n{node % ADDED} leads p{partition}", partial(is_verified, node % ADDED, partition))
+
+
+def soak(ward: Watched, options: argparse.Namespace) -> tuple[int, str]:
+    share = ward.partition_bytes / len(LEVELS)
+    ward.writers = [Writer(ward.redis(), number, options.seed, share) for number in range(len(LEVELS))]
+    sizes = [key.value_bytes for writer in ward.writers for key in writer.permanent]
+    # The processes end first, so that no writer waits for an answer.
+    with ThreadPoolExecutor(len(LEVELS)) as pool, ward:
+        try:
+            ward.found()
+            ward.say(f"filling {len(sizes):,} keys with {sum(sizes) / 1e6:,.0f} MB, on three of four nodes each")
+            ward.tasks = [pool.submit(writer.fill) for writer in ward.writers]
+            ward.finish_tasks()
+            ward.placement()
+            ward.say(f"load and faults for {options.minutes:g} minutes")
+            load_with_faults(ward, pool, options)
+            verify_every_replica(ward, pool)
+        finally:
+            for writer in ward.writers:
+                writer.is_aborted.set()
+    return judge(ward.counts(), ward.resources, 60 * options.minutes, sum(sizes))
+
+
+def main(options: argparse.Namespace) -> int:
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, signal.default_int_handler)
+    began = time.monotonic()
+    ward = Watched(Path(tempfile.mkdtemp(prefix="katakv-soak-")), options.katakv.resolve(), options.node_mb * 1e6)
+    ward.say(f"{run(ward.katakv, '--version').stdout.strip()}, seed {options.seed}, in {ward.folder}")
+    try:
+        code, verdict = soak(ward, options)
+    except (Exception, KeyboardInterrupt) as error:  # noqa: BLE001 - The figures so far are printed in any case.
+        traceback.print_exc()
+        code, verdict = FAILS, f"FAILS: {str(error) or 'interrupted'}"
+    print(f"\n{(time.monotonic() - began) / 60:.1f} minutes in all, {sum(os.times()[:4]) / 60:.1f} of processor time")
+    for name, count in sorted(ward.counts().items()):
+        print(f"{count:>15,}  {name}")
+    print("The lower quartile in each third of the run:", *ward.resources, sep="\n  ")
+    if code != FAILS:
+        for node in ALL_NODES:
+            shutil.rmtree(ward.data(node))
+    print(f"{'Data, logs' if code == FAILS else 'Logs'} and samples are in {ward.folder}\n{verdict}")
+    return code
+
+
+if __name__ == "__main__":
+    sys.exit(main(parse()))

@@ -1,0 +1,112 @@
+"""Each check of the soak test can fail."""
+
+import os
+from collections import Counter
+from random import Random
+from types import SimpleNamespace
+
+import pytest
+from katakv_checks.soak import faults
+from katakv_checks.soak.oracle import ABSENT, Key, Write, checksum
+from katakv_checks.soak.resources import Series, descriptors, disk_bytes, memory_mb
+from katakv_checks.soak.verdict import FAILS, HOLDS, INCONCLUSIVE, REQUIRED, judge
+from katakv_checks.soak.writer import LEVELS, Writer
+
+OLD, NEW = Write(checksum(b"old")), Write(checksum(b"new"))
+EXPIRING = Write(checksum(b"new"), 100, 110)
+#: The acknowledged write, the unacknowledged ones, and reads with their times. Only the last read is wrong.
+HISTORIES = {
+    "lost put": (NEW, [], [(b"new", 0), (None, 1)]),
+    "lost overwrite": (NEW, [], [(b"old", 0)]),
+    "lost delete": (ABSENT, [], [(None, 0), (b"old", 1)]),
+    "early expiry": (EXPIRING, [], [(None, 90)]),
+    "late expiry": (EXPIRING, [], [(b"new", 110), (b"new", 120)]),
+    "back after its expiry": (EXPIRING, [], [(None, 100), (b"new", 101)]),
+    "undone after it was read": (OLD, [NEW], [(b"old", 0), (b"new", 1), (b"old", 2)]),
+    "applied twice": (OLD, [NEW, ABSENT], [(b"new", 0), (None, 1), (b"new", 2)]),
+}
+
+
+@pytest.mark.parametrize("name", HISTORIES)
+def test_the_oracle_rejects(name):
+    current, unknown, [*right, (wrong, last)] = HISTORIES[name]
+    key = Key("key", 0, 3, current, list(unknown))
+    for value, at in right:
+        key.observe(value, at, at)
+    with pytest.raises(RuntimeError, match="found the checksum"):
+        key.observe(wrong, last, last)
+
+
+@pytest.mark.parametrize("level", ["leader", "quorum", "all"])
+@pytest.mark.parametrize("is_reported", [False, True])
+def test_only_a_reported_loss_at_level_leader_is_allowed(level, is_reported):
+    def forgetful_store(*words):
+        if words[-1] == "CONFIRM":
+            return [[b"p0 e1:2..=2"] if is_reported else [], b"token"]
+        return [None] if words[0] == "MGET" else [b"OK", b"token"]
+
+    writer = Writer(SimpleNamespace(execute_command=forgetful_store), LEVELS.index(level), 1, 1)
+    key = writer.permanent[0]
+    writer.confirm(*writer.write(key, "overwrite"))
+    if level == "leader" and is_reported:
+        writer.verify([key])
+        assert writer.counts["reported as LOST at leader"] == 1
+    else:
+        with pytest.raises(RuntimeError, match="found the checksum None"):
+            writer.verify([key])
+
+
+def verdict(usage, seconds=3600, without=None, step=3):
+    counts = Counter({*REQUIRED, "bytes written"} - {without})
+    return judge(counts, [Series("memory", 48, [(at, usage(at)) for at in range(1, seconds, step)])], seconds, 1)[0]
+
+
+def test_a_leak_fails_but_a_warm_up_and_peaks_do_not():
+    def healthy(at):
+        return min(at, 1000) + at % 200 + 5000 * (at > 3400)
+
+    assert verdict(healthy) == HOLDS
+    assert verdict(lambda at: healthy(at) + at / 20) == FAILS
+
+
+def test_a_run_that_exercised_too_little_never_holds():
+    assert verdict(lambda _: 1) == HOLDS
+    assert verdict(lambda _: 1, seconds=600) == INCONCLUSIVE
+    assert verdict(lambda _: 1, step=300) == INCONCLUSIVE
+    for name in [*faults.FAULTS, "delete at all", "expiries seen", "bytes written"]:
+        assert verdict(lambda _: 1, without=name) == INCONCLUSIVE, name
+
+
+def test_real_leaks_are_measured(tmp_path):
+    pid = os.getpid()
+    before = memory_mb(pid)
+    leaked = b"x" * 64_000_000
+    assert memory_mb(pid) - before > 0.9 * len(leaked) / 1e6
+
+    table = tmp_path / "tables/7"
+    table.parent.mkdir()
+    table.write_bytes(os.urandom(100_000))
+    assert disk_bytes(tmp_path) >= 100_000
+    before = descriptors(pid)
+    with table.open(), table.open():
+        assert descriptors(pid) == before + 1
+        table.unlink()
+        assert descriptors(pid) == before + 2
+
+
+def test_a_scrub_that_misses_a_flipped_bit_fails(tmp_path):
+    table = tmp_path / "7"
+    intact = Random(1).randbytes(4096)
+    table.write_bytes(intact)
+    faults.flip_in_a_value([table], Random(1))
+    assert (int.from_bytes(intact) ^ int.from_bytes(table.read_bytes())).bit_count() == 1
+
+    passes = [5, 6, 7]
+    blind = SimpleNamespace(
+        metrics=lambda _: {"katakv_scrub_passes_total": passes.pop(0)},
+        processes={1: SimpleNamespace(poll=lambda: None)},
+        wait=lambda _, holds: list(iter(holds, True)),
+    )
+    with pytest.raises(RuntimeError, match="a whole pass"):
+        faults.await_detection(blind, 1, table)
+    assert not passes
