@@ -22,7 +22,7 @@ use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
 /// Smaller writes go to the library's buffer, which takes them whole.
@@ -85,7 +85,10 @@ fn is_original_file(table: &TableFile) -> io::Result<bool> {
     let file = fs::symlink_metadata(table.path())?;
     let changed = Duration::new(file.ctime().unsigned_abs(), file.ctime_nsec() as u32);
     let delay_ns = changed.as_nanos().abs_diff(*opened.metadata.created_at);
-    Ok(file.is_file() && table.is_untouched() && delay_ns <= FINISHED_WITHIN.as_nanos())
+    let listed = fs::metadata(&table.manifest)?.modified()?;
+    // File times are coarse, so the newest table may have the same one as its manifest.
+    let precedes_manifest = Some(changed) <= listed.duration_since(UNIX_EPOCH).ok();
+    Ok(file.is_file() && precedes_manifest && delay_ns <= FINISHED_WITHIN.as_nanos())
 }
 
 /// Whether another table was written into the same folder, and has the checksum that the manifest lists.
@@ -224,7 +227,7 @@ mod tests {
         // As after `chown -R` or a copy, the table is newer than its manifest.
         File::open(&table.manifest)
             .unwrap()
-            .set_modified(std::time::UNIX_EPOCH)
+            .set_modified(UNIX_EPOCH)
             .unwrap();
         (dir, table)
     }
@@ -265,7 +268,7 @@ mod tests {
             let ((own, table), (other, _)) = (tree_with(1, &[]), tree_with(2, &[]));
             fs::rename(own.path().join(name), own.path().join("away")).unwrap();
             std::os::unix::fs::symlink(other.path().join(name), own.path().join(name)).unwrap();
-            let later = std::time::UNIX_EPOCH + Duration::from_secs(4_000_000_000);
+            let later = UNIX_EPOCH + Duration::from_secs(4_000_000_000);
             File::open(&table.manifest).unwrap().set_modified(later).unwrap();
             assert!(files::verify(&table).is_err(), "{name}");
         }
