@@ -85,9 +85,12 @@ fn is_original_file(table: &TableFile) -> io::Result<bool> {
     let file = fs::symlink_metadata(table.path())?;
     let changed = Duration::new(file.ctime().unsigned_abs(), file.ctime_nsec() as u32);
     let delay_ns = changed.as_nanos().abs_diff(*opened.metadata.created_at);
-    let listed = fs::metadata(&table.manifest)?.modified()?;
-    // File times are coarse, so the newest table may have the same one as its manifest.
-    let precedes_manifest = Some(changed) <= listed.duration_since(UNIX_EPOCH).ok();
+    let precedes_manifest = match fs::metadata(&table.manifest) {
+        // A running node has just replaced the manifest by a newer one.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => true,
+        // File times are coarse, so the newest table may have the same one as its manifest.
+        manifest => Some(changed) <= manifest?.modified()?.duration_since(UNIX_EPOCH).ok(),
+    };
     Ok(file.is_file() && precedes_manifest && delay_ns <= FINISHED_WITHIN.as_nanos())
 }
 
@@ -272,5 +275,16 @@ mod tests {
             File::open(&table.manifest).unwrap().set_modified(later).unwrap();
             assert!(files::verify(&table).is_err(), "{name}");
         }
+    }
+
+    #[test]
+    fn a_flush_during_the_check_makes_no_table_look_damaged() {
+        let (dir, table) = tree_with(1, &[PAGE_BYTES]);
+        let tree = LsmTree::open(dir.path()).unwrap();
+        fs::remove_file(files::verify(&table).unwrap().unwrap().0).unwrap();
+        let row = Ok(([9].into(), None));
+        crate::disk::tree::Tree::write(&tree, &mut [row].into_iter()).unwrap();
+        assert!(!table.manifest.exists());
+        files::verify(&table).unwrap();
     }
 }
