@@ -1,8 +1,9 @@
 //! Validates the log and the store of a stopped node. `serve`, `check-data` and `recover` all take these three
-//! steps, so they come to the same verdict:
+//! steps:
 //!
 //! 1. [`StoppedNode::read`] locks the log, and reads all of it. No segment may be missing, short or damaged.
 //! 2. [`StoppedNode::open_store`] opens the store, which must have every file that its manifest lists.
+//!    `check-data` opens it read-only instead, and `recover` opens a copy of its intact partitions.
 //! 3. [`StoppedNode::check_replicas`] lets the two vouch for each other. The store must have whatever the log
 //!    has compacted or refers to as a snapshot, and the log must reach what the store has applied.
 //!

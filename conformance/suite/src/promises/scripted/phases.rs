@@ -29,19 +29,20 @@ enum Event {
     Named(usize),
 }
 
-/// What one run has switched on. The numbers are probabilities.
+/// What one run has switched on.
 struct Swarm {
     events: Vec<Event>,
     /// The most waves of messages for which a phase has a leader.
     waves_max: usize,
-    /// Of a write at a leader, before each wave.
+    /// The probability of a write at a leader, before each wave.
     load: f64,
+    /// The probability that a message is lost.
     loss: f64,
-    /// That one disk is slower than the network for a phase.
+    /// The probability that one disk is slower than the network for a phase.
     slow_disk: f64,
-    /// That a message misses a wave.
+    /// The probability that a message misses a wave.
     delay: f64,
-    /// Of an event between the first delivery of a kind of message and the receiver's sync.
+    /// The probability of an event between the first delivery of a kind of message and the receiver's sync.
     race: f64,
     /// How often each kind of message has arrived. Races prefer the rare kinds.
     arrivals: HashMap<u64, f64>,
