@@ -209,7 +209,10 @@ pub(super) fn mark_with(dir: &Path, listed: Option<BTreeSet<Part>>) -> io::Resul
     };
     file.write_all(content.text(0)?.as_bytes())?;
     file.sync_all()?;
-    let linked = LinkedFile::open(&dir.join(FILE));
+    let linked = LinkedFile::open(&dir.join(FILE)).unwrap_or_else(|error| {
+        tracing::warn!(%error, "cannot invalidate `origin` in a hard-linked copy of this directory: never start a node from that copy");
+        None
+    });
     disk().rename(&unfinished, &dir.join(FILE))?;
     disk().sync(dir)?;
     if let Some(linked) = linked {
@@ -233,12 +236,13 @@ pub(super) fn mark_with(dir: &Path, listed: Option<BTreeSet<Part>>) -> io::Resul
 struct LinkedFile(Box<dyn File>, Content);
 
 impl LinkedFile {
-    fn open(path: &Path) -> Option<LinkedFile> {
-        disk().metadata(path).ok().filter(|file| file.links > 1)?;
-        Some(LinkedFile(
-            disk().open(path, Mode::Write).ok()?,
-            Content::read(path).ok()?,
-        ))
+    /// Returns `None` if there is no such file, or if it has no other link.
+    fn open(path: &Path) -> io::Result<Option<LinkedFile>> {
+        if !directory::exists(path) || disk().metadata(path)?.links <= 1 {
+            return Ok(None);
+        }
+        let file = disk().open(path, Mode::Write)?;
+        Ok(Some(LinkedFile(file, Content::read(path)?)))
     }
 
     /// Makes the file name its `successor` instead of itself, so that it looks like any other copy.

@@ -44,8 +44,14 @@ pub struct Verified {
 impl State {
     /// Reads the state that was saved in the data directory `dir`, if there is an intact one.
     pub fn load(dir: &Path) -> State {
-        let text = small_file::read(&dir.join(FILE)).unwrap_or_default();
-        toml::from_str(&text).unwrap_or_default()
+        let file = dir.join(FILE);
+        let saved = small_file::read(&file).and_then(|text| toml::from_str(&text).map_err(io::Error::other));
+        saved.unwrap_or_else(|error| {
+            if error.kind() != ErrorKind::NotFound {
+                tracing::warn!(%error, "cannot read {}: the scrub forgets its findings, and starts a new pass", file.display());
+            }
+            State::default()
+        })
     }
 
     /// Saves the state durably. The caller must hold the lock of `dir`.
