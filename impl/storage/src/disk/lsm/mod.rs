@@ -93,9 +93,10 @@ impl LsmTree {
             .use_descriptor_table(Some(Arc::new(DescriptorTable::new(OPEN_FILES_MAX))))
             .data_block_compression_policy(CompressionPolicy::new(compression));
         let opened = config.open();
-        let leftovers = Mutex::new(unlisted::put_back(dir)?);
+        let mut leftovers = unlisted::put_back(dir)?;
         strays::put_back(dir, sheltered)?;
         let tree = opened.map_err(|error| with_damaged_file(dir, error))?;
+        leftovers.extend(short_writes::obsolete(dir)?);
         writes.set(tree.get_highest_persisted_seqno().map_or(0, |last| last + 1));
         Ok(LsmTree {
             version: Mutex::new(LsmVersion::newest(&tree)),
@@ -104,7 +105,7 @@ impl LsmTree {
             former: Mutex::default(),
             compacting: Mutex::default(),
             has_failed: AtomicBool::new(false),
-            leftovers,
+            leftovers: Mutex::new(leftovers),
             _lock,
         })
     }

@@ -14,6 +14,7 @@
 use super::error::ensure;
 use super::manifest::Manifest;
 use super::table_file::{TableFile, checksum_of};
+use super::unlisted;
 use crate::disk::directory;
 use lsm_tree::{Cache, Table};
 use std::fs::{self, File};
@@ -44,11 +45,29 @@ impl Correction {
         format!("checksum-{listed:032x}-is-{actual:032x}")
     }
 
-    /// Creates the file. The caller must hold the lock of the data directory.
+    /// The listed checksum in a file name, if that is exactly the name of a correction.
+    fn listed_in(name: &str) -> Option<u128> {
+        let (listed, actual) = name.strip_prefix("checksum-")?.split_once("-is-")?;
+        let [listed, actual] = [listed, actual].map(|digits| u128::from_str_radix(digits, 16).ok());
+        (name == Correction::name(listed?, actual?)).then_some(listed?)
+    }
+
+    /// Creates the file, unless it exists. The caller must hold the lock of the data directory.
     pub fn save(&self) -> io::Result<()> {
+        if fs::exists(&self.0)? {
+            return Ok(());
+        }
         File::create(&self.0)?;
         directory::sync_name(&self.0)
     }
+}
+
+/// The corrections in `dir` whose tables the manifest no longer lists.
+pub(super) fn obsolete(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let in_use = Vec::from_iter(Manifest::read(dir)?.tables().map(|table| table.checksum));
+    let mut names = unlisted::names(dir)?;
+    names.retain(|name| Correction::listed_in(name).is_some_and(|listed| !in_use.contains(&listed)));
+    Ok(names.iter().map(|name| dir.join(name)).collect())
 }
 
 /// Saves a correction if the `table`, which this process has just written into the tree in `dir`, needs one. The table
@@ -167,6 +186,7 @@ mod tests {
     use super::super::files;
     use super::super::{LsmTree, NO_READERS};
     use super::*;
+    use crate::disk::tree::Tree;
     use lsm_tree::checksum::ChecksummedWriter;
     use lsm_tree::{AbstractTree, InternalValue, ValueType};
     use std::io::Write;
@@ -283,8 +303,21 @@ mod tests {
         let tree = LsmTree::open(dir.path()).unwrap();
         fs::remove_file(files::verify(&table).unwrap().unwrap().0).unwrap();
         let row = Ok(([9].into(), None));
-        crate::disk::tree::Tree::write(&tree, &mut [row].into_iter()).unwrap();
+        tree.write(&mut [row].into_iter()).unwrap();
         assert!(!table.manifest.exists());
         files::verify(&table).unwrap();
+    }
+
+    #[test]
+    fn a_correction_is_deleted_at_the_first_start_without_its_table() {
+        let (dir, table) = tree_with(1, &[PAGE_BYTES]);
+        let Correction(saved) = files::verify(&table).unwrap().unwrap();
+        let foreign = dir.path().join("checksum-1-is-2");
+        fs::write(&foreign, "").unwrap();
+        LsmTree::open(dir.path()).unwrap().compact_all().unwrap();
+        let tree = LsmTree::open(dir.path()).unwrap();
+        assert!(saved.exists(), "the node has not accepted this manifest yet");
+        tree.remove_leftovers().unwrap();
+        assert!(!saved.exists() && foreign.exists());
     }
 }
