@@ -25,7 +25,7 @@ fn the_protocol_is_proved() {
     }
 }
 
-/// The folder of a `z3` that solves each script only once.
+/// The folder of a `z3` that solves each script only once. Without it, the list at the end would repeat all the solving.
 const CACHING_Z3: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/searches/caching");
 
 #[test]
