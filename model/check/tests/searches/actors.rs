@@ -1,10 +1,11 @@
 //! The Stateright actors against the faster model.
 
-use katakv_core::Sound;
+use katakv_core::{Epoch, Message, Rules, Sound};
 use katakv_model::actors::{Actors, ActorsState};
 use katakv_model::search::{check, mutant_search};
 use katakv_model::{Disks, NetworkKind, Scope, System, mutants, properties, scopes};
 use katakv_model_lib::world::digest::{Digest, Digests, digest};
+use katakv_model_show::trace_source;
 use stateright::Model;
 use std::collections::HashSet;
 use std::hash::{BuildHasherDefault, Hash};
@@ -112,4 +113,34 @@ fn the_actors_catch_mutants() {
         let violated = violated.expect(name).name;
         assert!(report.violated.contains(&violated), "{name}: {violated}");
     }
+}
+
+#[test]
+fn both_models_take_a_delivery_without_effect_if_it_violates_a_step_property() {
+    struct IgnoresAll;
+    impl Rules for IgnoresAll {
+        fn ignores_stale_epoch(&self, _: &Message, _: Epoch) -> bool {
+            true
+        }
+    }
+    // The last step delivers a learner's report, to which the leader must react.
+    let mutant = mutants::find("snapshot-taken-for-compacted").unwrap();
+    let mut steps = trace_source::golden_counterexample(mutant).unwrap().steps;
+    let report = steps.pop().unwrap();
+    let scope = find("rebuild-snapshot");
+    let actors = Actors::new(System::new(scope, mutant.rules));
+    let mut before = actors.init_states().remove(0);
+    for step in steps {
+        before = actors.next_state(&before, step).unwrap();
+    }
+
+    let ignoring = || System::new(scope, &IgnoresAll);
+    let own = ignoring().next_state(&before.view, report.clone()).unwrap();
+    let of_actors = Actors::new(ignoring()).next_state(&before, report).unwrap();
+    assert_eq!(own.digest(), of_actors.view.digest());
+    let violated = properties::ALL.iter().filter(|it| !it.holds(&ignoring(), &own));
+    assert_eq!(
+        Vec::from_iter(violated.map(|it| it.name)),
+        ["a learner is promoted"]
+    );
 }

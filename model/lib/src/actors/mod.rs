@@ -113,7 +113,9 @@ impl Actors {
             (_, Some(event)) => choose(action.node(), Incident::Replica(event.clone())),
             (_, None) => unreachable!("{action} happens to a replica"),
         };
-        let mut actors = self.inner.next_state(&state.actors, stateright_action)?;
+        let Some(mut actors) = self.inner.next_state(&state.actors, stateright_action) else {
+            return self.wrongly_ignored(state, action);
+        };
         if self.system.scope.router.is_some() {
             actors = self.relay(actors, action.node());
         }
@@ -133,6 +135,17 @@ impl Actors {
         if has_changed || network.kind() == NetworkKind::Duplicating {
             actors.network = network::to_stateright(&self.system, network);
         }
+        actors.history = Arc::clone(&transition.state.ledger);
+        Some((actors, transition))
+    }
+
+    /// The transition of a delivery without effect, if a step property forbids ignoring that message. Stateright
+    /// generates no transition for such a delivery.
+    fn wrongly_ignored(&self, state: &ActorsState, action: &Action) -> Option<(ProcessStates, Transition)> {
+        let transition = self.system.perform(&state.view, action)?;
+        transition.state.step_violations.as_ref()?;
+        let mut actors = state.actors.clone();
+        actors.network = network::to_stateright(&self.system, &transition.state.network);
         actors.history = Arc::clone(&transition.state.ledger);
         Some((actors, transition))
     }

@@ -74,7 +74,7 @@ pub(crate) use forgotten_promises_never_count::lacks_promise;
 pub use no_overdue_key_served::requests_on_overdue_keys;
 pub(crate) use queries::{entry_at, is_recovering};
 pub use queries::{holds_write, is_member};
-pub(crate) use steps::{demands_effect, violations_after};
+pub(crate) use steps::{may_demand_effect, violations_after};
 pub use wrong_value::wrong_value;
 
 /// What must hold in every state.

@@ -68,9 +68,12 @@ fn why_broken(state: &State, index: usize) -> Option<String> {
     state.step_violations.as_ref()?.get(&index).cloned()
 }
 
-/// Whether a step property is violated if `action` delivers a message and nothing happens.
-pub(crate) fn demands_effect(before: &State, action: &Action) -> bool {
-    learner_is_promoted::passed_over(before, action).is_some()
+/// Whether a step property may be violated if `action` delivers a message and nothing happens. If not, the
+/// search skips that delivery without building its state.
+pub(crate) fn may_demand_effect(before: &State, action: &Action) -> bool {
+    /// How many of [`ALL`] the condition below accounts for. Any further property sees every such delivery.
+    const ACCOUNTED_FOR: usize = 16;
+    ALL.len() != ACCOUNTED_FOR || learner_is_promoted::passed_over(before, action).is_some()
 }
 
 impl Property {

@@ -43,16 +43,16 @@ impl System {
     ) -> Option<Transition> {
         let replica = || before.replica(action.node());
         let (mut next, step);
+        let mut is_skippable = false;
         if let Action::Deliver { from, msg, .. } = action {
             let place = taken?;
             let input = || Event::Input(msg.input(*from).expect("only the client gets replies"));
             let digest = before.network.delivery_digest(place);
             step = (action.node() != CLIENT).then(|| self.step_by_digest(replica(), digest, input));
+            is_skippable =
+                step.as_ref().is_some_and(|step| step.has_no_effect) && self.skips_no_op_deliveries();
             // Many deliveries end here, so neither the state nor the message is copied yet.
-            if step.as_ref().is_some_and(|step| step.has_no_effect)
-                && self.skips_no_op_deliveries()
-                && !properties::demands_effect(before, action)
-            {
+            if is_skippable && !properties::may_demand_effect(before, action) {
                 return None;
             }
             next = before.clone();
@@ -72,7 +72,8 @@ impl System {
             }
             None => self.perform_at_client(&mut next, action),
         }
-        Some(self.complete(before, next, action, taken, step.as_deref()))
+        let transition = self.complete(before, next, action, taken, step.as_deref());
+        (!is_skippable || transition.state.step_violations.is_some()).then_some(transition)
     }
 
     /// The same as a search takes it: see [`System::judge`].
