@@ -13,7 +13,7 @@ Examples:
   katakv-model golden --missing        after you have added a mutant or a witness: seconds
 
 Exit codes:
-  0    all files are up to date
+  0    all files are up to date, or with --missing, all exist
   1    a file is out of date or cannot be written")]
 pub(crate) struct Args {
     /// Write nothing, and fail if a file is out of date.
@@ -70,7 +70,9 @@ pub(crate) fn run(args: &Args) -> ExitCode {
     problems
         .iter()
         .for_each(|problem| note(format_args!("error: {problem}")));
-    if problems.is_empty() {
+    if problems.is_empty() && args.missing {
+        say("No file is missing. `golden --check` says whether the older ones are up to date");
+    } else if problems.is_empty() {
         say(format_args!("{} files are up to date", expected.len()));
     } else if args.check {
         note("`katakv-model golden` writes them again; review the difference");
