@@ -225,7 +225,7 @@ PARTS = (
         "the worked changes of CONTRIBUTING.md: a counterexample, a fix and a replay",
         "computing",
         (".ci/recipes",),
-        paths=r"conformance/recipes/",
+        paths=r"conformance/recipes/|model/core/src/replication/leader\.rs|model/lib/src/properties/(mod|subjects)\.rs",
         seconds=600,
     ),
     Part(
