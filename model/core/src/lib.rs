@@ -175,6 +175,8 @@ pub use crate::vocabulary::limits::{self, InvalidRequest};
 pub use crate::vocabulary::list::bounded_list;
 pub use crate::vocabulary::members::{Group, Members, Move};
 pub use crate::vocabulary::message::Message;
+#[doc(hidden)]
+pub use crate::vocabulary::message::MessageClass;
 pub use crate::vocabulary::promise::Promise;
 pub use crate::vocabulary::record::{Base, HardState, Membership, Record, Tail};
 pub use crate::vocabulary::reply::{LostRange, Refusal, Reply};

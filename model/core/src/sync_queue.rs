@@ -4,7 +4,7 @@
 //! wait. Records become durable in the order in which they were appended. To wait for "everything appended so
 //! far" is therefore to wait for a number of records.
 
-use crate::{Index, Message, NodeId};
+use crate::{Index, Message, MessageClass, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
@@ -128,9 +128,9 @@ impl SyncQueue {
 
     /// Drops the vote requests and the own vote of a campaign that is lost.
     pub(crate) fn forget_campaign(&mut self) {
-        let is_of_campaign =
-            |held: &Held| matches!(held.what.message(), None | Some(Message::RequestVote { .. }));
-        self.held.retain(|held| !is_of_campaign(held));
+        let is_unrelated = |message: &Message| message.class() != MessageClass::VoteRequest;
+        self.held
+            .retain(|held| held.what.message().is_some_and(is_unrelated));
     }
 
     /// Renames the members.

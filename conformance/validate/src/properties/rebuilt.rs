@@ -5,7 +5,7 @@ use super::StepTaken;
 use crate::by_node::ByNode;
 use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use crate::replica::{ModelNode, ReplayedReplica};
-use katakv_core::{Effect, Epoch, Index, Log, Membership, Message, NodeId, Payload, Role};
+use katakv_core::{Effect, Epoch, Index, Log, Membership, MessageClass, NodeId, Payload, Role};
 use std::collections::BTreeSet;
 
 #[derive(Default)]
@@ -91,14 +91,8 @@ impl Rebuilding {
                 _ => None,
             })
         };
-        let votes = sent().any(|message| {
-            matches!(
-                message,
-                Message::Vote { .. } | Message::VoteFor { .. } | Message::PreVoted { .. }
-            )
-        });
-        let counts =
-            sent().any(|message| matches!(message, Message::Appended { .. } | Message::Confirmed { .. }));
+        let votes = sent().any(|message| message.class() == MessageClass::Vote);
+        let counts = sent().any(|message| message.class() == MessageClass::Acknowledgement);
         let follows = matches!(step.node.role(), Role::Follower { .. });
         let early = "before it has committed its promotion";
         checks.require(Property::LearnerNeverVotes, !votes, || {

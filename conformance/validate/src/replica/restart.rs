@@ -61,7 +61,16 @@ impl KeptPromises {
             | Message::Snapshot { .. }
             | Message::Confirm { .. }
             | Message::TimeoutNow { .. } => vote == Some(self.id),
-            _ => return true,
+            Message::PreVote { .. }
+            | Message::PreVoted { .. }
+            | Message::Rejected { .. }
+            | Message::LearnerAppended { .. }
+            | Message::LearnerRejected { .. }
+            | Message::Confirmed { .. }
+            | Message::Restarted { .. }
+            | Message::Promised { .. }
+            | Message::PromisedAmong { .. }
+            | Message::Dismissed { .. } => return true,
         };
         message.epoch() < epoch || message.epoch() == epoch && is_kept
     }

@@ -99,7 +99,22 @@ pub fn check_message(message: &Message) -> Result<(), LimitError> {
                 SnapshotData::Inline(_) => Err(LimitError::InlineSnapshot),
             };
         }
-        _ => return Ok(()),
+        Message::RequestVote { .. }
+        | Message::Vote { .. }
+        | Message::VoteFor { .. }
+        | Message::PreVote { .. }
+        | Message::PreVoted { .. }
+        | Message::Appended { .. }
+        | Message::Rejected { .. }
+        | Message::LearnerAppended { .. }
+        | Message::LearnerRejected { .. }
+        | Message::Confirm { .. }
+        | Message::Confirmed { .. }
+        | Message::TimeoutNow { .. }
+        | Message::Restarted { .. }
+        | Message::Promised { .. }
+        | Message::PromisedAmong { .. }
+        | Message::Dismissed { .. } => return Ok(()),
     };
     let bytes = entries.iter().map(Entry::bytes).sum();
     if bytes > APPEND_BYTES_MAX {

@@ -18,7 +18,7 @@ const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The TTLs that a request gives begin now, whatever the client says.
 pub(super) fn stamp_ttls(body: &mut RequestBody, clock: &Clock) {
     for op in body.ops_mut() {
-        if let Op::PutWithTtl { since_ms, .. } = op {
+        if let Some(since_ms) = op.since_ms_mut() {
             *since_ms = clock.now().latest_ms;
         }
     }

@@ -22,7 +22,7 @@
 //! peer's starts, however long the network delays any byte: a sender waits for the receiver's greeting, so it still ran when its
 //! connection got its number, and its next start could only connect after that.
 
-use crate::{Message, NodeId, Rules};
+use crate::{Message, MessageClass, NodeId, Rules};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -96,13 +96,13 @@ impl Message {
     /// Whether a restarted replica asks by this message what it had promised.
     #[doc(hidden)]
     pub fn is_question(&self) -> bool {
-        matches!(self, Message::Restarted { .. })
+        self.class() == MessageClass::Question
     }
 
     /// Whether this message answers such a question.
     #[doc(hidden)]
     pub fn is_answer(&self) -> bool {
-        matches!(self, Message::Promised { .. } | Message::PromisedAmong { .. })
+        self.class() == MessageClass::Answer
     }
 }
 

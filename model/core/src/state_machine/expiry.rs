@@ -84,7 +84,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// The TTLs of a write begin now, when the leader is about to append it.
     pub(crate) fn stamp_ttls(&mut self, payload: &mut Payload) {
         for op in payload.ops_mut() {
-            if let Op::PutWithTtl { since_ms, .. } = op {
+            if let Some(since_ms) = op.since_ms_mut() {
                 *since_ms = self
                     .rules
                     .ttl_starts_at(*since_ms, self.node.believed_ms(*since_ms));

@@ -102,7 +102,24 @@ impl Op {
     pub fn since_ms(&self) -> Option<u64> {
         match self {
             Op::PutWithTtl { since_ms, .. } => Some(*since_ms),
-            _ => None,
+            Op::Put { .. }
+            | Op::Delete { .. }
+            | Op::Increment { .. }
+            | Op::Extend { .. }
+            | Op::Replace { .. } => None,
+        }
+    }
+
+    /// As [`Op::since_ms`], for the node that replaces the client's time by its own.
+    #[doc(hidden)]
+    pub fn since_ms_mut(&mut self) -> Option<&mut u64> {
+        match self {
+            Op::PutWithTtl { since_ms, .. } => Some(since_ms),
+            Op::Put { .. }
+            | Op::Delete { .. }
+            | Op::Increment { .. }
+            | Op::Extend { .. }
+            | Op::Replace { .. } => None,
         }
     }
 }
@@ -177,7 +194,11 @@ impl Payload {
             Payload::Op(op) => slice::from_mut(op),
             Payload::Transaction(transaction) => &mut Arc::make_mut(transaction).ops,
             Payload::Idempotent(write) => &mut Arc::make_mut(write).transaction.ops,
-            _ => &mut [],
+            Payload::Barrier
+            | Payload::Promote { .. }
+            | Payload::Register { .. }
+            | Payload::Expire { .. }
+            | Payload::Group(_) => &mut [],
         }
     }
 
@@ -186,7 +207,12 @@ impl Payload {
         match self {
             Payload::Transaction(transaction) => Some(transaction),
             Payload::Idempotent(write) => Some(&write.transaction),
-            _ => None,
+            Payload::Op(_)
+            | Payload::Barrier
+            | Payload::Promote { .. }
+            | Payload::Register { .. }
+            | Payload::Expire { .. }
+            | Payload::Group(_) => None,
         }
     }
 

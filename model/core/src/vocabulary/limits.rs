@@ -156,7 +156,12 @@ fn check_op(op: &Op) -> Result<(), InvalidRequest> {
         Op::PutWithTtl { ttl_ms, .. } if !(1..=TTL_MS_MAX).contains(ttl_ms) => {
             Err(InvalidRequest::Ttl(*ttl_ms))
         }
-        _ => Ok(()),
+        Op::PutWithTtl { .. }
+        | Op::Put { .. }
+        | Op::Delete { .. }
+        | Op::Increment { .. }
+        | Op::Extend { .. }
+        | Op::Replace { .. } => Ok(()),
     }
 }
 

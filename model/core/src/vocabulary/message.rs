@@ -155,7 +155,47 @@ pub enum Message {
     },
 }
 
+/// What a message means for safety. The protocol and the properties ask for the class, not for variants, so
+/// that they also cover a new message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MessageClass {
+    /// The sender has voted for itself, and asks for the receiver's vote.
+    VoteRequest,
+    /// The sender grants a vote or a pre-vote.
+    Vote,
+    /// The leader counts the sender towards the quorum of a commit or a read.
+    Acknowledgement,
+    /// A restarted replica asks what it had promised.
+    Question,
+    /// The answer to such a question. It is valid only for the incarnation that has asked.
+    Answer,
+    /// None of these.
+    Other,
+}
+
 impl Message {
+    /// What the message means for safety.
+    #[doc(hidden)]
+    pub fn class(&self) -> MessageClass {
+        match self {
+            Message::RequestVote { .. } => MessageClass::VoteRequest,
+            Message::Vote { .. } | Message::VoteFor { .. } | Message::PreVoted { .. } => MessageClass::Vote,
+            Message::Appended { .. } | Message::Confirmed { .. } => MessageClass::Acknowledgement,
+            Message::Restarted { .. } => MessageClass::Question,
+            Message::Promised { .. } | Message::PromisedAmong { .. } => MessageClass::Answer,
+            Message::PreVote { .. }
+            | Message::Append { .. }
+            | Message::Rejected { .. }
+            | Message::LearnerAppended { .. }
+            | Message::LearnerRejected { .. }
+            | Message::Snapshot { .. }
+            | Message::Confirm { .. }
+            | Message::TimeoutNow { .. }
+            | Message::Dismissed { .. } => MessageClass::Other,
+        }
+    }
+
     /// The epoch in which it was sent.
     pub fn epoch(&self) -> Epoch {
         match self {

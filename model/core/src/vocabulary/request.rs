@@ -117,7 +117,13 @@ impl RequestBody {
             RequestBody::Write { op, .. } => slice::from_mut(op),
             RequestBody::Transact { transaction, .. } => &mut transaction.ops,
             RequestBody::Idempotent { write, .. } => &mut write.transaction.ops,
-            _ => &mut [],
+            RequestBody::Register
+            | RequestBody::Read { .. }
+            | RequestBody::Scan { .. }
+            | RequestBody::LinearizableRead { .. }
+            | RequestBody::StaleRead { .. }
+            | RequestBody::Fate { .. }
+            | RequestBody::AwaitLevel { .. } => &mut [],
         }
     }
 
@@ -137,7 +143,12 @@ impl RequestBody {
             RequestBody::Read { key, .. }
             | RequestBody::LinearizableRead { key }
             | RequestBody::StaleRead { key } => Some(key),
-            _ => None,
+            RequestBody::Transact { .. }
+            | RequestBody::Idempotent { .. }
+            | RequestBody::Register
+            | RequestBody::Scan { .. }
+            | RequestBody::Fate { .. }
+            | RequestBody::AwaitLevel { .. } => None,
         };
         key.into_iter()
             .chain(self.transaction().into_iter().flat_map(Transaction::keys))
@@ -176,7 +187,14 @@ impl RequestBody {
     pub fn seen(&self) -> Option<EntryId> {
         match self {
             RequestBody::Read { seen, .. } | RequestBody::Scan { seen, .. } => Some(*seen),
-            _ => None,
+            RequestBody::Write { .. }
+            | RequestBody::Transact { .. }
+            | RequestBody::Idempotent { .. }
+            | RequestBody::Register
+            | RequestBody::LinearizableRead { .. }
+            | RequestBody::StaleRead { .. }
+            | RequestBody::Fate { .. }
+            | RequestBody::AwaitLevel { .. } => None,
         }
     }
 

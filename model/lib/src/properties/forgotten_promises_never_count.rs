@@ -4,7 +4,7 @@ use crate::system::System;
 use crate::system::step::Step;
 use crate::world::replica::Replica;
 use crate::world::state::State;
-use katakv_core::{EntryId, Epoch, HardState, Log, MemLog, Message, NodeId, Promise, Role};
+use katakv_core::{EntryId, Epoch, HardState, Log, MemLog, Message, MessageClass, NodeId, Promise, Role};
 use std::sync::Arc;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -63,13 +63,8 @@ fn why(_: &System, step: &Step<'_>) -> Option<String> {
 
 fn is_promise(message: &Message) -> bool {
     matches!(
-        message,
-        Message::Vote { .. }
-            | Message::VoteFor { .. }
-            | Message::PreVoted { .. }
-            | Message::RequestVote { .. }
-            | Message::Appended { .. }
-            | Message::Confirmed { .. }
+        message.class(),
+        MessageClass::VoteRequest | MessageClass::Vote | MessageClass::Acknowledgement
     )
 }
 

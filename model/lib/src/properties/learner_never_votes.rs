@@ -2,7 +2,7 @@ use super::queries::is_learner;
 use super::steps::StepProperty;
 use crate::system::System;
 use crate::system::step::Step;
-use katakv_core::Message;
+use katakv_core::{Message, MessageClass};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a learner never votes",
@@ -23,8 +23,5 @@ fn why(_: &System, step: &Step<'_>) -> Option<String> {
 }
 
 fn is_of_a_voter(message: &Message) -> bool {
-    matches!(
-        message,
-        Message::Vote { .. } | Message::VoteFor { .. } | Message::PreVoted { .. }
-    )
+    message.class() == MessageClass::Vote
 }

@@ -30,6 +30,6 @@ fn why(system: &System, state: &State) -> Option<String> {
 }
 
 fn has_time(payload: &Payload) -> bool {
-    let has_ttl = |op: &Op| matches!(op, Op::PutWithTtl { .. });
+    let has_ttl = |op: &Op| op.since_ms().is_some();
     matches!(payload, Payload::Expire { .. }) || payload.ops().iter().any(has_ttl)
 }

@@ -254,8 +254,13 @@ impl Oracle {
     }
 
     fn advance_clock(&mut self, op: &Op) {
-        if let Op::PutWithTtl { since_ms, .. } = op {
-            self.clock_ms = self.clock_ms.max(*since_ms);
+        match op {
+            Op::PutWithTtl { since_ms, .. } => self.clock_ms = self.clock_ms.max(*since_ms),
+            Op::Put { .. }
+            | Op::Delete { .. }
+            | Op::Increment { .. }
+            | Op::Extend { .. }
+            | Op::Replace { .. } => {}
         }
     }
 }

@@ -2,7 +2,7 @@ use super::steps::StepProperty;
 use crate::system::System;
 use crate::system::step::Step;
 use crate::world::replica::Event;
-use katakv_core::{Input, Log, Message};
+use katakv_core::{Input, Log, Message, MessageClass};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a pre-vote predicts the vote",
@@ -14,7 +14,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         let Some((from, to, Message::PreVote { epoch, last })) = step.delivered() else {
             return true;
         };
-        if !step.sends(|message| matches!(message, Message::PreVoted { .. })) {
+        if !step.sends(|message| message.class() == MessageClass::Vote) {
             return true;
         }
         let request = Input::Receive {
