@@ -138,3 +138,20 @@ fn the_sound_rules_do_not_take_a_mutants_steps() {
     let system = System::new(trace.system().expect("the scope exists").scope, &Sound);
     assert!(trace.replay(&system).is_err());
 }
+
+#[test]
+fn making_the_missing_files_says_nothing_about_the_others() {
+    let specs = tempfile::tempdir().unwrap();
+    for path in golden::expected() {
+        let file = specs.path().join(path);
+        std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+        std::fs::write(file, "stale").unwrap();
+    }
+    let args = ["golden", "--missing", "--specs", specs.path().to_str().unwrap()];
+    let text = crate::cli::run(&args, 0);
+    assert!(text.starts_with("No file is missing"), "{text}");
+
+    std::fs::create_dir(specs.path().join("pictures/not-a-file")).unwrap();
+    let (code, stdout, _) = crate::cli::output(&args);
+    assert_eq!((code, stdout.as_str()), (Some(1), ""));
+}
