@@ -42,7 +42,8 @@ pub fn files(
 ) -> Result<Files, ReplayError> {
     let mut files = Files::new();
     let with_trace = mutants::ALL.iter().filter(|mutant| has_trace(mutant));
-    for mutant in with_trace.filter(|mutant| is_wanted(&of_mutant(mutant))) {
+    let wants_picture = |name| DRAWN.contains(&name) && is_wanted(&picture_of(name));
+    for mutant in with_trace.filter(|mutant| is_wanted(&of_mutant(mutant)) || wants_picture(mutant.name)) {
         progress(mutant.name);
         // A mutant that survives has no file. `expected` has one for it, so that is noticed.
         let Some(trace) = trace_source::of_mutant(mutant) else {

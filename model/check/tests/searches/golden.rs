@@ -151,7 +151,15 @@ fn making_the_missing_files_says_nothing_about_the_others() {
     let text = crate::cli::run(&args, 0);
     assert!(text.starts_with("No file is missing"), "{text}");
 
-    std::fs::create_dir(specs.path().join("pictures/not-a-file")).unwrap();
+    let picture = specs.path().join("pictures/own-copy-unsynced.svg");
+    std::fs::remove_file(&picture).unwrap();
+    let text = crate::cli::run(&args, 0);
+    assert_eq!(text.matches("updated ").count(), 2, "the picture and its trace");
+
+    let trace = specs.path().join("traces/mutants/own-copy-unsynced.trace");
+    std::fs::remove_file(picture).unwrap();
+    std::fs::remove_file(&trace).unwrap();
+    std::fs::create_dir(trace).unwrap();
     let (code, stdout, _) = crate::cli::output(&args);
-    assert_eq!((code, stdout.as_str()), (Some(1), ""));
+    assert!(code == Some(1) && !stdout.contains("No file"), "{stdout}");
 }
