@@ -19,7 +19,7 @@ pub(crate) struct Args {
     /// Write nothing, and fail if a file is out of date.
     #[arg(long)]
     check: bool,
-    /// Make only the files that do not exist. The test `golden` replays the others.
+    /// Make only the missing files; a picture and its trace are made together. The test `golden` replays the others.
     #[arg(long, conflicts_with = "check")]
     missing: bool,
     /// The folder of the specification.
