@@ -26,7 +26,7 @@ mod network;
 mod process;
 
 use crate::model::{SystemModel, listed};
-use crate::properties::witnesses;
+use crate::properties::{may_demand_effect, witnesses};
 use crate::system::System;
 use crate::system::action::Action;
 use crate::system::step::{Step, Transition};
@@ -142,6 +142,9 @@ impl Actors {
     /// The transition of a delivery without effect, if a step property forbids ignoring that message. Stateright
     /// generates no transition for such a delivery.
     fn wrongly_ignored(&self, state: &ActorsState, action: &Action) -> Option<(ProcessStates, Transition)> {
+        if !may_demand_effect(&state.view, action) {
+            return None;
+        }
         let transition = self.system.perform(&state.view, action)?;
         transition.state.step_violations.as_ref()?;
         let mut actors = state.actors.clone();

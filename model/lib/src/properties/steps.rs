@@ -136,6 +136,43 @@ mod tests {
         }
     }
 
+    /// `ACCOUNTED_FOR` notices a new property. This test is for an edited one, along a few walks of each scope.
+    #[test]
+    fn no_skipped_delivery_violates_a_step_property() {
+        let mut skipped = 0;
+        for scope in scopes::all() {
+            let skipping = System::new(scope, &Sound);
+            let complete = System::new(
+                Scope {
+                    skip_no_op_deliveries: false,
+                    ..scope
+                },
+                &Sound,
+            );
+            for stride in [3, 5, 7, 11, 13] {
+                let mut state = skipping.initial();
+                for depth in 0..50 {
+                    let (mut actions, mut successors) = (Vec::new(), Vec::new());
+                    skipping.enabled(&state, &mut actions);
+                    for action in actions {
+                        if let Some(transition) = skipping.perform(&state, &action) {
+                            successors.push(transition.state);
+                            continue;
+                        }
+                        skipped += 1;
+                        let violations = after(&complete, &state, action).step_violations;
+                        assert_eq!(violations, state.step_violations, "extend `may_demand_effect`");
+                    }
+                    if successors.is_empty() {
+                        break;
+                    }
+                    state = successors.swap_remove(depth * stride % successors.len());
+                }
+            }
+        }
+        assert!(skipped > 1000, "only {skipped} deliveries were skipped");
+    }
+
     #[test]
     fn a_state_records_more_step_properties_than_the_ledger_has_bits() {
         let initial = System::new(Scope::BASE, &Sound).initial();
