@@ -29,7 +29,15 @@ fn why(system: &System, state: &State) -> Option<String> {
     })
 }
 
+/// This does not ask `Op::since_ms`, because a bug there would hide itself.
 fn has_time(payload: &Payload) -> bool {
-    let has_ttl = |op: &Op| op.since_ms().is_some();
+    let has_ttl = |op: &Op| match op {
+        Op::PutWithTtl { .. } => true,
+        Op::Put { .. }
+        | Op::Delete { .. }
+        | Op::Increment { .. }
+        | Op::Extend { .. }
+        | Op::Replace { .. } => false,
+    };
     matches!(payload, Payload::Expire { .. }) || payload.ops().iter().any(has_ttl)
 }
