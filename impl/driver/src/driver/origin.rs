@@ -238,7 +238,11 @@ struct LinkedFile(Box<dyn File>, Content);
 impl LinkedFile {
     /// Returns `None` if there is no such file, or if it has no other link.
     fn open(path: &Path) -> io::Result<Option<LinkedFile>> {
-        if !directory::exists(path) || disk().metadata(path)?.links <= 1 {
+        let links = match disk().metadata(path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => 0,
+            metadata => metadata?.links,
+        };
+        if links <= 1 {
             return Ok(None);
         }
         let file = disk().open(path, Mode::Write)?;

@@ -96,7 +96,7 @@ impl LsmTree {
         let mut leftovers = unlisted::put_back(dir)?;
         strays::put_back(dir, sheltered)?;
         let tree = opened.map_err(|error| with_damaged_file(dir, error))?;
-        leftovers.extend(short_writes::obsolete(dir)?);
+        leftovers.extend(short_writes::obsolete(dir, &tree)?);
         writes.set(tree.get_highest_persisted_seqno().map_or(0, |last| last + 1));
         Ok(LsmTree {
             version: Mutex::new(LsmVersion::newest(&tree)),

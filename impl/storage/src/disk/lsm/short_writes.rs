@@ -16,7 +16,7 @@ use super::manifest::Manifest;
 use super::table_file::{TableFile, checksum_of};
 use super::unlisted;
 use crate::disk::directory;
-use lsm_tree::{Cache, Table};
+use lsm_tree::{AbstractTree, AnyTree, Cache, Table};
 use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::ops::Range;
@@ -62,9 +62,10 @@ impl Correction {
     }
 }
 
-/// The corrections in `dir` whose tables the manifest no longer lists.
-pub(super) fn obsolete(dir: &Path) -> io::Result<Vec<PathBuf>> {
-    let in_use = Vec::from_iter(Manifest::read(dir)?.tables().map(|table| table.checksum));
+/// The corrections in `dir` whose tables are no longer in the `tree`.
+pub(super) fn obsolete(dir: &Path, tree: &AnyTree) -> io::Result<Vec<PathBuf>> {
+    let version = tree.current_version();
+    let in_use = Vec::from_iter(version.iter_tables().map(|table| table.checksum().into_u128()));
     let mut names = unlisted::names(dir)?;
     names.retain(|name| Correction::listed_in(name).is_some_and(|listed| !in_use.contains(&listed)));
     Ok(names.iter().map(|name| dir.join(name)).collect())
@@ -188,7 +189,7 @@ mod tests {
     use super::*;
     use crate::disk::tree::Tree;
     use lsm_tree::checksum::ChecksummedWriter;
-    use lsm_tree::{AbstractTree, InternalValue, ValueType};
+    use lsm_tree::{InternalValue, ValueType};
     use std::io::Write;
     use tempfile::TempDir;
 
