@@ -264,7 +264,19 @@ impl<'a> Step<'a> {
                     epoch,
                     round: round @ 1..,
                 } => self.node.take("confirm", &[Value::Round(*epoch, *round)])?,
-                _ => {}
+                // These claim nothing.
+                Message::Confirm { round: 0, .. }
+                | Message::Confirmed { round: 0, .. }
+                | Message::PreVote { .. }
+                | Message::PreVoted { .. }
+                | Message::Rejected { .. }
+                | Message::LearnerAppended { .. }
+                | Message::LearnerRejected { .. }
+                | Message::TimeoutNow { .. }
+                | Message::Restarted { .. }
+                | Message::Promised { .. }
+                | Message::PromisedAmong { .. }
+                | Message::Dismissed { .. } => {}
             }
         }
         Ok(())
