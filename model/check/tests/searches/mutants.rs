@@ -1,11 +1,13 @@
 //! Every mutant is killed as expected, by a counterexample as long as its golden trace. Every property is
 //! needed.
 
+use katakv_core::{Op, RequestBody};
 use katakv_model::mutants::Mutant;
 use katakv_model::search::matrix::Matrix;
 use katakv_model::search::mutant_search::{self, MutantResult};
 use katakv_model::show::golden;
 use katakv_model::{Trace, mutants, properties, scopes};
+use katakv_model_lib::{MemNode, Protocol};
 use katakv_model_proof::threads::side_by_side;
 use std::path::Path;
 use std::sync::OnceLock;
@@ -117,5 +119,42 @@ fn a_peer_that_remembers_a_replaceable_entry_causes_a_needless_learner() {
             mutant.is_some(),
             "{violations}"
         );
+    }
+}
+
+/// Asserts that the property that kills a listed mutant also kills this variation of it.
+fn assert_killed(variation: Mutant) {
+    let property = variation.killed_by.name();
+    let result = mutant_search::run(Box::leak(Box::new(variation)));
+    assert!(result.killed_by.contains(&property), "{:?}", result.killed_by);
+}
+
+#[test]
+fn an_increment_must_be_answered_with_its_result() {
+    let listed = searched("answered-before-applied").mutant;
+    assert_killed(Mutant {
+        scope: "increments-crash",
+        ..*listed
+    });
+}
+
+#[test]
+fn no_operation_may_build_on_an_overdue_key() {
+    struct NeverWaits(fn(&Op) -> bool);
+
+    impl Protocol for NeverWaits {
+        fn awaits_expiry(&self, node: &MemNode, request: &RequestBody, arrived_ms: u64) -> bool {
+            !request.ops().iter().any(self.0) && node.awaits_expiry(request, arrived_ms)
+        }
+    }
+
+    static BUGS: [NeverWaits; 3] = [
+        NeverWaits(|op| matches!(op, Op::Increment { .. })),
+        NeverWaits(|op| matches!(op, Op::Extend { .. })),
+        NeverWaits(|op| matches!(op, Op::Replace { .. })),
+    ];
+    let listed = searched("backlog-is-served").mutant;
+    for rules in &BUGS {
+        assert_killed(Mutant { rules, ..*listed });
     }
 }

@@ -39,7 +39,7 @@ pub fn requests_on_overdue_keys(node: &MemNode, now_ms: u64) -> impl Iterator<It
     overdue.into_iter().flat_map(|key| requests_on(node, &key))
 }
 
-fn requests_on(node: &MemNode, key: &Bytes) -> [RequestBody; 6] {
+fn requests_on(node: &MemNode, key: &Bytes) -> [RequestBody; 8] {
     let version = node.store().version(key);
     let key = || key.clone();
     let seen = EntryId::ZERO;
@@ -57,14 +57,22 @@ fn requests_on(node: &MemNode, key: &Bytes) -> [RequestBody; 6] {
             value: "renewed".into(),
         }],
     };
-    let op = Op::Increment { key: key(), by: 1 };
+    let write = |op| RequestBody::Write { op, level };
     [
         RequestBody::LinearizableRead { key: key() },
         RequestBody::Read { key: key(), seen },
         RequestBody::StaleRead { key: key() },
         RequestBody::Scan { scan, seen },
         RequestBody::Transact { transaction, level },
-        RequestBody::Write { op, level },
+        write(Op::Increment { key: key(), by: 1 }),
+        write(Op::Extend {
+            key: key(),
+            value: "more".into(),
+        }),
+        write(Op::Replace {
+            key: key(),
+            value: "other".into(),
+        }),
     ]
 }
 

@@ -187,6 +187,14 @@ impl System {
         }
     }
 
+    /// Whether a write has no result, and leaves nothing of the key's previous value.
+    pub(crate) fn is_put_or_delete(&self, write: u8) -> bool {
+        matches!(
+            self.op(write, 0),
+            Op::Put { .. } | Op::PutWithTtl { .. } | Op::Delete { .. }
+        )
+    }
+
     /// Whether `op` is what a write changes, by whatever clock.
     pub(crate) fn is_op_of(&self, op: &Op, write: u8) -> bool {
         *op == self.op(write, op.since_ms().unwrap_or(0))

@@ -52,9 +52,9 @@ impl System {
                     }
                 }
                 Reply::Value { value, version, .. } if (READERS..FIRST_READ).contains(&request.0) => {
-                    let write = match self.scope.increments {
-                        true => version.and_then(|version| self.write_at(next, action, version)),
-                        false => value.as_ref().and_then(|value| self.write_of(value)),
+                    let write = match (0..writes).all(|write| self.is_put_or_delete(write)) {
+                        true => value.as_ref().and_then(|value| self.write_of(value)),
+                        false => version.and_then(|version| self.write_at(next, action, version)),
                     };
                     history(next).read_ends(request.0, write);
                 }

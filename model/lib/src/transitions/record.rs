@@ -136,7 +136,7 @@ impl System {
                 return;
             }
             Reply::Written { at, outcome, .. } => {
-                if *outcome != Outcome::Done {
+                if *outcome != Outcome::Done || !self.is_put_or_delete(request.0 as u8) {
                     ledger.outcomes.insert((*at, *outcome));
                 }
                 if outcome.is_done() {

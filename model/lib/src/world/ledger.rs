@@ -49,7 +49,7 @@ pub struct Ledger {
     /// The leader's clock when it appended each write, in milliseconds. Only kept where writes have a TTL. With retries, several
     /// leaders may append one write, and each epoch has places of its own.
     pub accepted_at_ms: Vec<u64>,
-    /// The outcomes that were reported to clients, by entry, except [`Outcome::Done`].
+    /// The outcomes that were reported to clients, by entry, except the [`Outcome::Done`] of a put or a delete.
     pub outcomes: BTreeSet<(EntryId, Outcome)>,
     /// The entries that some log has dropped, from index 1: what a whole log would still hold.
     pub dropped: Vec<Entry>,
