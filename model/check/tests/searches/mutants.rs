@@ -131,7 +131,7 @@ fn assert_killed(variation: Mutant) {
 
 #[test]
 fn an_increment_must_be_answered_with_its_result() {
-    let listed = searched("answered-before-applied").mutant;
+    let listed = mutants::find("answered-before-applied").unwrap();
     assert_killed(Mutant {
         scope: "increments-crash",
         ..*listed
@@ -153,7 +153,7 @@ fn no_operation_may_build_on_an_overdue_key() {
         NeverWaits(|op| matches!(op, Op::Extend { .. })),
         NeverWaits(|op| matches!(op, Op::Replace { .. })),
     ];
-    let listed = searched("backlog-is-served").mutant;
+    let listed = mutants::find("backlog-is-served").unwrap();
     for rules in &BUGS {
         assert_killed(Mutant { rules, ..*listed });
     }
