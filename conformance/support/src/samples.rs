@@ -17,8 +17,8 @@ use tempfile::TempDir;
 use tokio::task::JoinSet;
 
 /// The commits that are released, the oldest first.
-pub const RELEASES: [&str; 7] = [
-    "03a69246", "8eb902ca", "41acab82", "d16d5332", "2f9d5708", "291321a3", "22d6922f",
+pub const RELEASES: [&str; 8] = [
+    "03a69246", "8eb902ca", "41acab82", "d16d5332", "2f9d5708", "291321a3", "22d6922f", "b1df8152",
 ];
 
 /// The cluster that has written the samples.
