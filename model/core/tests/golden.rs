@@ -70,6 +70,7 @@ scripts! {
     expiry_of_a_changed_key
     expiry_of_a_retry
     expiry_of_many_keys
+    expiry_out_of_turn
     expiry_truncated
     expiry_waits
     expiry_when_the_clock_steps_back

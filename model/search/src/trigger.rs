@@ -142,6 +142,10 @@ impl Protocol for Compared {
             .answer(|rules| rules.awaits_expiry(node, request, arrived_ms))
     }
 
+    fn removal_for(&self, node: &MemNode, waiting: &[RequestBody], now_ms: u64) -> Option<RequestBody> {
+        self.0.answer(|rules| rules.removal_for(node, waiting, now_ms))
+    }
+
     fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {
         self.0.answer(|rules| rules.merge(one, other))
     }

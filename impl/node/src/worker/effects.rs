@@ -73,6 +73,9 @@ impl Worker {
 
     /// Replies to a client, or defers the request if it may wait for a better reply.
     pub(super) fn reply(&mut self, id: RequestId, reply: Reply) {
+        if self.requests.take_own(id) {
+            return self.recorder.replied(id, &reply);
+        }
         let Some(mut pending) = self.requests.answer(id, &reply, &self.driver) else {
             return self.recorder.deferred(id);
         };

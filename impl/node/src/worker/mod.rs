@@ -219,7 +219,8 @@ impl Worker {
             return Ok(());
         }
         for partition in self.requests.in_turn(&self.driver) {
-            while let Some(batch) = self.next_batch(partition) {
+            while let Some(mut batch) = self.next_batch(partition) {
+                self.withhold_overdue_keys(partition, &mut batch)?;
                 if !batch.is_empty() {
                     let (spans, first) = (self.log_spans.take_batch(partition), self.outputs.len());
                     self.handle(partition, Input::Requests(batch))?;
@@ -242,11 +243,8 @@ impl Worker {
         }
         let linearizable_reads_max = self.linearizable_reads_max(partition);
         let scans_max = self.scans.room(partition);
-        let mut batch = self
-            .requests
-            .next_batch(partition, linearizable_reads_max, scans_max)?;
-        self.withhold_overdue_keys(partition, &mut batch);
-        Some(batch)
+        self.requests
+            .next_batch(partition, linearizable_reads_max, scans_max)
     }
 
     /// How many linearizable reads the replica takes now. All that wait there are answered in one step, so

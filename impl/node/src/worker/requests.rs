@@ -7,11 +7,14 @@ use crate::driver::{Driver, Replica};
 use crate::metrics::Kind;
 use crate::reply_slot::ReplySlot;
 use katakv_core::{Partition, Refusal, Reply, Request, RequestBody, RequestId};
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
 pub(super) struct Requests {
     pending: BTreeMap<RequestId, PendingRequest>,
+    /// The unanswered requests that this node has made itself.
+    own: BTreeSet<RequestId>,
     batches: Batches,
     deferred: DeferredRequests,
     last: RequestId,
@@ -39,6 +42,7 @@ impl Requests {
     pub(super) fn new(index: usize, workers: usize) -> Requests {
         Requests {
             pending: BTreeMap::new(),
+            own: BTreeSet::new(),
             batches: Batches::default(),
             deferred: DeferredRequests::default(),
             last: RequestId(index as u64),
@@ -49,10 +53,26 @@ impl Requests {
 
     /// Gives a request its id, and puts it into the batch of its partition.
     pub(super) fn add(&mut self, pending: PendingRequest, body: RequestBody) {
-        self.last = RequestId(self.last.0 + self.workers as u64);
-        let id = self.last;
+        let id = self.next_id();
         self.batches.push(pending.partition, Request { id, body });
         self.pending.insert(id, pending);
+    }
+
+    /// Makes a request that has no client. The caller gives it to the replica.
+    pub(super) fn add_own(&mut self, body: RequestBody) -> Request {
+        let id = self.next_id();
+        self.own.insert(id);
+        Request { id, body }
+    }
+
+    /// Whether `id` is a request without a client. If so, the request is forgotten.
+    pub(super) fn take_own(&mut self, id: RequestId) -> bool {
+        self.own.remove(&id)
+    }
+
+    fn next_id(&mut self) -> RequestId {
+        self.last = RequestId(self.last.0 + self.workers as u64);
+        self.last
     }
 
     pub(super) fn partition_of(&self, id: RequestId) -> Option<Partition> {
@@ -103,11 +123,18 @@ impl Requests {
         batch
     }
 
-    /// Takes the requests that depend on an overdue key out of `batch`. Each is tried again after the next entry, which
-    /// may be the expiry. A request that cannot wait any longer is refused, and its client retries.
-    pub(super) fn defer_until_expiry(&mut self, batch: &mut Vec<Request>, node: &Replica, now_ms: u64) {
+    /// Takes the requests that depend on an overdue key out of `batch`, and returns them. Each is tried again after the
+    /// next entry, which may remove the key. A request that cannot wait any longer is refused, and its client retries.
+    pub(super) fn defer_until_expiry(
+        &mut self,
+        batch: &mut Vec<Request>,
+        node: &Replica,
+        now_ms: u64,
+    ) -> Vec<RequestBody> {
         let now = Instant::now();
         let applied = node.applied();
+        let follows_backlog = LazyCell::new(|| !node.serving() && node.has_expiry_backlog(now_ms));
+        let mut withheld = Vec::new();
         batch.retain(|Request { id, body }| {
             let Some(pending) = self.pending.get(id) else {
                 return true;
@@ -117,7 +144,10 @@ impl Requests {
             if !node.awaits_expiry(body, arrived_ms) {
                 return true;
             }
-            if now < pending.deadline && self.may_defer() {
+            withheld.push(body.clone());
+            // Only the leader removes a key out of turn, so a follower sends the client there.
+            let is_for_leader = matches!(body, RequestBody::Read { .. }) && *follows_backlog;
+            if !is_for_leader && now < pending.deadline && self.may_defer() {
                 let next = applied.index.next();
                 let request =
                     DeferredRequest::until_applied(pending.partition, body.clone(), next, pending.deadline);
@@ -131,6 +161,7 @@ impl Requests {
             }
             false
         });
+        withheld
     }
 
     fn may_defer(&self) -> bool {

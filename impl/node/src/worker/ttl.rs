@@ -58,12 +58,22 @@ impl Worker {
 
     /// Keeps the requests in `batch` from reading or extending a key whose deadline has passed. A full disk takes no
     /// expiry, so then they go on: an operator has to scan and delete keys to make room.
-    pub(super) fn withhold_overdue_keys(&mut self, partition: Partition, batch: &mut Vec<Request>) {
+    pub(super) fn withhold_overdue_keys(
+        &mut self,
+        partition: Partition,
+        batch: &mut Vec<Request>,
+    ) -> Result<(), ServeError> {
         let node = self.driver.node(partition);
-        if !node.store().deadlines().is_empty() && !self.disk_space.is_full() {
-            let now_ms = self.health.clock.now().earliest_ms;
-            self.requests.defer_until_expiry(batch, node, now_ms);
+        if node.store().deadlines().is_empty() || self.disk_space.is_full() {
+            return Ok(());
         }
+        let now_ms = self.health.clock.now().earliest_ms;
+        let withheld = self.requests.defer_until_expiry(batch, node, now_ms);
+        let Some(removal) = node.removal_for(&withheld, now_ms) else {
+            return Ok(());
+        };
+        let removal = self.requests.add_own(removal);
+        self.handle(partition, Input::Requests(vec![removal]))
     }
 
     /// Lets the keys expire that are due, unless the disk has no room for the entry.

@@ -2,7 +2,7 @@
 //! needed.
 
 use katakv_core::{Op, RequestBody};
-use katakv_model::mutants::Mutant;
+use katakv_model::mutants::{Killer, Mutant};
 use katakv_model::search::matrix::Matrix;
 use katakv_model::search::mutant_search::{self, MutantResult};
 use katakv_model::show::golden;
@@ -157,4 +157,25 @@ fn no_operation_may_build_on_an_overdue_key() {
     for rules in &BUGS {
         assert_killed(Mutant { rules, ..*listed });
     }
+}
+
+#[test]
+fn a_removal_out_of_turn_must_spare_a_renewed_key() {
+    struct Unconditional;
+
+    impl Protocol for Unconditional {
+        fn removal_for(&self, node: &MemNode, waiting: &[RequestBody], now_ms: u64) -> Option<RequestBody> {
+            let mut removal = node.removal_for(waiting, now_ms)?;
+            if let RequestBody::Transact { transaction, .. } = &mut removal {
+                transaction.conditions.clear();
+            }
+            Some(removal)
+        }
+    }
+
+    assert_killed(Mutant {
+        rules: &Unconditional,
+        killed_by: Killer::Properties(&["no key expires early"]),
+        ..*mutants::find("backlog-is-served").unwrap()
+    });
 }

@@ -1,6 +1,6 @@
 //! When which key expires. This is part of the replicated state, beside the data.
 
-use crate::Bytes;
+use crate::{Bytes, Scan};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,6 +36,25 @@ impl Deadlines {
     /// The earliest deadline.
     pub fn first_ms(&self) -> Option<u64> {
         self.by_time.first().map(|(deadline, _)| *deadline)
+    }
+
+    /// The earliest deadline after the `skipped` earliest ones.
+    pub(crate) fn nth_ms(&self, skipped: usize) -> Option<u64> {
+        self.by_time.iter().nth(skipped).map(|(deadline, _)| *deadline)
+    }
+
+    /// The deadlines of all keys that can be on the scan's page. Keys without a deadline only make the page end sooner.
+    pub(crate) fn within_reach_of(&self, scan: &Scan) -> impl Iterator<Item = u64> {
+        let first = scan
+            .after
+            .as_ref()
+            .map_or(&scan.prefix, |after| after.max(&scan.prefix));
+        self.by_key
+            .range::<Bytes, _>(first..)
+            .skip_while(|(key, _)| Some(*key) == scan.after.as_ref())
+            .take_while(|(key, _)| scan.takes(key))
+            .take(scan.keys_max as usize)
+            .map(|(_, deadline)| *deadline)
     }
 
     /// The keys that are due at `time_ms`, by deadline and then by key; at most `count_max`.

@@ -24,12 +24,12 @@
 //!
 //! **An expiry can be late.** Nothing expires without a leader, under a new leader that does not serve yet,
 //! or during a leadership transfer. An entry removes a bounded number of keys, so the backlog after downtime
-//! takes many commits. Meanwhile, requests that depend on an overdue key wait: see [`Node::awaits_expiry`].
+//! takes many commits. `overdue.rs` says what becomes of requests for these keys meanwhile.
 //!
 //! The caller owns the clock. [`Node::next_expiry`] says when to read it.
 
 use crate::step::Step;
-use crate::{Branch, Bytes, Entry, Log, Node, Op, Payload, RequestBody, Rules, Store};
+use crate::{Branch, Entry, Log, Node, Payload, Rules, Store};
 use serde::{Deserialize, Serialize};
 
 /// How far the time in a log may be ahead of the cluster's, in milliseconds. Beyond that it came from a wrong clock.
@@ -111,36 +111,6 @@ impl<L: Log, S: Store> Node<L, S> {
             latest_ms
         } else {
             0
-        }
-    }
-
-    /// Whether a request that arrived at `arrived_ms` could read or extend a key whose deadline had passed by
-    /// then. The caller must keep such a request from [`step`](crate::step()) until an expiry has removed the
-    /// key, or refuse it. The clock only delays the request: the log still decides whether the key exists.
-    ///
-    /// A replica without a leader expects no expiry, and a follower's stale read may be of any age. Neither waits.
-    pub fn awaits_expiry(&self, request: &RequestBody, arrived_ms: u64) -> bool {
-        let deadlines = self.store.deadlines();
-        let has_passed = |deadline_ms: u64| deadline_ms <= arrived_ms;
-        let is_refused = request.needs_leader() && !self.serving();
-        if !deadlines.first_ms().is_some_and(has_passed) || self.leader().is_none() || is_refused {
-            return false;
-        }
-        let is_overdue = |key: &Bytes| deadlines.get(key).is_some_and(has_passed);
-        let builds_on_overdue = |op: &Op| match op {
-            Op::Increment { key, .. } | Op::Extend { key, .. } | Op::Replace { key, .. } => is_overdue(key),
-            Op::Put { .. } | Op::PutWithTtl { .. } | Op::Delete { .. } => false,
-        };
-        match request {
-            RequestBody::Read { key, .. } | RequestBody::LinearizableRead { key } => is_overdue(key),
-            RequestBody::StaleRead { key } => self.leads() && is_overdue(key),
-            // To find out whether the page has an overdue key would take a pass over the whole backlog.
-            RequestBody::Scan { .. } => true,
-            RequestBody::Write { .. } | RequestBody::Transact { .. } | RequestBody::Idempotent { .. } => {
-                let mut conditions = request.transaction().into_iter().flat_map(|it| &it.conditions);
-                conditions.any(|it| is_overdue(&it.key)) || request.ops().iter().any(builds_on_overdue)
-            }
-            RequestBody::Register | RequestBody::Fate { .. } | RequestBody::AwaitLevel { .. } => false,
         }
     }
 

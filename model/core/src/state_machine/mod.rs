@@ -2,7 +2,7 @@
 //!
 //! - `apply.rs`: applying entries, and answering the clients that wait for an outcome
 //! - `client_table.rs`, `deduplication.rs`: idempotent writes: a write that is sent again is applied once
-//! - `expiry.rs`, `deadlines.rs`: keys with a TTL
+//! - `expiry.rs`, `deadlines.rs`: keys with a TTL; `overdue.rs`: requests for a key that is due
 //! - `store.rs`: what the protocol needs of a store
 //! - `mem_log.rs`, `mem_store.rs`: log and store in memory, for the checker and the tests
 
@@ -13,4 +13,5 @@ pub(crate) mod deduplication;
 pub(crate) mod expiry;
 pub(crate) mod mem_log;
 pub(crate) mod mem_store;
+mod overdue;
 pub(crate) mod store;

@@ -278,6 +278,10 @@ impl goldenscript::Runner for Runner {
                         if waits { "waits" } else { "does not wait" }
                     ));
                 }
+                let asked = Vec::from_iter(asked.iter().map(|Asked(body)| body.clone()));
+                if let Some(removal) = self.cluster.replica(*at).node.removal_for(&asked, *now) {
+                    self.print(&format!("{at} would submit {removal}"));
+                }
             }
             Command::Survivors(Name(at)) => self.survivors(*at),
             Command::Status(names) => {

@@ -5,7 +5,7 @@ use crate::system::System;
 use crate::system::action::Action;
 use crate::system::step::Step;
 use crate::world::ledger::Ledger;
-use katakv_core::{Effect, Entry, EntryId, Payload};
+use katakv_core::{Bytes, Effect, Entry, EntryId, Log, Op, Payload, RequestBody, Store};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "no key expires early",
@@ -14,10 +14,16 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     source: "Gray and Cheriton, Leases: An Efficient Fault-Tolerant Mechanism for Distributed File Cache \
         Consistency, 1989: a term counts from when it is granted",
     why,
-    holds: |system, step| expired_early(system, step).is_none(),
+    holds: |system, step| expired_early(system, step).is_none() && removed_early(system, step).is_none(),
 };
 
 fn why(system: &System, step: &Step<'_>) -> Option<String> {
+    if let Some(key) = removed_early(system, step) {
+        let id = step.action.node();
+        return Some(format!(
+            "for a waiting request, {id} would remove {key} although that key is not due by then"
+        ));
+    }
     let (at, accepted_ms) = expired_early(system, step)?;
     let (id, ttl) = (step.action.node(), system.scope.ttl?);
     Some(format!(
@@ -25,6 +31,36 @@ fn why(system: &System, step: &Step<'_>) -> Option<String> {
          at the time {}",
         step.before.replica(id).clock_ms()
     ))
+}
+
+/// A leader that can expire keys can also remove them out of turn. Returns a key that such a removal would delete
+/// before its deadline, or after a client has written it again.
+fn removed_early(system: &System, step: &Step<'_>) -> Option<Bytes> {
+    let Action::Expire { node } = step.action else {
+        return None;
+    };
+    let replica = step.before.replica(*node);
+    let node = replica.node();
+    let keys = || node.store().data().keys().cloned();
+    let reads = Vec::from_iter(keys().map(|key| RequestBody::LinearizableRead { key }));
+    let removal = system.rules.removal_for(node, &reads, replica.clock_ms())?;
+    let removal = Payload::Transaction(removal.transaction()?.clone().into());
+    let due = node.store().deadlines().due(replica.clock_ms(), usize::MAX);
+    keys().find(|key| {
+        let mut id = node.log().last();
+        let mut oracle = Oracle::replay(entries(step.before, node.log(), node.applied().index));
+        let renewal = due.contains(key).then(|| {
+            Payload::Op(Op::Put {
+                key: key.clone(),
+                value: "renewed".into(),
+            })
+        });
+        for payload in renewal.into_iter().chain([removal.clone()]) {
+            id.index = id.index.next();
+            oracle.apply(&Entry { id, payload });
+        }
+        !oracle.data.contains_key(key)
+    })
 }
 
 /// A write that the step expires too early, and what the leader's clock showed when it accepted that write.

@@ -101,6 +101,12 @@ pub trait Protocol: Send + Sync {
         node.awaits_expiry(request, arrived_ms)
     }
 
+    /// As `Node::removal_for`.
+    #[doc(hidden)]
+    fn removal_for(&self, node: &MemNode, waiting: &[RequestBody], now_ms: u64) -> Option<RequestBody> {
+        node.removal_for(waiting, now_ms)
+    }
+
     /// Begins to merge two session tokens. Only a mutant refuses.
     #[doc(hidden)]
     fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {
