@@ -1,7 +1,8 @@
 //! A Redis client's connection: its loop.
 //!
 //! A client that gives up may write the same keys anew through another connection. So the rest of its pipeline must not be
-//! executed later: it fails at once after a timeout, and is dropped when the client turns out to have left.
+//! executed later: it fails at once after a timeout, and is dropped when the client turns out to have left. On a
+//! connection that users share, `commands/timeouts.rs` decides whose requests that affects.
 
 mod dispatch;
 mod with_token;
@@ -12,9 +13,11 @@ use super::request::{self, ReadError, Request};
 use crate::answer::Answer;
 use crate::commands::info::Member;
 use crate::commands::keyspace::SILENCE_MAX;
+use crate::commands::sessions::split_token;
 use crate::commands::state::Connection;
 use futures_util::FutureExt;
 use katakv_common::stream::{self, ReadHalf, Socket};
+use katakv_core::Bytes;
 use katakv_net::bounds::{FRAME_PART_BYTES, HELLO_TIMEOUT, ROOM_CHECK_INTERVAL, WRITE_TIMEOUT};
 use katakv_net::capacity::Place;
 use katakv_net::capacity::budget::Share;
@@ -132,8 +135,9 @@ impl Connection {
                 .answer_all(requests, &mut outbox, &mut output, &mut reader, &mut silent_since)
                 .await;
             // The pipeline ends where nothing more has arrived.
-            self.has_timed_out =
-                self.has_timed_out && unconstrained(reader.fill_buf()).now_or_never().is_some();
+            if self.timeouts.is_some() && unconstrained(reader.fill_buf()).now_or_never().is_none() {
+                self.forget_timeouts();
+            }
             if let Some(Err(ReadError::Protocol(why))) = &end {
                 output.extend(format!("-ERR Protocol error: {why}\r\n").into_bytes());
                 self.flush(&mut outbox, &mut output, &mut reader).await;
@@ -179,7 +183,11 @@ impl Connection {
                 self.place.keep();
             }
             self.has_unread = outbox.unread() > 0;
-            if silent_since.elapsed() >= SILENCE_MAX && !self.has_timed_out {
+            let may_begin = tokens(&requests).any(|token| !self.has_session_timed_out(token));
+            if may_begin && self.timeouts.is_some() {
+                Box::pin(self.survey_partitions()).await;
+            }
+            if may_begin && silent_since.elapsed() >= SILENCE_MAX {
                 self.probe(outbox, output, reader).await;
                 *silent_since = Instant::now();
             }
@@ -211,6 +219,7 @@ impl Connection {
     ) -> Vec<Answer> {
         let (began, may_have_left) = (Instant::now(), Arc::clone(&self.may_have_left));
         may_have_left.store(false, Ordering::Relaxed);
+        let tokens = Vec::from_iter(tokens(requests).map(Option::<&Bytes>::cloned));
         let watch = async {
             sleep(SILENCE_MAX).await;
             let _ = reader.fill_buf().await;
@@ -224,7 +233,7 @@ impl Connection {
         };
         let took = began.elapsed();
         self.has_stalled = took >= SILENCE_MAX;
-        self.has_timed_out |= self.is_timeout(took, &answers);
+        self.note_timeouts(took, &tokens, &answers);
         answers
     }
 
@@ -290,6 +299,12 @@ impl Connection {
         *output = Vec::new();
         outbox.wait_for_client(requests).await;
     }
+}
+
+/// The token of each request that gets an answer, if it has one.
+fn tokens(requests: &VecDeque<Request>) -> impl Iterator<Item = Option<&Bytes>> {
+    let answered = requests.iter().filter(|request| !request.words.is_empty());
+    answered.map(|request| split_token(&request.words).map(|(token, _)| token))
 }
 
 #[cfg(test)]

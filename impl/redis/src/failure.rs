@@ -1,6 +1,6 @@
 //! Why a command failed, as clients of Redis read it: a code in capitals, then a text.
 
-use katakv_client::client::Error;
+use katakv_client::client::{Error, NEVER_WRITTEN};
 use katakv_core::Refusal;
 use std::fmt::Display;
 
@@ -10,6 +10,7 @@ pub(super) struct Failure(pub(super) String);
 
 const UNAVAILABLE: &str = "CLUSTERDOWN";
 const DENIED: &str = "NOPERM";
+const BAD_TOKEN: &str = "BADTOKEN the session token is refused";
 
 impl Failure {
     pub(super) fn new(code: &str, why: impl Display) -> Failure {
@@ -57,6 +58,16 @@ impl Failure {
         )
     }
 
+    pub(super) fn bad_token(why: impl Display) -> Failure {
+        Failure(format!(
+            "{BAD_TOKEN}: {why}. Nothing was done. An empty token starts a new session"
+        ))
+    }
+
+    pub(super) fn is_bad_token(&self) -> bool {
+        self.0.starts_with(BAD_TOKEN)
+    }
+
     pub(super) fn syntax() -> Failure {
         Failure::error("syntax error")
     }
@@ -101,6 +112,7 @@ impl From<Error> for Failure {
             Error::Overflow { .. } => Failure::error("increment or decrement would overflow"),
             Error::Conflict { .. } => Failure::new("TRYAGAIN", error),
             Error::TooLong { .. } => Failure::error("string exceeds maximum allowed size"),
+            Error::Invalid(why) if why == NEVER_WRITTEN => Failure::bad_token(why),
             Error::NotYet { .. } | Error::Invalid(_) | Error::WrongCluster(_) => Failure::error(error),
         }
     }

@@ -54,6 +54,20 @@ class User:
         self.cookies.append(cookie)
 
 
+def test_the_manuals_recipe_for_cluster_clients_works_whichever_node_leads(processes: Processes) -> None:
+    cluster = Cluster(processes, 'redis.reads = "session"', host="127.0.0.1")
+    manual = (Path(__file__).parents[4] / "specs/redis.md").read_text()
+    recipe = manual.partition("### Redis Cluster clients")[2].split("```")[1].removeprefix("python")
+    cluster.lead(lambda _: 0)
+    client = redis.RedisCluster(host="127.0.0.1", port=cluster.ports[0])
+    names = {"cluster": client, "token": ""}
+    for turn in (1, 2, 3):
+        cluster.lead(lambda partition, turn=turn: (partition + turn) % 3)
+        exec(recipe, names)
+        assert (names["saved"], names["lost"]) == (10 * turn, [])
+        assert client.get("another user's key") is None
+
+
 def test_a_pool_and_a_shared_connection_serve_every_user_through_three_rolling_restarts(processes: Processes) -> None:
     cluster = Cluster(processes, 'redis.reads = "session"')
     ports = free_ports(2)

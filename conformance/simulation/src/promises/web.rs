@@ -13,6 +13,7 @@ pub fn check(requests: &[WebRequest], calm_from: Duration) -> Vec<String> {
             (_, WebAnswer::Failed(_)) if request.began.time >= calm_from => {
                 "no user gets errors after the faults"
             }
+            (_, WebAnswer::Failed(error)) if error.starts_with("BADTOKEN") => "no genuine token is refused",
             (WebAction::Get(key), WebAnswer::Missing) if !was_told(&own(), key, request) => {
                 "a user reads their own writes, or gets LOST"
             }

@@ -241,7 +241,7 @@ pub async fn read_lines(connection: &mut (impl AsyncBufRead + Unpin)) -> Option<
         left -= 1;
         match line.split_at_checked(1)? {
             ("$", length) if length != "-1" => left += 1,
-            ("*", count) => left += count.parse::<i64>().ok()?,
+            ("*", count) if count != "-1" => left += count.parse::<i64>().ok()?,
             _ => lines.push(line.to_owned()),
         }
     }

@@ -69,3 +69,5 @@ pub use katakv_core::{
 pub use operations::Client;
 #[doc(hidden)]
 pub use operations::keys::any_key_in;
+#[doc(hidden)]
+pub use routing::never_written::NEVER_WRITTEN;

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A partition whose leader cannot be confirmed in this time has failed. It is longer than an election.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
 
 pub(super) const COMMANDS: &[Command] = &[
     Command {

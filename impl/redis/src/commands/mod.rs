@@ -17,6 +17,8 @@ mod server;
 pub(crate) mod sessions;
 pub(crate) mod state;
 mod strings;
+mod timeouts;
+pub(crate) mod token_session;
 pub(crate) mod topology;
 mod transactions;
 

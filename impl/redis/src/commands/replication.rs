@@ -70,17 +70,29 @@ async fn wait(connection: &mut Connection, followers: &Bytes, milliseconds: &Byt
     let gateway = connection.gateway.clone();
     let _blocked = super::info::Member::of(&gateway.statistics.waiting);
     let mut waiting = JoinSet::new();
-    for (partition, at) in connection.written.clone() {
+    let own = connection.written.clone().into_iter().map(|write| (write, true));
+    let with_tokens = connection
+        .written_with_tokens
+        .clone()
+        .into_iter()
+        .map(|write| (write, false));
+    for ((partition, at), is_own) in own.chain(with_tokens) {
         let client = connection.client.with_timeout(timeout.max(ANSWER_TIME));
-        waiting.spawn(async move { client.await_level(partition, at, level).await });
+        waiting.spawn(async move { (client.await_level(partition, at, level).await, is_own) });
     }
     let mut copies = REPLICAS as u8;
     while let Some(reached) = waiting.join_next().await {
-        copies = copies.min(match reached.expect("it does not panic") {
+        let (reached, is_own) = reached.expect("it does not panic");
+        copies = copies.min(match reached {
             Ok(written) => written.copies,
             Err(Error::NotYet { copies, .. }) => copies,
             // Only its leader could say more.
             Err(Error::Unavailable { .. }) => 1,
+            // No follower has that write. The error is for its user, whose token will report it.
+            Err(Error::Lost { partition, .. }) if !is_own => {
+                connection.written_with_tokens.remove(&partition);
+                1
+            }
             Err(error) => return Err(connection.failed(error)),
         });
     }

@@ -149,14 +149,13 @@ async fn page(
     let Some(partition) = position.partitions.front().copied() else {
         return Ok(Vec::new());
     };
-    let (client, session) = (&connection.client, &mut connection.session);
     let page = async {
         // A page comes from any replica that has what the session has seen. And a cursor has to name its cluster.
-        if reads == Reads::Leader {
-            client.get_newest(session, any_key_in(partition)).await?;
-        } else if session.cluster().is_none() {
-            client.get(session, any_key_in(partition)).await?;
+        let is_behind = connection.session.seen(partition) < connection.floor.seen(partition);
+        if reads == Reads::Leader || is_behind || connection.session.cluster().is_none() {
+            connection.get(&any_key_in(partition), reads).await?;
         }
+        let (client, session) = (&connection.client, &mut connection.session);
         let (after, at) = (None, EntryId::ZERO);
         let first = session.cluster().map(|cluster| Cursor {
             cluster,
@@ -174,6 +173,7 @@ async fn page(
             .await
     };
     let page = page.await.map_err(|error| connection.failed(error))?;
+    connection.floor.record_read(page.partition, page.at);
     position.cursor = page.next.filter(|next| next.partition == partition);
     if position.cursor.is_none() {
         position.partitions.pop_front();
@@ -253,6 +253,7 @@ async fn remove_pages(connection: &mut Connection) -> Result<Answer, Failure> {
                 Ok(Answer::OK)
             },
             words: std::iter::once(FLUSH.name.into()).chain(keys).collect(),
+            session: None,
         };
         if let Answer::Failed(failure) = connection.execute_split(call, Combine::Ok).await? {
             return Err(failure);

@@ -31,7 +31,13 @@ pub(crate) fn split_token(words: &[Bytes]) -> Option<(&Bytes, &[Bytes])> {
     (is_with && !inner.is_empty()).then_some((token, inner))
 }
 
-/// Whether a command may follow `KATAKV WITH`. The others are about the connection or the server, and not a session.
+/// Whether a command is about the connection's transaction or writes, and returns any token unchanged. If `MULTI` were
+/// refused, the commands after it in a pipeline would run outside of their transaction.
+pub(crate) fn ignores_token(command: &Command) -> bool {
+    matches!(command.name, "MULTI" | "DISCARD" | "UNWATCH" | "WAIT" | "WAITAOF")
+}
+
+/// Whether a command can run in the session of a token. The others are about the connection or the server.
 pub(crate) fn takes_token(command: &Command, words: &[Bytes]) -> bool {
     match command.name {
         "KATAKV" => matches!(capitals(&words[1]).as_str(), "TOKEN" | "SESSION" | "CONFIRM"),
@@ -47,7 +53,7 @@ fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'
             // As for `KATAKV WITH`, an empty token has seen nothing.
             ("SESSION", [token]) if token.is_empty() => Ok(Answer::OK),
             ("SESSION", [token]) => merge(connection, &parse(token)?).await,
-            ("CONFIRM", []) | ("FATE", [_, _]) if connection.has_timed_out => Err(Failure::not_begun()),
+            ("CONFIRM", []) | ("FATE", [_, _]) if is_too_late(connection) => Err(Failure::not_begun()),
             ("CONFIRM", []) => confirm(connection).await,
             ("FATE", [partition, entry]) => {
                 let (partition, at): (Partition, EntryId) = (parse(partition)?, parse(entry)?);
@@ -90,9 +96,15 @@ fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'
     })
 }
 
+/// Whether a question about the session's positions must not begin, because of a timeout in this pipeline.
+fn is_too_late(connection: &Connection) -> bool {
+    let partitions = connection.session.positions().map(|(partition, _)| partition);
+    connection.has_timed_out || connection.is_unavailable(Access::Reads, partitions)
+}
+
 /// After a timeout in the pipeline, only a merge that asks no replica may begin.
 async fn merge(connection: &mut Connection, other: &Session) -> Result<Answer, Failure> {
-    if connection.has_timed_out && connection.session.clone().merge(other).is_err() {
+    if is_too_late(connection) && connection.session.clone().merge(other).is_err() {
         return Err(Failure::not_begun());
     }
     let lost = connection.client.merge(&mut connection.session, other).await?;

@@ -1,6 +1,7 @@
 //! What a connection remembers for the next command. Commands read and change it.
 
 use super::queue::Queue;
+use super::timeouts::Timeouts;
 use crate::Gateway;
 use crate::answer::Protocol;
 use crate::commands::keyspace::READS_MAX;
@@ -34,6 +35,9 @@ pub(crate) struct Connection {
     /// Whether that token has the role `write`, once a node has said so.
     pub(crate) is_writer: Option<bool>,
     pub(crate) session: Session,
+    /// The newest position at which a command was answered, in any session. No later command reads an older state.
+    /// Only replies of nodes raise the floor, so a bad token cannot.
+    pub(crate) floor: Session,
     /// When its access token was last checked. `None` before it has shown a valid one.
     pub(crate) token_checked: Option<Instant>,
     pub(crate) protocol: Protocol,
@@ -51,12 +55,16 @@ pub(crate) struct Connection {
     pub(crate) one_by_one: usize,
     /// The last commands have taken long.
     pub(crate) has_stalled: bool,
-    /// A command has run into the timeout. What the client has sent before it could know that is not executed.
+    /// A command of the session has timed out. What the session has sent before it could know that is not executed.
     pub(crate) has_timed_out: bool,
+    /// `None` unless a command of any session has timed out in this pipeline.
+    pub(crate) timeouts: Option<Timeouts>,
     /// The present commands take long, and the client has closed its end, or unread requests may hide that.
     pub(crate) may_have_left: Arc<AtomicBool>,
-    /// The last write in each partition.
+    /// The session's last write in each partition.
     pub(crate) written: BTreeMap<Partition, EntryId>,
+    /// The last write of `KATAKV WITH` in each partition.
+    pub(crate) written_with_tokens: BTreeMap<Partition, EntryId>,
     /// The versions that keys had when they were watched.
     pub(crate) watched: Vec<Condition>,
     /// After MULTI: the commands until EXEC.
@@ -88,6 +96,7 @@ impl Connection {
             one_by_one: 0,
             has_stalled: false,
             has_timed_out: false,
+            timeouts: None,
             may_have_left: Arc::default(),
             token: None,
             is_writer: None,
@@ -97,10 +106,12 @@ impl Connection {
             own_address,
             own_name: None,
             session: Session::default(),
+            floor: Session::default(),
             token_checked: None,
             protocol: Protocol::default(),
             name: Bytes::default(),
             written: BTreeMap::new(),
+            written_with_tokens: BTreeMap::new(),
             watched: Vec::new(),
             queue: None,
             reply_memory: Vec::new(),
@@ -117,6 +128,7 @@ impl Connection {
             token: self.token,
             may_have_left: Arc::clone(&self.may_have_left),
             session: self.session.clone(),
+            floor: self.floor.clone(),
             written: self.written.clone(),
             level: self.level,
             reads: self.reads,
@@ -132,6 +144,7 @@ impl Connection {
             reply_memory: mem::take(&mut self.reply_memory),
             own_name: self.own_name.take(),
             has_timed_out: self.has_timed_out,
+            timeouts: self.timeouts.take(),
             ..self.fresh()
         };
     }
@@ -149,7 +162,7 @@ impl Connection {
         (self.level, self.reads, self.splits_pipelines)
             != (settings.level, settings.reads, settings.split_pipelines)
             || (self.level == AckLevel::Leader || self.reads == Reads::Session)
-                && *session != Session::default()
+                && (*session != Session::default() || self.floor != Session::default())
             || self.queue.is_some()
             || !self.watched.is_empty()
     }
@@ -205,6 +218,7 @@ impl Connection {
     /// The client learns that this is lost.
     pub(crate) fn forget(&mut self, partition: Partition, range: &LostRange) {
         self.session.forget(partition, range);
+        self.floor.forget(partition, range);
         self.written
             .retain(|of, at| *of != partition || !range.contains(*at));
     }

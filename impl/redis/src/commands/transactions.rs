@@ -1,12 +1,13 @@
 //! Transactions. The keys of one must be in one partition, unless a setting says otherwise.
 
-use super::{AnswerFuture, Command, Keys, Run};
+use super::{Access, AnswerFuture, Command, Keys, Run};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Call, one_partition};
 use crate::commands::scripts::Allowance;
 use crate::commands::state::Connection;
 use crate::failure::Failure;
-use katakv_client::client::Condition;
+use crate::settings::Reads;
+use katakv_client::client::{Condition, Partition};
 use katakv_core::Bytes;
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
 use std::collections::BTreeSet;
@@ -86,7 +87,15 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
             return Err(Failure::new("EXECABORT", why));
         }
         let keys = queue.calls.iter().flat_map(Call::keys);
-        if let Err(Failure(why)) = one_partition(keys.chain(watched.iter().map(|watched| &watched.key))) {
+        let keys = Vec::from_iter(keys.chain(watched.iter().map(|watched| &watched.key)));
+        // Only now is it known whose transaction this is.
+        let partitions = keys.iter().map(|key| Partition::of_key(key));
+        if connection.has_timed_out && !keys.is_empty()
+            || connection.is_unavailable(Access::Writes, partitions)
+        {
+            return Err(Failure::not_begun());
+        }
+        if let Err(Failure(why)) = one_partition(keys.into_iter()) {
             // No part could wait for the conditions of another.
             return match (watched.is_empty(), connection.gateway.settings.split_transactions) {
                 (true, true) => connection
@@ -119,10 +128,7 @@ fn watch<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture
         }
         let mut conditions = Vec::new();
         for key in new {
-            let found = connection
-                .client
-                .get_newest(&mut connection.session, key.clone())
-                .await;
+            let found = connection.get(&key, Reads::Leader).await;
             let version = found.map_err(|error| connection.failed(error))?.version;
             conditions.push(Condition { key, version });
         }

@@ -3,10 +3,11 @@
 use super::Connection;
 use crate::answer::Answer;
 use crate::commands::keyspace::{Call, one_partition};
+use crate::commands::token_session::parse_token;
 use crate::commands::{self, Access, Command, Run, sessions};
 use crate::failure::Failure;
 use crate::request::Request;
-use katakv_core::{Bytes, PARTITIONS};
+use katakv_core::{Bytes, PARTITIONS, Partition};
 use std::collections::VecDeque;
 
 impl Connection {
@@ -20,11 +21,11 @@ impl Connection {
             if words.is_empty() {
                 continue;
             }
-            if calls.is_empty() && sessions::split_token(&words).is_some() {
-                requests.push_front(Request { words, memory });
-                return self.answer_with_tokens(requests).await;
-            }
-            let mut command = self.find(&words);
+            // The words before the inner command: `KATAKV WITH token`, or none.
+            let inner = sessions::split_token(&words).map_or(words.len(), |(_, inner)| inner.len());
+            let prefix = Vec::from_iter(words.drain(..words.len() - inner));
+            let token = prefix.last();
+            let mut command = self.admit(token, &words);
             if command.as_ref().is_ok_and(|command| command.is_script()) {
                 let resolved = self.resolve_script(&mut words).await;
                 if let Err(failure) = resolved {
@@ -32,21 +33,35 @@ impl Connection {
                     self.invalidate_transaction();
                     return vec![Answer::Failed(failure); calls.len() + 1];
                 }
-                command = self.find(&words);
+                command = self.admit(token, &words);
             }
             if let (Ok(command), None) = (&command, &self.queue)
                 && let Run::Keys(run) = command.run
                 && let Ok(Some(_)) = one_partition(command.keys.among(&words))
+                && let Ok(session) = token.map(parse_token).transpose()
+                && session.as_ref().is_none_or(|it| self.is_known_cluster(it))
             {
-                calls.push(Call { command, run, words });
-                used.push(memory);
+                let session = token
+                    .zip(session)
+                    .map(|(token, it)| self.begin_session(token, it));
+                used.push((prefix, session.clone(), memory));
+                calls.push(Call {
+                    command,
+                    run,
+                    words,
+                    session,
+                });
             } else if !calls.is_empty() {
+                words.splice(..0, prefix);
                 requests.push_front(Request { words, memory });
                 break;
             } else {
-                let answer = match command {
-                    Ok(command) => Box::pin(self.execute_next(command, words)).await,
-                    Err(failure) => {
+                let answer = match (command, token.cloned()) {
+                    (Ok(command), None) => Box::pin(self.execute_next(command, words)).await,
+                    (Ok(command), Some(token)) => {
+                        Box::pin(self.execute_with_token(token, command, words)).await
+                    }
+                    (Err(failure), _) => {
                         self.invalidate_transaction();
                         Err(failure)
                     }
@@ -54,11 +69,44 @@ impl Connection {
                 return vec![answer.into()];
             }
         }
-        let answers = self.execute_pipeline(&mut calls).await;
-        for (Call { words, .. }, memory) in calls.into_iter().rev().zip(used.into_iter().rev()) {
+        let replies = self.execute_pipeline(&mut calls).await;
+        let unanswered = calls.into_iter().zip(used.drain(replies.len()..));
+        for (Call { mut words, .. }, (prefix, _, memory)) in unanswered.rev() {
+            words.splice(..0, prefix);
             requests.push_front(Request { words, memory });
         }
-        answers
+        let answers = replies
+            .into_iter()
+            .zip(used)
+            .map(|(reply, (_, session, _))| match session {
+                Some(session) => self.end_session(&session, reply),
+                None => reply,
+            });
+        answers.collect()
+    }
+
+    /// As [`Connection::find`], but also refuses a command that must not begin after a timeout in this pipeline.
+    fn admit(&self, token: Option<&Bytes>, words: &[Bytes]) -> Result<&'static Command, Failure> {
+        let command = self.find(words)?;
+        if self.timeouts.is_none() || !matches!(command.access, Access::Reads | Access::Writes) {
+            return Ok(command);
+        }
+        let mut partitions = Vec::from_iter(command.keys.among(words).map(|key| Partition::of_key(key)));
+        // Scans have no keys.
+        if partitions.is_empty() {
+            partitions.extend(Partition::all());
+        }
+        // WATCH needs a leader, as a write does. EXEC checks the partitions of queued commands.
+        let access = if command.name == "WATCH" {
+            Access::Writes
+        } else {
+            command.access
+        };
+        let is_unavailable = self.queue.is_none() && self.is_unavailable(access, partitions.into_iter());
+        if is_unavailable || self.has_session_timed_out(token) {
+            return Err(Failure::not_begun());
+        }
+        Ok(command)
     }
 
     /// The command that these words are, if the client may send it now.
@@ -68,9 +116,6 @@ impl Connection {
             return Err(Failure::new("NOAUTH", "Authentication required."));
         }
         self.check_scripts_allowed(command)?;
-        if self.has_timed_out && matches!(command.access, Access::Reads | Access::Writes) {
-            return Err(Failure::not_begun());
-        }
         self.moved(command, words).map_or(Ok(command), Err)
     }
 
@@ -89,7 +134,7 @@ impl Connection {
                 } else {
                     1
                 };
-                return queue.push(Call { command, run, words }, memory, partitions.into());
+                return queue.push(Call::new(command, run, words), memory, partitions.into());
             }
             if !command.is_never_queued {
                 self.invalidate_transaction();
@@ -97,8 +142,8 @@ impl Connection {
             }
         }
         match command.run {
-            Run::Keys(run) => self.execute(&Call { command, run, words }).await,
-            Run::EachKey(run, combine) => self.execute_split(Call { command, run, words }, combine).await,
+            Run::Keys(run) => self.execute(&Call::new(command, run, words)).await,
+            Run::EachKey(run, combine) => self.execute_split(Call::new(command, run, words), combine).await,
             Run::Connection(run) => run(self, &words),
             Run::Cluster(run) => run(self, &words).await,
         }

@@ -28,6 +28,7 @@ use katakv_common::wire::{
 };
 use katakv_core::session::answers;
 use katakv_core::{AckLevel, Partition, Reply, RequestBody};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,6 +42,8 @@ pub struct Client {
     options: ClientOptions,
     /// See [`Client::pin_reads`].
     pins: Option<Arc<Pins>>,
+    /// See [`Client::checking_positions`].
+    checks_positions: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -107,6 +110,7 @@ impl Client {
             write_ids: Arc::default(),
             options,
             pins: None,
+            checks_positions: false,
         }
     }
 
@@ -149,6 +153,17 @@ impl Client {
     #[doc(hidden)]
     pub fn pin_reads(&mut self) {
         self.pins = Some(Arc::default());
+    }
+
+    /// The same client, except that a read under a position which the cluster has never had fails early, and not at its
+    /// timeout. It has no effect on a client of a router.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn checking_positions(&self) -> Client {
+        Client {
+            checks_positions: true,
+            ..self.clone()
+        }
     }
 
     fn write_ids(&self, level: AckLevel) -> &WriteIds {
@@ -199,9 +214,15 @@ impl Client {
         let reply = match &self.route {
             Route::Nodes(nodes) => {
                 nodes.expect(cluster).await?;
-                return nodes
-                    .request_pinned(partition, body, wait_ms, self.pins.as_deref())
-                    .await;
+                let response = pin!(nodes.request_pinned(partition, body, wait_ms, self.pins.as_deref()));
+                let Some(seen) = body.seen().filter(|_| self.checks_positions) else {
+                    return response.await;
+                };
+                return tokio::select! {
+                    biased;
+                    response = response => response,
+                    error = nodes.refute(partition, seen, keys::any_key_in) => Err(error),
+                };
             }
             Route::Router(router) => {
                 let request = ClientRequest::Partition {

@@ -3,6 +3,7 @@
 //! - `cluster.rs`: the nodes, and who answers what. A router's requests come in here, too;
 //! - `to_leader.rs` and `to_replicas.rs`: the two ways to get an answer;
 //! - `detours.rs`: the way to a leader that only its peers can reach;
+//! - `never_written.rs`: ends a read that waits for an entry which does not exist;
 //! - `one_node.rs` and `all_nodes.rs`: a request to one node, and to each;
 //! - `leader_cache.rs` with `watch_elections.rs`: who leads;
 //! - `spread.rs`, or `nearest.rs` with `latency.rs` and `probe.rs`: which replica to read from;
@@ -17,6 +18,7 @@ mod follow;
 pub(crate) mod latency;
 pub(crate) mod leader_cache;
 pub(crate) mod nearest;
+pub(crate) mod never_written;
 mod one_node;
 pub(crate) mod probe;
 mod routes;

@@ -7,7 +7,7 @@ use super::{Connection, Detail, Known, Stop, one_partition};
 use crate::answer::Answer;
 use crate::failure::Failure;
 use crate::settings::Reads;
-use katakv_client::client::{Error, Partition};
+use katakv_client::client::{Error, Partition, WriteResponse};
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
 use katakv_core::{Bytes, Condition, Transaction};
 use std::collections::BTreeMap;
@@ -146,11 +146,14 @@ impl Connection {
             return Outcome::Answered(answers);
         };
         let conditions = transaction.conditions.clone();
-        match self
+        let result = self
             .client
             .transact(&mut self.session, transaction, self.level)
-            .await
-        {
+            .await;
+        if let Ok(WriteResponse { at, .. }) | Err(Error::Conflict { at, .. }) = result {
+            self.floor.record_read(partition, at);
+        }
+        match result {
             Ok(written) => {
                 self.written.insert(partition, written.at);
                 self.gateway

@@ -6,6 +6,7 @@ use super::{Call, Connection};
 use crate::answer::Answer;
 use crate::commands::Access;
 use crate::failure::Failure;
+use crate::settings::Reads;
 use katakv_client::client::{AckLevel, Partition};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +34,9 @@ impl Connection {
     /// Executes commands that have keys, each of one partition. If that takes long, the last ones stay in `calls`.
     pub(crate) async fn execute_pipeline(&mut self, calls: &mut Vec<Call>) -> Vec<Answer> {
         if !self.splits_pipelines {
-            let answers = self.execute_in_order(calls, SILENCE_MAX).await;
+            let answers = self
+                .execute_in_order(calls, SILENCE_MAX.min(self.client.timeout()))
+                .await;
             calls.drain(..answers.len());
             return answers;
         }
@@ -94,6 +97,7 @@ impl Connection {
     /// Goes on with what a fork has read and written in a partition, and without the losses that it has reported.
     pub(super) fn take_over(&mut self, partition: Partition, fork: &Connection) {
         self.session.take_over(partition, &fork.session);
+        self.floor.take_over(partition, &fork.floor);
         self.written.remove(&partition);
         self.written
             .extend(fork.written.get(&partition).map(|at| (partition, *at)));
@@ -109,13 +113,16 @@ impl Connection {
                     answers.push(self.execute(next).await.into());
                 }
                 _ => {
-                    let jobs = first_jobs(left, self.level, self.gateway.now_ms());
+                    let partition = next.partition();
+                    let may_share = |call: &&Call| {
+                        call.partition() == partition
+                            && partition.is_some_and(|it| self.may_join_lane(call.session.as_ref(), it))
+                    };
+                    let count = 1 + left[1..].iter().take_while(may_share).count();
+                    let jobs = first_jobs(&left[..count], self.level, self.gateway.now_ms());
                     let mut shared = self.execute_first(&jobs).await;
-                    if next
-                        .partition()
-                        .is_some_and(|partition| self.session.in_doubt(partition).is_some())
-                    {
-                        Box::pin(self.report_loss(left, &mut shared)).await;
+                    if shared.len() > 1 {
+                        Box::pin(self.report_losses(left, &mut shared)).await;
                     }
                     answers.extend(shared);
                 }
@@ -126,27 +133,34 @@ impl Connection {
             }
             let is_abandoned = took >= self.client.timeout() && self.may_have_left.load(Ordering::Relaxed);
             if is_abandoned || self.is_timeout(took, &answers) {
-                answers.resize(calls.len(), Answer::Failed(Failure::not_begun()));
+                // The rest is for the same partition, whose followers may still answer the reads of other users.
+                let may_read = self.reads == Reads::Session && took < 2 * self.client.timeout();
+                let is_late = |call: &&Call| !(may_read && call.session.is_some() && call.is_plain_read());
+                let late = calls[answers.len()..].iter().take_while(is_late);
+                answers.extend(late.map(|_| Answer::Failed(Failure::not_begun())));
             }
         }
         answers
     }
 
-    /// The entry of these `calls` is of a later epoch than an earlier write of the session, which may be lost. A read among
+    /// The entry of these `calls` may be of a later epoch than an earlier write of a session, which may be lost. A read among
     /// them was answered from that entry. On its own it would have checked the earlier write, so it does that now.
-    async fn report_loss(&mut self, calls: &[Call], answers: &mut [Answer]) {
-        let mut answered = calls.iter().zip(answers);
-        if let Some((read, answer)) = answered.find(|(call, _)| call.command.access != Access::Writes)
-            && let Err(failure) = self.execute(read).await
-            && (failure.is_lost() || failure.may_be_timeout())
-        {
-            *answer = Answer::Failed(failure);
+    async fn report_losses(&mut self, calls: &[Call], answers: &mut [Answer]) {
+        let mut timeout = None;
+        for (read, answer) in calls.iter().zip(answers) {
+            let is_in_doubt = |it| self.seen_by(read.session.as_ref(), it).in_doubt.is_some();
+            if read.command.access == Access::Writes || !read.partition().is_some_and(is_in_doubt) {
+                continue;
+            }
+            let failure = match timeout.clone() {
+                None => self.execute(read).await.err(),
+                timeout => timeout,
+            };
+            timeout = failure.clone().filter(Failure::may_be_timeout);
+            if let Some(failure) = failure.filter(|it| it.is_lost() || it.may_be_timeout()) {
+                *answer = Answer::Failed(failure);
+            }
         }
-    }
-
-    /// Whether one of these answers, which `took` so long, says that its time was up.
-    pub(crate) fn is_timeout(&self, took: Duration, answers: &[Answer]) -> bool {
-        took >= self.client.timeout() && answers.iter().any(Answer::may_be_timeout)
     }
 }
 

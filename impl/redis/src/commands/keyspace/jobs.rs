@@ -5,6 +5,7 @@ use super::{Call, Known, Stop, View};
 use crate::answer::Answer;
 use crate::commands::Access;
 use crate::commands::scripts::Allowance;
+use crate::commands::token_session::TokenSession;
 use crate::failure::Failure;
 use katakv_core::{Bytes, Condition, Op, Transaction};
 use rand::Rng;
@@ -91,6 +92,11 @@ impl Job {
 
     pub(super) fn keys(&self) -> impl Iterator<Item = &Bytes> {
         self.calls.iter().flat_map(Call::keys)
+    }
+
+    /// As [`Call::session`]. A transaction runs in the session that is in use at its `EXEC`.
+    pub(super) fn session(&self) -> Option<&TokenSession> {
+        self.calls.first()?.session.as_ref()
     }
 
     pub(super) fn has_script(&self) -> bool {

@@ -155,6 +155,12 @@ impl Ticket {
         let _ = self.done.send((served, self.fork, self.deadline));
     }
 
+    /// Whether the state at `at` includes all that the connection and the sessions of its first `jobs` have seen.
+    fn may_read(&self, partition: Partition, at: EntryId, jobs: usize) -> bool {
+        let is_included = |job: &Arc<Job>| self.fork.seen_by(job.session(), partition).is_included_in(at);
+        at >= self.fork.floor.seen(partition) && self.jobs[..jobs].iter().all(is_included)
+    }
+
     fn is_over(&self) -> bool {
         self.done.is_closed() || self.deadline.check(&self.fork).is_err()
     }
@@ -299,7 +305,7 @@ impl Lane {
             (own, answers) = answers.split_at(ticket.jobs.len().min(answers.len()));
             ticket.fork.reply_memory.clear();
             let is_admitted = !ticket.is_over()
-                && oldest.is_none_or(|at| ticket.fork.session.token(partition).is_included_in(at))
+                && oldest.is_none_or(|at| ticket.may_read(partition, at, own.len()))
                 && ticket.fork.take_reply_memory(prepared.memory_of(own)).is_ok();
             !own.is_empty() && !is_admitted
         })
@@ -336,18 +342,26 @@ impl Lane {
         while answers.len() > 0
             && let Some(mut ticket) = tickets.next()
         {
-            let Connection { session, written, .. } = &mut *ticket.fork;
-            if let Some(cluster) = executor.session.cluster() {
-                // A session of another cluster joins no lane.
-                let _ = session.bind_cluster(cluster);
+            let own = Vec::from_iter(answers.by_ref().take(ticket.jobs.len()));
+            let written_at = executor.written.get(&partition).copied();
+            let fork = &mut *ticket.fork;
+            for job in &ticket.jobs[..own.len()] {
+                fork.swap_session(job.session());
+                if let Some(cluster) = executor.session.cluster() {
+                    // A session of another cluster joins no lane.
+                    let _ = fork.session.bind_cluster(cluster);
+                }
+                fork.session.record_read(partition, read_at);
+                if let Some(at) = written_at {
+                    fork.session.record_write(partition, at);
+                    fork.written.insert(partition, at);
+                }
+                fork.swap_session(job.session());
             }
-            session.record_read(partition, read_at);
-            if let Some(at) = executor.written.get(&partition) {
-                session.record_write(partition, *at);
-                written.insert(partition, *at);
-                self.shared().turn(ticket.slot).win(*at, began_ms, now_ms);
+            fork.floor.record_read(partition, executor.floor.seen(partition));
+            if let Some(at) = written_at {
+                self.shared().turn(ticket.slot).win(at, began_ms, now_ms);
             }
-            let own = answers.by_ref().take(ticket.jobs.len()).collect();
             ticket.end(Ok(own));
         }
         self.tickets.extend(tickets);

@@ -26,6 +26,7 @@ pub(crate) use split::Combine;
 pub(crate) use view::{Stop, View};
 
 use super::scripts::Allowance;
+use super::token_session::TokenSession;
 use super::{Access, Command, OnKeys};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
@@ -34,7 +35,7 @@ use attempt::Outcome;
 use batches::Batches;
 use deadline::Deadline;
 use jobs::Job;
-use katakv_client::client::{Condition, Partition};
+use katakv_client::client::{Condition, Partition, Session};
 use katakv_core::Bytes;
 use std::collections::BTreeMap;
 use std::mem;
@@ -46,9 +47,20 @@ pub(crate) struct Call {
     pub(crate) command: &'static Command,
     pub(crate) run: OnKeys,
     pub(crate) words: Vec<Bytes>,
+    /// The session of its token. Without one, the command runs in the session that the connection is using.
+    pub(crate) session: Option<TokenSession>,
 }
 
 impl Call {
+    pub(crate) fn new(command: &'static Command, run: OnKeys, words: Vec<Bytes>) -> Call {
+        Call {
+            command,
+            run,
+            words,
+            session: None,
+        }
+    }
+
     pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {
         self.command.keys.among(&self.words)
     }
@@ -59,7 +71,7 @@ impl Call {
     }
 
     /// Whether it only reads, and has one key. Such commands need not wait for each other.
-    pub(crate) fn reads_one_key(&self) -> bool {
+    fn reads_one_key(&self) -> bool {
         self.is_plain_read() && self.keys().count() == 1
     }
 
@@ -81,7 +93,12 @@ impl Connection {
             match (call.run)(&mut View::new(&known, false, self.gateway.now_ms()), &call.words) {
                 Ok(answer) => return self.keep_answer(answer, known),
                 Err(Stop::Failed(failure)) => return Err(failure),
-                Err(Stop::Missing(keys)) => self.load(keys, self.reads, &mut known).await?,
+                Err(Stop::Missing(keys)) => {
+                    self.swap_session(call.session.as_ref());
+                    let loaded = self.load(keys, self.reads, &mut known).await;
+                    self.swap_session(call.session.as_ref());
+                    loaded?;
+                }
             }
         }
     }
@@ -106,7 +123,9 @@ impl Connection {
         self.one_by_one = self.one_by_one.saturating_sub(1);
         loop {
             let mut cause = None;
-            if let Some(key) = key.filter(|key| joins && self.may_join_lane(Partition::of_key(key))) {
+            if let Some(key) =
+                key.filter(|key| joins && self.may_join_lane(first.session(), Partition::of_key(key)))
+            {
                 match self.join_lane(key, jobs, &mut deadline).await {
                     Ok(answers) => return answers,
                     Err(failure) => cause = failure,
@@ -129,13 +148,20 @@ impl Connection {
     }
 
     /// A lane knows nothing of the session. So it cannot find out that this has lost a write, or is of another cluster.
-    fn may_join_lane(&self, partition: Partition) -> bool {
-        let is_here = |cluster| self.gateway.cluster.id() == Some(cluster);
-        self.session.in_doubt(partition).is_none() && self.session.cluster().is_none_or(is_here)
+    fn may_join_lane(&self, session: Option<&TokenSession>, partition: Partition) -> bool {
+        self.seen_by(session, partition).in_doubt.is_none() && self.is_known_cluster(&self.session)
     }
 
-    /// An attempt under the session of this connection.
+    /// Whether `session` is new, or is known to be of this cluster.
+    pub(crate) fn is_known_cluster(&self, session: &Session) -> bool {
+        session
+            .cluster()
+            .is_none_or(|cluster| self.gateway.cluster.id() == Some(cluster))
+    }
+
+    /// An attempt under the session of the only job.
     async fn attempt_alone(&mut self, jobs: &[Arc<Job>], must_read: bool, deadline: Deadline) -> Outcome {
+        self.swap_session(jobs[0].session());
         let (hurried, shares) = (deadline.client(self), self.reply_memory.len());
         let client = mem::replace(&mut self.client, hurried);
         let outcome = async {
@@ -149,6 +175,7 @@ impl Connection {
         };
         let outcome = outcome.await.unwrap_or_else(Outcome::Failed);
         self.client = client;
+        self.swap_session(jobs[0].session());
         if !matches!(outcome, Outcome::Answered(_)) {
             self.reply_memory.truncate(shares);
         }

@@ -176,6 +176,7 @@ impl Moment {
             SCAN_KEYS_MAX,
         );
         let page = scan.await.map_err(|error| connection.failed(error))?;
+        connection.floor.record_read(page.partition, page.at);
         let next = page.next.filter(|next| next.partition == page.partition);
         if next.and_then(|next| next.after).is_some_and(|end| end < **last) {
             self.fits_a_page = false;

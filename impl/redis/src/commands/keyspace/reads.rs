@@ -2,12 +2,14 @@
 
 use super::{Call, Connection, Detail, Known, Stop, View, one_partition};
 use crate::answer::Answer;
+use crate::commands::token_session::TokenSession;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use futures_util::future::join_all;
-use katakv_client::client::{EntryId, Error, GetResponse, Partition, Session, any_key_in};
+use katakv_client::client::{EntryId, Error, GetResponse, NEVER_WRITTEN, Partition, Session, any_key_in};
 use katakv_core::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 /// How many keys a client reads at the same time. With more, others would wait for them.
 pub(crate) const READS_MAX: usize = 64;
@@ -58,7 +60,8 @@ impl Connection {
             with_values.contains(key) == (*detail == Detail::Value) && distinct.insert(key.clone())
         });
         for keys in keys.chunks(together) {
-            for read in Box::pin(self.read_apart(keys.iter().cloned(), reads)).await {
+            let keys = keys.iter().map(|key| (key.clone(), None)).collect();
+            for read in Box::pin(self.read_apart(keys, reads)).await {
                 known.insert(read.key.clone(), self.accept(read, reads).await?);
             }
         }
@@ -67,45 +70,25 @@ impl Connection {
 
     /// Answers the first of these commands, and as many more as it can. Each only reads, and has one key.
     pub(super) async fn read_several(&mut self, calls: &[Call]) -> Vec<Answer> {
-        let keys = calls.iter().take(self.reads_together).filter_map(needed);
-        let (keys, mut found) = (Vec::from_iter(keys), Vec::new());
-        for read in self.read_apart(keys.into_iter(), self.reads).await {
+        let first = calls.iter().take(self.reads_together);
+        let keys = first
+            .map_while(|call| Some((needed(call)?, call.session.as_ref())))
+            .collect();
+        let mut found = Vec::new();
+        for (read, call) in self.read_apart(keys, self.reads).await.into_iter().zip(calls) {
             // The client learns of a loss once. The commands after that are executed without what is lost.
             let is_lost = matches!(read.found, Err(Error::Lost { .. }));
-            if !is_lost || found.is_empty() {
-                found.push((read.key.clone(), self.accept(read, self.reads).await));
+            // While one token waits for a follower, the reads of all other users overtake it. They are repeated together.
+            let is_early = call.session.is_some() && self.has_overtaken(&read);
+            if (is_lost || is_early) && !found.is_empty() {
+                break;
             }
+            self.swap_session(call.session.as_ref());
+            found.push((read.key.clone(), self.accept(read, self.reads).await));
+            self.swap_session(call.session.as_ref());
             if is_lost {
                 break;
             }
-        }
-        self.answer_reads(found, calls).await
-    }
-
-    /// As [`Connection::read_several`], but each command has a session of its own. The caller must discard the sessions
-    /// of the commands that get no answer.
-    pub(crate) async fn read_in_sessions(&mut self, calls: &[Call], sessions: &mut [Session]) -> Vec<Answer> {
-        let mut started = Vec::new();
-        for ((key, detail), session) in calls.iter().filter_map(needed).zip(sessions) {
-            let mut fork = self.fork();
-            started.push(async move {
-                fork.session = session.clone();
-                let found = fork.read(&key, detail, fork.reads).await;
-                let found = found.unwrap_or_else(|error| Err(fork.failed(error)));
-                *session = fork.session;
-                (key, found)
-            });
-        }
-        let mut found = join_all(started).await;
-        if self.reads == Reads::Leader {
-            // Linearizable reads keep the order of the pipeline, so one that has overtaken another is repeated.
-            let mut newest = BTreeMap::new();
-            let overtaker = found.iter().position(|(key, found)| {
-                found
-                    .as_ref()
-                    .is_ok_and(|found| newest.insert(Partition::of_key(key), found.at) > Some(found.at))
-            });
-            found.truncate(overtaker.unwrap_or(found.len()));
         }
         self.answer_reads(found, calls).await
     }
@@ -181,8 +164,12 @@ impl Connection {
             .unwrap_or(unconfirmed.len());
         let again = unconfirmed[..hopeless]
             .iter()
-            .map(|(_, key, _)| ((*key).clone(), Detail::Outline));
+            .map(|(_, key, _)| (((*key).clone(), Detail::Outline), None))
+            .collect();
+        // The keys may be those of other users, so the connection's session must not make these reads fail.
+        let session = mem::take(&mut self.session);
         let again = self.read_apart(again, Reads::Leader).await;
+        self.session = session;
         let is_same = |(read, (.., found)): &(&Read, &(usize, &Bytes, &Known))| {
             let Ok(Ok(again)) = &read.found else { return false };
             again.version() == found.version()
@@ -211,11 +198,17 @@ impl Connection {
             .collect()
     }
 
-    /// Reads the keys at the same time, each under a copy of the session.
-    async fn read_apart(&mut self, keys: impl Iterator<Item = (Bytes, Detail)>, reads: Reads) -> Vec<Read> {
+    /// Reads the keys at the same time, each under a copy of its session.
+    async fn read_apart(
+        &mut self,
+        keys: Vec<((Bytes, Detail), Option<&TokenSession>)>,
+        reads: Reads,
+    ) -> Vec<Read> {
         let mut started = Vec::new();
-        for (key, detail) in keys {
+        for ((key, detail), session) in keys {
+            self.swap_session(session);
             let mut fork = self.fork();
+            self.swap_session(session);
             started.push(async move {
                 let found = fork.read(&key, detail, reads).await;
                 let session = fork.session;
@@ -230,34 +223,54 @@ impl Connection {
         join_all(started).await
     }
 
+    /// Whether a read is of an older state than a command before it.
+    fn has_overtaken(&self, read: &Read) -> bool {
+        matches!(&read.found, Ok(Ok(found)) if found.at < self.floor.seen(Partition::of_key(&read.key)))
+    }
+
     /// Makes such a read the next one of the session.
-    async fn accept(&mut self, read: Read, reads: Reads) -> Result<Known, Failure> {
-        let Read {
-            key,
-            detail,
-            mut found,
-            session,
-        } = read;
-        let partition = Partition::of_key(&key);
-        match &found {
-            // It has overtaken an earlier one, and the session does not go back in time.
-            Ok(Ok(older)) if older.at < self.session.seen(partition) => {
-                drop(found);
-                found = Box::pin(self.read(&key, detail, reads)).await;
-            }
-            Ok(Ok(_)) => self.session.take_over(partition, &session),
-            _ => {}
+    async fn accept(&mut self, mut read: Read, reads: Reads) -> Result<Known, Failure> {
+        let partition = Partition::of_key(&read.key);
+        if self.has_overtaken(&read) {
+            drop(read.found);
+            read.found = Box::pin(self.read(&read.key, read.detail, reads)).await;
+        } else if let Ok(Ok(found)) = &read.found {
+            self.session.take_over(partition, &read.session);
+            self.floor.record_read(partition, found.at);
         }
-        found.map_err(|error| self.failed(error))?
+        read.found.map_err(|error| self.failed(error))?
+    }
+
+    /// Reads a key from a state that includes what the session has seen, and is not older than the floor.
+    pub(crate) async fn get(&mut self, key: &Bytes, reads: Reads) -> Result<GetResponse, Error> {
+        let partition = Partition::of_key(key);
+        let mut found = match reads {
+            Reads::Leader => self.client.get_newest(&mut self.session, key.clone()).await?,
+            Reads::Session => self.client.get(&mut self.session, key.clone()).await?,
+        };
+        // Replicas answer from committed states, so a newer answer also includes what the session has seen.
+        while let floor = self.floor.seen(partition)
+            && found.at < floor
+        {
+            match Box::pin(self.client.get(&mut self.floor, key.clone())).await {
+                Ok(newer) => found = newer,
+                // Another session has lost a write, and its own token will report that.
+                Err(Error::Lost { range, .. }) if range.contains(floor) => {
+                    self.floor.forget(partition, &range)
+                }
+                // The cluster was recreated while this connection stayed open.
+                Err(Error::Invalid(why)) if why == NEVER_WRITTEN => self.floor = Session::default(),
+                Err(error) => return Err(error),
+            }
+        }
+        self.session.record_read(partition, found.at);
+        self.floor.record_read(partition, found.at);
+        Ok(found)
     }
 
     /// Reads a key. A value that is kept takes memory as soon as it is there.
     async fn read(&mut self, key: &Bytes, detail: Detail, reads: Reads) -> Found {
-        let (client, session) = (&self.client, &mut self.session);
-        let found = match reads {
-            Reads::Leader => client.get_newest(session, key.clone()).await?,
-            Reads::Session => client.get(session, key.clone()).await?,
-        };
+        let found = self.get(key, reads).await?;
         if detail == Detail::Outline {
             let mut known = Known::new(found, None);
             known.forget_bytes();

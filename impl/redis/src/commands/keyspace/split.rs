@@ -132,7 +132,7 @@ impl Connection {
 impl Part {
     fn of(&self, whole: &Call) -> Call {
         let words = self.words.clone();
-        Call { words, ..*whole }
+        Call::new(whole.command, whole.run, words)
     }
 }
 

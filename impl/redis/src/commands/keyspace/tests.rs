@@ -20,7 +20,7 @@ fn call(text: &str) -> Call {
     let (Run::Keys(run) | Run::EachKey(run, _)) = command.run else {
         panic!("{text} is not a command on keys");
     };
-    Call { command, run, words }
+    Call::new(command, run, words)
 }
 
 /// A `;` stands between two jobs, and a `&` between the commands of a transaction.

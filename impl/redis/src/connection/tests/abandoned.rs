@@ -96,7 +96,7 @@ async fn a_slow_command_notices_that_its_client_has_closed_the_connection() {
         let _client = (!has_closed).then_some(client);
         let (words, memory) = (vec!["GET".into(), "k".into()], Vec::new());
         let (fork, mut reader) = (connection.fork(), Reader::new(Box::new(requests)));
-        connection.has_timed_out = false;
+        connection.forget_timeouts();
         connection
             .answer_and_watch(&mut [Request { words, memory }].into(), &mut reader)
             .await;

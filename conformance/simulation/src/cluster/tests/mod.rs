@@ -1,5 +1,8 @@
 //! Faults happen. Without them every cluster would keep its promises, and nobody would notice.
 
+mod shared_connection;
+mod tokens;
+
 use super::*;
 use crate::data_dir::DataDir;
 use crate::plan::{LeftOut, Seed};

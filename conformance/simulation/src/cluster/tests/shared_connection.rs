@@ -1,0 +1,193 @@
+//! Users who share a Redis connection: what one of them waits for, or fails at, does not become another's problem.
+
+use super::*;
+use crate::workload::SharedConnection;
+use katakv_client::client::{Session, any_key_in};
+use katakv_core::NodeId;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::time::{Instant, sleep};
+
+const SECOND: Duration = Duration::from_secs(1);
+/// The router's timeout.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Runs a `client` of the router's Redis port. Each of the `faults` strikes its node before that, and stays.
+pub(super) fn run_against<F: Future<Output = ()> + Send + 'static>(
+    nodes: usize,
+    faults: &[(FaultKind, usize)],
+    client: impl FnOnce(SocketAddr) -> F,
+) {
+    let time_max = 600 * SECOND;
+    let mut plan = Plan::new(&Seed::new(1), &LeftOut::new());
+    let lasting = |&(kind, node)| Fault {
+        ends: time_max,
+        severity: 0.2,
+        ..fault(kind, node, 2 * SECOND)
+    };
+    plan.faults = faults.iter().map(lasting).collect();
+    plan.nodes = nodes;
+    plan.timer_factor = 1;
+    plan.balance_after = None;
+    plan.limits.expired_max = 1;
+    plan.ends = Duration::ZERO;
+    let record = DataDir::in_memory(None).unwrap();
+    let mut cluster = Cluster::new(&plan, record.path());
+    cluster.run_until(4 * SECOND, || false).unwrap();
+    let client = client(process::redis_address(&cluster.hosts[nodes].machine));
+    let has_ended = Arc::new(AtomicBool::new(false));
+    let flag = Arc::clone(&has_ended);
+    cluster.operate(Box::pin(async move {
+        client.await;
+        flag.store(true, Ordering::Relaxed);
+        Ok(())
+    }));
+    assert!(
+        cluster
+            .run_until(time_max, || has_ended.load(Ordering::Relaxed))
+            .unwrap()
+    );
+}
+
+/// The replies to `commands`, as one line.
+pub(super) async fn ask(connection: &SharedConnection, commands: &str) -> String {
+    connection.send(commands).await.unwrap().join(" ")
+}
+
+/// Sends all commands as one pipeline, and compares the beginning of each reply. Returns how long that took.
+async fn expect(connection: &SharedConnection, pipeline: &[(String, &str)]) -> Duration {
+    let began = Instant::now();
+    let replies = Vec::from_iter(pipeline.iter().map(|(command, _)| connection.send(command)));
+    for (reply, (command, expected)) in replies.into_iter().zip(pipeline) {
+        let reply = reply.await.unwrap().join(" ");
+        assert!(reply.starts_with(expected), "{command}: {reply}");
+    }
+    began.elapsed()
+}
+
+/// `KATAKV WITH token` for a new user who has written `key`.
+async fn user(connection: &SharedConnection, key: &str) -> String {
+    let reply = ask(connection, &format!("KATAKV WITH  SET {key} 1")).await;
+    format!("KATAKV WITH {}", reply.strip_prefix("+OK ").unwrap())
+}
+
+#[test]
+fn a_token_from_a_recreated_cluster_is_refused_long_before_the_timeout() {
+    run_against(3, &[], async |router| {
+        let connection = SharedConnection::open(router);
+        let other = user(&connection, "a").await;
+        let genuine: Session = other.rsplit(' ').next().unwrap().parse().unwrap();
+        let (partition, written) = genuine.positions().next().unwrap();
+        for (reads, epoch) in [
+            ("session", written.epoch),
+            ("leader", written.epoch),
+            ("session", written.epoch.next()),
+        ] {
+            let mut old = genuine.clone();
+            old.record_read(
+                partition,
+                katakv_core::EntryId::new(epoch, written.index.plus(1000)),
+            );
+            ask(&connection, &format!("KATAKV READS {reads}")).await;
+            for command in ["GET a", "GETSET a 2", "WATCH a", "KEYS a", "KATAKV CONFIRM"] {
+                let pipeline = [
+                    (format!("{other} SET {{a}}b 1"), "+OK"),
+                    (format!("KATAKV WITH {old} {command}"), "-BADTOKEN"),
+                    (format!("{other} GET a"), "1"),
+                    ("GET a".to_owned(), "1"),
+                ];
+                let took = expect(&connection, &pipeline).await;
+                assert!(took < TIMEOUT / 2, "{command}: {took:?}");
+            }
+        }
+    });
+}
+
+#[test]
+fn a_timeout_fails_only_its_session_and_the_partitions_that_are_down() {
+    run_against(5, &[(FaultKind::Kill, 0), (FaultKind::Kill, 1)], async |router| {
+        let placement = katakv_common::placement::Placement::spread(5).unwrap();
+        let [up, down] = [1, 2].map(|dead| {
+            let dead_of = |it: &Partition| {
+                placement
+                    .replicas(*it)
+                    .iter()
+                    .filter(|node| **node <= NodeId(1))
+                    .count()
+            };
+            any_key_in(Partition::all().find(|it| dead_of(it) == dead).unwrap()).to_string()
+        });
+        for pipelines in ["ordered", "split"] {
+            let connection = SharedConnection::open(router);
+            ask(
+                &connection,
+                &format!("KATAKV READS session; KATAKV PIPELINES {pipelines}"),
+            )
+            .await;
+            let mut users = Vec::new();
+            for _ in 0..20 {
+                users.push(user(&connection, &up).await);
+            }
+            let [ann, bob, others @ ..] = &users[..] else {
+                unreachable!()
+            };
+            let mut pipeline = vec![
+                (format!("{ann} SET {down} 2"), "-CLUSTERDOWN"),
+                (format!("{bob} GET {down}"), "$-1"),
+                (format!("MULTI; INCR {up}; {bob} EXEC"), "+OK +QUEUED :2"),
+                (format!("{ann} INCR {up}"), "-CLUSTERDOWN"),
+                (
+                    format!("MULTI; INCR {up}; {ann} EXEC"),
+                    "+OK +QUEUED -CLUSTERDOWN",
+                ),
+            ];
+            for other in others {
+                pipeline.push((format!("{other} SET {down} 2"), "-CLUSTERDOWN"));
+                pipeline.push((format!("GET {up}; {bob} GET {up}"), "2 2"));
+            }
+            assert!(expect(&connection, &pipeline).await < 2 * TIMEOUT);
+            expect(&connection, &[(format!("{ann} INCR {up}"), ":3")]).await;
+        }
+    });
+}
+
+#[test]
+fn the_writes_of_many_users_share_entries_and_wait_counts_their_copies() {
+    run_against(3, &[(FaultKind::Kill, 2)], async |router| {
+        let connection = SharedConnection::open(router);
+        let writes = Vec::from_iter((0..200).map(|user| format!("KATAKV WITH  SET {{a}}{user} 1")));
+        let mut tokens = connection.send(&writes.join("; ")).await.unwrap();
+        tokens.retain(|line| line.starts_with("kv1:"));
+        assert_eq!(tokens.len(), 200);
+        tokens.dedup();
+        assert!(tokens.len() < 20, "{} entries", tokens.len());
+        assert_eq!(ask(&connection, "WAIT 2 100").await, ":1");
+    });
+}
+
+/// Each expiry removes one key here, so the backlog takes 2,000 commits.
+#[test]
+fn no_request_for_an_overdue_key_waits_for_the_backlog_of_expiries() {
+    run_against(3, &[], async |router| {
+        let connection = SharedConnection::open(router);
+        let writes = Vec::from_iter((0..2000).map(|key| format!("SET {{a}}{key} 7 PX 3000")));
+        ask(&connection, &writes.join("; ")).await;
+        sleep(3 * SECOND + SECOND / 10).await;
+        let pipeline = [
+            ("INCR {a}1999", ":1"),
+            ("GET {a}1998", "$-1"),
+            ("SET {a}1997 1 NX", "+OK"),
+            ("PERSIST {a}1996", ":0"),
+            ("READONLY; GET {a}1995", "+OK $-1"),
+            ("KEYS {a}1999*", "{a}1999"),
+        ];
+        let took = expect(
+            &connection,
+            &pipeline.map(|(command, reply)| (command.to_owned(), reply)),
+        )
+        .await;
+        assert!(took < TIMEOUT / 2, "{took:?}");
+        // The backlog outlasts a scan that would show overdue keys.
+        expect(&connection, &[("KEYS {a}199*".to_owned(), "-CLUSTERDOWN")]).await;
+    });
+}

@@ -1,0 +1,70 @@
+//! Detects a session position that this cluster has never had, as in a token from before the cluster was recreated.
+//!
+//! A replica takes such a position for one that it has yet to receive, so the read would wait until its timeout. Only
+//! the leader can tell the difference.
+
+use super::cluster::Cluster;
+use katakv_common::timeout::Timeout;
+use katakv_common::wire::Error;
+use katakv_core::{AckLevel, Bytes, EntryId, NodeId, Partition, Reply, RequestBody};
+use std::future::pending;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The text of the [`Error::Invalid`] for such a position.
+#[doc(hidden)]
+pub const NEVER_WRITTEN: &str = "it names an entry that this cluster has never written";
+
+/// Most reads are answered sooner, and cost the leader nothing.
+const ASKED_AFTER: Duration = Duration::from_millis(50);
+
+impl Cluster {
+    /// Runs beside a read under `seen`. Returns only once the leader has shown that no client was ever given `seen`.
+    /// `key` makes any key of the partition.
+    pub(crate) async fn refute(
+        &self,
+        partition: Partition,
+        seen: EntryId,
+        key: fn(Partition) -> Bytes,
+    ) -> Error {
+        sleep(ASKED_AFTER).await;
+        if Box::pin(self.is_never_written(partition, seen, key(partition))).await != Some(true) {
+            pending::<()>().await;
+        }
+        Error::Invalid(NEVER_WRITTEN.to_owned())
+    }
+
+    /// `None` if the leader does not answer.
+    async fn is_never_written(&self, partition: Partition, seen: EntryId, key: Bytes) -> Option<bool> {
+        let read = RequestBody::LinearizableRead { key };
+        let (leader, committed) = self.committed(partition, &read).await?;
+        // A leader answers no client before it has committed an entry of its epoch, and this read would include that entry.
+        if seen.epoch > committed.epoch {
+            return Some(true);
+        }
+        if seen <= committed {
+            return Some(false);
+        }
+        // A write at level `leader` need not be committed yet, but it is on the disk of its epoch's leader.
+        let question = RequestBody::AwaitLevel {
+            at: seen,
+            level: AckLevel::Leader,
+        };
+        let answer = self.ask(leader, partition, &question, 0, Timeout::of(self.options.timeout));
+        if !matches!(answer.await.ok()?.reply, Reply::NotYet { copies: 0, .. }) {
+            return Some(false);
+        }
+        // If the node has answered as the leader of a later epoch, it may have truncated the entry.
+        let (_, committed) = self.committed(partition, &read).await?;
+        Some(committed.epoch == seen.epoch)
+    }
+
+    /// The leader, and the position at which it has answered a linearizable `read`.
+    async fn committed(&self, partition: Partition, read: &RequestBody) -> Option<(NodeId, EntryId)> {
+        let response = self.ask_leader(partition, read, 0).await.ok()?;
+        match response.reply {
+            Reply::Value { at, .. } => Some((response.node, at)),
+            _ => None,
+        }
+    }
+}
