@@ -1,9 +1,10 @@
 //! The files of a running node that never change: its tables, and the closed segments of its log. They can be verified
 //! without a lock, one at a time. A compaction or a purge may delete one at any moment.
 
+pub use crate::disk::lsm::corrections::Correction;
 use crate::disk::lsm::files;
 use crate::disk::lsm::manifest::Manifest;
-pub use crate::disk::lsm::short_writes::Correction;
+pub use crate::disk::lsm::short_writes::Mismatch;
 use crate::disk::lsm::table_file::TableFile;
 use crate::wal::{self, Identity, WalError};
 use serde::{Deserialize, Serialize};
@@ -50,7 +51,8 @@ impl ImmutableFile {
     }
 
     /// Reads the whole file from the disk, and verifies it as `check-data` does. Damage has the kind `InvalidData`.
-    pub fn verify(&self, identity: Identity) -> io::Result<Option<Correction>> {
+    /// A [`Mismatch`] is damage, too, unless the caller proves it harmless.
+    pub fn verify(&self, identity: Identity) -> io::Result<Option<Mismatch>> {
         match &self.kind {
             Kind::Table(table) => files::verify(table),
             Kind::Segment(number) => {
@@ -63,10 +65,10 @@ impl ImmutableFile {
     }
 }
 
-/// Whether `error` shows that the process lacks memory or descriptors, and so says nothing about a file.
+/// Whether `error` says nothing about a file: the process lacks memory or descriptors, or is still checking a new table.
 pub fn is_transient(error: &io::Error) -> bool {
     use rustix::io::Errno;
-    error.kind() == ErrorKind::OutOfMemory
+    matches!(error.kind(), ErrorKind::OutOfMemory | ErrorKind::ResourceBusy)
         || matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
 }
 

@@ -20,7 +20,7 @@ pub struct State {
     pub completed_ms: Option<u64>,
     /// The file that the current pass has verified last.
     position: Option<FileId>,
-    /// The damaged files that the node still uses.
+    /// The damaged files that the node still uses, and those whose damage may have spread.
     pub findings: Vec<Finding>,
 }
 
@@ -30,6 +30,9 @@ pub struct Finding {
     id: FileId,
     /// The path within the data directory.
     pub file: String,
+    /// Whether all blocks of the table are valid. A compaction then copies the damage into tables with right checksums.
+    #[serde(default)]
+    can_spread: bool,
 }
 
 /// The result of [`State::step`].
@@ -62,7 +65,7 @@ impl State {
     /// Verifies the next file of the pass. If none is left, completes the pass and returns `None`.
     ///
     /// # Errors
-    /// The files cannot be listed, or the process lacks resources. The state is unchanged then.
+    /// The files cannot be listed, or the next one cannot be verified yet. The state is unchanged then.
     pub fn step(&mut self, dir: &Path, identity: Identity, unix_ms: u64) -> io::Result<Option<Verified>> {
         let mut left = immutable::list(dir)?;
         left.retain(|file| self.position.is_none_or(|position| file.id() < position));
@@ -71,19 +74,36 @@ impl State {
             return Ok(None);
         };
         let bytes = disk().metadata(&file.path).map_or(0, |file| file.bytes);
-        let (correction, damage) = match file.verify(identity) {
-            Ok(correction) => (correction, None),
+        let id = file.id();
+        let verified = file.verify(identity);
+        let can_spread = matches!(verified, Ok(Some(_)));
+        // The search for a proof is slow, and would fail again.
+        let has_searched = self
+            .findings
+            .iter()
+            .any(|finding| finding.id == id && finding.can_spread);
+        let (correction, damage) = match verified {
+            Ok(None) => (None, None),
+            Ok(Some(mismatch)) => match (!has_searched).then(|| mismatch.prove()).flatten() {
+                None => (None, Some(ErrorKind::InvalidData.into())),
+                correction => (correction, None),
+            },
             Err(error) if immutable::is_transient(&error) => return Err(error),
             Err(error) => (None, Some(error)),
         };
 
-        // A file that was compacted or purged, even during the read, no longer matters.
+        // A file that was compacted or purged, even during the read, no longer matters, unless its damage can spread.
         let in_use = immutable::list(dir)?;
         let is_in_use = |id| in_use.iter().any(|file| file.id() == id);
-        let id = file.id();
-        self.findings
-            .retain(|finding| finding.id != id && is_in_use(finding.id));
-        if let Some(error) = damage.filter(|_| is_in_use(id)) {
+        self.findings.retain(|finding| {
+            if is_in_use(finding.id) {
+                finding.id != id
+            } else {
+                finding.can_spread
+            }
+        });
+        let is_listed = self.findings.iter().any(|finding| finding.id == id);
+        if let Some(error) = damage.filter(|_| !is_listed && (can_spread || is_in_use(id))) {
             let what = match error.kind() {
                 ErrorKind::InvalidData => "is damaged".to_owned(),
                 _ => format!("cannot be read: {error}"),
@@ -98,7 +118,7 @@ impl State {
                 .unwrap_or(&file.path)
                 .display()
                 .to_string();
-            self.findings.push(Finding { id, file });
+            self.findings.push(Finding { id, file, can_spread });
         }
         self.position = Some(id);
         Ok(Some(Verified { bytes, correction }))

@@ -52,6 +52,8 @@ pub mod test_support;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
+pub use crate::disk::lsm::read_only::Trust;
 pub use error::StoreError;
 #[doc(hidden)]
 pub use format_3::FIRST_EPOCH_MIN;

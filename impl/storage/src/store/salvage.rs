@@ -7,7 +7,7 @@ use super::layout::{IDENTITY, identity_row, partition_end};
 use super::{StoreError, Stores};
 use crate::disk::disk;
 use crate::disk::lsm::error::is_unreadable;
-use crate::disk::lsm::read_only::DamagedTree;
+use crate::disk::lsm::read_only::{DamagedTree, Trust};
 use crate::disk::tree::Tree;
 use crate::wal::Identity;
 use katakv_core::Partition;
@@ -17,7 +17,7 @@ use std::{io, iter};
 
 impl Stores {
     /// Creates a store in `to` with each partition that can be read completely in `from`, which stays unchanged.
-    /// Returns the other partitions, which are empty in the copy, each with its error.
+    /// Returns how far each partition can be trusted, or its damage. A damaged partition is empty in the copy.
     ///
     /// The copy has the identity of the original. Only if that is unreadable, it gets `identity`.
     #[doc(hidden)]
@@ -25,40 +25,40 @@ impl Stores {
         from: &Path,
         to: &Path,
         identity: Identity,
-    ) -> Result<BTreeMap<Partition, StoreError>, StoreError> {
+    ) -> Result<BTreeMap<Partition, Result<Trust, StoreError>>, StoreError> {
         let source = DamagedTree::open(from).map_err(StoreError::opening(from))?;
         let target = disk().open_tree(to).map_err(StoreError::opening(to))?;
         let failed = |error| StoreError::engine("write a copy of the store", to)(error);
-        let mut damaged = BTreeMap::new();
+        let mut partitions = BTreeMap::new();
         for partition in Partition::all() {
-            let damage = copy(&source, &*target, &[partition.0], &partition_end(partition));
-            if let Some(error) = damage.map_err(failed)? {
-                damaged.insert(partition, StoreError::engine("read", from)(error));
-            }
+            let copied =
+                copy(&source, &*target, &[partition.0], &partition_end(partition)).map_err(failed)?;
+            partitions.insert(partition, copied.map_err(StoreError::engine("read", from)));
         }
         if copy(&source, &*target, &IDENTITY, &[u8::MAX; 2])
             .map_err(failed)?
-            .is_some()
+            .is_err()
         {
             let row = (IDENTITY.into(), Some(identity_row(identity).into()));
             target.write(&mut iter::once(Ok(row))).map_err(failed)?;
         }
-        Ok(damaged)
+        Ok(partitions)
     }
 }
 
-/// Copies all rows from the key `from` on and before `end`. If one is unreadable, copies none and returns the reason.
-fn copy(source: &DamagedTree, target: &dyn Tree, from: &[u8], end: &[u8]) -> io::Result<Option<io::Error>> {
-    let rows = match source.range(from, end) {
-        Ok(rows) => rows,
-        Err(error) => return Ok(Some(error)),
+/// Copies all rows from the key `from` on and before `end`. If one is unreadable, copies none and returns the reason
+/// as the inner error.
+fn copy(source: &DamagedTree, target: &dyn Tree, from: &[u8], end: &[u8]) -> io::Result<io::Result<Trust>> {
+    let (rows, trust) = match source.range(from, end) {
+        Ok(found) => found,
+        Err(error) => return Ok(Err(error)),
     };
     let mut is_damaged = false;
     let rows = rows.inspect(|row| is_damaged |= row.as_ref().is_err_and(is_unreadable));
     // The key is copied, because the new table's index would otherwise keep each block in memory.
     let written = target.write(&mut rows.map(|row| row.map(|(key, row)| (key[..].into(), Some(row)))));
     match written {
-        Err(error) if is_damaged => Ok(Some(error)),
-        written => written.map(|()| None),
+        Err(error) if is_damaged => Ok(Err(error)),
+        written => written.map(|()| Ok(trust)),
     }
 }

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
 use tempfile::TempDir;
 
 #[derive(Clone, Debug)]
@@ -18,6 +19,8 @@ pub enum Harm {
     Truncated(usize),
     /// One bit changes in the byte at this offset.
     Flipped(usize),
+    /// As `Flipped`, in a table, and the file times do not show it.
+    Rotted(usize),
     /// The file keeps its length, and has only zeros.
     Zeroed,
     /// The file is overwritten with the content of the file at the given path.
@@ -66,6 +69,10 @@ impl Damage {
                 let offset = offset % content.len();
                 content[offset] ^= 1 << (offset % 8);
             }),
+            Harm::Rotted(offset) => {
+                Damage::new(&self.path, Harm::Flipped(*offset)).apply(dir);
+                hide_changes(dir);
+            }
             Harm::Zeroed => edit(&|content| content.fill(0)),
             Harm::Replaced(other) => drop(fs::copy(other, &path).unwrap()),
             Harm::Emptied => {
@@ -73,6 +80,22 @@ impl Damage {
                 fs::create_dir(path.join("lost+found")).unwrap();
             }
             Harm::RolledBack(earlier) => replace_folder(&path, earlier.path()),
+        }
+    }
+}
+
+/// Makes the tables of the data directory `dir` look untouched, as after a fault beneath the file system. A test cannot
+/// set a change time, so this dates the manifest, with which the store compares it.
+pub fn hide_changes(dir: &Path) {
+    for manifest in names(dir)
+        .iter()
+        .filter(|name| name.to_string_lossy().starts_with("store/v"))
+    {
+        // A running node may have replaced the manifest by a newer one.
+        if let Ok(manifest) = fs::File::open(dir.join(manifest)) {
+            manifest
+                .set_modified(UNIX_EPOCH + Duration::from_secs(4_000_000_000))
+                .unwrap();
         }
     }
 }
@@ -134,6 +157,9 @@ pub fn singles(dir: &Path) -> Vec<Damage> {
         );
         for offset in offsets {
             all.extend([Harm::Truncated(offset), Harm::Flipped(offset)].map(|harm| Damage::new(file, harm)));
+            if file.starts_with("store/tables") {
+                all.push(Damage::new(file, Harm::Rotted(offset)));
+            }
         }
         all.push(Damage::new(file, Harm::Zeroed));
     }
@@ -152,7 +178,11 @@ pub fn singles(dir: &Path) -> Vec<Damage> {
 pub fn pair(singles: &[Damage], rng: &mut impl Rng) -> Vec<Damage> {
     loop {
         let [one, other] = singles.choose_multiple_array(rng).unwrap();
-        if !one.path.starts_with(&other.path) && !other.path.starts_with(&one.path) {
+        // Hiding the change of one table would also hide that a program has replaced another.
+        let is_hidden = [&one, &other]
+            .iter()
+            .any(|damage| matches!(damage.harm, Harm::Rotted(_)));
+        if !is_hidden && !one.path.starts_with(&other.path) && !other.path.starts_with(&one.path) {
             return vec![one, other];
         }
     }

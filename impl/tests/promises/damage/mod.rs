@@ -5,6 +5,7 @@
 //! - `harm.rs` derives the damage from a listing of a directory
 //! - `oracle.rs` says what must follow: a refusal that names the file, or a node that has lost nothing
 //! - `scrub.rs` damages files under a running node, and `two_disks.rs` gives `recover` two damaged directories
+//! - `stale.rs` damages a table so that each of its blocks stays valid
 //!
 //! By default the tests take a sample of the cases. With `LONG=1` they take every single damage and many more
 //! pairs. `--nocapture` shows their numbers.
@@ -14,6 +15,7 @@ mod follower;
 mod harm;
 mod oracle;
 mod scrub;
+mod stale;
 mod two_disks;
 
 use directories::{Directory, Kind};

@@ -134,7 +134,8 @@ impl Expected {
             // `check-data` may be stricter than the node, since it also verifies table bytes that no read
             // uses.
             let is_inside_table = |damage: &Damage| {
-                damage.path.starts_with("store/tables") && matches!(damage.harm, Harm::Flipped(_))
+                damage.path.starts_with("store/tables")
+                    && matches!(damage.harm, Harm::Flipped(_) | Harm::Rotted(_))
             };
             ensure(
                 passes || case.iter().any(is_inside_table),

@@ -12,7 +12,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 
 /// Runs one pass, and returns the damaged files. After each file, the scrub restarts and `between` runs.
-fn pass(directory: &Directory, mut between: impl FnMut()) -> Vec<String> {
+pub fn pass(directory: &Directory, mut between: impl FnMut()) -> Vec<String> {
     let dir = directory.path();
     for _ in 0..1000 {
         let mut state = State::load(&dir);

@@ -43,7 +43,7 @@ fn older_and_newer(more: fn(&mut Follower)) -> [Directory; 2] {
 }
 
 /// The backup, and the partitions whose line has a warning.
-fn recover(directories: &[&Directory]) -> Result<(Manifest, Vec<u8>), RecoverError> {
+pub fn recover(directories: &[&Directory]) -> Result<(Manifest, Vec<u8>), RecoverError> {
     let (to, mut warned) = (tempfile::tempdir().unwrap(), Vec::new());
     let paths = Vec::from_iter(directories.iter().map(|directory| directory.path()));
     let manifest = backup::recover(&paths, to.path(), |done| {

@@ -11,7 +11,7 @@ use katakv_core::{AckLevel, EntryId, EpochHistory, Log, NodeId, Partition, Store
 use katakv_node::driver::data_dir::may_be_set_aside;
 use katakv_node::driver::{OpenError, StoppedNode, owner_of};
 use katakv_storage::disk::{directory, disk};
-use katakv_storage::store::StoreError;
+use katakv_storage::store::{StoreError, Trust};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -69,6 +69,8 @@ pub struct Source {
     pub missing: Missing,
     /// Whether a damaged directory has a newer log of the partition, or is unreadable and may have more committed entries.
     pub may_be_older: bool,
+    /// Whether the only copy has a table with valid blocks under a wrong checksum.
+    is_unproven: bool,
 }
 
 /// The backup of one partition.
@@ -94,6 +96,7 @@ impl fmt::Display for Recovered {
             committed,
             missing,
             may_be_older,
+            is_unproven,
         }) = self.source
         else {
             return write!(
@@ -119,6 +122,12 @@ impl fmt::Display for Recovered {
                 ". WARNING: this copy may be older than that of a damaged directory"
             )?;
         }
+        if is_unproven {
+            write!(
+                f,
+                ". WARNING: a table of this copy has a wrong checksum, so values may be outdated. If you have another node's directory, name it too"
+            )?;
+        }
         Ok(())
     }
 }
@@ -128,7 +137,7 @@ impl fmt::Display for Recovered {
 /// each partition, but the backup is there only when this returns.
 ///
 /// Each partition comes from a directory in which it is intact. Damage is logged as a warning, and is an error only if
-/// it leaves a partition without an intact copy.
+/// it leaves a partition without a readable copy.
 ///
 /// # Errors
 /// [`RecoverError`]. Then nothing of the backup is left in `dir`.
@@ -230,6 +239,7 @@ fn write_partition(
             None => Missing::AtAnyLevel,
         },
         may_be_older: choice.may_be_older,
+        is_unproven: choice.trust == Trust::Unproven,
     });
     let (_, log) = choice.log.state();
     let history = log.epoch_history(log.last().index).with_group(None);

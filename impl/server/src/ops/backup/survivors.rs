@@ -2,13 +2,15 @@
 //!
 //! The log and the store need not be on the same disk. A store holds only committed entries, so any log that contains
 //! its last applied entry can continue it. Damage to the store of the newest log therefore usually loses nothing.
+//!
+//! A store with a matching checksum comes before one that is only [partly trusted](Trust).
 
 use katakv_common::placement::Layout;
-use katakv_core::{AckLevel, Log, NodeId, Partition, Recovery, Store, Survivor, salvage};
+use katakv_core::{AckLevel, EntryId, Log, NodeId, Partition, Recovery, Salvage, Store, Survivor, salvage};
 use katakv_node::driver::data_dir::may_be_set_aside;
 use katakv_node::driver::replica_log::ReplicaLog;
 use katakv_node::driver::{OpenError, StoppedNode, layout_file};
-use katakv_storage::store::{PartitionStore, StoreError, Stores};
+use katakv_storage::store::{PartitionStore, StoreError, Stores, Trust};
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::Path;
@@ -26,8 +28,8 @@ pub(super) struct Survivors {
 #[derive(Default)]
 struct Replicas {
     logs: Vec<Candidate>,
-    /// The copies of the intact stores.
-    stores: Vec<(PartitionStore, Arc<Stores>)>,
+    /// The copies of the readable stores.
+    stores: Vec<(PartitionStore, Arc<Stores>, Trust)>,
 }
 
 /// One node's log of a partition.
@@ -46,6 +48,7 @@ pub(super) struct Choice {
     pub stores: Arc<Stores>,
     pub has_writes_at: Option<AckLevel>,
     pub may_be_older: bool,
+    pub trust: Trust,
 }
 
 impl Survivors {
@@ -69,13 +72,13 @@ impl Survivors {
         // A damaged file is no reason to leave the data behind.
         self.layouts
             .extend(layout_file::read(data).ok().flatten().map(|saved| saved.layout));
-        let mut damaged = Stores::copy_intact(&data.join("store"), copy, stopped.identity())?;
+        let mut copied = Stores::copy_intact(&data.join("store"), copy, stopped.identity())?;
         let (stores, partitions) = stopped.open_store(copy)?;
         for (partition, store) in Partition::all().zip(&partitions) {
-            match damaged.get(&partition) {
+            match &copied[&partition] {
                 // The whole error would advise a rebuild.
-                Some(error) => tracing::warn!("{partition}: {}", error.source().unwrap_or(error)),
-                None => stopped.check_replica(&stores, partition, store)?,
+                Err(error) => tracing::warn!("{partition}: {}", error.source().unwrap_or(error)),
+                Ok(_) => stopped.check_replica(&stores, partition, store)?,
             }
         }
         let stores = Arc::new(stores);
@@ -84,10 +87,11 @@ impl Survivors {
             let mut survivor = Survivor::of(stopped.owner().1, hard, entries);
             survivor.is_set_aside = may_be_set_aside(data);
             let replicas = self.partitions.entry(partition).or_default();
-            let place = damaged.remove(&partition).map_or(Ok(replicas.stores.len()), Err);
-            if place.is_ok() {
-                replicas.stores.push((store, Arc::clone(&stores)));
-            }
+            let trust = copied.remove(&partition).expect("each partition has a result");
+            let place = trust.map(|trust| {
+                replicas.stores.push((store, Arc::clone(&stores), trust));
+                replicas.stores.len() - 1
+            });
             replicas.logs.push(Candidate {
                 survivor,
                 log,
@@ -97,7 +101,7 @@ impl Survivors {
         Ok(())
     }
 
-    /// Chooses the best log of `partition` that can continue an intact store. `None` if no disk has an entry of it.
+    /// Chooses the best log of `partition` that can continue a readable store. `None` if no disk has an entry of it.
     ///
     /// # Errors
     /// Only a damaged directory has the partition, or may have it.
@@ -108,50 +112,84 @@ impl Survivors {
             candidate.survivor.heard = self.layouts.iter().map(heard).max();
         }
         let (mut best, mut damage) = (None, None);
+        let mut chosen: Option<Pair> = None;
         while let Some(kept) = salvage(&Vec::from_iter(replicas.logs.iter().map(|log| log.survivor))) {
             let Candidate { survivor, log, store } = replicas.logs.remove(kept.place);
-            let (best_last, best_level) = *best.get_or_insert((survivor.last, kept.has_writes_at));
-            let (store, stores) = match store.or_else(|error| replicas.store_for(&log).ok_or(error)) {
-                Ok(place) => replicas.stores.swap_remove(place),
-                Err(error) => {
-                    damage = Some(error.into());
-                    continue;
-                }
+            best.get_or_insert((survivor.last, kept.has_writes_at));
+            let Some((place, trust)) = replicas.store_for(&log, store.as_ref().ok().copied()) else {
+                damage = store.err().map(OpenError::from);
+                continue;
             };
-            if survivor.last < best_last {
-                tracing::warn!(
-                    "{partition}: the newest log ends at {best_last}, but its store is damaged. Using an older copy, \
-                     which ends at {}",
-                    survivor.last
-                );
-            }
-            let has_writes_at = if survivor.last == best_last {
-                best_level
-            } else {
-                kept.has_writes_at
-            };
-            // An unreadable directory has no committed entry that a quorum lacks.
-            let is_in_doubt = self.unreadable.is_some() && has_writes_at != Some(AckLevel::Quorum);
-            return Ok(Some(Choice {
-                node: kept.node,
+            let pair = Pair {
+                kept,
+                last: survivor.last,
                 log,
-                store,
-                stores,
-                has_writes_at,
-                may_be_older: survivor.last < best_last || is_in_doubt,
-            }));
+                place,
+                trust,
+            };
+            if chosen.as_ref().is_none_or(|chosen| pair.replaces(chosen)) {
+                chosen = Some(pair);
+            }
         }
-        damage.or_else(|| self.unreadable.take()).map_or(Ok(None), Err)
+        let Some((chosen, (best_last, best_level))) = chosen.zip(best) else {
+            return damage.or_else(|| self.unreadable.take()).map_or(Ok(None), Err);
+        };
+        if chosen.last < best_last {
+            tracing::warn!(
+                "{partition}: the newest log ends at {best_last}, but its store is damaged. Using an older copy, \
+                 which ends at {}",
+                chosen.last
+            );
+        }
+        let has_writes_at = if chosen.last == best_last {
+            best_level
+        } else {
+            chosen.kept.has_writes_at
+        };
+        // An unreadable directory has no committed entry that a quorum lacks.
+        let is_in_doubt = self.unreadable.is_some() && has_writes_at != Some(AckLevel::Quorum);
+        let (store, stores, trust) = replicas.stores.swap_remove(chosen.place);
+        Ok(Some(Choice {
+            node: chosen.kept.node,
+            log: chosen.log,
+            store,
+            stores,
+            has_writes_at,
+            may_be_older: chosen.last < best_last || is_in_doubt,
+            trust,
+        }))
+    }
+}
+
+/// A log, and the best store that it can continue.
+struct Pair {
+    kept: Salvage,
+    last: EntryId,
+    log: Recovery<ReplicaLog>,
+    /// The place of the store in [`Replicas::stores`].
+    place: usize,
+    trust: Trust,
+}
+
+impl Pair {
+    /// Whether to take this pair although the core prefers the log of `other`. Damage in another partition's block
+    /// is no reason to give up entries.
+    fn replaces(&self, other: &Pair) -> bool {
+        self.trust < other.trust && (self.last == other.last || other.trust == Trust::Unproven)
     }
 }
 
 impl Replicas {
-    /// The place of another node's store that `log` can continue. The store must not need a snapshot of that log,
-    /// because the name of a snapshot is valid only on its own node.
-    fn store_for(&self, log: &Recovery<ReplicaLog>) -> Option<usize> {
+    /// The place of the most trusted store that `log` can continue; its `own` among equals. Another node's store must
+    /// not need a snapshot of that log, because the name of a snapshot is valid only on its own node.
+    fn store_for(&self, log: &Recovery<ReplicaLog>, own: Option<usize>) -> Option<(usize, Trust)> {
         let compacted = log.state().1.compacted().index;
         let fits =
             |store: &PartitionStore| store.applied().index >= compacted && log.check_store(store).is_ok();
-        self.stores.iter().position(|(store, _)| fits(store))
+        let others = (0..self.stores.len()).filter(|place| fits(&self.stores[*place].0));
+        let places = own.into_iter().chain(others);
+        places
+            .map(|place| (place, self.stores[place].2))
+            .min_by_key(|(_, trust)| *trust)
     }
 }

@@ -4,9 +4,9 @@
 //! verify the manifest's checksum, and removes every table that the manifest does not list, so one flipped bit
 //! could lose data without an error. And its errors name no file.
 
-use super::error::in_file;
+use super::error::{ensure, in_file};
 use super::manifest::{Manifest, has_journal};
-use super::short_writes::{self, Correction};
+use super::short_writes::Mismatch;
 use super::table_file::{TableFile, checksum_of};
 use crate::disk::Depth;
 use crate::disk::uncached::Uncached;
@@ -25,19 +25,33 @@ pub(in crate::disk) fn check(dir: &Path, depth: Depth) -> io::Result<()> {
         let checked = match depth {
             Depth::Names => fs::metadata(table.path()).map(drop),
             Depth::Trailers if table.is_untouched() => table.check_trailer(),
-            Depth::Trailers | Depth::Contents => verify(&table).map(drop),
+            Depth::Trailers | Depth::Contents => check_content(&table, depth),
         };
         checked.map_err(in_file(&table.path()))?;
     }
     Ok(())
 }
 
-/// Reads the whole `table` from the disk, and verifies it against the checksum in the manifest. If that checksum
-/// is wrong because of a short write, returns the correction, which the owner of the store may save.
-pub(crate) fn verify(table: &TableFile) -> io::Result<Option<Correction>> {
+fn check_content(table: &TableFile, depth: Depth) -> io::Result<()> {
+    let Some(mismatch) = verify(table)? else {
+        return Ok(());
+    };
+    if matches!(depth, Depth::Trailers) && mismatch.is_tolerated()? {
+        tracing::warn!(
+            "{} has a wrong checksum. The scrub or `katakv check-data` will say whether this node needs a rebuild",
+            table.path().display()
+        );
+        return Ok(());
+    }
+    ensure(mismatch.prove().is_some())
+}
+
+/// Reads the whole `table` from the disk, and verifies it against the checksum in the manifest. Returns `None` if the
+/// table is intact, and fails if a block is damaged.
+pub(crate) fn verify(table: &TableFile) -> io::Result<Option<Mismatch>> {
     let actual = checksum_of(Uncached::open(&table.path())?)?;
     if actual == table.checksum {
         return Ok(None);
     }
-    short_writes::explain(table, actual).map(Some)
+    Mismatch::of(table, actual)
 }

@@ -4,12 +4,15 @@
 //! threads either, because the store has its own. Each write adds tables, and is atomic and durable.
 //!
 //! `version.rs` reads the tables of one moment, and `read_only.rs` those of a stopped node. `files.rs` checks that
-//! no file is missing or damaged, with `manifest.rs`, `table_file.rs` and `short_writes.rs`. `strays.rs` and
+//! no file is missing or damaged, with `manifest.rs`, `table_file.rs` and `short_writes.rs`. `new_tables.rs` reads
+//! new tables back, and `corrections.rs` remembers which wrong checksums are harmless. `strays.rs` and
 //! `unlisted.rs` protect the files that do not belong to the tree.
 
+pub(crate) mod corrections;
 pub(crate) mod error;
 pub(crate) mod files;
 pub(crate) mod manifest;
+mod new_tables;
 pub(crate) mod read_only;
 pub(crate) mod short_writes;
 mod strays;
@@ -26,9 +29,11 @@ use lsm_tree::compaction::Leveled;
 use lsm_tree::config::CompressionPolicy;
 use lsm_tree::{
     AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, InternalValue, SeqNo,
-    SequenceNumberCounter, ValueType,
+    SequenceNumberCounter, Table, ValueType,
 };
-use parking_lot::Mutex;
+use new_tables::{Digest, Merged, Unchecked};
+use parking_lot::{Mutex, MutexGuard};
+use std::collections::BTreeMap;
 use std::io::ErrorKind::{InvalidData, ResourceBusy};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -64,6 +69,8 @@ pub(super) struct LsmTree {
     /// for a partition worker. This is locked while `version` is renewed, so that it never goes back.
     former: Mutex<Vec<LsmVersion>>,
     compacting: Mutex<()>,
+    /// During a compaction, each table that it may read, by id. Their files stay until its results are checked.
+    mergeable: Mutex<Option<BTreeMap<u64, Table>>>,
     has_failed: AtomicBool,
     /// The files that the manifest did not list when the tree was opened. They must be deleted before the
     /// first write, because new files may reuse their names.
@@ -96,7 +103,7 @@ impl LsmTree {
         let mut leftovers = unlisted::put_back(dir)?;
         strays::put_back(dir, sheltered)?;
         let tree = opened.map_err(|error| with_damaged_file(dir, error))?;
-        leftovers.extend(short_writes::obsolete(dir, &tree)?);
+        leftovers.extend(corrections::obsolete(dir, &tree)?);
         writes.set(tree.get_highest_persisted_seqno().map_or(0, |last| last + 1));
         Ok(LsmTree {
             version: Mutex::new(LsmVersion::newest(&tree)),
@@ -104,6 +111,7 @@ impl LsmTree {
             writes,
             former: Mutex::default(),
             compacting: Mutex::default(),
+            mergeable: Mutex::default(),
             has_failed: AtomicBool::new(false),
             leftovers: Mutex::new(leftovers),
             _lock,
@@ -130,19 +138,57 @@ impl LsmTree {
             .inspect_err(|_| self.has_failed.store(true, Ordering::Release))?;
         let mut former = self.former.lock();
         let newest = LsmVersion::newest(&self.tree);
-        let previous = mem::replace(&mut *self.version.lock(), newest.clone());
-        let added = newest.tables_not_in(&previous);
-        former.push(previous);
+        former.push(mem::replace(&mut *self.version.lock(), newest));
         drop(former);
-        for table in added {
-            // The table is valid either way, and the scrub tries again.
-            if let Err(error) = short_writes::correct_new(&self.tree.tree_config().path, &table) {
-                tracing::warn!(%error, "cannot check the checksum of {}", table.path.display());
-            }
-        }
         self.remove_unused_files();
         Ok(())
     }
+
+    /// Adds the `tables` of a flush to the manifest.
+    fn register(&self, tables: &[Table]) -> io::Result<()> {
+        self.change(|| {
+            let mut mergeable = self.mergeable.lock();
+            if let Some(mergeable) = &mut *mergeable {
+                mergeable.extend(tables.iter().map(with_id));
+            }
+            self.tree.register_tables(tables, None, None, &[], NO_READERS)
+        })
+    }
+
+    /// Runs a `compaction`, and checks its results. The caller holds `compacting`.
+    fn compact_by(&self, compaction: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
+        let _unchecked = Unchecked::from_now_on(&self.tree);
+        self.merge(compaction)?.check(&self.tree.tree_config().path)
+    }
+
+    /// Runs a `compaction`, and finds out what it has read and written, which `lsm-tree` does not say.
+    fn merge(&self, compaction: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<Merged> {
+        let mut mergeable = self.mergeable.lock();
+        *mergeable = Some(self.tree.current_version().iter_tables().map(with_id).collect());
+        let changed = MutexGuard::unlocked(&mut mergeable, || self.change(compaction));
+        let mut sources = mergeable.take().unwrap_or_default();
+        let version = self.tree.current_version();
+        drop(mergeable);
+        changed?;
+
+        let mut results = Vec::from_iter(version.iter_tables().cloned());
+        // A table that is listed both before and after is neither a source nor a result.
+        results.retain(|table| sources.remove(&table.id()).is_none());
+        let last_level = version
+            .iter_levels()
+            .last()
+            .map(|level| level.list_ids())
+            .unwrap_or_default();
+        Ok(Merged {
+            sources: sources.into_values().collect(),
+            is_last_level: results.iter().any(|table| last_level.contains(&table.id())),
+            results,
+        })
+    }
+}
+
+fn with_id(table: &Table) -> (u64, Table) {
+    (table.id(), table.clone())
 }
 
 impl Tree for LsmTree {
@@ -153,19 +199,22 @@ impl Tree for LsmTree {
     fn write(&self, rows: &mut dyn Iterator<Item = Write>) -> io::Result<()> {
         self.remove_leftovers()?;
         let (number, mut last) = (self.writes.next(), Slice::empty());
+        let mut written = Digest::default();
         let rows = rows.map(|row| {
             let (key, row) = row?;
             assert!(mem::replace(&mut last, key.clone()) < key, "rows are in order");
-            Ok(match row {
+            let row = match row {
                 Some(row) => InternalValue::from_components(key, row, number, ValueType::Value),
                 None => InternalValue::new_tombstone(key, number),
-            })
+            };
+            written.add(&row);
+            Ok(row)
         });
         let mut rows = rows.peekable();
         if rows.peek().is_some()
             && let Some((tables, _)) = self.tree.flush_to_tables(rows).map_err(io_error)?
         {
-            self.change(|| self.tree.register_tables(&tables, None, None, &[], NO_READERS))?;
+            self.register(&new_tables::check_flushed(&self.tree, tables, &written)?)?;
         }
         Ok(())
     }
@@ -179,13 +228,13 @@ impl Tree for LsmTree {
         let strategy = Leveled::default()
             .with_l0_threshold(NEW_TABLES)
             .with_table_target_size(TABLE_BYTES);
-        self.change(|| self.tree.compact(Arc::new(strategy), NO_READERS))?;
+        self.compact_by(|| self.tree.compact(Arc::new(strategy), NO_READERS))?;
         Ok(self.tree.current_version().id() != before)
     }
 
     fn compact_all(&self) -> io::Result<()> {
         let _one_at_a_time = self.compacting.lock();
-        self.change(|| self.tree.major_compact(TABLE_BYTES, NO_READERS))
+        self.compact_by(|| self.tree.major_compact(TABLE_BYTES, NO_READERS))
     }
 
     fn remove_leftovers(&self) -> io::Result<()> {

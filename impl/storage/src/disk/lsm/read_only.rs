@@ -1,7 +1,7 @@
 //! Reads the tree of a stopped node without changing any file, for `check-data` and `recover`. `lsm-tree` itself
 //! deletes files when it opens a tree, and opens none that has an unreadable table.
 
-use super::error::{damaged, ensure, in_file, is_unreadable};
+use super::error::{damaged, ensure, in_file, is_damage, is_unreadable};
 use super::files;
 use super::manifest::Manifest;
 use super::table_file::TableFile;
@@ -9,7 +9,6 @@ use super::version::LsmVersion;
 use super::{CACHE_BYTES, OPEN_FILES_MAX};
 use crate::disk::tree::{Rows, Slice, Tree, Version, Write};
 use lsm_tree::{Cache, DescriptorTable, Table};
-use std::fs;
 use std::io::{self, ErrorKind};
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
@@ -62,9 +61,23 @@ pub(crate) struct DamagedTree {
     gaps: Vec<Gap>,
 }
 
-/// The keys that a lost table may have held: all between its readable neighbours in the run.
+/// How sure it is that rows are those that were written, from the best to the worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Trust {
+    /// Their tables are intact.
+    Verified,
+    /// Their own blocks are valid, but another block of a table is damaged. So its checksum cannot reveal stale blocks.
+    BesideDamage,
+    /// A table has valid blocks under a wrong checksum. It has had many short writes, or some blocks are stale.
+    Unproven,
+}
+
+/// The keys that a lost or damaged table may have held: all between its readable neighbours in the run.
 struct Gap {
     table: PathBuf,
+    /// `None` if the table is lost.
+    trust: Option<Trust>,
     after: Option<Slice>,
     before: Option<Slice>,
 }
@@ -74,20 +87,32 @@ impl DamagedTree {
         let open = opener();
         let (mut runs, mut gaps) = (Vec::new(), Vec::new());
         for listed in Manifest::read(dir)?.runs {
-            let (mut run, mut lost) = (Vec::new(), Vec::new());
+            let (mut run, mut harmed) = (Vec::new(), Vec::new());
             for table in listed {
-                match check_origin(&table).and_then(|()| open(&table)) {
-                    Err(error) if is_unreadable(&error) => lost.push((run.len(), table.path())),
-                    opened => run.push(opened?),
+                let place = run.len();
+                let trust = match open(&table).and_then(|opened| Ok((opened, trust_in(&table)?))) {
+                    Ok((opened, trust)) => {
+                        run.push(opened);
+                        Some(trust)
+                    }
+                    Err(error) if is_unreadable(&error) => None,
+                    Err(error) => return Err(error),
+                };
+                if trust != Some(Trust::Verified) {
+                    tracing::warn!("{}", damaged(table.path().display()));
+                    harmed.push((place..run.len(), table.path(), trust));
                 }
             }
-            gaps.extend(lost.into_iter().map(|(place, table)| {
+            gaps.extend(harmed.into_iter().map(|(places, table, trust)| {
                 Gap {
                     table,
-                    after: run[..place]
+                    trust,
+                    after: run[..places.start]
                         .last()
                         .map(|table| table.metadata.key_range.max().clone()),
-                    before: run.get(place).map(|table| table.metadata.key_range.min().clone()),
+                    before: run
+                        .get(places.end)
+                        .map(|table| table.metadata.key_range.min().clone()),
                 }
             }));
             runs.push(run);
@@ -97,23 +122,31 @@ impl DamagedTree {
     }
 
     /// The rows from the key `from` on, and before `end`.
-    pub(crate) fn range(&self, from: &[u8], end: &[u8]) -> io::Result<Rows> {
+    pub(crate) fn range(&self, from: &[u8], end: &[u8]) -> io::Result<(Rows, Trust)> {
         let overlaps = |gap: &&Gap| {
             gap.after.as_deref().is_none_or(|after| after < end)
                 && gap.before.as_deref().is_none_or(|before| from < before)
         };
-        match self.gaps.iter().find(overlaps) {
-            Some(gap) => Err(damaged(gap.table.display())),
-            None => Ok(self.readable.range(Bound::Included(from.into()), end.into())),
+        let mut trust = Trust::Verified;
+        for gap in self.gaps.iter().filter(overlaps) {
+            trust = trust.max(gap.trust.ok_or_else(|| damaged(gap.table.display()))?);
         }
+        Ok((
+            self.readable.range(Bound::Included(from.into()), end.into()),
+            trust,
+        ))
     }
 }
 
-/// Fails for a table of another store: it has a wrong checksum, but no damaged block. A table with a damaged block
-/// passes, because each read verifies the blocks that it uses.
-fn check_origin(table: &TableFile) -> io::Result<()> {
-    if files::verify(table).is_ok() {
-        return Ok(());
+/// Fails for a table that may be of another store. A table with a damaged block passes, because each read verifies the
+/// blocks that it uses.
+fn trust_in(table: &TableFile) -> io::Result<Trust> {
+    match files::verify(table) {
+        Ok(Some(mismatch)) if mismatch.prove().is_none() => {
+            ensure(mismatch.is_tolerated()?).map(|()| Trust::Unproven)
+        }
+        Ok(_) => Ok(Trust::Verified),
+        Err(error) if is_damage(&error) => Ok(Trust::BesideDamage),
+        Err(error) => Err(error),
     }
-    ensure(table.check_blocks(&fs::read(table.path())?).is_err())
 }

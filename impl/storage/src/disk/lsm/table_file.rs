@@ -9,12 +9,13 @@ use super::error::{ensure, io_error};
 use lsm_tree::coding::Decode;
 use lsm_tree::table::block::Header;
 use lsm_tree::{Cache, Checksum, DescriptorTable, Table};
+use std::cmp::Ordering;
 use std::fs::{self, File};
 use std::io::ErrorKind::InvalidData;
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
@@ -31,6 +32,11 @@ pub(crate) struct TableFile {
 }
 
 impl TableFile {
+    /// The directory of the tree.
+    pub(super) fn dir(&self) -> &Path {
+        self.manifest.parent().expect("a manifest is in a directory")
+    }
+
     pub(crate) fn path(&self) -> PathBuf {
         self.manifest.with_file_name(format!("tables/{}", self.id))
     }
@@ -39,22 +45,20 @@ impl TableFile {
     /// so a newer timestamp may mean that another program has replaced the file. The caller then verifies the
     /// whole file's checksum, since even a table of another store has a valid trailer.
     pub(super) fn is_untouched(&self) -> bool {
-        let (Ok(table), Ok(manifest)) = (fs::metadata(self.path()), fs::metadata(&self.manifest)) else {
-            return false;
-        };
-        (table.ctime(), table.ctime_nsec()) < (manifest.mtime(), manifest.mtime_nsec())
+        self.compare_time_with_manifest().is_some_and(Ordering::is_lt)
+    }
+
+    /// Compares the last change of the table's inode with the time at which the manifest was written.
+    pub(super) fn compare_time_with_manifest(&self) -> Option<Ordering> {
+        let table = fs::metadata(self.path()).ok()?;
+        let manifest = fs::metadata(&self.manifest).ok()?;
+        Some((table.ctime(), table.ctime_nsec()).cmp(&(manifest.mtime(), manifest.mtime_nsec())))
     }
 
     /// Verifies the checksum of the table of contents. `lsm-tree` allocates memory according to a
     /// count in there before it verifies the checksum, so a flipped bit could abort the process.
     pub(super) fn check_trailer(&self) -> io::Result<()> {
-        let mut file = File::open(self.path())?;
-        file.seek(SeekFrom::End(-TRAILER_BYTES))?;
-        let checksum = u128::from_le_bytes(next(&mut file)?);
-        let offset = u64::from_le_bytes(next(&mut file)?);
-        let length = u64::from_le_bytes(next(&mut file)?);
-        file.seek(SeekFrom::Start(offset))?;
-        ensure(checksum_of(BufReader::new(file.take(length)))? == checksum)
+        check_trailer(File::open(self.path())?)
     }
 
     /// Opens the table for reading. Fails if its metadata is damaged, or is that of a table with another id.
@@ -75,31 +79,40 @@ impl TableFile {
         let table = table.map_err(io_error)?;
         ensure(table.id() == self.id).map(|()| table)
     }
+}
 
-    /// Verifies each block in the file's `content`. Returns the byte ranges that `lsm-tree` has passed to the file in
-    /// one call each, in order.
-    pub(super) fn check_blocks(&self, content: &[u8]) -> io::Result<Vec<Range<usize>>> {
-        self.check_trailer()?;
-        let sections = sfa::Reader::from_reader(&mut io::Cursor::new(content)).map_err(|_| InvalidData)?;
-        let is_partitioned = |name: &[u8]| {
-            name == b"index" || (name == b"filter" && sections.toc().section(b"filter_tli").is_some())
-        };
-        let mut writes = Vec::new();
-        for section in sections.toc().iter() {
-            let range = section.pos() as usize..section.pos().saturating_add(section.len()) as usize;
-            if section.name() == b"table_version" {
-                ensure(content.get(range) == Some(&[3]))?;
-                continue;
-            }
-            let payloads = verified_payloads(content, range.clone())?;
-            if is_partitioned(section.name()) {
-                writes.push(range);
-            } else {
-                writes.extend(payloads);
-            }
+fn check_trailer(mut file: impl Read + Seek) -> io::Result<()> {
+    file.seek(SeekFrom::End(-TRAILER_BYTES))?;
+    let checksum = u128::from_le_bytes(next(&mut file)?);
+    let offset = u64::from_le_bytes(next(&mut file)?);
+    let length = u64::from_le_bytes(next(&mut file)?);
+    file.seek(SeekFrom::Start(offset))?;
+    ensure(checksum_of(BufReader::new(file.take(length)))? == checksum)
+}
+
+/// Verifies each block in a table's `content`. Returns the byte ranges that `lsm-tree` has passed to the file in
+/// one call each, in order.
+pub(super) fn check_blocks(content: &[u8]) -> io::Result<Vec<Range<usize>>> {
+    check_trailer(io::Cursor::new(content))?;
+    let sections = sfa::Reader::from_reader(&mut io::Cursor::new(content)).map_err(|_| InvalidData)?;
+    let is_partitioned = |name: &[u8]| {
+        name == b"index" || (name == b"filter" && sections.toc().section(b"filter_tli").is_some())
+    };
+    let mut writes = Vec::new();
+    for section in sections.toc().iter() {
+        let range = section.pos() as usize..section.pos().saturating_add(section.len()) as usize;
+        if section.name() == b"table_version" {
+            ensure(content.get(range) == Some(&[3]))?;
+            continue;
         }
-        Ok(writes)
+        let payloads = verified_payloads(content, range.clone())?;
+        if is_partitioned(section.name()) {
+            writes.push(range);
+        } else {
+            writes.extend(payloads);
+        }
     }
+    Ok(writes)
 }
 
 /// Verifies the blocks in one `section` of `content`, and returns where their payloads are.

@@ -5,7 +5,6 @@ use crate::disk::tree::{self, Version};
 use crate::merge::merge;
 use lsm_tree::table::filter::standard_bloom;
 use lsm_tree::{AbstractTree, AnyTree, SeqNo, Slice, Table};
-use std::collections::BTreeSet;
 use std::io;
 use std::iter;
 use std::ops::Bound;
@@ -98,15 +97,6 @@ impl LsmVersion {
         let version = tree.current_version();
         let runs = version.iter_levels().flat_map(|level| level.iter());
         LsmVersion(runs.map(|run| run.to_vec()).collect())
-    }
-
-    pub(super) fn tables_not_in(&self, other: &LsmVersion) -> Vec<Table> {
-        let known = BTreeSet::from_iter(other.0.iter().flatten().map(Table::id));
-        let tables = self.0.iter().flatten();
-        tables
-            .filter(|table| !known.contains(&table.id()))
-            .cloned()
-            .collect()
     }
 
     /// Whether it has a clone.

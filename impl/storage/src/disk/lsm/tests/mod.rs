@@ -1,3 +1,5 @@
+mod wrong_checksums;
+
 use super::*;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -294,12 +296,11 @@ fn the_checksums_within_a_table_cover_every_byte() {
         .next()
         .unwrap();
     let whole = fs::read(table.path()).unwrap();
-    table.check_blocks(&whole).unwrap();
+    table_file::check_blocks(&whole).unwrap();
     for place in 0..whole.len() {
         let mut damaged = whole.clone();
         damaged[place] ^= 1 << (place % 8);
-        fs::write(table.path(), &damaged).unwrap();
-        assert!(table.check_blocks(&damaged).is_err(), "byte {place}");
+        assert!(table_file::check_blocks(&damaged).is_err(), "byte {place}");
     }
 }
 
@@ -335,7 +336,7 @@ fn a_lost_table_costs_only_the_keys_between_its_neighbours() {
     assert_eq!(tree.version().runs(), 1);
     fs::remove_file(dir.path().join("tables/1")).unwrap();
     let damaged = read_only::DamagedTree::open(dir.path()).unwrap();
-    let count = |(from, end)| damaged.range(&[from], &[end]).ok().map(Iterator::count);
+    let count = |(from, end)| damaged.range(&[from], &[end]).ok().map(|(rows, _)| rows.count());
     assert_eq!(
         [(0, 12), (0, 13), (29, 40), (30, 40)].map(count),
         [Some(1), None, None, Some(2)]

@@ -1,0 +1,66 @@
+//! Remembers that a table is intact although the manifest has a [wrong checksum](super::short_writes) for it.
+//!
+//! A correction is an empty file in the store's directory, so it needs no space on a full disk. Its name has both
+//! checksums, so it says nothing about any other content.
+
+use super::unlisted;
+use crate::disk::directory;
+use lsm_tree::{AbstractTree, AnyTree};
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// Begins the name of a correction that rests on the table's content.
+const PROVEN: &str = "proven";
+/// Begins the name that 0.7.0 reads. That release also saves it for damaged tables, so it proves nothing.
+const OF_0_7_0: &str = "checksum";
+
+/// Says that the table with the checksum `listed` in the manifest is intact if its file has the checksum `actual`.
+#[derive(Clone, Debug)]
+pub struct Correction {
+    pub(super) dir: PathBuf,
+    pub(super) listed: u128,
+    pub(super) actual: u128,
+}
+
+impl Correction {
+    fn path(&self, kind: &str) -> PathBuf {
+        self.dir.join(name(kind, self.listed, self.actual))
+    }
+
+    pub(super) fn is_proven(&self) -> io::Result<bool> {
+        fs::exists(self.path(PROVEN))
+    }
+
+    pub(super) fn is_known_to_0_7_0(&self) -> io::Result<bool> {
+        fs::exists(self.path(OF_0_7_0))
+    }
+
+    /// Saves both names, so that the node can go back to 0.7.0. The caller must hold the lock of the data directory.
+    pub fn save(&self) -> io::Result<()> {
+        File::create(self.path(OF_0_7_0))?;
+        File::create(self.path(PROVEN))?;
+        directory::sync_name(&self.path(PROVEN))
+    }
+}
+
+fn name(kind: &str, listed: u128, actual: u128) -> String {
+    format!("{kind}-{listed:032x}-is-{actual:032x}")
+}
+
+/// The listed checksum in the name of a `file`, if that is exactly the name of a correction.
+fn listed_in(file: &str) -> Option<u128> {
+    let (kind, checksums) = file.split_once('-')?;
+    let (listed, actual) = checksums.split_once("-is-")?;
+    let [listed, actual] = [listed, actual].map(|digits| u128::from_str_radix(digits, 16).ok());
+    ([PROVEN, OF_0_7_0].contains(&kind) && file == name(kind, listed?, actual?)).then_some(listed?)
+}
+
+/// The corrections in `dir` whose tables are no longer in the `tree`.
+pub(super) fn obsolete(dir: &Path, tree: &AnyTree) -> io::Result<Vec<PathBuf>> {
+    let version = tree.current_version();
+    let in_use = Vec::from_iter(version.iter_tables().map(|table| table.checksum().into_u128()));
+    let mut names = unlisted::names(dir)?;
+    names.retain(|name| listed_in(name).is_some_and(|listed| !in_use.contains(&listed)));
+    Ok(names.iter().map(|name| dir.join(name)).collect())
+}

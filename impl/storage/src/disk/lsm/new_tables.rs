@@ -1,0 +1,168 @@
+//! Reads new tables back. One with a [wrong checksum](super::short_writes) is intact only if it has exactly the rows
+//! that it was written from.
+//!
+//! A flush then gives the manifest the right checksum. A compaction cannot, because `lsm-tree` writes that manifest
+//! itself. It saves a [`Correction`] instead.
+
+use super::corrections::Correction;
+use super::error::{ensure, in_file, io_error, is_damage};
+use super::table_file::{TableFile, check_blocks, checksum_of};
+use lsm_tree::merge::Merger;
+use lsm_tree::mvcc_stream::MvccStream;
+use lsm_tree::table::filter::standard_bloom;
+use lsm_tree::{AbstractTree, AnyTree, Checksum, InternalValue, SeqNo, Table};
+use parking_lot::Mutex;
+use std::fs::{self, File};
+use std::io::{self, BufReader};
+use std::path::{self, Path, PathBuf};
+use std::sync::Arc;
+use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
+
+/// A hash of a sequence of rows.
+#[derive(Default)]
+pub(super) struct Digest(Xxh3Default);
+
+impl Digest {
+    pub(super) fn add(&mut self, row: &InternalValue) {
+        let key = &row.key.user_key;
+        let head = [
+            row.key.seqno,
+            row.is_tombstone().into(),
+            key.len() as u64,
+            row.value.len() as u64,
+        ];
+        self.0.update(head.map(u64::to_le_bytes).as_flattened());
+        self.0.update(key);
+        self.0.update(&row.value);
+    }
+}
+
+/// Returns the `tables` of a flush with their right checksums. Fails if they differ from the `written` rows.
+pub(super) fn check_flushed(tree: &AnyTree, tables: Vec<Table>, written: &Digest) -> io::Result<Vec<Table>> {
+    if !tables.iter().any(has_wrong_checksum) {
+        return Ok(tables);
+    }
+    let config = tree.tree_config();
+    // The manifest lists none of these tables, and the log still has their rows. So the node needs no rebuild.
+    let checksums = compare(&tables, written).map_err(|error| {
+        io::Error::other(format!(
+            "a new table cannot be read back as it was written ({error}). Check the disk, and start the node again"
+        ))
+    })?;
+    let reopen = |(table, checksum): (&Table, u128)| {
+        Table::recover(
+            table.path.to_path_buf(),
+            Checksum::from_raw(checksum),
+            table.global_seqno(),
+            tree.id(),
+            Arc::clone(&config.cache),
+            config.descriptor_table.clone(),
+            table.pinned_filter_size() > 0,
+            table.pinned_block_index_size() > 0,
+        )
+        .map_err(io_error)
+    };
+    tables.iter().zip(checksums).map(reopen).collect()
+}
+
+/// What a compaction has read and written.
+pub(super) struct Merged {
+    pub sources: Vec<Table>,
+    pub results: Vec<Table>,
+    /// The last level keeps no marks of removed keys.
+    pub is_last_level: bool,
+}
+
+impl Merged {
+    /// Saves a correction in `dir` for each result that needs one. Fails only if a result is damaged.
+    pub(super) fn check(&self, dir: &Path) -> io::Result<()> {
+        for table in self.results.iter().filter(|table| has_wrong_checksum(table)) {
+            match self.correct(dir, table) {
+                Err(error) if is_damage(&error) => return Err(in_file(&table.path)(error)),
+                Err(error) => leave_to_scrub(table, &error),
+                Ok(()) => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn correct(&self, dir: &Path, table: &Table) -> io::Result<()> {
+        let keys = &table.metadata.key_range;
+        let sources = self.sources.iter();
+        let sources = sources.map(|source| source.range(keys.min().clone()..=keys.max().clone()));
+        let mut expected = Digest::default();
+        for row in MvccStream::new(Merger::new(sources.collect())) {
+            let row = row.map_err(io_error)?;
+            if !(self.is_last_level && row.is_tombstone()) {
+                expected.add(&row);
+            }
+        }
+        let correction = Correction {
+            dir: dir.to_owned(),
+            listed: table.checksum().into_u128(),
+            actual: compare(std::slice::from_ref(table), &expected)?[0],
+        };
+        correction.save()
+    }
+}
+
+/// This is cheap, because a new table is still in the page cache.
+fn has_wrong_checksum(table: &Table) -> bool {
+    File::open(&*table.path)
+        .and_then(|file| checksum_of(BufReader::with_capacity(64 << 10, file)))
+        .inspect_err(|error| leave_to_scrub(table, error))
+        .is_ok_and(|actual| actual != table.checksum().into_u128())
+}
+
+fn leave_to_scrub(table: &Table, error: &io::Error) {
+    tracing::warn!(%error, "cannot verify {} now: the scrub will do that", table.path.display());
+}
+
+/// Succeeds if the `tables` together have the `expected` rows. Returns the checksums of their files.
+fn compare(tables: &[Table], expected: &Digest) -> io::Result<Vec<u128>> {
+    let mut found = Digest::default();
+    let mut checksums = Vec::new();
+    for table in tables {
+        // The id is from the metadata, which also has the range of keys.
+        ensure(table.path.ends_with(table.id().to_string()))?;
+        let content = fs::read(&*table.path)?;
+        check_blocks(&content)?;
+        checksums.push(xxh3_128(&content));
+        for row in table.scan().map_err(io_error)? {
+            let row = row.map_err(io_error)?;
+            found.add(&row);
+            // Unlike the scan, a lookup uses the filter and the index.
+            let key = &row.key.user_key;
+            let looked_up = table.get(key, SeqNo::MAX, standard_bloom::Builder::get_hash(key));
+            ensure(looked_up.map_err(io_error)?.is_some())?;
+        }
+    }
+    ensure(found.0.digest128() == expected.0.digest128()).map(|()| checksums)
+}
+
+/// The directory of each tree that this process is compacting, with the lowest id that a result can have. This is
+/// global because the scrub knows a tree only by its files.
+static UNCHECKED: Mutex<Vec<(PathBuf, u64)>> = Mutex::new(Vec::new());
+
+/// A guard: while it lives, the manifest may list new tables whose corrections are not saved yet.
+pub(super) struct Unchecked<'a>(&'a Path);
+
+impl Unchecked<'_> {
+    pub(super) fn from_now_on(tree: &AnyTree) -> Unchecked<'_> {
+        let dir = &tree.tree_config().path;
+        UNCHECKED.lock().push((dir.clone(), tree.next_table_id()));
+        Unchecked(dir)
+    }
+
+    pub(super) fn includes(table: &TableFile) -> io::Result<bool> {
+        let own = path::absolute(table.dir())?;
+        let trees = UNCHECKED.lock();
+        Ok(trees.iter().any(|(dir, first)| *dir == own && table.id >= *first))
+    }
+}
+
+impl Drop for Unchecked<'_> {
+    fn drop(&mut self) {
+        UNCHECKED.lock().retain(|(dir, _)| dir != self.0);
+    }
+}

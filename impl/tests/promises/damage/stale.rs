@@ -1,0 +1,130 @@
+//! Stale sectors: the disk returns what an earlier table had in that place. Each block is valid, and the inode is untouched.
+
+use super::directories::{self, Directory, Kind};
+use super::harm::hide_changes;
+use super::oracle::passes_check_data;
+use super::scrub::pass;
+use super::two_disks::recover;
+use katakv_core::{Op, Partition, Payload};
+use katakv_storage::disk::disk;
+use std::fs;
+use std::path::PathBuf;
+
+/// Large enough for a short write, and for a block of its own.
+const VALUE_BYTES: usize = 70_000;
+/// Begins each block of a table.
+const BLOCK_MAGIC: &[u8] = b"LSM\x03";
+
+/// A directory whose store has a value of this `letter` in p0, and two other values in p3.
+fn with_value(letter: &str) -> Directory {
+    let mut directory = directories::make(Kind::Original);
+    directory.config.wal.segment_bytes = 256 << 10;
+    directory.run(|node| {
+        let values = [
+            (0, "a", letter.repeat(VALUE_BYTES)),
+            (3, "a", "X".repeat(5000)),
+            (3, "b", "Y".repeat(5000)),
+        ];
+        for (partition, key, value) in values {
+            let epoch = node.elect(Partition(partition));
+            let put = Op::Put {
+                key: key.into(),
+                value: value.as_str().into(),
+            };
+            node.append(Partition(partition), epoch, Payload::Op(put));
+        }
+        node.checkpoint();
+    });
+    // However often the store has flushed, one table without compression now has the newest rows.
+    let tree = disk().open_tree(&directory.path().join("store")).unwrap();
+    let rows = Vec::from_iter(tree.version().range(std::ops::Bound::Unbounded, vec![u8::MAX; 2]));
+    drop(tree);
+    fs::remove_dir_all(directory.path().join("store")).unwrap();
+    let tree = disk().open_tree(&directory.path().join("store")).unwrap();
+    let mut rows = rows.into_iter().map(|row| row.map(|(key, row)| (key, Some(row))));
+    tree.write(&mut rows).unwrap();
+    directory.copy()
+}
+
+const TABLE: &str = "store/tables/0";
+
+fn table(directory: &Directory) -> PathBuf {
+    directory.path().join(TABLE)
+}
+
+fn offset(content: &[u8], of: &[u8]) -> usize {
+    content.windows(of.len()).position(|bytes| bytes == of).unwrap()
+}
+
+fn edit(directory: &Directory, change: impl FnOnce(&mut [u8])) {
+    let mut content = fs::read(table(directory)).unwrap();
+    change(&mut content);
+    fs::write(table(directory), content).unwrap();
+    hide_changes(&directory.path());
+}
+
+fn make_stale(directory: &Directory) {
+    let former = fs::read(table(&with_value("O"))).unwrap();
+    let end = VALUE_BYTES + offset(&former[VALUE_BYTES..], BLOCK_MAGIC);
+    edit(directory, |content| {
+        content[..end].copy_from_slice(&former[..end])
+    });
+}
+
+/// `recover` takes this copy's log only if it cannot use that of the original.
+fn set_aside_copy(directory: &Directory) -> Directory {
+    let copy = directory.copy();
+    fs::rename(copy.path().join("origin"), copy.path().join("origin.set-aside")).unwrap();
+    copy
+}
+
+#[test]
+fn the_scrub_reports_stale_sectors_until_they_are_repaired_and_not_until_they_are_compacted() {
+    let directory = with_value("N");
+    let store = directory.path().join("store");
+    let intact = fs::read(table(&directory)).unwrap();
+    make_stale(&directory);
+    assert!(!passes_check_data(&directory));
+    for _ in 0..2 {
+        assert_eq!(pass(&directory, || {}), [TABLE]);
+    }
+    fs::write(table(&directory), intact).unwrap();
+    assert!(pass(&directory, || {}).is_empty());
+
+    make_stale(&directory);
+    assert_eq!(pass(&directory, || {}), [TABLE]);
+    disk().open_tree(&store).unwrap().compact_all().unwrap();
+    assert!(!table(&directory).exists());
+    assert_eq!(pass(&directory, || {}), [TABLE]);
+}
+
+#[test]
+fn recover_prefers_a_matching_checksum_and_keeps_the_newest_log() {
+    for has_damaged_block in [false, true] {
+        let mut newer = with_value("N");
+        let older = set_aside_copy(&newer);
+        newer.run(|node| node.write(1));
+        let whole = recover(&[&newer]).unwrap();
+        make_stale(&newer);
+        if has_damaged_block {
+            edit(&newer, |content| content[offset(content, b"YYYYYYYY")] ^= 1);
+        }
+        assert_eq!(recover(&[&older, &newer]).unwrap(), whole);
+        assert_eq!(recover(&[&newer, &older]).unwrap(), whole);
+    }
+}
+
+#[test]
+fn recover_warns_if_the_matching_copy_is_older_or_missing() {
+    let mut newer = with_value("N");
+    let older = set_aside_copy(&newer);
+    newer.run(|node| {
+        node.write(5);
+        node.checkpoint();
+    });
+    make_stale(&newer);
+    let (backup, warned) = recover(&[&older, &newer]).unwrap();
+    assert_eq!(backup.partitions[0], recover(&[&older]).unwrap().0.partitions[0]);
+    assert!(warned.contains(&0));
+    assert!(recover(&[&newer]).unwrap().1.contains(&0));
+}
