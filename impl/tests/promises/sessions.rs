@@ -6,6 +6,7 @@ use katakv_core::{EntryId, Epoch, Index, Partition, Reply, ScanPage};
 use katakv_test_support::TEST_TIMEOUT;
 use katakv_test_support::cli::Cli;
 use katakv_test_support::fake_node::{CLUSTER, FakeNode, Reaction, lost, value, written};
+use std::fs::File;
 use std::time::Duration;
 
 /// A session that has written the key `a` at index 7 in each of these epochs.
@@ -62,6 +63,49 @@ async fn a_session_file_keeps_what_another_command_has_stored_meanwhile() {
     let put = format!("put a 1 --session {}", file.display());
     Cli::with_nodes(node.as_all_nodes()).run(&put, 0).await;
     assert_eq!(session::load(&file).unwrap(), wrote(CLUSTER, &[4, 9]));
+}
+
+#[tokio::test]
+async fn a_command_waits_for_no_lock_of_the_script_that_runs_it() {
+    let node = after_failovers().await;
+    let cli = Cli::with_nodes(node.as_all_nodes());
+    let expected = wrote(CLUSTER, &[9]);
+    for command in [
+        "put a 1 --session",
+        &format!("session merge {expected} {expected} --into"),
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("session");
+        let held = [
+            File::create(&file),
+            File::create(file.with_extension("lock")),
+            File::open(&directory),
+        ];
+        held.iter()
+            .for_each(|file| file.as_ref().unwrap().lock().unwrap());
+        cli.run(&format!("{command} {}", file.display()), 0).await;
+        assert_eq!(session::load(&file).unwrap(), expected, "{command}");
+    }
+}
+
+#[tokio::test]
+async fn a_command_gives_up_on_a_locked_session_file_at_its_timeout() {
+    let node = after_failovers().await;
+    let cli = Cli::with_nodes(node.as_all_nodes());
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("session");
+    let _held = session::lock(&file, Duration::ZERO).await.unwrap();
+    let token = wrote(CLUSTER, &[9]);
+    for command in [
+        "put a 1 --session",
+        &format!("session merge {token} {token} --into"),
+    ] {
+        let output = cli
+            .run(&format!("{command} {} --timeout-ms 20", file.display()), 1)
+            .await;
+        output.notes("still locked after 20 ms");
+    }
+    assert_eq!(node.requests(), []);
 }
 
 #[tokio::test]

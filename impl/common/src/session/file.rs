@@ -1,6 +1,6 @@
 //! Keeps a session in a file between two commands. The file is replaced as a whole or not at all.
 //!
-//! Commands that share a file hold its [`lock`] while they load it, merge their own session into it, and store it.
+//! Commands that share a file hold its lock while they load it, merge their own session into it, and store it.
 
 use super::token::{VERSION, later_version};
 use super::{Session, TokenError};
@@ -8,7 +8,7 @@ use crate::text;
 use crate::wire::greeting::Release;
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 /// Room for a token and comments.
@@ -82,41 +82,18 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
     })
 }
 
-/// Waits for an exclusive lock on the session file, which is created empty if it is missing. The lock ends when the
-/// result is dropped, or when [`store`] replaces the file.
-#[doc(hidden)]
-pub fn lock(path: &Path) -> Result<File, SessionFileError> {
-    let lock = || loop {
-        // NFS locks only a file that is open for writing. But a read-only file can be replaced, too.
-        let writable = File::options()
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(path);
-        let file = writable.or_else(|why| File::open(path).map_err(|_| why))?;
-        file.lock()?;
-        // The previous holder may have replaced the file. Then only a lock on the new file counts.
-        if file.metadata()?.ino() == fs::metadata(path)?.ino() {
-            return Ok(file);
-        }
-    };
-    lock().map_err(|why| SessionFileError::Write {
-        path: path.to_owned(),
-        why,
-    })
-}
-
 /// Replaces the session in `path`. The new file is on disk before it gets the name, so a crash leaves either
 /// the old session or the new one. If `path` is a symbolic link to a session file, that file is replaced.
+/// The file keeps its mode and, as far as this process may set them, its owner and group.
 pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
-    let target = linked_session(path).unwrap_or_else(|| path.to_owned());
+    let target = target_of(path);
     let mut temporary = target.as_os_str().to_owned();
     temporary.push(format!(".{}.tmp", std::process::id()));
     let temporary = PathBuf::from(temporary);
     let replace = || -> io::Result<()> {
         // A killed process may have left one, and in /tmp another user may have put a link there.
         let _ = fs::remove_file(&temporary);
-        let mut file = File::create_new(&temporary)?;
+        let mut file = create_like(&temporary, &target)?;
         writeln!(file, "{session}")?;
         file.sync_all()?;
         fs::rename(&temporary, &target)
@@ -129,6 +106,29 @@ pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
             why,
         }
     })
+}
+
+/// Creates the file `new` with the mode, group and owner of `old`, if that is a file.
+fn create_like(new: &Path, old: &Path) -> io::Result<File> {
+    let Some(old) = fs::metadata(old).ok().filter(fs::Metadata::is_file) else {
+        return File::create_new(new);
+    };
+    let mode = old.mode() & 0o777;
+    let file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(mode)
+        .open(new)?;
+    // The umask has narrowed the mode. Some file systems have no modes, and only root may give a file away.
+    let _ = fchown(&file, None, Some(old.gid()));
+    let _ = file.set_permissions(fs::Permissions::from_mode(mode));
+    let _ = fchown(&file, Some(old.uid()), None);
+    Ok(file)
+}
+
+/// The file that [`store`] replaces.
+pub(super) fn target_of(path: &Path) -> PathBuf {
+    linked_session(path).unwrap_or_else(|| path.to_owned())
 }
 
 /// The session file that `path` is a symbolic link to. A link must not lead to the loss of any other file.
@@ -159,22 +159,16 @@ mod tests {
     }
 
     #[test]
-    fn under_the_lock_no_update_is_lost() {
+    fn a_replaced_file_keeps_its_mode() {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("session");
-        let index = || load(&path).unwrap().seen(Partition(0)).index;
-        let count = |_| {
-            let _lock = lock(&path).unwrap();
-            let mut session = Session::default();
-            session.record_read(Partition(0), EntryId::new(Epoch(1), index().next()));
-            store(&path, &session).unwrap();
-        };
-        std::thread::scope(|scope| {
-            for _ in 0..4 {
-                scope.spawn(|| (0..10).for_each(count));
-            }
-        });
-        assert_eq!(index(), Index(40));
+        let [path, link] = ["session", "link"].map(|name| directory.path().join(name));
+        fs::write(&path, "").unwrap();
+        std::os::unix::fs::symlink(&path, &link).unwrap();
+        for (name, mode) in [(&path, 0o600), (&path, 0o666), (&path, 0o400), (&link, 0o660)] {
+            fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+            store(name, &Session::default()).unwrap();
+            assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, mode);
+        }
     }
 
     #[test]

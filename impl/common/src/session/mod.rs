@@ -22,16 +22,18 @@
 //! A client learns of a lost write when it next uses the partition, at the latest one write after that.
 //! `Client::confirm` checks every position at once, for a program that is about to end.
 //!
-//! `token` is the text, `file` keeps a session between two commands, `merge` combines sessions.
+//! `token` is the text, `file` keeps a session between two commands, `lock` lets them take turns, `merge` combines sessions.
 
 mod file;
+mod lock;
 mod merge;
 #[cfg(test)]
 mod tests;
 mod token;
 
 pub use crate::wire::WrongCluster;
-pub use file::{SessionFileError, load, lock, store};
+pub use file::{SessionFileError, load, store};
+pub use lock::lock;
 pub use merge::MergeError;
 pub use token::{TOKEN_BYTES_MAX, TokenError};
 

@@ -52,7 +52,7 @@ impl SessionArgs {
             && !path.exists()
         {
             // If it cannot be stored, nothing should happen.
-            let _lock = session::lock(path)?;
+            let _lock = session::lock(path, client.timeout()).await?;
             session::store(path, &session::load(path)?)?;
         }
         let mut session = before.clone();
@@ -97,8 +97,20 @@ async fn update_file(
     session: &Session,
     forgotten: &[(Partition, LostRange)],
 ) -> Result<(), CliError> {
-    let _lock = session::lock(path)?;
-    let mut stored = session::load(path)?;
+    let not_stored = |why: String| {
+        CliError::failed(format!(
+            "{why}\nAdd the token {session} with `katakv session merge`."
+        ))
+    };
+    let locked = session::lock(path, client.timeout()).await;
+    let _lock = locked.map_err(|error| not_stored(error.to_string()))?;
+    // A second read of a pipe would wait for ever.
+    let is_pipe = path.metadata().is_ok_and(|file| !file.is_file());
+    let mut stored = if is_pipe {
+        before.clone()
+    } else {
+        session::load(path)?
+    };
     let mut own = session.clone();
     for (partition, range) in forgotten {
         stored.forget(*partition, range);
@@ -113,8 +125,8 @@ async fn update_file(
     }
     let merged = merge(&mut stored, &own, || Ok(client.clone())).await;
     merged.map_err(|CliError { message, .. }| {
-        CliError::failed(format!(
-            "session file {}: cannot be merged: {message}\nAdd the token {session} with `katakv session merge`.",
+        not_stored(format!(
+            "session file {}: cannot be merged: {message}",
             path.display()
         ))
     })?;

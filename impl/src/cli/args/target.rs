@@ -42,6 +42,10 @@ pub(crate) struct Target {
 }
 
 impl Target {
+    pub(crate) fn timeout(&self) -> Duration {
+        self.timeout.get()
+    }
+
     /// A client of the cluster. Its reads ask the replica that they `prefer` first.
     pub(crate) fn client(&self, prefer: Option<ReadPreference>) -> Result<Client, CliError> {
         let options = ClientOptions {

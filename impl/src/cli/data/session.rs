@@ -37,14 +37,20 @@ pub(crate) struct MergeArgs {
 pub(crate) async fn run(Command::Merge(args): Command) -> Result<Code, CliError> {
     // The output may be one of the inputs, which a parallel command must not change meanwhile.
     let existing = args.into.as_deref().filter(|path| path.exists());
-    let lock = existing.map(session::lock).transpose()?;
+    let lock = match existing {
+        Some(path) => Some(session::lock(path, args.target.timeout()).await?),
+        None => None,
+    };
     let mut merged = Session::default();
     for text in &args.sessions {
         merge(&mut merged, &read(text)?, || args.target.client(None)).await?;
     }
     if let Some(path) = &args.into {
-        // Locking creates a missing file, so that waits until the merge has succeeded.
-        let _lock = lock.map_or_else(|| session::lock(path), Ok)?;
+        // Locking creates a link's missing target, so that waits until the merge has succeeded.
+        let _lock = match lock {
+            Some(lock) => lock,
+            None => session::lock(path, args.target.timeout()).await?,
+        };
         session::store(path, &merged)?;
     }
     print::result(merged)
