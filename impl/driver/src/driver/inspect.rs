@@ -4,10 +4,11 @@
 //! every key, and checks that the entry which wrote the key is in the partition's epoch history. It changes
 //! no file, so the disk may be mounted read-only.
 
-use super::{OpenError, StoppedNode, survey};
+use super::{OpenError, StoppedNode, scrub, survey};
 use katakv_core::{EntryId, HardState, Index, Log, Partition, RecoverError, Store};
 use katakv_storage::store::{FIRST_EPOCH_MIN, SnapshotCheck, StoreError, Stores};
 use katakv_storage::wal::{Identity, RecoveryReport};
+use std::io;
 use std::path::Path;
 
 /// What a node's disk holds.
@@ -75,6 +76,17 @@ pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
     let mut node = StoppedNode::read(dir)?;
     let (stores, partitions) =
         Stores::open_read_only(&dir.join("store"), node.identity, node.expected_store)?;
+    if let Some(table) = scrub::State::compacted_damage(dir) {
+        let why = format!(
+            "the scrub has found {} damaged, and its rows are now in other tables",
+            table.display()
+        );
+        return Err(OpenError::Store(StoreError::Engine {
+            action: "verify the store",
+            dir: dir.join("store"),
+            source: io::Error::new(io::ErrorKind::InvalidData, why),
+        }));
+    }
     match node.check_replicas(&stores, &partitions) {
         // The log and the store disagree. Go on, because the loop below reports that for each partition.
         Err(OpenError::Recover { .. }) => {}

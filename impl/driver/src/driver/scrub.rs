@@ -1,15 +1,15 @@
 //! The scrub: verifies the tables and closed log segments of a running node, one file at a time.
 //!
 //! A pass goes from the newest file of each kind to the oldest. So it ends however fast the node writes, and one
-//! [`FileId`] says how far it has come. The file `scrub` keeps that position and the findings across restarts. Nothing
-//! depends on that file: without it, a new pass begins.
+//! [`FileId`] says how far it has come. The file `scrub` keeps that position and the findings across restarts. A node
+//! starts without that file: then a new pass begins.
 
-use katakv_storage::disk::{disk, small_file};
+use katakv_storage::disk::{directory, disk, small_file};
 use katakv_storage::immutable::{self, Correction, FileId};
 use katakv_storage::wal::Identity;
 use serde::{Deserialize, Serialize};
 use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const FILE: &str = "scrub";
 
@@ -55,6 +55,17 @@ impl State {
             }
             State::default()
         })
+    }
+
+    /// A damaged table of the data directory `dir` whose rows a compaction has since copied. No checksum shows that damage.
+    pub fn compacted_damage(dir: &Path) -> Option<PathBuf> {
+        let findings = State::load(dir)
+            .findings
+            .into_iter()
+            .filter(|finding| finding.can_spread);
+        findings
+            .map(|finding| dir.join(finding.file))
+            .find(|table| !directory::exists(table))
     }
 
     /// Saves the state durably. The caller must hold the lock of `dir`.

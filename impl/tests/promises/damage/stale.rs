@@ -96,6 +96,8 @@ fn the_scrub_reports_stale_sectors_until_they_are_repaired_and_not_until_they_ar
     disk().open_tree(&store).unwrap().compact_all().unwrap();
     assert!(!table(&directory).exists());
     assert_eq!(pass(&directory, || {}), [TABLE]);
+    assert!(!passes_check_data(&directory));
+    assert!(recover(&[&directory]).unwrap().1.contains(&0));
 }
 
 #[test]

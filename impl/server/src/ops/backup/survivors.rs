@@ -9,7 +9,7 @@ use katakv_common::placement::Layout;
 use katakv_core::{AckLevel, EntryId, Log, NodeId, Partition, Recovery, Salvage, Store, Survivor, salvage};
 use katakv_node::driver::data_dir::may_be_set_aside;
 use katakv_node::driver::replica_log::ReplicaLog;
-use katakv_node::driver::{OpenError, StoppedNode, layout_file};
+use katakv_node::driver::{OpenError, StoppedNode, layout_file, scrub};
 use katakv_storage::store::{PartitionStore, StoreError, Stores, Trust};
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -73,6 +73,16 @@ impl Survivors {
         self.layouts
             .extend(layout_file::read(data).ok().flatten().map(|saved| saved.layout));
         let mut copied = Stores::copy_intact(&data.join("store"), copy, stopped.identity())?;
+        if let Some(table) = scrub::State::compacted_damage(data) {
+            tracing::warn!(
+                "{} was damaged, and its rows are now in other tables",
+                table.display()
+            );
+            copied
+                .values_mut()
+                .flatten()
+                .for_each(|trust| *trust = Trust::Unproven);
+        }
         let (stores, partitions) = stopped.open_store(copy)?;
         for (partition, store) in Partition::all().zip(&partitions) {
             match &copied[&partition] {
