@@ -102,7 +102,7 @@ PARTS = (
         "computing",
         (".ci/promises --build",),
         needs=("build",),
-        seconds=1000,
+        seconds=1170,
     ),
     Part(
         "upgrades",
@@ -111,7 +111,18 @@ PARTS = (
         (".ci/promises --upgrades",),
         needs=("install", "build", "releases"),
         paths=rf"{STORE}|impl/src/|conformance/releases/(build|\w+/samples)|{PYTHON}",
-        seconds=500,
+        seconds=580,
+    ),
+    Part(
+        "commands",
+        "generated command lines have the exit codes and JSON keys of the last two releases",
+        "computing",
+        (".ci/promises --commands",),
+        needs=("install", "build"),
+        paths=r"(impl|conformance)/src/cli/|impl/common/src/session/|model/(check|search|lib)/src/"
+        rf"|conformance/python/katakv_checks/commands/|{PYTHON}",
+        # Most of that builds the two releases.
+        seconds=900,
     ),
     Part(
         "faults",

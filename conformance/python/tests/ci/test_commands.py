@@ -1,0 +1,38 @@
+"""How the command lines of two releases are compared."""
+
+import pytest
+from katakv_checks.commands.differences import Permit, judge
+from katakv_checks.commands.outcomes import Outcome, json_keys
+
+PERMIT = Permit("--mutant", was=0, now=3, wrong_result="It says that an untriggered mutant holds.")
+
+
+@pytest.mark.parametrize(
+    ("line", "was", "now", "failures"),
+    [
+        ("check --mutant", 0, 3, []),
+        ("check --mutant", 3, 0, ["EXIT", "UNUSED:"]),
+        ("check --mutant", 0, 1, ["EXIT", "UNUSED:"]),
+        ("check --only", 0, 3, ["EXIT", "UNUSED:"]),
+        ("check --mutant", 0, 0, ["UNUSED:"]),
+        ("check --mutant", "hangs", "hangs", ["EXIT", "UNUSED:"]),
+    ],
+)
+def test_a_permit_covers_one_change_of_its_own_lines(line, was, now, failures):
+    found, _ = judge({line: Outcome(was)}, {line: Outcome(now)}, [PERMIT])
+    assert [failure.split()[0] for failure in found] == failures
+
+
+@pytest.mark.parametrize(
+    ("printed", "passes"),
+    [
+        ('{\n"a": [{"b": 2, "new": 1}]\n}', True),
+        ('{"new": 1}\n{"a": [{"b": 1}]}', True),
+        ('{"a": [], "b": 1}', False),
+        ('a warning\n{"a": [{"b": 1}]}', False),
+    ],
+)
+def test_keys_may_only_be_added_even_if_the_exit_code_may_change(printed, passes):
+    released = {"--mutant": Outcome(0, json_keys('{"a": [{"b": 1}]}'))}
+    failures, _ = judge(released, {"--mutant": Outcome(3, json_keys(printed))}, [PERMIT])
+    assert (not failures) == passes
