@@ -126,9 +126,19 @@ fn create_like(new: &Path, old: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// The file that [`store`] replaces.
+/// The file that [`store`] replaces. That is the link itself if its target is in a read-only folder.
 pub(super) fn target_of(path: &Path) -> PathBuf {
-    linked_session(path).unwrap_or_else(|| path.to_owned())
+    let is_read_only = |folder: &Path| {
+        tempfile::tempfile_in(folder).is_err_and(|error| {
+            matches!(
+                error.kind(),
+                io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem
+            )
+        })
+    };
+    linked_session(path)
+        .filter(|target| !target.parent().is_some_and(is_read_only))
+        .unwrap_or_else(|| path.to_owned())
 }
 
 /// The session file that `path` is a symbolic link to. A link must not lead to the loss of any other file.
@@ -169,6 +179,20 @@ mod tests {
             store(name, &Session::default()).unwrap();
             assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, mode);
         }
+    }
+
+    /// Root can write to the folder anyway.
+    #[test]
+    fn a_session_is_stored_through_a_link_into_a_read_only_folder() {
+        let [own, read_only] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [link, target] = [&own, &read_only].map(|folder| folder.path().join("session"));
+        fs::write(&target, "").unwrap();
+        std::os::unix::fs::symlink(&target, &link).unwrap();
+        let set_mode = |mode| fs::set_permissions(&read_only, fs::Permissions::from_mode(mode)).unwrap();
+        set_mode(0o500);
+        let stored = store(&link, &Session::default());
+        set_mode(0o700);
+        stored.unwrap();
     }
 
     #[test]
