@@ -126,6 +126,10 @@ impl Connection {
             if output.is_empty() {
                 silent_since = Instant::now();
             }
+            // While the requests of other users are executed, new ones arrive. So look for the pipeline's end now, too.
+            if let Some(timeouts) = &mut self.timeouts {
+                timeouts.is_drained = is_drained(&mut reader);
+            }
             outbox.client_has_sent();
             gateway
                 .statistics
@@ -135,7 +139,11 @@ impl Connection {
                 .answer_all(requests, &mut outbox, &mut output, &mut reader, &mut silent_since)
                 .await;
             // The pipeline ends where nothing more has arrived.
-            if self.timeouts.is_some() && unconstrained(reader.fill_buf()).now_or_never().is_none() {
+            if self
+                .timeouts
+                .as_ref()
+                .is_some_and(|it| it.is_drained || is_drained(&mut reader))
+            {
                 self.forget_timeouts();
             }
             if let Some(Err(ReadError::Protocol(why))) = &end {
@@ -183,7 +191,7 @@ impl Connection {
                 self.place.keep();
             }
             self.has_unread = outbox.unread() > 0;
-            let may_begin = tokens(&requests).any(|token| !self.has_session_timed_out(token));
+            let may_begin = tokens(&requests).any(|token| self.may_be_other_user(token));
             if may_begin && self.timeouts.is_some() {
                 Box::pin(self.survey_partitions()).await;
             }
@@ -299,6 +307,11 @@ impl Connection {
         *output = Vec::new();
         outbox.wait_for_client(requests).await;
     }
+}
+
+/// Whether every byte that has arrived is read.
+fn is_drained(requests: &mut Reader) -> bool {
+    unconstrained(requests.fill_buf()).now_or_never().is_none()
 }
 
 /// The token of each request that gets an answer, if it has one.

@@ -4,6 +4,7 @@
 mod cluster;
 mod connection;
 mod expiry;
+mod floor;
 pub(crate) mod info;
 mod keys;
 pub(crate) mod keyspace;

@@ -8,7 +8,7 @@ use crate::commands::state::Connection;
 use crate::cursors::Position;
 use crate::failure::Failure;
 use crate::settings::Reads;
-use katakv_client::client::{Cursor, EntryId, Partition, any_key_in};
+use katakv_client::client::{Cursor, EntryId, Partition};
 use katakv_core::limits::{KEY_BYTES_MAX, SCAN_KEYS_MAX};
 use katakv_core::{Bytes, decimal};
 use std::collections::VecDeque;
@@ -151,9 +151,9 @@ async fn page(
     };
     let page = async {
         // A page comes from any replica that has what the session has seen. And a cursor has to name its cluster.
-        let is_behind = connection.session.seen(partition) < connection.floor.seen(partition);
+        let is_behind = connection.session.seen(partition) < connection.floor.get(partition, None);
         if reads == Reads::Leader || is_behind || connection.session.cluster().is_none() {
-            connection.get(&any_key_in(partition), reads).await?;
+            connection.get(partition, None, reads).await?;
         }
         let (client, session) = (&connection.client, &mut connection.session);
         let (after, at) = (None, EntryId::ZERO);
@@ -173,7 +173,7 @@ async fn page(
             .await
     };
     let page = page.await.map_err(|error| connection.failed(error))?;
-    connection.floor.record_read(page.partition, page.at);
+    connection.floor.raise(page.partition, page.at);
     position.cursor = page.next.filter(|next| next.partition == partition);
     if position.cursor.is_none() {
         position.partitions.pop_front();

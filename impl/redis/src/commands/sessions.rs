@@ -31,10 +31,10 @@ pub(crate) fn split_token(words: &[Bytes]) -> Option<(&Bytes, &[Bytes])> {
     (is_with && !inner.is_empty()).then_some((token, inner))
 }
 
-/// Whether a command is about the connection's transaction or writes, and returns any token unchanged. If `MULTI` were
+/// Whether a command is about the connection's transaction, and returns any token unchanged. If `MULTI` were
 /// refused, the commands after it in a pipeline would run outside of their transaction.
 pub(crate) fn ignores_token(command: &Command) -> bool {
-    matches!(command.name, "MULTI" | "DISCARD" | "UNWATCH" | "WAIT" | "WAITAOF")
+    matches!(command.name, "MULTI" | "DISCARD" | "UNWATCH")
 }
 
 /// Whether a command can run in the session of a token. The others are about the connection or the server.

@@ -1,5 +1,6 @@
 //! What a connection remembers for the next command. Commands read and change it.
 
+use super::floor::Floor;
 use super::queue::Queue;
 use super::timeouts::Timeouts;
 use crate::Gateway;
@@ -35,9 +36,7 @@ pub(crate) struct Connection {
     /// Whether that token has the role `write`, once a node has said so.
     pub(crate) is_writer: Option<bool>,
     pub(crate) session: Session,
-    /// The newest position at which a command was answered, in any session. No later command reads an older state.
-    /// Only replies of nodes raise the floor, so a bad token cannot.
-    pub(crate) floor: Session,
+    pub(crate) floor: Floor,
     /// When its access token was last checked. `None` before it has shown a valid one.
     pub(crate) token_checked: Option<Instant>,
     pub(crate) protocol: Protocol,
@@ -67,6 +66,8 @@ pub(crate) struct Connection {
     pub(crate) written_with_tokens: BTreeMap<Partition, EntryId>,
     /// The versions that keys had when they were watched.
     pub(crate) watched: Vec<Condition>,
+    /// A `WATCH` has timed out in this pipeline. The next `EXEC` must fail, whichever token it has.
+    pub(crate) has_missed_watch: bool,
     /// After MULTI: the commands until EXEC.
     pub(crate) queue: Option<Queue>,
     /// The memory of the reply.
@@ -106,13 +107,14 @@ impl Connection {
             own_address,
             own_name: None,
             session: Session::default(),
-            floor: Session::default(),
+            floor: Floor::default(),
             token_checked: None,
             protocol: Protocol::default(),
             name: Bytes::default(),
             written: BTreeMap::new(),
             written_with_tokens: BTreeMap::new(),
             watched: Vec::new(),
+            has_missed_watch: false,
             queue: None,
             reply_memory: Vec::new(),
             has_unread: false,
@@ -162,7 +164,7 @@ impl Connection {
         (self.level, self.reads, self.splits_pipelines)
             != (settings.level, settings.reads, settings.split_pipelines)
             || (self.level == AckLevel::Leader || self.reads == Reads::Session)
-                && (*session != Session::default() || self.floor != Session::default())
+                && (*session != Session::default() || self.floor != Floor::default())
             || self.queue.is_some()
             || !self.watched.is_empty()
     }

@@ -4,22 +4,27 @@
 //! if each of them waited for a timeout of its own, the last write would begin minutes late. So the connection first
 //! asks all partitions whether they serve, and refuses the requests for those that do not.
 
-use super::Access;
 use super::cluster::PROBE_TIMEOUT;
+use super::floor::hash;
 use super::state::Connection;
+use super::{Access, Command};
 use crate::answer::Answer;
-use crate::settings::Reads;
 use futures_util::future::join_all;
 use katakv_client::client::{Error, Partition, Session, any_key_in};
 use katakv_core::Bytes;
 use std::collections::BTreeSet;
-use std::hash::{DefaultHasher, Hasher};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// The pipeline of a saturated connection never ends. After so many timeouts' time, a failed session may go on anyway.
+const REFUSED_FOR_TIMEOUTS: u32 = 12;
+
 /// What a connection knows from a timeout until the end of that pipeline.
-#[derive(Default)]
 pub(crate) struct Timeouts {
+    /// When the last command has timed out.
+    since: Instant,
+    /// Whether all requests have been read that had arrived by then.
+    pub(crate) is_drained: bool,
     /// The hashes of the tokens whose requests have timed out, or were refused.
     tokens: BTreeSet<u64>,
     /// When the partitions were asked, and what each one serves. `None` until another session has a request.
@@ -31,12 +36,6 @@ struct Service {
     writes: bool,
 }
 
-fn hash(token: &Bytes) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    hasher.write(token);
-    hasher.finish()
-}
-
 impl Connection {
     /// Whether one of these answers, which `took` so long, says that its time was up.
     pub(crate) fn is_timeout(&self, took: Duration, answers: &[Answer]) -> bool {
@@ -46,7 +45,17 @@ impl Connection {
     /// Records whose time is up. Each of the `answers` is for a request with the token at the same place.
     pub(crate) fn note_timeouts(&mut self, took: Duration, tokens: &[Option<Bytes>], answers: &[Answer]) {
         if self.is_timeout(took, answers) {
-            self.timeouts.get_or_insert_default().survey = None;
+            let tokens = self
+                .timeouts
+                .take()
+                .map(|earlier| earlier.tokens)
+                .unwrap_or_default();
+            self.timeouts = Some(Timeouts {
+                since: Instant::now(),
+                is_drained: false,
+                tokens,
+                survey: None,
+            });
         }
         let Some(timeouts) = &mut self.timeouts else {
             return;
@@ -54,8 +63,6 @@ impl Connection {
         for (token, _) in tokens.iter().zip(answers).filter(|(_, it)| it.may_be_timeout()) {
             match token {
                 None => self.has_timed_out = true,
-                // Each empty token is a new session.
-                Some(token) if token.is_empty() => {}
                 Some(token) => drop(timeouts.tokens.insert(hash(token))),
             }
         }
@@ -63,6 +70,7 @@ impl Connection {
 
     pub(crate) fn forget_timeouts(&mut self) {
         self.has_timed_out = false;
+        self.has_missed_watch = false;
         self.timeouts = None;
     }
 
@@ -73,6 +81,38 @@ impl Connection {
             (Some(_), None) => false,
             (Some(token), Some(timeouts)) => timeouts.tokens.contains(&hash(token)),
         }
+    }
+
+    /// Whether a request with `token` may be that of a user who has had no timeout. All new users have the empty token.
+    pub(crate) fn may_be_other_user(&self, token: Option<&Bytes>) -> bool {
+        token.is_some_and(|token| token.is_empty()) || !self.has_session_timed_out(token)
+    }
+
+    /// Whether a command must not begin, because of a timeout in this pipeline.
+    pub(crate) fn is_too_late(&self, token: Option<&Bytes>, command: &Command, words: &[Bytes]) -> bool {
+        let Some(timeouts) = &self.timeouts else {
+            return false;
+        };
+        // Among several users, only its EXEC shows whose transaction a queued command is.
+        let is_left_to_exec = self.queue.is_some() && timeouts.survey.is_some();
+        if is_left_to_exec || !matches!(command.access, Access::Reads | Access::Writes) {
+            return false;
+        }
+        let mut partitions = Vec::from_iter(command.keys.among(words).map(|key| Partition::of_key(key)));
+        // Scans have no keys.
+        if partitions.is_empty() {
+            partitions.extend(Partition::all());
+        }
+        // WATCH needs a leader, as a write does.
+        let access = if command.name == "WATCH" {
+            Access::Writes
+        } else {
+            command.access
+        };
+        // A late read does no harm, so it gets the benefit of the doubt.
+        let is_harmless = access == Access::Reads && self.may_be_other_user(token);
+        self.is_unavailable(access, partitions.into_iter())
+            || self.has_session_timed_out(token) && !is_harmless
     }
 
     /// Whether the survey has found that one of these partitions would let such a command time out.
@@ -94,30 +134,37 @@ impl Connection {
         })
     }
 
-    /// Asks the partitions what they serve, once after each timeout. Call it before another session's request begins.
+    /// Asks the partitions what they serve, unless that is known. Call it before another session's request begins.
     pub(crate) async fn survey_partitions(&mut self) {
-        match self.timeouts.as_ref().map(|it| &it.survey) {
-            Some(None) => {
-                let services = join_all(Partition::all().map(|partition| self.service_of(partition))).await;
-                self.timeouts.get_or_insert_default().survey = Some((Instant::now(), services));
-            }
-            // The pipeline of a busy shared connection never ends, but the outage will.
-            Some(Some((asked, _))) if asked.elapsed() >= self.client.timeout() => self.forget_timeouts(),
-            _ => {}
+        let timeout = self.client.timeout();
+        let Some(mut timeouts) = self.timeouts.take() else {
+            return;
+        };
+        if timeouts.since.elapsed() >= timeout.saturating_mul(REFUSED_FOR_TIMEOUTS) {
+            return self.forget_timeouts();
         }
+        if timeouts
+            .survey
+            .as_ref()
+            .is_none_or(|(asked, _)| asked.elapsed() >= timeout)
+        {
+            let services = join_all(Partition::all().map(|partition| self.service_of(partition))).await;
+            timeouts.survey = Some((Instant::now(), services));
+        }
+        self.timeouts = Some(timeouts);
     }
 
     async fn service_of(&self, partition: Partition) -> Service {
         let client = self.client.with_timeout(PROBE_TIMEOUT.min(self.client.timeout()));
-        let key = || any_key_in(partition);
-        let read = async {
-            match self.reads {
-                Reads::Leader => client.get_newest(&mut self.floor.clone(), key()).await,
-                Reads::Session => client.get(&mut self.floor.clone(), key()).await,
-            }
+        let key = any_key_in(partition);
+        let mut reader = Connection {
+            client: client.clone(),
+            session: Session::default(),
+            ..self.fork()
         };
+        let read = reader.get(partition, Some(&key), self.reads);
         let replicated = async {
-            let committed = client.get_newest(&mut Session::default(), key()).await?.at;
+            let committed = client.get_newest(&mut Session::default(), key.clone()).await?.at;
             client.await_level(partition, committed, self.level).await
         };
         let (read, replicated) = tokio::join!(read, replicated);

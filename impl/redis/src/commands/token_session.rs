@@ -70,7 +70,8 @@ impl Connection {
     pub(crate) fn end_session(&mut self, TokenSession(request): &TokenSession, reply: Answer) -> Answer {
         let request = request.lock();
         self.written_with_tokens.extend(&request.written);
-        if matches!(&reply, Answer::Failed(failure) if failure.is_bad_token()) {
+        // A command with keys in several partitions may have written some of them.
+        if request.written.is_empty() && matches!(&reply, Answer::Failed(failure) if failure.is_bad_token()) {
             return reply;
         }
         Answer::List(vec![reply, Answer::text(request.session.to_string())])

@@ -78,6 +78,7 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
         let queue = connection.queue.take();
         let queue = queue.ok_or_else(|| Failure::error("EXEC without MULTI"))?;
         let watched = mem::take(&mut connection.watched);
+        let has_missed_watch = mem::take(&mut connection.has_missed_watch) && connection.timeouts.is_some();
         if words.len() > 1 {
             let why = "Transaction discarded because of: wrong number of arguments for 'exec' command";
             return Err(Failure::new("EXECABORT", why));
@@ -90,9 +91,18 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
         let keys = Vec::from_iter(keys.chain(watched.iter().map(|watched| &watched.key)));
         // Only now is it known whose transaction this is.
         let partitions = keys.iter().map(|key| Partition::of_key(key));
-        if connection.has_timed_out && !keys.is_empty()
-            || connection.is_unavailable(Access::Writes, partitions)
-        {
+        let writes = queue
+            .calls
+            .iter()
+            .any(|call| call.command.access == Access::Writes);
+        let needs_entry = writes || keys.len() > 1 || !watched.is_empty();
+        let access = if needs_entry {
+            Access::Writes
+        } else {
+            Access::Reads
+        };
+        let is_too_late = (connection.has_timed_out || has_missed_watch) && !keys.is_empty();
+        if is_too_late || connection.is_unavailable(access, partitions) {
             return Err(Failure::not_begun());
         }
         if let Err(Failure(why)) = one_partition(keys.into_iter()) {
@@ -128,7 +138,9 @@ fn watch<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture
         }
         let mut conditions = Vec::new();
         for key in new {
-            let found = connection.get(&key, Reads::Leader).await;
+            let found = connection
+                .get(Partition::of_key(&key), Some(&key), Reads::Leader)
+                .await;
             let version = found.map_err(|error| connection.failed(error))?.version;
             conditions.push(Condition { key, version });
         }

@@ -7,7 +7,7 @@ use crate::commands::token_session::parse_token;
 use crate::commands::{self, Access, Command, Run, sessions};
 use crate::failure::Failure;
 use crate::request::Request;
-use katakv_core::{Bytes, PARTITIONS, Partition};
+use katakv_core::{Bytes, PARTITIONS};
 use std::collections::VecDeque;
 
 impl Connection {
@@ -56,6 +56,7 @@ impl Connection {
                 requests.push_front(Request { words, memory });
                 break;
             } else {
+                let is_watch = words[0].eq_ignore_ascii_case(b"WATCH");
                 let answer = match (command, token.cloned()) {
                     (Ok(command), None) => Box::pin(self.execute_next(command, words)).await,
                     (Ok(command), Some(token)) => {
@@ -66,7 +67,9 @@ impl Connection {
                         Err(failure)
                     }
                 };
-                return vec![answer.into()];
+                let answer = Answer::from(answer);
+                self.has_missed_watch |= is_watch && answer.may_be_timeout();
+                return vec![answer];
             }
         }
         let replies = self.execute_pipeline(&mut calls).await;
@@ -88,22 +91,7 @@ impl Connection {
     /// As [`Connection::find`], but also refuses a command that must not begin after a timeout in this pipeline.
     fn admit(&self, token: Option<&Bytes>, words: &[Bytes]) -> Result<&'static Command, Failure> {
         let command = self.find(words)?;
-        if self.timeouts.is_none() || !matches!(command.access, Access::Reads | Access::Writes) {
-            return Ok(command);
-        }
-        let mut partitions = Vec::from_iter(command.keys.among(words).map(|key| Partition::of_key(key)));
-        // Scans have no keys.
-        if partitions.is_empty() {
-            partitions.extend(Partition::all());
-        }
-        // WATCH needs a leader, as a write does. EXEC checks the partitions of queued commands.
-        let access = if command.name == "WATCH" {
-            Access::Writes
-        } else {
-            command.access
-        };
-        let is_unavailable = self.queue.is_none() && self.is_unavailable(access, partitions.into_iter());
-        if is_unavailable || self.has_session_timed_out(token) {
+        if self.is_too_late(token, command, words) {
             return Err(Failure::not_begun());
         }
         Ok(command)

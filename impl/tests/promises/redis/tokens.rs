@@ -2,8 +2,9 @@
 
 use super::ask_through_router;
 use crate::sessions::{after_failovers, wrote};
-use katakv::client::{ClusterId, Partition};
-use katakv_test_support::fake_node::CLUSTER;
+use katakv::client::{ClusterId, Partition, Session};
+use katakv_core::Reply;
+use katakv_test_support::fake_node::{CLUSTER, FakeNode, Reaction, lost, value, written_on};
 
 /// Each line is a pipeline, and its answers. `T13` is a token with the epochs 1 and 3, and `*` stands for any text.
 const CASES: &str = "\
@@ -49,5 +50,26 @@ async fn a_token_belongs_to_its_request_and_every_loss_is_reported() {
             let is_right = answer.starts_with(parts.next().unwrap()) && parts.all(|it| answer.contains(it));
             assert!(is_right, "{case}: {answers:?}");
         }
+    }
+}
+
+/// The write at `e1:7` is on the leader's disk alone, and a failover then truncates it.
+#[tokio::test]
+async fn only_a_read_of_its_key_asks_for_another_users_uncommitted_write() {
+    let written = "e1:7".parse().unwrap();
+    for (key, asks) in [("a", true), ("{a}b", false)] {
+        let node = FakeNode::start(0, move |request, _| {
+            Reaction::Reply(match request.seen() {
+                None if request.write_level().is_some() => written_on(written, 1),
+                Some(seen) if seen == written => Reply::Lost(lost(1, 7, 7)),
+                _ => value(1, 6),
+            })
+        });
+        let node = node.await;
+        let new = Session::default();
+        let pipeline = format!("KATAKV LEVEL leader; READONLY; WITH {new} SET a 1; WITH {new} GET {key}");
+        let answers = ask_through_router(&node, &with_tokens(&pipeline)).await;
+        assert!(answers[3].starts_with("[v "), "{answers:?}");
+        assert_eq!(node.seen().contains(&written), asks, "{key}");
     }
 }

@@ -147,6 +147,16 @@ fn a_timeout_fails_only_its_session_and_the_partitions_that_are_down() {
             }
             assert!(expect(&connection, &pipeline).await < 2 * TIMEOUT);
             expect(&connection, &[(format!("{ann} INCR {up}"), ":3")]).await;
+            let pipeline = [
+                (format!("KATAKV WITH  WATCH {down}"), "-CLUSTERDOWN"),
+                (format!("MULTI; INCR {up}; EXEC"), "+OK +QUEUED -CLUSTERDOWN"),
+                (format!("MULTI; INCR {up}; {bob} EXEC"), "+OK +QUEUED :4"),
+                (format!("MULTI; GET {down}; {bob} EXEC"), "+OK +QUEUED $-1"),
+                (format!("KATAKV WITH  GET {up}"), "4"),
+                ("WAIT 2 6000".to_owned(), ":1"),
+                (format!("KATAKV WITH  INCR {up}"), "-CLUSTERDOWN"),
+            ];
+            expect(&connection, &pipeline).await;
         }
     });
 }

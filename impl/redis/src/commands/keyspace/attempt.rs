@@ -7,7 +7,7 @@ use super::{Connection, Detail, Known, Stop, one_partition};
 use crate::answer::Answer;
 use crate::failure::Failure;
 use crate::settings::Reads;
-use katakv_client::client::{Error, Partition, WriteResponse};
+use katakv_client::client::{AckLevel, Error, Partition, WriteResponse};
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
 use katakv_core::{Bytes, Condition, Transaction};
 use std::collections::BTreeMap;
@@ -146,12 +146,18 @@ impl Connection {
             return Outcome::Answered(answers);
         };
         let conditions = transaction.conditions.clone();
+        let may_stay_uncommitted = transaction.keys().filter(|_| self.level == AckLevel::Leader);
+        let keys = Vec::from_iter(may_stay_uncommitted.cloned());
         let result = self
             .client
             .transact(&mut self.session, transaction, self.level)
             .await;
-        if let Ok(WriteResponse { at, .. }) | Err(Error::Conflict { at, .. }) = result {
-            self.floor.record_read(partition, at);
+        match result {
+            Ok(WriteResponse { at, copies: 1, .. }) if !keys.is_empty() => {
+                self.floor.raise_keys(partition, at, &keys)
+            }
+            Ok(WriteResponse { at, .. }) | Err(Error::Conflict { at, .. }) => self.floor.raise(partition, at),
+            Err(_) => {}
         }
         match result {
             Ok(written) => {

@@ -158,7 +158,7 @@ impl Ticket {
     /// Whether the state at `at` includes all that the connection and the sessions of its first `jobs` have seen.
     fn may_read(&self, partition: Partition, at: EntryId, jobs: usize) -> bool {
         let is_included = |job: &Arc<Job>| self.fork.seen_by(job.session(), partition).is_included_in(at);
-        at >= self.fork.floor.seen(partition) && self.jobs[..jobs].iter().all(is_included)
+        at >= self.fork.floor.get(partition, None) && self.jobs[..jobs].iter().all(is_included)
     }
 
     fn is_over(&self) -> bool {
@@ -358,7 +358,7 @@ impl Lane {
                 }
                 fork.swap_session(job.session());
             }
-            fork.floor.record_read(partition, executor.floor.seen(partition));
+            fork.floor.merge(partition, &executor.floor);
             if let Some(at) = written_at {
                 self.shared().turn(ticket.slot).win(at, began_ms, now_ms);
             }

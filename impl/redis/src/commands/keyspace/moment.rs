@@ -169,14 +169,25 @@ impl Moment {
             after: (first.len() > common).then(|| first[..first.len() - 1].into()),
             at: EntryId::ZERO,
         };
-        let scan = connection.client.scan(
+        // A page waits for all overdue keys in its range. A client that may append an entry instead does not wait for those.
+        let may_append = connection.gateway.credentials.is_none() || connection.is_writer == Some(true);
+        let timeout = connection.client.timeout();
+        let client = connection
+            .client
+            .with_timeout(if may_append { timeout / 10 } else { timeout });
+        let scan = client.scan(
             &mut connection.session,
             &first[..common],
             Some(&cursor),
             SCAN_KEYS_MAX,
         );
-        let page = scan.await.map_err(|error| connection.failed(error))?;
-        connection.floor.record_read(page.partition, page.at);
+        let page = scan.await;
+        if may_append && matches!(page, Err(Error::Unavailable { .. })) {
+            self.fits_a_page = false;
+            return Ok(());
+        }
+        let page = page.map_err(|error| connection.failed(error))?;
+        connection.floor.raise(page.partition, page.at);
         let next = page.next.filter(|next| next.partition == page.partition);
         if next.and_then(|next| next.after).is_some_and(|end| end < **last) {
             self.fits_a_page = false;

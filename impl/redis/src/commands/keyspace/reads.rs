@@ -225,7 +225,8 @@ impl Connection {
 
     /// Whether a read is of an older state than a command before it.
     fn has_overtaken(&self, read: &Read) -> bool {
-        matches!(&read.found, Ok(Ok(found)) if found.at < self.floor.seen(Partition::of_key(&read.key)))
+        let floor = self.floor.get(Partition::of_key(&read.key), Some(&read.key));
+        matches!(&read.found, Ok(Ok(found)) if found.at < floor)
     }
 
     /// Makes such a read the next one of the session.
@@ -236,41 +237,52 @@ impl Connection {
             read.found = Box::pin(self.read(&read.key, read.detail, reads)).await;
         } else if let Ok(Ok(found)) = &read.found {
             self.session.take_over(partition, &read.session);
-            self.floor.record_read(partition, found.at);
+            self.floor.raise(partition, found.at);
         }
         read.found.map_err(|error| self.failed(error))?
     }
 
     /// Reads a key from a state that includes what the session has seen, and is not older than the floor.
-    pub(crate) async fn get(&mut self, key: &Bytes, reads: Reads) -> Result<GetResponse, Error> {
-        let partition = Partition::of_key(key);
+    /// Without a `wanted` key, it only brings the session to a state in which any key may be read.
+    pub(crate) async fn get(
+        &mut self,
+        partition: Partition,
+        wanted: Option<&Bytes>,
+        reads: Reads,
+    ) -> Result<GetResponse, Error> {
+        let key = wanted.cloned().unwrap_or_else(|| any_key_in(partition));
         let mut found = match reads {
             Reads::Leader => self.client.get_newest(&mut self.session, key.clone()).await?,
             Reads::Session => self.client.get(&mut self.session, key.clone()).await?,
         };
         // Replicas answer from committed states, so a newer answer also includes what the session has seen.
-        while let floor = self.floor.seen(partition)
+        while let floor = self.floor.get(partition, wanted)
             && found.at < floor
         {
-            match Box::pin(self.client.get(&mut self.floor, key.clone())).await {
+            let at_floor = async {
+                let mut session = Session::default();
+                session.record_read(partition, floor);
+                self.client.get(&mut session, key.clone()).await
+            };
+            match Box::pin(at_floor).await {
                 Ok(newer) => found = newer,
                 // Another session has lost a write, and its own token will report that.
                 Err(Error::Lost { range, .. }) if range.contains(floor) => {
                     self.floor.forget(partition, &range)
                 }
                 // The cluster was recreated while this connection stayed open.
-                Err(Error::Invalid(why)) if why == NEVER_WRITTEN => self.floor = Session::default(),
+                Err(Error::Invalid(why)) if why == NEVER_WRITTEN => self.floor = Default::default(),
                 Err(error) => return Err(error),
             }
         }
         self.session.record_read(partition, found.at);
-        self.floor.record_read(partition, found.at);
+        self.floor.raise(partition, found.at);
         Ok(found)
     }
 
     /// Reads a key. A value that is kept takes memory as soon as it is there.
     async fn read(&mut self, key: &Bytes, detail: Detail, reads: Reads) -> Found {
-        let found = self.get(key, reads).await?;
+        let found = self.get(Partition::of_key(key), Some(key), reads).await?;
         if detail == Detail::Outline {
             let mut known = Known::new(found, None);
             known.forget_bytes();
