@@ -1,7 +1,7 @@
 //! Runs the [scrub](crate::driver::scrub) in the background at a bounded rate, and reports its findings.
 //!
 //! The scrub never stops the node: most of a damaged node's data is intact, and a peer may need it. After a finding
-//! the node gives its leaderships away, and `/stopz` no longer releases the nodes that have the good copies.
+//! the node gives its leaderships and reads away, and `/stopz` no longer releases the nodes that have the good copies.
 
 use crate::dir_lock::DirWriter;
 use crate::driver::scrub::State;
@@ -42,7 +42,7 @@ impl Default for ScrubSettings {
 
 /// The scrub of one node. It has no state while it is switched off.
 #[derive(Debug, Default)]
-pub struct Scrub(Mutex<Option<State>>);
+pub struct Scrub(pub(crate) Mutex<Option<State>>);
 
 /// The data directory that a scrub verifies.
 #[derive(Clone, Debug)]

@@ -87,12 +87,12 @@ impl State {
         let bytes = disk().metadata(&file.path).map_or(0, |file| file.bytes);
         let id = file.id();
         let verified = file.verify(identity);
-        let can_spread = matches!(verified, Ok(Some(_)));
         // The search for a proof is slow, and would fail again.
         let has_searched = self
             .findings
             .iter()
             .any(|finding| finding.id == id && finding.can_spread);
+        let can_spread = has_searched || matches!(verified, Ok(Some(_)));
         let (correction, damage) = match verified {
             Ok(None) => (None, None),
             Ok(Some(mismatch)) => match (!has_searched).then(|| mismatch.prove()).flatten() {

@@ -249,10 +249,14 @@ impl Worker {
     }
 
     /// Whether the replica has about what its leader has. A sick one lags, and one without a leader may be cut off.
+    /// A damaged table may hold old values.
     fn is_current(&self, partition: Partition) -> bool {
         let node = self.driver.node(partition);
         let is_in_touch = node.leader().is_some() || self.leaders.had_one_lately(partition);
-        is_in_touch && !self.is_late(partition) && !self.health.leaves_work_to(node.peers())
+        is_in_touch
+            && !self.is_late(partition)
+            && !self.health.leaves_work_to(node.peers())
+            && !self.health.scrub.has_findings()
     }
 
     /// Takes a new snapshot here, because its epoch history is in the log. Its pages are read elsewhere.

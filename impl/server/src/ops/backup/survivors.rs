@@ -123,6 +123,7 @@ impl Survivors {
         }
         let (mut best, mut damage) = (None, None);
         let mut chosen: Option<Pair> = None;
+        let mut unproven = None;
         while let Some(kept) = salvage(&Vec::from_iter(replicas.logs.iter().map(|log| log.survivor))) {
             let Candidate { survivor, log, store } = replicas.logs.remove(kept.place);
             best.get_or_insert((survivor.last, kept.has_writes_at));
@@ -130,6 +131,9 @@ impl Survivors {
                 damage = store.err().map(OpenError::from);
                 continue;
             };
+            if trust == Trust::Unproven {
+                unproven.get_or_insert((kept.node, survivor.last));
+            }
             let pair = Pair {
                 kept,
                 last: survivor.last,
@@ -144,6 +148,12 @@ impl Survivors {
         let Some((chosen, (best_last, best_level))) = chosen.zip(best) else {
             return damage.or_else(|| self.unreadable.take()).map_or(Ok(None), Err);
         };
+        if let Some((node, _)) = unproven.filter(|(_, last)| *last > chosen.last) {
+            tracing::warn!(
+                "{partition}: {node} has later writes, but also a table with a wrong checksum. To get those writes, at the risk \
+                 of some outdated values, run recover on that node's directory alone"
+            );
+        }
         if chosen.last < best_last {
             tracing::warn!(
                 "{partition}: the newest log ends at {best_last}, but its store is damaged. Using an older copy, \
