@@ -8,8 +8,8 @@ use std::process::ExitCode;
 
 #[derive(clap::Args)]
 pub(super) struct With {
-    /// Other bounds, such as writes=3,crashes=2. `scopes --keys` lists them. A bound that could have no
-    /// effect is refused.
+    /// Other bounds, such as writes=3,crashes=2. `scopes --keys` lists them. A bound that the scope cannot
+    /// use gets a warning.
     #[arg(long, value_name = "KEY=VALUE,...")]
     with: Vec<String>,
 }

@@ -370,7 +370,7 @@ fn a_bound_that_fits_only_some_scopes_of_a_guarantee_is_remarked_on() {
     for (bounds, remark) in [
         (
             "levels=[all]",
-            "`levels=[All]` is never used in replication-unordered:",
+            "`levels=[All]` is not fully used in replication-unordered:",
         ),
         ("retries=1", "`--with` is not applied to replication-unordered:"),
     ] {

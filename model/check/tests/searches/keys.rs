@@ -1,14 +1,14 @@
-//! No key of a scope is silently ignored: `--with` makes it take effect, or refuses it.
+//! No key of a scope is silently ignored: `--with` makes it take effect, warns, or refuses a contradiction.
 
 use crate::cli::{output, run};
-use katakv_model::Scope;
+use katakv_model::{Scope, scopes};
 use std::collections::BTreeSet;
 
 /// The scope that each case changes.
 const START: &str = "start=leading disks=immediate";
 
-/// A bound | other bounds beside which it takes effect | other bounds beside which it is refused, if there are
-/// such. A dash stands for no other bounds.
+/// A bound | other bounds beside which it takes effect | other bounds beside which it gets a warning or is
+/// refused, if there are such. A dash stands for no other bounds.
 const CASES: &str = "\
 network=ordered             | writes=1 heartbeats=1
 disks=deferred              | writes=1
@@ -117,7 +117,7 @@ fn behaviour(scope: &str, with: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_key_takes_effect_or_is_refused() {
+fn every_key_takes_effect_or_is_named() {
     let mut untested = BTreeSet::from_iter(Scope::BASE.fields().keys().cloned());
     let mut ignored = Vec::new();
     for case in CASES.lines() {
@@ -129,7 +129,9 @@ fn every_key_takes_effect_or_is_refused() {
             ignored.push(case);
         }
         if let Some(cell) = cells.get(2) {
-            let error = run(&["check", &scope(cell), "--with", bound], 2);
+            let (code, _, error) = output(&["find", &scope(cell), "true", "--with", bound]);
+            let is_valid = scopes::chosen(&scope(cell), bound).is_ok();
+            assert_eq!(code, Some(if is_valid { 0 } else { 2 }), "{case}: {error}");
             assert!(error.contains(key(bound)), "{case}: {error}");
         }
     }
@@ -140,18 +142,19 @@ fn every_key_takes_effect_or_is_refused() {
 }
 
 #[test]
-fn a_value_that_can_never_apply_is_refused() {
+fn a_value_that_can_never_apply_gets_a_warning() {
     for (scope, bound) in [
         ("tiny", "client={writes=[],reads=0}"),
         ("tiny", "losses=[1,[]]"),
+        ("tiny", "writes=2,batches=[2,3]"),
         ("tiny", "losses=[1,[{latest=3}]]"),
         ("tiny with losses=1,symmetry=false", "unsteady=[9]"),
         ("client", "levels=[quorum]"),
         ("move", "leaving=[3]"),
         ("storm", "recoverability=true"),
     ] {
-        let error = run(&["find", scope, "true", "--with", bound], 2);
-        assert!(error.contains("is never used"), "{error}");
+        let (code, _, notes) = output(&["find", scope, "true", "--with", bound]);
+        assert!(code == Some(0) && notes.contains("is not fully used"), "{notes}");
     }
 }
 
@@ -159,10 +162,10 @@ fn a_value_that_can_never_apply_is_refused() {
 fn a_stored_scope_with_an_unused_key_still_opens_and_gets_a_remark() {
     let text = run(&["check", "base with stores=[lost]", "--with", "sick=false"], 0);
     assert!(
-        text.contains("`stores=[Lost]` is never used in base: it needs `crashes`."),
+        text.contains("`stores=[Lost]` is not fully used in base: it needs `crashes`."),
         "{text}"
     );
-    assert_eq!(text.matches("never used").count(), 1, "{text}");
+    assert_eq!(text.matches("not fully used").count(), 1, "{text}");
 }
 
 #[test]
@@ -178,7 +181,7 @@ fn a_bound_that_the_search_has_not_reached_gets_a_remark() {
     for (args, remark) in [
         (
             ["check", "base", "--with", "quorum_heartbeats=2"],
-            "`quorum_heartbeats=2` was never used",
+            "`quorum_heartbeats=2` was never reached",
         ),
         (
             ["liveness", "replication", "--with", "epochs=4"],

@@ -103,8 +103,7 @@ impl Selection {
     /// budgets `--from` may raise.
     ///
     /// # Errors
-    /// If the bounds are invalid, or one of them has no effect in any scope. An unused key in a scope file or
-    /// in the scope of a trace is only remarked on, because those files must stay readable.
+    /// If the bounds are invalid. A bound that a scope cannot use only gets a remark, because scripts loop over bounds.
     pub fn with(
         mut self,
         bounds: &str,
@@ -131,21 +130,17 @@ impl Selection {
                 let is_off = ["0", "false", "none", "[]"].contains(&&*value) || value.starts_with("[0,[");
                 if !is_off && (is_given || inherited.iter().all(|other| other[key] != fields[key])) {
                     scopes_by_key
-                        .entry((key, value, needs, is_given))
+                        .entry((key, value, needs))
                         .or_default()
                         .push(scope.root_name());
                 }
             }
         }
-        for ((key, value, needs, is_given), scopes) in scopes_by_key {
-            let remark = format!(
-                "`{key}={value}` is never used in {}: it needs {needs}",
-                scopes.join(", ")
-            );
-            if is_given && scopes.len() == changed.len() {
-                return Err(ScopeError(remark));
-            }
-            self.remarks.push(remark);
+        for ((key, value, needs), scopes) in scopes_by_key {
+            let scopes = scopes.join(", ");
+            self.remarks.push(format!(
+                "`{key}={value}` is not fully used in {scopes}: it needs {needs}"
+            ));
         }
         Ok(self)
     }

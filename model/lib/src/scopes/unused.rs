@@ -1,4 +1,6 @@
-//! The keys that have no effect without another one, such as `stores` without a crash.
+//! The keys that need another one, such as `stores` without a crash.
+//!
+//! Such a key may still change the search: with two writes, `batches=[2,3]` has no batch of three, but one of two.
 
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::losses::Loss;
@@ -8,13 +10,13 @@ use crate::world::scope::{Scope, Start};
 use crate::world::scope_set::ScopeSet;
 use katakv_core::AckLevel;
 
-/// Each key that cannot affect a search of `scope`, and what that key needs.
+/// Each key whose value a search of `scope` cannot fully use, and what that key needs.
 pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'static str)> {
     let writes = scope.all_writes();
     let is_registered = scope.start == Start::Registered;
     let fits = |batch: &u8| *batch <= scope.writes;
     let has_losses = scope.losses.0 > 0;
-    let has_restarts = scope.crashes > 0 || has_losses;
+    let may_recall = scope.crashes > 0 || has_losses || scope.moves > 0 || scope.start == Start::Fresh;
     let is_node = |id: &u8| {
         MEMBERS
             .into_iter()
@@ -34,7 +36,7 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
         ),
         (
             "levels",
-            scope.writes + scope.transactions > 0,
+            scope.writes + scope.transactions > 0 || scope.is_sandbox(),
             "`writes` or `transactions`. A client actor has its own levels, as in client={writes=[leader],reads=1}",
         ),
         (
@@ -80,7 +82,7 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
         ),
         (
             "unanswered",
-            has_restarts && scope.limits.recall_attempts > 0,
+            may_recall && scope.limits.recall_attempts > 0,
             "`recall_attempts`, and `crashes` or `losses`",
         ),
         ("transfers", scope.epochs > 1, "two `epochs`"),
@@ -106,7 +108,7 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
         (
             "recoverability",
             scope.set != ScopeSet::Deep,
-            "an exhaustive search, and a deep scope gets random walks",
+            "an exhaustive search, and a deep scope gets random walks without --actors",
         ),
         (
             "skip_no_op_deliveries",

@@ -84,12 +84,12 @@ impl Spent {
             0 => Some(format!("`{key}={bound}` was never used")),
             most => Some(format!("`{key}={bound}` was never used beyond {most}")),
         });
-        // Liveness has heartbeats without a budget, so `--with` cannot refuse this limit.
+        // Liveness has heartbeats without a budget, so only a search can tell that this limit is idle.
         let limit = system.scope.limits.quorum_heartbeats;
         let is_idle =
             ![0, Limits::of_server().quorum_heartbeats].contains(&limit) && system.scope.heartbeats == 0;
         let check_quorum =
-            is_idle.then(|| format!("`quorum_heartbeats={limit}` was never used: it needs `heartbeats`"));
+            is_idle.then(|| format!("`quorum_heartbeats={limit}` was never reached: it needs `heartbeats`"));
         unused.chain(check_quorum).collect()
     }
 }
