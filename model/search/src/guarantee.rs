@@ -14,7 +14,7 @@ pub enum Occurrence {
     Occurs,
     /// No path of the scope is a run of the scenario.
     Missing,
-    /// The scenario's scope was not searched completely.
+    /// The scenario's scope was left out, or was not searched completely.
     NotSearched,
 }
 
@@ -30,6 +30,8 @@ pub struct GuaranteeReport<'a> {
     pub scenarios: Vec<(&'static Scenario, Occurrence)>,
     /// The caller's reason, if it has one, why even a clean result would not show the guarantee.
     pub caveat: Option<&'static str>,
+    /// Whether the searches took only the steps that `--only` allows.
+    pub is_restricted: bool,
 }
 
 impl<'a> GuaranteeReport<'a> {
@@ -43,6 +45,7 @@ impl<'a> GuaranteeReport<'a> {
             scopes,
             scenarios: Vec::new(),
             caveat: None,
+            is_restricted: false,
         }
     }
 
@@ -69,6 +72,41 @@ impl<'a> GuaranteeReport<'a> {
             .find(|report| report.counterexample.is_some())
     }
 
+    /// The scopes that were made for a failover, and have none with the user's bounds.
+    fn without_failover(&self) -> impl Iterator<Item = &'a ScopeReport> {
+        self.scopes.iter().copied().filter(|it| {
+            it.exhausted
+                && it.scope.shows.contains(&Guarantee::FAILOVER)
+                && !it.shown.contains(&Guarantee::FAILOVER)
+        })
+    }
+
+    /// What the searches have not covered, because the user has narrowed them.
+    pub fn left_out(&self) -> Vec<String> {
+        let mut parts = Vec::new();
+        if self.is_restricted {
+            parts.push("the paths that --only excludes, and the scenarios".to_owned());
+        }
+        let is_searched = |name: &&str| self.scopes.iter().any(|it| it.scope.root_name() == *name);
+        let skipped = Vec::from_iter(
+            self.guarantee
+                .scopes
+                .iter()
+                .copied()
+                .filter(|it| !is_searched(it)),
+        );
+        let steady = Vec::from_iter(self.without_failover().map(|it| it.scope.root_name()));
+        for (what, scopes) in [("all of", skipped), ("the failover in", steady)] {
+            parts.extend((!scopes.is_empty()).then(|| format!("{what} {}", scopes.join(", "))));
+        }
+        let absent = self
+            .scenarios
+            .iter()
+            .filter(|(_, found)| *found != Occurrence::Occurs);
+        parts.extend(absent.map(|(scenario, _)| format!("the scenario “{}”", scenario.name)));
+        parts
+    }
+
     /// The verdict that decides the exit code.
     pub fn verdict(&self) -> Verdict {
         self.objection().map_or(Verdict::Holds, |(verdict, _)| verdict)
@@ -83,10 +121,12 @@ impl<'a> GuaranteeReport<'a> {
             };
             return Some((Verdict::Fails, format!("{what} in {}", report.scope.name)));
         }
+        // A scenario is required only if its scope was searched with its own bounds.
         let scenario = |wanted| {
+            let is_required = |it: &Scenario| self.scopes.iter().any(|report| report.scope.name == it.scope);
             self.scenarios
                 .iter()
-                .find(|(_, found)| *found == wanted)
+                .find(|(it, found)| *found == wanted && is_required(it))
                 .map(|(it, _)| *it)
         };
         let never = |name, scope| {
@@ -103,18 +143,11 @@ impl<'a> GuaranteeReport<'a> {
             return never(report.missing[0], report.scope.name);
         }
         if let Some(missing) = scenario(Occurrence::Missing) {
-            if self
-                .scopes
-                .iter()
-                .any(|report| report.scope.name == missing.scope)
-            {
-                return never(missing.name, missing.scope);
-            }
-            let why = format!(
-                "with the new bounds, no path passes the milestones of “{}” in {}",
-                missing.name, missing.scope
-            );
-            return Some((Verdict::NotExhausted, why));
+            return never(missing.name, missing.scope);
+        }
+        let may_fail_over = |it: &&ScopeReport| !it.exhausted || it.shown.contains(&Guarantee::FAILOVER);
+        if self.without_failover().next().is_some() && !self.scopes.iter().any(may_fail_over) {
+            return never(Guarantee::FAILOVER, "some scope");
         }
         let why = if let Some(report) = self.scopes.iter().find(|report| !report.exhausted) {
             format!("{} was not exhausted", report.scope.name)

@@ -61,11 +61,16 @@ pub fn conclusion(report: &GuaranteeReport<'_>) -> String {
                 [searched, all] if searched < all => {
                     format!("in the {searched} of its {all} scopes that were searched")
                 }
+                _ if report.is_restricted => "on the paths that were searched".to_owned(),
                 _ => "within these bounds".to_owned(),
+            };
+            let left_out = match &report.left_out()[..] {
+                [] => String::new(),
+                parts => format!(" Left out: {}.", parts.join("; ")),
             };
             format!(
                 "The guarantee {name} holds {extent}: no built-in property is violated in any of {states} \
-                 states. `katakv-model liveness {name}` checks what must happen once the faults stop."
+                 states.{left_out} `katakv-model liveness {name}` checks what must happen once the faults stop."
             )
         }
     }
@@ -139,6 +144,7 @@ pub fn json(report: &GuaranteeReport<'_>) -> Value {
         "name": report.guarantee.name,
         "verdict": verdict_text(report.verdict()),
         "text": conclusion(report),
+        "left_out": report.left_out(),
         "properties": Value::from_iter(report.properties.iter().map(|(name, it)| (*name, it.word()))),
         "scenarios": Value::from_iter(report.scenarios.iter().map(|(it, found)| (it.name, word(*found)))),
     })

@@ -56,12 +56,14 @@ Examples:
   katakv-model check storm --seconds 600 --seed 7     random walks in a large scope; exit code 3
 
 Exit codes:
-  0    no property is violated in any state; the table says which were not exercised
-  1    a property is violated, or a witness or a scenario is missing
+  0    no property is violated in any state; the output says what was not exercised, and what
+       --with, --only or --except has left out
+  1    a property is violated, or a witness or a scenario is missing, or --with leaves a guarantee
+       no failover at all
   2    wrong usage, or an expression cannot be evaluated
   3    nothing was found, but not every state was seen, or --whenever was never true, or no node had
        to stay away, or the mutant was never triggered, or a guarantee's own property was not
-       exercised, or --with leaves no room for its scenario, or --only has restricted it
+       exercised
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
     /// What to check: a guarantee, a set (quick, standard, full, deep), scopes by name, or TOML files
@@ -161,17 +163,10 @@ impl Args {
             ));
         }
         let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
-        if !selection.guarantees.is_empty() {
-            if let Some(scope) = prefix.scope_name() {
-                let problem =
-                    format!("a trace belongs to one scope. Leave out the guarantee, to search `{scope}`");
-                return Err(error(USAGE, problem));
-            }
-            selection.scopes = selection
-                .scopes
-                .into_iter()
-                .map(Guarantee::with_failover)
-                .collect();
+        if let Some(scope) = prefix.scope_name().filter(|_| !selection.guarantees.is_empty()) {
+            let problem =
+                format!("a trace belongs to one scope. Leave out the guarantee, to search `{scope}`");
+            return Err(error(USAGE, problem));
         }
         if let Some(shard) = self.shard {
             selection.scopes = share(selection.scopes, shard).map_err(|problem| error(USAGE, problem))?;
@@ -257,7 +252,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             report.caveat = Some("the mutant was never triggered");
         }
         if !args.own.only.is_empty() {
-            report.caveat.get_or_insert("--only has restricted the search");
+            report.is_restricted = true;
             return report;
         }
         report.with_scenarios(prefix.mutant.map_or(&Sound, |mutant| mutant.rules))
@@ -372,9 +367,16 @@ fn check_safety(
         let mut own = args.own.own(scopes).expect("they were read before");
         own.from = prefix.steps();
         let tell = |violation: &Outcome| tell_early(args, violation);
+        // The guarantee needs a failover in some scope, so this scope looks for one, and may do without.
+        let may_lack_failover = !selection.guarantees.is_empty() && Guarantee::may_lack_failover(&scope);
+        if may_lack_failover {
+            scope.shows = &[Guarantee::FAILOVER];
+        }
         check_own::run(scope, prefix.mutant, own, options, progress, tell)
-            .inspect(|(report, _)| {
+            .map(|(mut report, found)| {
                 is_decided.fetch_or(!report.violated.is_empty(), Ordering::Relaxed);
+                report.missing.retain(|_| !may_lack_failover);
+                (report, found)
             })
             .inspect_err(|_| {
                 katakv_model::process::interrupt::request();

@@ -276,13 +276,6 @@ fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
             "“a later epoch's leader serves” must happen",
         ),
         (
-            "failover",
-            "server",
-            "--with epochs=1 --only true",
-            3,
-            "--only has restricted",
-        ),
-        (
             "replication",
             "window",
             "--always writes<2",
@@ -294,14 +287,7 @@ fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
             "server",
             "--with epochs=1",
             1,
-            "“a later epoch's leader serves” must happen in server",
-        ),
-        (
-            "replication",
-            "window",
-            "--with window=1",
-            3,
-            "with the new bounds, no path passes the milestones of “a full window slides”",
+            "“a later epoch's leader serves” must happen in some scope",
         ),
         (
             "replication",
@@ -310,18 +296,26 @@ fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
             3,
             "“leader acknowledgements durable” was not exercised",
         ),
-        (
-            "failover",
-            "figure-8",
-            "",
-            3,
-            "“a follower detects the dead leader” was not searched for",
-        ),
     ] {
         assert_says(
             &check_in(guarantee, &[scope], flags, code),
             &[&format!("NOT SHOWN: {says}")],
         );
+    }
+}
+
+#[test]
+fn a_narrowed_guarantee_passes_and_says_what_was_left_out() {
+    for (flags, left_out) in [
+        ("--with crashes=0,pre_votes=2", "the failover in server"),
+        (
+            "--with crashes=0,heartbeats=0",
+            "the scenario “a follower detects the dead leader”",
+        ),
+        ("--only crashes==0&&n2.epoch<2", "the paths that --only excludes"),
+    ] {
+        let text = check_in("failover", &["server", "detection", "figure-8"], flags, 0);
+        assert_says(&text, &["Left out:", "candidates", left_out]);
     }
 }
 

@@ -103,6 +103,9 @@ pub static GUARANTEES: [Guarantee; 3] = [
 ];
 
 impl Guarantee {
+    /// The witness of a failover.
+    pub const FAILOVER: &str = "a later epoch's leader serves";
+
     /// Looks up a guarantee by name, ignoring case.
     ///
     /// # Errors
@@ -140,14 +143,9 @@ impl Guarantee {
         self.scopes.contains(&scope.root_name())
     }
 
-    /// Changing a scope's bounds clears its witnesses. This puts one back: a scope that was made for a failover
-    /// says little about a guarantee unless it still reaches one.
-    pub fn with_failover(mut scope: Scope) -> Scope {
-        const FAILOVER: &str = "a later epoch's leader serves";
-        if scope.shows.is_empty() && super::root(&scope).shows.contains(&FAILOVER) {
-            scope.shows = &[FAILOVER];
-        }
-        scope
+    /// Whether `scope` was made for a failover, but no longer requires one: changing a scope's bounds clears its witnesses.
+    pub fn may_lack_failover(scope: &Scope) -> bool {
+        scope.shows.is_empty() && super::root(scope).shows.contains(&Guarantee::FAILOVER)
     }
 
     /// The guarantee's scopes.
