@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `state` | one state of everything, and the digest that identifies it |
 //! | `replica`, `disk`, `past` | the protocol's node with its disk, timer and clock; what is known of its earlier starts |
+//! | `checkpoint` | recovery from a checkpoint, which each crash tries |
 //! | `start` | what a replica is told when it starts |
 //! | `nodes`, `losses` | the ids of the replicas; what a fault takes from one |
 //! | `protocol` | the rules that a replica runs: the sound ones, or a mutant's |
@@ -14,6 +15,7 @@
 //! | `renaming` | new names for the replicas |
 //! | `digest` | hashing |
 
+mod checkpoint;
 pub(crate) mod client;
 pub mod digest;
 pub(crate) mod disk;

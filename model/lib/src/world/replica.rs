@@ -1,6 +1,7 @@
 //! A replica: the protocol's node, the disk under it, its one timer and its clock.
 
 use crate::process::panic_guard::catch_panic;
+use crate::world::checkpoint;
 use crate::world::digest::{digest, mix};
 use crate::world::disk::{DAMAGE_DEPTH, Disk};
 use crate::world::losses::{Loss, StoreAfterCrash};
@@ -279,6 +280,9 @@ impl Replica {
     }
 
     fn crash(&mut self, rules: &DynRules, keep: u8, store: StoreAfterCrash, effects: &mut Vec<Effect>) {
+        if let Err(why) = catch_panic(|| checkpoint::check(&self.node, &self.disk)).flatten() {
+            self.refuse(format!("cannot restart from a checkpoint: {why}"));
+        }
         let store = match store {
             StoreAfterCrash::Kept => self.node.store().clone(),
             StoreAfterCrash::Lost => self.flushed.clone(),
