@@ -87,7 +87,7 @@ mod tests {
     #[test]
     fn a_guarantee_needs_all_its_checks_and_lack_of_memory_excuses_no_violation() {
         let guarantee = Guarantee {
-            scopes: &["overwrite"],
+            scopes: &["stale-follower"],
             properties: &[],
             ..GUARANTEES[2]
         };

@@ -16,6 +16,7 @@
 //! | [`model`] | the system as a Stateright `Model` |
 //! | [`actors`] | replicas, clients and the router as Stateright actors |
 //! | [`scopes`] | the bounded worlds that are searched |
+//! | `releases` | the models of earlier releases, for their stored traces |
 //! | [`words`] | states, steps and messages in words |
 //!
 //! Replicas keep their names along a path. States that differ only in those names share a digest and
@@ -25,6 +26,7 @@ pub mod actors;
 pub mod model;
 pub mod process;
 pub mod properties;
+mod releases;
 pub mod scopes;
 pub mod system;
 pub mod transitions;

@@ -49,15 +49,15 @@ const ASSIGNMENTS: &[Assignment] = &[
     checked("replication", "window", "stale-append-truncates"),
     checked(
         "replication",
-        "heartbeats",
+        "late-heartbeat",
         "acknowledges-its-last-index commit-beyond-match",
     ),
     checked(
         "replication",
-        "restart",
+        "server-restart",
         "acknowledge-before-sync truncation-keeps-durable",
     ),
-    checked("replication", "bounded", "leader-acks-unbounded"),
+    checked("replication", "full-queue", "leader-acks-unbounded"),
     checked(
         "replication",
         "snapshot-conflict",
@@ -75,7 +75,11 @@ const ASSIGNMENTS: &[Assignment] = &[
     ),
     checked("replication", "compacted-epochs", "epoch-history-forgotten"),
     by_liveness("replication", "heartbeat-hides-a-gap"),
-    checked("failover", "election", "vote-without-freshness stale-epoch-heard"),
+    checked(
+        "failover",
+        "third-leader",
+        "vote-without-freshness stale-epoch-heard",
+    ),
     checked(
         "failover",
         "candidates",
@@ -85,12 +89,13 @@ const ASSIGNMENTS: &[Assignment] = &[
     checked("failover", "figure-8", "count-older-epochs"),
     checked(
         "failover",
-        "pre-vote",
-        "pre-vote-against-a-leader pre-vote-for-stale-log pre-vote-needs-newer-log pre-vote-keeps-epoch",
+        "dead-leader",
+        "pre-vote-against-a-leader pre-vote-for-stale-log pre-vote-needs-newer-log",
     ),
+    checked("failover", "lone-candidate", "pre-vote-keeps-epoch"),
     checked(
         "failover",
-        "quorum",
+        "check-quorum",
         "never-steps-down idle-heartbeats-not-counted",
     ),
     checked("failover", "quorum-disks", "busy-disks-not-heard"),
@@ -112,7 +117,7 @@ const ASSIGNMENTS: &[Assignment] = &[
     ),
     checked(
         "read-your-writes",
-        "reader",
+        "server-reader",
         "reads-keep-old-token stale-read-of-the-log lag-ignores-uncommitted",
     ),
     checked(
@@ -123,12 +128,12 @@ const ASSIGNMENTS: &[Assignment] = &[
     checked("read-your-writes", "client-newest", "later-leader-is-trusted"),
     checked(
         "read-your-writes",
-        "election",
+        "third-leader",
         "fate-committed-from-log fate-truncated-from-log fate-only-higher-truncates",
     ),
     checked(
         "read-your-writes",
-        "compaction",
+        "server-compaction",
         "level-status-by-index level-status-lost-from-log level-status-downgraded",
     ),
     checked(

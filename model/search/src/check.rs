@@ -8,9 +8,10 @@ pub use katakv_model_lib::model::SystemModel;
 
 use crate::coverage::Coverage;
 use crate::exhaustive::Exhaustive;
-use crate::own::{self, Own, Spent};
+use crate::own::{self, Own};
 use crate::progress::{POLL, is_out_of_memory};
 use crate::random_walks::{self};
+use crate::reached::Spent;
 use crate::recoverability::{self, Drains, Recoverability};
 use crate::{shortest, shrink};
 use katakv_core::Sound;
@@ -102,9 +103,13 @@ fn search_and_explain(
         false => exhaust(system, options.threads, search_progress),
     };
     let recovery = drains.filter(|_| report.exhausted).and_then(|drains| {
-        let recovery = drains.all_recover(&afterwards);
-        let recovery = recovery.or_else(|| find_stuck_states(&afterwards, report.unique, progress));
-        report.exhausted = recovery.is_some();
+        let began = Instant::now();
+        let recovery = drains.all_recover(&afterwards, || !must_end(&scope, began));
+        let recovery = recovery.or_else(|| find_stuck_states(&afterwards, report.unique, began, progress));
+        if recovery.is_none() {
+            report.exhausted = false;
+            report.seconds += began.elapsed().as_secs_f64();
+        }
         recovery
     });
     if !report.violated.is_empty() {
@@ -136,14 +141,20 @@ fn shrink_violation(system: &System, walk: &mut Trace) {
     }
 }
 
+/// Whether a search that `began` then is out of time, or the user has pressed Ctrl-C.
+fn must_end(scope: &Scope, began: Instant) -> bool {
+    began.elapsed().as_secs() >= scope.stop.seconds_max.max(1) || interrupt::requested()
+}
+
 /// Searches the state graph again, for states from which the cluster cannot recover. `of` is the total number
-/// of states, for progress reports. Returns `None` after Ctrl-C, or at the memory limit.
+/// of states, for progress reports. Returns `None` after Ctrl-C, or at the limit of memory or time.
 pub(crate) fn find_stuck_states(
     system: &System,
     of: usize,
+    began: Instant,
     mut progress: impl FnMut(Stage),
 ) -> Option<Recoverability> {
-    let (began, mut reported) = (Instant::now(), Instant::now());
+    let mut reported = Instant::now();
     recoverability::analyze(system, None, |unique| {
         if reported.elapsed() >= POLL {
             reported = Instant::now();
@@ -158,7 +169,7 @@ pub(crate) fn find_stuck_states(
                 memory_mib,
             });
         }
-        match interrupt::requested() {
+        match must_end(&system.scope, began) {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         }

@@ -2,21 +2,22 @@
 
 use crate::check::{self, ScopeReport, SearchOptions, Stage, Verdict};
 use crate::find::{self, Answer, Goal};
-use crate::own::{self, Condition, Outcome, Own, SHORTEST_AMONG, Spent};
+use crate::own::{self, Condition, Outcome, Own, SHORTEST_AMONG};
+use crate::reached::{Reached, Spent};
 use katakv_core::Sound;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::{Scope, System, scopes};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::{Claimed, Question, Trace};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// What a [`ScopeReport`] has no room for.
 #[derive(Default)]
 pub struct OwnReport {
     /// One for each property of the user.
     pub always: Vec<Outcome>,
-    /// The bounds that no path has reached, if the user has chosen bounds or constraints.
-    pub unused: Vec<String>,
+    /// What the search of each scope has reached.
+    pub reached: Vec<Reached>,
 }
 
 /// Searches `scope`. A violation of one of `own` ends the search. If the user has other properties, an
@@ -32,7 +33,6 @@ pub fn run(
     mut progress: impl FnMut(Stage) + Send,
     mut found_early: impl FnMut(&Outcome),
 ) -> Result<(ScopeReport, OwnReport), String> {
-    let is_changed = !own.restriction().is_empty() || !scopes::names().contains(&scope.name);
     // The built-in scopes are known to recover under the sound rules, and a constraint only removes states.
     let is_known_to_recover = mutant.is_none() && scopes::names().contains(&scope.name);
     let may_be_stuck = scope.recoverability && !is_known_to_recover;
@@ -44,18 +44,11 @@ pub fn run(
         Ok::<_, String>(violated.map(|place| own.always.remove(place)))
     };
     let report = loop {
-        let mut report = check::run_watched(
-            scope,
-            mutant,
-            &own,
-            is_changed.then_some(&spent),
-            options,
-            &mut progress,
-        )?;
+        let mut report = check::run_watched(scope, mutant, &own, Some(&spent), options, &mut progress)?;
         // With a constraint, the main search does not look for stuck states, so look for them now.
         if may_be_stuck && report.exhausted && report.recovery.is_none() && report.counterexample.is_none() {
             let plain = own.constraints().watch(system(), None)?;
-            report.recovery = check::find_stuck_states(&plain, report.unique, &mut progress);
+            report.recovery = check::find_stuck_states(&plain, report.unique, Instant::now(), &mut progress);
             report.exhausted = report.recovery.is_some();
             report.counterexample = report.recovery.as_ref().and_then(|it| it.nearest.clone());
             // Under a constraint, a stuck state is a real one, but finding none proves nothing.
@@ -117,9 +110,7 @@ pub fn run(
     found
         .always
         .extend(others.map(|property| outcome(&**property, &own, &report, end.clone())));
-    if is_changed && report.exhausted {
-        found.unused = spent.unused(&system());
-    }
+    found.reached.push(spent.total(&system()));
     Ok((report, found))
 }
 

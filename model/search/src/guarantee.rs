@@ -2,6 +2,7 @@
 
 use crate::check::{ScopeReport, Verdict};
 use crate::find::{self, Answer};
+use crate::reached::Reached;
 use crate::scenarios::{self, Scenario};
 use crate::verdicts::PropertyVerdict;
 use katakv_model_lib::scopes::Guarantee;
@@ -24,6 +25,8 @@ pub struct GuaranteeReport<'a> {
     pub guarantee: &'a Guarantee,
     /// The results of the guarantee's scopes.
     pub scopes: Vec<&'a ScopeReport>,
+    /// What the searches have reached, if the caller has recorded that.
+    pub reached: &'a [Reached],
     /// The properties that state the guarantee.
     pub properties: Vec<(&'static str, PropertyVerdict)>,
     /// The scenarios that were required.
@@ -44,6 +47,7 @@ impl<'a> GuaranteeReport<'a> {
             properties: guarantee.properties.iter().map(verdict).collect(),
             scopes,
             scenarios: Vec::new(),
+            reached: &[],
             caveat: None,
             is_restricted: false,
         }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `check` | searches scopes, exhaustively or by random walks, and reports the result |
 //! | `options`, `progress`, `scope_report` | how to search; how far a search is; what it has found |
+//! | `reached` | how much of each bound a search has used |
 //! | `exhaustive` | the evidence that a search has left nothing out |
 //! | `shortest` | breadth-first search for the shortest path to a state |
 //! | `find` | the same, with progress and within the limits of a scope |
@@ -48,6 +49,7 @@ pub mod own;
 pub mod play;
 mod progress;
 pub mod random_walks;
+pub mod reached;
 pub mod recoverability;
 pub mod scenarios;
 mod scope_report;

@@ -3,27 +3,43 @@
 use crate::diagram::wrap;
 use crate::json::verdict_text;
 use crate::junit::Case;
+use crate::{reached, table};
 use katakv_core::Limits;
 use katakv_model_lib::process::text::{grouped, joined};
 use katakv_model_lib::{Disks, NetworkKind, Scope};
 use katakv_model_search::check::{ScopeReport, Verdict};
 use katakv_model_search::guarantee::{GuaranteeReport, Occurrence};
+use katakv_model_search::reached::Reached;
 use serde_json::{Value, json};
 use tabular::{Table, row};
 
 const COLUMNS: usize = 110;
 
+const LEGEND: &str = "leaders, commits: the most successive leaders and committed writes on one path, as \
+    `katakv-model check` counts them. An exhausted search has reached each bound, unless it says \"1 of 2\". \
+    Where n0 leads at the start, its election has spent the first epoch and the first pre-vote.";
+
 /// The guarantee, each scope with its bounds, the properties, the scenarios, and the verdict. A violation comes
 /// first.
 pub fn text(report: &GuaranteeReport<'_>) -> String {
-    let mut scopes =
-        Table::new("{:<}  {:>}  {:<}  {:<}").with_row(row!("scope", "states", "result", "bounds"));
+    let titles = row!(
+        "scope", "states", "result", "start", "leaders", "commits", "bounds"
+    );
+    let mut scopes = Table::new("{:<}  {:>}  {:<}  {:<}  {:>}  {:>}  {:<}").with_row(titles);
     for it in &report.scopes {
+        let reached = report
+            .reached
+            .iter()
+            .find(|reached| reached.scope.root_name() == it.scope.root_name());
+        let count = |of: fn(&Reached) -> u8| reached.map_or("-".to_owned(), |it| of(it).to_string());
         scopes.add_row(row!(
             it.scope.root_name(),
             grouped(it.unique - it.left),
             result(it),
-            bounds(&it.scope)
+            reached::start(&it.scope),
+            count(|it| it.leaders),
+            count(|it| it.committed_writes),
+            bounds(&it.scope, reached.filter(|_| it.exhausted))
         ));
     }
     let mut claims = Table::new("{:<}  {:<}  {:<}");
@@ -39,7 +55,8 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
     }
     let paragraph = |text: &str| wrap(text, COLUMNS).join("\n") + "\n";
     let says = paragraph(&format!("{}: {}", report.guarantee.name, report.guarantee.says));
-    let mut blocks = vec![says, scopes.to_string(), claims.to_string()];
+    let mut blocks = vec![says, scopes.to_string(), paragraph(LEGEND), claims.to_string()];
+    blocks.extend(advice(report));
     let position = if report.violated().is_some() {
         0
     } else {
@@ -47,6 +64,26 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
     };
     blocks.insert(position, paragraph(&conclusion(report)));
     blocks.join("\n")
+}
+
+/// Which limit has stopped the first scope that is too large, and what to do about it.
+fn advice(report: &GuaranteeReport<'_>) -> Option<String> {
+    let is_stopped = |it: &&&ScopeReport| it.verdict() == Verdict::NotExhausted;
+    let stopped = report
+        .scopes
+        .iter()
+        .find(is_stopped)
+        .filter(|_| report.violated().is_none())?;
+    Some(format!(
+        "{}\nTo lower a bound in this scope alone, run `katakv-model check '{}' --with ...`.\n",
+        table::too_large(
+            &stopped.scope,
+            stopped.unique,
+            stopped.seconds,
+            stopped.memory_mib
+        ),
+        stopped.scope.name
+    ))
 }
 
 /// The verdict in a sentence.
@@ -95,34 +132,49 @@ fn word(occurrence: Occurrence) -> &'static str {
 }
 
 /// The budgets and the main settings of a scope, in a line. [`Scope::bounds`] has every key.
-fn bounds(scope: &Scope) -> String {
-    let counted = |count: usize, noun: &str| match (count, noun) {
-        (1, _) => format!("1 {noun}"),
-        (_, "crash") => format!("{count} crashes"),
-        _ => format!("{count} {noun}s"),
-    };
-    let mut words = vec![
-        counted(scope.epochs as usize, "epoch"),
-        counted(scope.all_writes(), "write"),
-    ];
-    let budgets = [
+fn bounds(scope: &Scope, reached: Option<&Reached>) -> String {
+    let reads = scope.reads + scope.client.map_or(0, |script| script.reads);
+    let budgets: [(u8, &str, &[&str]); 8] = [
+        (scope.epochs as u8, "epoch", &["epochs"]),
         (
-            scope.reads + scope.client.map_or(0, |script| script.reads),
-            "read",
+            scope.all_writes() as u8,
+            "write",
+            &["writes", "transactions", "client.writes"],
         ),
-        (scope.crashes, "crash"),
-        (scope.heartbeats, "heartbeat"),
-        (scope.pre_votes, "pre-vote"),
-        (scope.compactions, "compaction"),
-        (scope.handovers, "handover"),
+        (reads, "read", &["reads", "client.reads"]),
+        (scope.crashes, "crash", &["crashes"]),
+        (scope.heartbeats, "heartbeat", &["heartbeats"]),
+        (scope.pre_votes, "pre-vote", &["pre_votes"]),
+        (scope.compactions, "compaction", &["compactions"]),
+        (scope.handovers, "handover", &["handovers"]),
     ];
-    let spendable = budgets.into_iter().filter(|(count, _)| *count > 0);
-    words.extend(spendable.map(|(count, noun)| counted(count.into(), noun)));
+    let mut words = Vec::new();
+    for (bound, noun, keys) in budgets {
+        let counted = match (bound, noun) {
+            (0, _) if noun != "write" => continue,
+            (1, _) => format!("1 {noun}"),
+            (_, "crash") => format!("{bound} crashes"),
+            _ => format!("{bound} {noun}s"),
+        };
+        let used = reached.map_or(bound, |reached| {
+            let parts = reached.budgets.iter().filter(|it| keys.contains(&it.key));
+            parts.map(|it| it.reached).sum()
+        });
+        words.push(if used < bound {
+            format!("{used} of {counted}")
+        } else {
+            counted
+        });
+    }
     let is_server = scope.limits == Limits::of_server();
     let window = format!("window {}", scope.limits.window);
     let settings = [
         (is_server, "server settings"),
-        (!is_server && scope.limits.window > 1, &window),
+        (!is_server && scope.has_server_switches(), "server switches"),
+        (
+            ![1, Limits::of_server().window].contains(&scope.limits.window),
+            &window,
+        ),
         (scope.router.is_some(), "router"),
         (scope.network == NetworkKind::Unordered, "reordering"),
         (scope.network == NetworkKind::Duplicating, "duplication"),
@@ -144,6 +196,7 @@ pub fn json(report: &GuaranteeReport<'_>) -> Value {
         "name": report.guarantee.name,
         "verdict": verdict_text(report.verdict()),
         "text": conclusion(report),
+        "advice": advice(report),
         "left_out": report.left_out(),
         "properties": Value::from_iter(report.properties.iter().map(|(name, it)| (*name, it.word()))),
         "scenarios": Value::from_iter(report.scenarios.iter().map(|(it, found)| (it.name, word(*found)))),

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `table.rs`, `json.rs`, `junit.rs` | the results of `check`: as tables, as JSON, and for CI systems |
 //! | `guarantee.rs` | the verdict on a guarantee, on one screen |
+//! | `reached.rs` | what a search has reached of its bounds |
 //! | `mix.rs`, `outcomes.rs` | the results of `mix`; those of liveness, and of a user's own properties |
 //! | [`diagram`], [`report`] | pictures of traces, and the page of a run |
 //! | `live_check.rs` | a check that shows its progress, and each result as soon as there is one |
@@ -20,6 +21,7 @@ pub mod junit;
 pub mod live_check;
 pub mod mix;
 pub mod outcomes;
+pub mod reached;
 pub mod report;
 pub mod table;
 pub mod trace_source;

@@ -166,9 +166,9 @@ impl Trace {
 
 /// The models that a trace may be of, the newest first. The nodes of 0.3.0 are not sound, so they need a mutant.
 fn releases(has_mutant: bool) -> &'static [fn(System) -> System] {
-    static NEWEST_FIRST: [fn(System) -> System; 4] = {
-        let [today, of_0_4_0, of_0_3_0, of_0_6_0] = System::RELEASES;
-        [today, of_0_6_0, of_0_4_0, of_0_3_0]
+    static NEWEST_FIRST: [fn(System) -> System; 5] = {
+        let [today, of_0_4_0, of_0_3_0, of_0_6_0, of_0_7_0] = System::RELEASES;
+        [today, of_0_7_0, of_0_6_0, of_0_4_0, of_0_3_0]
     };
     let [sound @ .., _] = &NEWEST_FIRST;
     if has_mutant { &NEWEST_FIRST } else { sound }

@@ -246,6 +246,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let never_triggered = trigger.and_then(|it| it.revise(&mut reports, &mut outcomes));
     let judge = |guarantee: &&'static Guarantee| {
         let mut report = GuaranteeReport::new(guarantee, &reports);
+        report.reached = &own.reached;
         if reports.len() < scopes.len() {
             report.caveat = Some("the search was interrupted");
         } else if never_triggered.is_some() {
@@ -263,6 +264,15 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         .iter()
         .chain(&args.own.only)
         .chain(args.liveness.texts());
+    let mut unused_bounds = selection.remarks.clone();
+    for (report, reached) in reports.iter().zip(&own.reached).filter(|(it, _)| it.exhausted) {
+        unused_bounds.extend(
+            reached
+                .unused()
+                .iter()
+                .map(|bound| format!("In {}, {bound}", report.scope.name)),
+        );
+    }
     let results = Results {
         reports: &reports,
         guarantees: selection.guarantees.iter().map(judge).collect(),
@@ -270,7 +280,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         always,
         violations: &violations,
         restriction: constraints.restriction(),
-        unused_bounds: [selection.remarks.clone(), own.unused].concat(),
+        unused_bounds,
+        reached: &own.reached,
         hint: client_steps_hint(expressions, &scopes),
         mutant: prefix.mutant,
         never_triggered,
@@ -412,12 +423,7 @@ fn check_safety(
             keep_budgets(path, chosen);
         }
         all.always.extend(found.always);
-        all.unused.extend(
-            found
-                .unused
-                .iter()
-                .map(|bound| format!("In {}, {bound}", report.scope.name)),
-        );
+        all.reached.extend(found.reached);
         reports.push(report);
     }
     all.always.sort_by_key(|it| {

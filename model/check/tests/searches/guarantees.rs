@@ -15,7 +15,7 @@ use katakv_model_show::trace_source;
 use serde_json::Value;
 
 /// Checks `guarantee` in only those of its scopes that are `kept`.
-fn check_in(guarantee: &str, kept: &[&str], flags: &str, code: i32) -> String {
+pub(crate) fn check_in(guarantee: &str, kept: &[&str], flags: &str, code: i32) -> String {
     let mut args = vec!["check", "--guarantee", guarantee];
     args.extend(flags.split_whitespace());
     for scope in Guarantee::named(guarantee).expect("it exists").scopes {
@@ -27,7 +27,7 @@ fn check_in(guarantee: &str, kept: &[&str], flags: &str, code: i32) -> String {
 }
 
 /// Asserts that `text` has each of the `phrases`, however it is spaced and wrapped.
-fn assert_says(text: &str, phrases: &[&str]) {
+pub(crate) fn assert_says(text: &str, phrases: &[&str]) {
     let words = Vec::from_iter(text.split_whitespace()).join(" ");
     for phrase in phrases {
         assert!(words.contains(phrase), "{phrase}:\n{text}");
@@ -132,13 +132,13 @@ fn a_mutant_that_is_never_triggered_does_not_hold() {
 #[test]
 fn each_scenario_is_a_path_of_its_guarantee() {
     let steps_of_milestones: [&[usize]; 7] = [
-        &[2, 3, 14],
-        &[5, 10, 11, 12],
+        &[2, 3, 20],
+        &[4, 11, 12, 13],
         &[1, 2, 3, 4, 5],
-        &[4, 5, 6, 7, 10],
-        &[6, 12, 14, 17],
+        &[4, 5, 7, 8, 9, 12],
+        &[5, 17, 18, 21, 23],
         &[9, 11, 13, 16],
-        &[7, 10, 11, 14],
+        &[4, 7, 14, 18, 21],
     ];
     for (scenario, expected) in scenarios::ALL.iter().zip(steps_of_milestones) {
         assert!(
@@ -149,6 +149,7 @@ fn each_scenario_is_a_path_of_its_guarantee() {
         );
         let steps = find::trace_of(scenario).expect(scenario.name).steps;
         let system = System::new(scopes::find(scenario.scope).unwrap(), &Sound);
+        assert!(system.scope.has_server_switches(), "{}", scenario.name);
         let passed = scenario.passed_by(&system, &steps);
         assert_eq!(
             Vec::from_iter(passed.iter().map(|(step, _)| *step)),
@@ -165,13 +166,13 @@ fn each_scenario_is_a_path_of_its_guarantee() {
 
 #[test]
 fn a_scenario_still_occurs_with_larger_bounds() {
-    for (index, bounds) in [
-        (1, "window=3,writes=4,network=ordered"),
-        (5, "writes=2"),
-        (6, "writes=2"),
+    for (index, scope, bounds) in [
+        (1, "server-window", "window=3,writes=4"),
+        (5, "stale-follower", "writes=2"),
+        (6, "overwrite", "writes=2"),
     ] {
         let scenario = &scenarios::ALL[index];
-        run(&["find", scenario.scope, scenario.name, "--with", bounds], 0);
+        run(&["find", scope, scenario.name, "--with", bounds], 0);
     }
 }
 
@@ -183,11 +184,10 @@ fn a_protocol_without_a_scenario_fails_its_guarantee() {
             count >= max && max != 2
         }
     }
-    let mut scope = scopes::find("window").unwrap();
-    scope.network = katakv_model::NetworkKind::Ordered;
+    let scope = scopes::find("server-window").unwrap();
     let reports = [check::exhaust(System::new(scope, &EndlessWindow), 1, |_| {})];
     let report = GuaranteeReport::new(&GUARANTEES[0], &reports).with_scenarios(&EndlessWindow);
-    let why = "“a full window slides” must happen in window, and never does";
+    let why = "“a full window slides” must happen in server-window, and never does";
     assert_eq!(report.objection(), Some((Verdict::Fails, why.to_owned())));
 }
 
@@ -211,17 +211,24 @@ fn find_marks_the_milestones_and_counts_those_of_a_prefix() {
 
 #[test]
 fn a_guarantee_prints_its_bounds_properties_scenarios_and_verdict() {
-    let check = |flags| check_in("read-your-writes", &["overwrite", "compaction"], flags, 0);
+    let check = |flags| {
+        check_in(
+            "read-your-writes",
+            &["stale-follower", "server-compaction"],
+            flags,
+            0,
+        )
+    };
     let text = check("");
     assert_says(
         &text,
         &[
             "read-your-writes: A client reads its own write",
-            "exhausted 1 epoch, 2 writes, 2 reads, 1 crash, router, instant sync compaction",
-            "exhausted 2 epochs, 1 write, 1 compaction, reordering property",
+            "exhausted n0 leads 1 2 1 epoch, 2 writes, 2 reads, 1 pre-vote, server settings, router,",
+            "exhausted n0 leads 2 1 2 epochs, 1 write, 3 pre-votes, 1 compaction, server settings,",
             "property monotonic reads holds",
-            "scenario a read passes a stale follower occurs in overwrite",
-            "The guarantee read-your-writes holds in the 2 of its 12 scopes",
+            "scenario a read passes a stale follower occurs in stale-follower",
+            "The guarantee read-your-writes holds in the 2 of its 17 scopes",
         ],
     );
     assert!(!text.contains("not exercised"), "{text}");
@@ -252,8 +259,8 @@ fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
     assert_says(
         &text,
         &[
-            "VIOLATED 3 epochs",
-            "window 0 skipped 1 epoch, 3 writes, window 2,",
+            "VIOLATED n0 leads",
+            "window 0 skipped n0 leads 1 0 1 epoch, 3 writes, window 2,",
         ],
     );
     assert_eq!(katakv_model::Trace::from_text(&text).unwrap().scope, "figure-8");
@@ -261,7 +268,7 @@ fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
 
 #[test]
 fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
-    assert!(run(&["find", "read-your-writes", "crashes > 0"], 2).contains("two-clients"));
+    assert!(run(&["find", "read-your-writes", "crashes > 0"], 2).contains("handover"));
     assert!(run(&["check", "replication", "--from", "vote-not-persisted"], 2).contains("one scope"));
     assert_says(
         &run(&["liveness", "replication", "--with", "writes=0"], 3),

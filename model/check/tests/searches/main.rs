@@ -15,6 +15,8 @@ mod mix;
 mod mutants;
 mod node_list;
 mod proof;
+mod raised;
+mod reached;
 mod recoverability;
 mod reductions;
 mod renaming;

@@ -38,7 +38,7 @@ use crate::world::state::State;
 use katakv_core::NodeId;
 pub use process::{Incident, Process, ProcessState};
 use process::{ROUTER, id, node};
-use stateright::actor::{ActorModel, ActorModelAction, ActorModelState};
+use stateright::actor::{ActorModel, ActorModelAction, ActorModelState, Network};
 use stateright::{Model, Property};
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -166,8 +166,16 @@ impl Actors {
         loop {
             let mut possible = Vec::new();
             self.inner.actions(&actors, &mut possible);
-            let next = possible.into_iter().find(is_local);
-            match next.and_then(|action| self.inner.next_state(&actors, action)) {
+            let Some(action) = possible.into_iter().find(is_local) else {
+                return actors;
+            };
+            // Within one machine, no message arrives twice.
+            if let ActorModelAction::Deliver { src, dst, .. } = &action
+                && let Network::UnorderedDuplicating(envelopes, _) = &mut actors.network
+            {
+                envelopes.retain(|it| (it.src, it.dst) != (*src, *dst));
+            }
+            match self.inner.next_state(&actors, action) {
                 Some(next) => actors = next,
                 None => return actors,
             }

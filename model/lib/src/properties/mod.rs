@@ -72,7 +72,9 @@ use crate::world::state::State;
 pub(crate) use forgotten_promises_never_count::lacks_promise;
 #[doc(hidden)]
 pub use no_overdue_key_served::requests_on_overdue_keys;
-pub(crate) use queries::{entry_at, is_recovering};
+#[doc(hidden)]
+pub use queries::entry_at;
+pub(crate) use queries::is_recovering;
 pub use queries::{holds_write, is_member};
 pub(crate) use steps::{may_demand_effect, violations_after};
 pub use wrong_value::wrong_value;

@@ -80,7 +80,7 @@ pub(super) fn quorum_acks(state: &State) -> impl Iterator<Item = &Ack> {
 
 /// The entry that `log` has at `index`. Where the log is compacted, that is the dropped entry of the epoch
 /// that the log's epoch history names.
-pub(crate) fn entry_at<'a>(state: &'a State, log: &'a MemLog, index: Index) -> Option<&'a Entry> {
+pub fn entry_at<'a>(state: &'a State, log: &'a MemLog, index: Index) -> Option<&'a Entry> {
     if index > log.compacted().index {
         return log.entry(index);
     }

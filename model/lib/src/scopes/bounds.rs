@@ -6,15 +6,34 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 /// Between the name of a scope and its other bounds.
-pub(super) const WITH: &str = " with ";
+const WITH: &str = " with ";
 
 /// The longest text of bounds.
 const BYTES_MAX: usize = 2_000;
+
+/// Keys that a user may try for the size of the cluster. A key of similar spelling would be a wrong hint.
+const CLUSTER_SIZES: [&str; 7] = [
+    "replicas",
+    "replica",
+    "servers",
+    "followers",
+    "voters",
+    "members",
+    "peers",
+];
 
 /// Why there is no such scope, and what to do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ScopeError(pub(super) String);
+
+/// Splits the name of a scope into that of a built-in one, and its other bounds.
+pub(super) fn split(name: &str) -> (&str, &str) {
+    match name.to_ascii_lowercase().find(WITH) {
+        Some(at) => (&name[..at], &name[at + WITH.len()..]),
+        None => (name, ""),
+    }
+}
 
 /// Reads the text as an inline table of TOML, in which words need no quotes.
 pub(super) fn parse(text: &str) -> Result<Map<String, Value>, ScopeError> {
@@ -49,6 +68,12 @@ pub(super) fn set(mut scope: Scope, bounds: Map<String, Value>) -> Result<Scope,
     let mut fields = scope.fields();
     for (key, value) in bounds {
         let key = plain_key(&key);
+        if CLUSTER_SIZES.contains(&key.as_str()) {
+            return Err(ScopeError(format!(
+                "unknown bound {key:?}: a partition always has three replicas, in the model as in the store. \
+                 `moves` and `nodes` add nodes to move them to, and `katakv-model prove` covers every size"
+            )));
+        }
         let Some(before) = fields.get(&key).cloned() else {
             let keys: Vec<&str> = fields.keys().map(String::as_str).collect();
             let listed = "`katakv-model scopes --keys`";

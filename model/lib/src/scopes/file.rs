@@ -48,7 +48,7 @@ pub(super) fn read(path: &Path) -> Result<Scope, ScopeError> {
         ));
     }
     parse(&text, |name| {
-        super::by_name(name).map(|parent| without_claims(parent, &parent))
+        super::by_name(name).map(|parent| without_claims(super::with_former_bounds(parent, name), &parent))
     })
 }
 

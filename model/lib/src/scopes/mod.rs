@@ -1,13 +1,16 @@
 //! The scopes: bounded worlds that a search goes through. Each is a TOML file beside this one, as a user's own would be.
 
 mod bounds;
+mod corrected;
 mod file;
 mod guarantees;
+mod raised;
 mod sandbox;
 mod selection;
 mod unused;
 
 pub use bounds::ScopeError;
+pub(crate) use corrected::with_former_bounds;
 pub use guarantees::{GUARANTEES, Guarantee};
 pub use sandbox::playable;
 pub use selection::{Selection, all_chosen};
@@ -40,11 +43,14 @@ const FILES: &[(&str, &str)] = &files! {
     "move" "move-joint" "move-failover" "move-undone" "move-leader" "move-back" "move-crash" "move-unsynced"
     "move-rebuild" "move-restored" "moved-failover" "moved-init" "moved-away"
     "move-reads" "move-expiry" "move-production" "move-writes" "move-retried" "move-snapshot" "move-cancelled" "move-rivals"
-    "production" "two-failovers" "production-storm" "forgetting-storm" "rebuild-production"
+    "production" "two-writes" "two-failovers" "production-storm" "forgetting-storm" "rebuild-production"
     "replication-server" "replication-unordered" "failover-unordered" "session-server" "session-unordered"
     "server" "figure-8" "restart" "window" "slow-disks" "duplicates" "snapshot-conflict" "snapshot-crash"
     "snapshot-contents" "compacted-epochs" "candidates" "detection" "election" "unreplicated" "overwrite"
     "rerouting" "snapshot-overwrite" "expiry-backlog" "merge"
+    "dead-leader" "third-leader" "empty-disks" "reordered" "two-restarts" "three-crashes" "server-restart"
+    "server-window" "large-entries" "full-queue" "late-heartbeat" "server-compaction" "check-quorum"
+    "rolled-back" "stale-follower" "fallback" "server-reader" "server-reads" "handover" "lone-candidate"
 };
 
 static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {
@@ -112,10 +118,7 @@ pub fn find(name: &str) -> Option<Scope> {
 
 /// As [`find`], with the reason if there is no such scope.
 pub fn by_name(name: &str) -> Result<Scope, ScopeError> {
-    let (root, bounds) = match name.to_ascii_lowercase().find(bounds::WITH) {
-        Some(at) => (&name[..at], &name[at + bounds::WITH.len()..]),
-        None => (name, ""),
-    };
+    let (root, bounds) = bounds::split(name);
     let unknown = || {
         let mut known = names();
         known.extend(

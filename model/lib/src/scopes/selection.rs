@@ -1,7 +1,7 @@
 //! The scopes that a command names, with the bounds of its `--with`.
 
 use super::bounds::{self, ScopeError};
-use super::{Guarantee, unused};
+use super::{Guarantee, raised, unused};
 use crate::process::terminal::note;
 use crate::world::scope::Scope;
 use katakv_core::Limits;
@@ -149,9 +149,17 @@ impl Selection {
     fn apply(&mut self, bounds: &str) -> Result<Vec<Scope>, ScopeError> {
         let mut changed = Vec::new();
         let mut refusals = BTreeMap::<String, Vec<&str>>::new();
+        let mut adjusted = BTreeMap::<String, Vec<&str>>::new();
         for scope in &mut self.scopes {
-            match super::with(*scope, bounds) {
-                Ok(other) => {
+            let result = match self.guarantees.iter().find(|it| it.scopes.contains(&scope.name)) {
+                Some(guarantee) => raised::with(*scope, &guarantee.all_scopes()[0], bounds),
+                None => super::with(*scope, bounds).map(|other| (other, Vec::new())),
+            };
+            match result {
+                Ok((other, remarks)) => {
+                    for remark in remarks {
+                        adjusted.entry(remark).or_default().push(scope.root_name());
+                    }
                     *scope = other;
                     changed.push(other);
                 }
@@ -160,6 +168,9 @@ impl Selection {
                 }
                 Err(error) => return Err(error),
             }
+        }
+        for (remark, scopes) in adjusted {
+            self.remarks.push(format!("{remark} {}", scopes.join(", ")));
         }
         for (why, scopes) in refusals {
             if changed.is_empty() {

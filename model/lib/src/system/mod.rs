@@ -53,6 +53,8 @@ pub struct System {
     /// Whether a replaced, empty disk may restart while another disk is lost, as in the models up to 0.6.0.
     /// Those models also let a merge of three epochs fail.
     pub(crate) has_former_crashes: bool,
+    /// Whether a duplicating network also repeats a client's write, as in the models up to 0.7.0.
+    pub(crate) repeats_writes: bool,
     /// Whether the setup steps before the initial state may deliver messages that change nothing. See
     /// [`System::with_drained_start`].
     pub(crate) has_drained_start: bool,
@@ -75,41 +77,6 @@ impl System {
             checks_refinement: true,
             step_cache: StepCache::default(),
             ..self
-        }
-    }
-
-    /// What makes a system that of today, of 0.4.0, of 0.3.0 and of 0.6.0. The Explorer's addresses have these
-    /// indexes. A stored trace is of the newest model in which it is possible.
-    #[doc(hidden)]
-    pub const RELEASES: [fn(System) -> System; 4] = [
-        std::convert::identity,
-        System::with_former_starts,
-        System::with_former_nodes,
-        System::with_former_crashes,
-    ];
-
-    /// The same system with the crashes that the model of 0.6.0 allows.
-    fn with_former_crashes(self) -> System {
-        System {
-            has_former_crashes: true,
-            ..self
-        }
-    }
-
-    /// The same system with replicas that start as in the model of 0.4.0.
-    fn with_former_starts(self) -> System {
-        System {
-            starts: Starts::former(&self.scope, true),
-            ..self.with_former_crashes()
-        }
-    }
-
-    /// The same system with the nodes of 0.3.0.
-    fn with_former_nodes(self) -> System {
-        System {
-            starts: Starts::former(&self.scope, false),
-            has_former_nodes: true,
-            ..self.with_former_crashes()
         }
     }
 

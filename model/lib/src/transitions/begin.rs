@@ -40,6 +40,7 @@ impl System {
             starts: Starts::of(&scope),
             has_former_nodes: false,
             has_former_crashes: false,
+            repeats_writes: false,
             has_drained_start: false,
             step_cache: StepCache::default(),
             property_cache: PropertyCache::default(),
@@ -59,6 +60,7 @@ impl System {
             starts: self.starts,
             has_former_nodes: self.has_former_nodes,
             has_former_crashes: self.has_former_crashes,
+            repeats_writes: self.repeats_writes,
             has_drained_start: self.has_drained_start,
             ..System::new(scope, rules)
         }

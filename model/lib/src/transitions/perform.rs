@@ -18,7 +18,7 @@ use crate::system::action::Action;
 use crate::system::step::{Step, Transition};
 use crate::system::step_cache::ReplicaStep;
 use crate::world::client::{CLIENT, SECOND_CLIENT};
-use crate::world::network::{Envelope, Msg, Network};
+use crate::world::network::{Envelope, Msg, Network, NetworkKind};
 use crate::world::nodes::IDS;
 use crate::world::replica::{DynRules, Event};
 use crate::world::router::Router;
@@ -146,6 +146,14 @@ impl System {
             // The read has gone to this replica, and so to no other.
             next.network
                 .drop_where(|envelope| envelope.msg == *msg && envelope.to != *to);
+        }
+        if let Action::Deliver { msg, .. } = action
+            && self.scope.network == NetworkKind::Duplicating
+            && msg.is_of_write()
+            && !self.repeats_writes
+        {
+            // Each copy would be one more write, beyond every budget. `retries` repeat writes within one.
+            next.network.drop_where(|envelope| envelope.msg == *msg);
         }
         if let Action::ClientRequest { .. } = action {
             drop_abandoned_reads(before, &mut next);

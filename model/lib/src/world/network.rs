@@ -6,6 +6,7 @@
 //! Where restarted replicas ask their peers, a restart leaves the node's messages in flight, and marks them as [`Late`].
 
 use crate::world::digest::{digest, mix};
+use crate::world::history::READERS;
 use crate::world::late::Late;
 use katakv_core::{Input, Message, NodeId, REPLICAS, Refusal, Reply, Request, RequestId};
 use serde::{Deserialize, Serialize};
@@ -23,6 +24,11 @@ pub enum Msg {
 }
 
 impl Msg {
+    /// Whether this is a client's write, or the reply to one.
+    pub(crate) fn is_of_write(&self) -> bool {
+        matches!(self, Msg::Request(Request { id, .. }) | Msg::Reply(id, _) if id.0 < READERS)
+    }
+
     /// The input of the replica that gets the message. A reply goes to no replica.
     pub(crate) fn input(&self, from: NodeId) -> Option<Input> {
         match self {
@@ -98,7 +104,7 @@ pub enum NetworkKind {
     Ordered,
     /// In any order, each at most once: connections break, and what was on them is lost or late.
     Unordered,
-    /// In any order, any number of times.
+    /// In any order, any number of times. A client's write and its reply arrive at most once.
     Duplicating,
 }
 

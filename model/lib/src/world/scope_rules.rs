@@ -3,8 +3,24 @@
 use super::scope::{Scope, Stage, Start};
 use crate::world::losses::Loss;
 use crate::world::network::NetworkKind;
+use katakv_core::Limits;
 
 impl Scope {
+    /// Whether every optional part of the protocol is on, as in a server. Sizes and timeouts may be smaller.
+    #[doc(hidden)]
+    pub fn has_server_switches(&self) -> bool {
+        let switches = |it: Limits| {
+            [
+                it.push_commit,
+                it.pre_vote,
+                it.quarantine,
+                it.quorum_heartbeats > 0,
+                it.recall_attempts > 0,
+            ]
+        };
+        switches(self.limits) == switches(Limits::of_server())
+    }
+
     /// Whether disks go back or are replaced unnoticed, and replicas do not ask what they had promised. No server runs like that.
     #[doc(hidden)]
     pub fn trusts_old_disks(&self) -> bool {

@@ -3,11 +3,9 @@
 //! A step that makes a constraint false is not taken. A state is flagged where a property is false or cannot be evaluated, and
 //! a search ends there as at any violation. [`Own::violated`] then says what it was.
 
-mod bounds;
 mod condition;
 pub mod onward;
 
-pub(crate) use bounds::Spent;
 pub(crate) use condition::EVALUATION_TIMEOUT;
 pub use condition::{Condition, Language, Moment, Shown, Trouble};
 

@@ -4,7 +4,7 @@
 //! an ordinary trace, which every command reads. The claim of that trace keeps the original budgets, so that
 //! they do not compound along a chain of searches.
 
-use super::bounds::bounds;
+use crate::reached::bounds;
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::{Action, DynRules, Scope, State, System, scopes};
 use katakv_model_trace::{Claimed, Trace};
@@ -52,8 +52,8 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     let (first, end) = (&states[0], &states[trace.steps.len()]);
     let mut raised = Vec::new();
     for ((key, bound, at_first), (.., at_end)) in bounds(&scope, first).into_iter().zip(bounds(&scope, end)) {
-        // The writes of a client actor are in its script.
-        let is_scripted = key == "writes" && scope.client.is_some_and(|script| !script.writes.is_empty());
+        // The requests of a client actor are in its script.
+        let is_scripted = key.starts_with("client.") || key == "writes" && scope.has_writing_client();
         if at_end > at_first && !is_scripted && bound != UNBOUNDED {
             // Raise the bound by what the trace has spent. A scope that starts with, say, an elected leader may
             // have spent more than its bound in its first state: then start from that amount.
@@ -101,7 +101,12 @@ fn longer_script(scope: &Scope, end: &State) -> Option<String> {
     let (script, client) = (scope.client?, end.client.as_ref()?);
     let own = end.ledger.levels.iter().skip(scope.first_client_write().into());
     let sent = own.take(client.sent_writes());
-    let more = if client.sent_reads == 0 {
+    let has_asked_leader = end
+        .ledger
+        .history
+        .as_ref()
+        .is_some_and(|history| history.reads > 0);
+    let more = if client.sent_reads == 0 && !has_asked_leader {
         script.writes
     } else {
         &[]

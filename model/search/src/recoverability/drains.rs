@@ -51,10 +51,12 @@ impl Watcher for Drains {
 
 impl Drains {
     /// The result, if the noted steps show that every state recovers. The search must have been exhaustive.
-    pub(crate) fn all_recover(&self, system: &System) -> Option<Recoverability> {
+    /// Gives up once `goes_on` says no.
+    pub(crate) fn all_recover(&self, system: &System, goes_on: impl Fn() -> bool) -> Option<Recoverability> {
         let Noted { steps, drained } = &*self.lock();
         let (mut repair, mut timers) = (Repair::new(system), 0);
         for state in drained {
+            goes_on().then_some(())?;
             timers = timers.max(repair.timers_needed(state)?);
         }
         all_lead_to(steps, drained.iter().map(State::digest)).then_some(Recoverability {

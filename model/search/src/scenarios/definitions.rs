@@ -1,18 +1,21 @@
 //! The seven scenarios. Each begins with n0 as the leader of epoch 1, whose barrier is the entry at index 1. So
 //! the writes v0, v1 and v2 get the indexes 2, 3 and 4.
+//!
+//! Each scenario's own scope has the switches of a server. Other scopes skip the hardest milestones, for which
+//! their budgets may be too small. In a scope without crashes, a replica dies by taking no further step.
 
 use super::{Edge, Milestone, Scenario};
 use katakv_core::{
     AckLevel, Bytes, Effect, Epoch, Index, Log, Message, NodeId, Refusal, Reply, Store, Timer,
 };
-use katakv_model_lib::{Action, CLIENT, MEMBERS, MemNode, Msg};
+use katakv_model_lib::{Action, CLIENT, MEMBERS, MemNode, Msg, Scope};
 
 const N0: NodeId = MEMBERS[0];
 const N1: NodeId = MEMBERS[1];
 const N2: NodeId = MEMBERS[2];
 
 const OVERWRITE: Milestone = step(
-    "the client overwrites the key, and n0 acknowledges that",
+    "the client writes a new value, and n0 acknowledges that",
     |edge| edge.is_overwrite_acknowledged(),
 );
 
@@ -22,7 +25,7 @@ pub static ALL: [Scenario; 7] = [
         name: "an acknowledged write survives a restart",
         question: "When is a write durable?",
         guarantee: "replication",
-        scope: "restart",
+        scope: "server-restart",
         milestones: &[
             step(
                 "n0 acknowledges v0 at level leader, before any follower has it",
@@ -40,7 +43,7 @@ pub static ALL: [Scenario; 7] = [
         name: "a full window slides",
         question: "How is it replicated?",
         guarantee: "replication",
-        scope: "window",
+        scope: "server-window",
         milestones: &[
             step(
                 "the window of the slow n2 is full of unacknowledged appends",
@@ -86,20 +89,25 @@ pub static ALL: [Scenario; 7] = [
         name: "only the fresher follower is elected",
         question: "Who may be elected?",
         guarantee: "failover",
-        scope: "election",
+        scope: "dead-leader",
         milestones: &[
             step(
                 "n0 dies, and takes no further step. n1 has the committed v0, and n2 does not",
                 |edge| edge.crashes(N0) && edge.acks() == [AckLevel::Quorum] && edge.log_ends() == [2, 2, 1],
             ),
-            step("the stale n2 campaigns", |edge| edge.campaigns(N2)).without(N0),
+            step("the stale n2 is the first to ask for support", |edge| {
+                edge.fires(N2, Timer::Election) && edge.node(N1).leader() == Some(N0)
+            })
+            .without(N0),
             step(
-                "n1 is free to vote, but refuses n2, whose log is behind",
-                |edge| {
-                    matches!(edge.delivers(N2, N1), Some(Message::RequestVote { .. }))
-                        && edge.node(N1).hard().vote.is_none()
-                },
+                "n1 has no leader and is free to vote, but refuses n2, whose log is behind",
+                |edge| edge.refuses_candidate(N1, N2),
             )
+            .without(N0),
+            step("n2 grants the pre-vote of n1", |edge| {
+                edge.action.node() == N2 && edge.grants_pre_vote()
+            })
+            .only_in(|scope| scope.limits.pre_vote)
             .without(N0),
             step("n1 campaigns", |edge| edge.campaigns(N1)).without(N0),
             step("n1 has won with the vote of n2, which follows it", |edge| {
@@ -112,17 +120,26 @@ pub static ALL: [Scenario; 7] = [
         name: "one write survives and one is rolled back",
         question: "What becomes of unreplicated writes?",
         guarantee: "failover",
-        scope: "unreplicated",
+        scope: "rolled-back",
         milestones: &[
             step(
                 "n0 dies, having acknowledged its writes. n1 has all but the last, and n2 has none",
                 |edge| {
-                    edge.crashes(N0)
+                    (edge.crashes(N0) || edge.system.scope.crashes == 0)
                         && edge.is_overwrite_acknowledged()
                         && edge.log_ends() == [edge.overwrite() + 2, edge.overwrite() + 1, 1]
                         && edge.leaders_of_followers() == [Some(N0); 2]
                 },
             ),
+            step("n1 is elected, and copies the surviving write to n2", |edge| {
+                let has_write =
+                    |node: &MemNode| node.log().epoch_at(Index(edge.overwrite() + 1)) == Some(Epoch(1));
+                edge.delivers(N1, N2).is_some()
+                    && has_write(edge.node(N2))
+                    && !has_write(edge.before.replica(N2).node())
+            })
+            .only_in(Scope::has_server_switches)
+            .without(N0),
             step(
                 "n1 leads, and commits what it has along with its barrier",
                 |edge| edge.node(N1).serving() && edge.has_old_value(N1),
@@ -141,19 +158,16 @@ pub static ALL: [Scenario; 7] = [
         name: "a read passes a stale follower",
         question: "How does a client read its own write?",
         guarantee: "read-your-writes",
-        scope: "overwrite",
+        scope: "stale-follower",
         milestones: &[
             OVERWRITE,
             step(
                 "the client's read goes to n2, with the token of that write",
                 |edge| edge.asks(N2),
             )
-            .by_client_actor(),
+            .only_in(|scope| scope.client.is_some()),
             step("n2 still has the old value, so it refuses the read", |edge| {
-                matches!(
-                    edge.reply_from(N2),
-                    Some(Reply::Refused(Refusal::NotCaughtUp { .. }))
-                ) && edge.has_old_value(N2)
+                edge.is_not_caught_up(N2) && edge.has_old_value(N2)
             }),
             step("the read goes on to n0, and returns the new value", |edge| {
                 edge.returns_new_value(N0)
@@ -164,19 +178,32 @@ pub static ALL: [Scenario; 7] = [
         name: "another replica answers for a dead one",
         question: "What if its replica is down?",
         guarantee: "read-your-writes",
-        scope: "overwrite",
+        scope: "fallback",
         milestones: &[
             OVERWRITE,
             step(
                 "n0, the client's preferred replica, dies and takes no further step",
                 |edge| edge.crashes(N0),
-            ),
-            step("the client's read goes to n0, which never answers", |edge| {
-                edge.asks(N0)
-            })
-            .by_client_actor()
+            )
+            .only_in(|scope| scope.crashes > 0),
+            step(
+                "the client's read goes to n0, which is dead and never answers",
+                |edge| edge.asks(N0),
+            )
+            .only_in(|scope| scope.client.is_some())
             .without(N0),
-            step("the read falls back to n2, and returns the new value", |edge| {
+            step(
+                "the read falls back to n2, which lacks the write and refuses",
+                |edge| edge.is_not_caught_up(N2) && edge.log_ends()[2] < edge.overwrite() + 2,
+            )
+            .only_in(Scope::has_server_switches)
+            .without(N0),
+            step("n2 catches up with the new leader n1", |edge| {
+                edge.delivers(N1, N2).is_some() && edge.stores(N2, edge.overwrite())
+            })
+            .only_in(Scope::has_server_switches)
+            .without(N0),
+            step("n2 answers the read with the new value", |edge| {
                 edge.returns_new_value(N2)
             })
             .without(N0),
@@ -189,7 +216,7 @@ const fn step(says: &'static str, is_passed_by: fn(&Edge<'_>) -> bool) -> Milest
         says,
         is_passed_by,
         down: None,
-        needs_client_actor: false,
+        applies_to: |_| true,
     }
 }
 
@@ -203,8 +230,8 @@ impl Milestone {
         self
     }
 
-    const fn by_client_actor(mut self) -> Milestone {
-        self.needs_client_actor = true;
+    const fn only_in(mut self, scopes: fn(&Scope) -> bool) -> Milestone {
+        self.applies_to = scopes;
         self
     }
 }
@@ -232,7 +259,12 @@ impl Edge<'_> {
 
     /// The number of the write that overwrites the key: the client actor's first, or else v1.
     fn overwrite(&self) -> u64 {
-        self.system.scope.first_client_write().max(1).into()
+        let scope = &self.system.scope;
+        if scope.has_writing_client() {
+            scope.first_client_write().into()
+        } else {
+            1
+        }
     }
 
     fn is_overwrite_acknowledged(&self) -> bool {
@@ -240,7 +272,9 @@ impl Edge<'_> {
     }
 
     fn has_old_value(&self, id: NodeId) -> bool {
-        self.stores(id, self.overwrite() - 1)
+        self.overwrite()
+            .checked_sub(1)
+            .is_some_and(|old| self.stores(id, old))
     }
 
     /// How many appends fill a window. A single one would be no pipeline.
@@ -285,6 +319,38 @@ impl Edge<'_> {
             } if [*from, *to] == [sender, receiver] => Some(message),
             _ => None,
         }
+    }
+
+    fn grants_pre_vote(&self) -> bool {
+        let grants = |effect: &Effect| {
+            matches!(
+                effect,
+                Effect::Send {
+                    message: Message::PreVoted { .. },
+                    ..
+                }
+            )
+        };
+        self.effects().iter().any(grants)
+    }
+
+    /// Whether `voter` denies a vote or a pre-vote, and only the candidate's log can be the reason.
+    fn refuses_candidate(&self, voter: NodeId, candidate: NodeId) -> bool {
+        let node = self.node(voter);
+        match self.delivers(candidate, voter) {
+            Some(Message::RequestVote { .. }) => node.hard().vote.is_none(),
+            Some(Message::PreVote { epoch, .. }) => {
+                *epoch == node.epoch() && node.leader().is_none() && !self.grants_pre_vote()
+            }
+            _ => false,
+        }
+    }
+
+    fn is_not_caught_up(&self, id: NodeId) -> bool {
+        matches!(
+            self.reply_from(id),
+            Some(Reply::Refused(Refusal::NotCaughtUp { .. }))
+        )
     }
 
     fn hears_heartbeat(&self, id: NodeId) -> bool {

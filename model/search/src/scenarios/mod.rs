@@ -15,7 +15,7 @@ pub use definitions::ALL;
 use katakv_core::NodeId;
 use katakv_model_lib::system::observed::Watcher;
 use katakv_model_lib::system::step::Arrival;
-use katakv_model_lib::{Action, State, System};
+use katakv_model_lib::{Action, Scope, State, System};
 
 /// A run that a guarantee's state graph must contain.
 pub struct Scenario {
@@ -37,8 +37,8 @@ struct Milestone {
     /// A replica that takes no step between the previous milestone and this one. A crash in the model includes
     /// the restart, so this is how a replica stays down.
     down: Option<NodeId>,
-    /// Whether only a client actor can take this step. The sandbox has no such actor, and skips the milestone.
-    needs_client_actor: bool,
+    /// Whether a scope must pass this milestone. For example, only some scopes have a client actor.
+    applies_to: fn(&Scope) -> bool,
 }
 
 /// A step, with the states around it.
@@ -94,7 +94,7 @@ impl Scenario {
     }
 
     fn milestone(&self, system: &System, index: usize) -> Option<&Milestone> {
-        let applies = |it: &&Milestone| system.scope.client.is_some() || !it.needs_client_actor;
+        let applies = |it: &&Milestone| (it.applies_to)(&system.scope);
         self.milestones.iter().filter(applies).nth(index)
     }
 

@@ -5,12 +5,15 @@ use katakv_model::mutants::Mutant;
 use katakv_model::search::check::{ScopeReport, Verdict};
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::own::Outcome;
+use katakv_model_search::reached::Reached;
 use katakv_model_show::junit::{self, Case};
-use katakv_model_show::{guarantee, json, outcomes, table};
+use katakv_model_show::{guarantee, json, outcomes, reached, table};
 use serde_json::{Value, json};
 
 pub(super) struct Results<'a> {
     pub(super) reports: &'a [ScopeReport],
+    /// One for each report.
+    pub(super) reached: &'a [Reached],
     pub(super) guarantees: Vec<GuaranteeReport<'a>>,
     /// The user's own properties: first those of `--always`, then those of `--eventually`.
     pub(super) outcomes: &'a [Outcome],
@@ -51,6 +54,7 @@ impl Results<'_> {
             let bounds = |it: &ScopeReport| format!("{} has {}\n", it.scope.name, it.scope.bounds());
             blocks.push(self.reports.iter().map(bounds).collect());
         }
+        blocks.extend((!is_brief).then(|| self.reached.iter().map(reached::line).collect()));
         blocks.extend(self.guarantees.iter().map(guarantee::text));
         let restricted = self.restriction.strip_prefix(',').map(|restriction| {
             format!("The search was restricted: these verdicts apply{restriction}. No witness was required")
@@ -94,6 +98,7 @@ impl Results<'_> {
         for (index, report) in self.reports.iter().enumerate() {
             let path = report.counterexample.as_ref().and_then(|_| paths.next());
             run["scopes"][index]["counterexample"] = json!(path.map(|path| &path.explained.claimed));
+            run["scopes"][index]["reached"] = reached::json(&self.reached[index]);
             run["scopes"][index]["verdict"] = json::verdict_text(self.verdict_on(report)).into();
         }
         let (always, eventually) = self.outcomes.split_at(self.always);

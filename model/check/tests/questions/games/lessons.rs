@@ -185,7 +185,7 @@ fn the_replica_is_down_and_another_answers() {
             "n0: v1",
             "n0 crashes",
             "no answer from n0",
-            "n1: refused",
+            "n2: refused",
             "n2: v1",
         ],
         "A read is stale",

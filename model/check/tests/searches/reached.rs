@@ -1,0 +1,138 @@
+//! A printed bound is a reached bound.
+
+use crate::cli::run;
+use katakv_core::Sound;
+use katakv_model::search::check;
+use katakv_model::{Scope, ScopeSet, State, System, scopes};
+use katakv_model_lib::scopes::GUARANTEES;
+use katakv_model_search::reached::bounds;
+use serde_json::{Value, json};
+use stateright::Model;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashSet};
+
+/// After so many states, a bound counts as not reached.
+const STATES_MAX: usize = 60_000;
+
+/// These scopes allow a second epoch only so that a replica may time out. An election would multiply their states
+/// by more than twenty. `check` says that they stay in the first epoch.
+const WITHOUT_ELECTION: [&str; 2] = ["move-back: epochs 1 of 2", "move-production: epochs 1 of 2"];
+
+/// `state` after its messages have arrived, and its disks have synced.
+fn drained(system: &System, state: State) -> State {
+    let states = std::iter::successors(Some(state), |state| Some(system.next_drain_step(state)?.1));
+    states.take(200).last().expect("there is the first state")
+}
+
+/// The most that a path uses of the bound at `index`. The search prefers the states that have used the most of this
+/// bound and the least of the others, and so needs few states even in the largest scopes.
+fn reached(system: &System, index: usize) -> u8 {
+    let rank = |state: &State| {
+        let used = bounds(&system.scope, state).map(|(.., used)| used);
+        (used[index], Reverse(used.map(u32::from).iter().sum::<u32>()))
+    };
+    let first = system.initial();
+    let (_, bound, mut most) = bounds(&system.scope, &first)[index];
+    let mut seen = HashSet::new();
+    let mut open = BTreeMap::from([((rank(&first), 0), first)]);
+    while most < bound
+        && seen.len() < STATES_MAX
+        && let Some((_, state)) = open.pop_last()
+    {
+        for next in system.next_states(&state) {
+            // A deep scope has too many orders of messages to try them all.
+            let next = if system.scope.set == ScopeSet::Deep {
+                drained(system, next)
+            } else {
+                next
+            };
+            if seen.insert(next.digest()) {
+                most = most.max(rank(&next).0);
+                open.insert((rank(&next), seen.len()), next);
+            }
+        }
+    }
+    most
+}
+
+/// With `--nocapture`, this prints the declared and the reached bounds.
+#[test]
+fn every_built_in_scope_reaches_each_of_its_bounds() {
+    let mut missed = Vec::new();
+    for scope in scopes::all() {
+        let system = System::new(scope, &Sound);
+        let mut line = scope.name.to_owned();
+        let declared = bounds(&scope, &system.empty()).into_iter().enumerate();
+        for (index, (key, bound, _)) in declared.filter(|(_, (_, bound, _))| *bound > 0) {
+            let most = reached(&system, index);
+            line += &format!(", {key} {most} of {bound}");
+            if most < bound {
+                missed.push(format!("{}: {key} {most} of {bound}", scope.name));
+            }
+        }
+        println!("{line}");
+    }
+    assert_eq!(
+        missed, WITHOUT_ELECTION,
+        "lower these bounds, or raise what they need"
+    );
+}
+
+#[test]
+fn check_says_what_it_has_reached_and_what_the_start_has_spent() {
+    let args = ["check", "third-leader", "--with", "pre_votes=3", "--json"];
+    let text = run(&args[..4], 0);
+    let expected = "(start: n0 leads): successive leaders 2, committed writes 1, epochs 2 of 3 (1 at the start), \
+                    writes 1 of 1, pre_votes 3 of 3 (1 at the start).";
+    assert!(text.contains(expected), "{text}");
+    let json: Value = serde_json::from_str(&run(&args, 0)).unwrap();
+    let reached = &json["scopes"][0]["reached"];
+    let found = ["start", "epochs", "leaders", "committed_writes", "crashes"].map(|key| &reached[key]);
+    assert_eq!(json!(found), json!(["Leading", 2, 2, 1, 0]));
+    assert_eq!(reached["at_start"]["pre_votes"], 1);
+}
+
+#[test]
+fn each_size_limit_of_replication_binds_in_a_scope_of_that_guarantee() {
+    let states =
+        |scope: Scope| check::exhaust(System::new(Scope { epochs: 1, ..scope }, &Sound), 1, |_| {}).unique;
+    for (name, limit) in [
+        ("server-window", "window"),
+        ("large-entries", "append_bytes_max"),
+        ("full-queue", "append_entries_max"),
+        ("full-queue", "uncommitted_max"),
+    ] {
+        assert!(GUARANTEES[0].scopes.contains(&name));
+        let [limited, lifted] = ["", &format!("{limit}=1000")].map(|it| scopes::chosen(name, it).unwrap());
+        assert_ne!(states(limited), states(lifted), "{limit}");
+    }
+    // This limit only delays a reply, so it adds no state.
+    let shows = scopes::find("full-queue").unwrap().shows;
+    assert!(shows.contains(&"a write at level leader waits for the bound"));
+}
+
+#[test]
+fn files_and_traces_keep_the_former_budgets_of_a_corrected_scope() {
+    let file = tempfile::NamedTempFile::with_suffix(".toml").unwrap();
+    for (parent, expected) in [("two-failovers", [3, 2]), ("two-failovers with writes=1", [3, 1])] {
+        std::fs::write(&file, format!("extends = {parent:?}")).unwrap();
+        let scope = scopes::chosen(file.path().to_str().unwrap(), "").unwrap();
+        assert_eq!([scope.pre_votes, scope.writes], expected);
+    }
+    let write = "a client writes at n0, to be acknowledged at level leader";
+    let trace =
+        katakv_model::Trace::from_text(&format!("scope: two-failovers\n1. {write}\n2. {write}")).unwrap();
+    assert_eq!(trace.mutant, None);
+    assert_eq!(trace.replay(&trace.system().unwrap()).unwrap().len(), 3);
+}
+
+#[test]
+fn each_guarantee_searches_what_a_server_runs() {
+    for guarantee in &GUARANTEES {
+        let mut scopes = guarantee.all_scopes();
+        scopes.retain(|it| it.has_server_switches() && it.all_writes() > 0);
+        assert!(scopes.iter().any(|it| it.start == katakv_model::Start::Fresh));
+        assert!(scopes.iter().any(|it| it.crashes > 1));
+        assert!(scopes.iter().any(|it| it.epochs > 2));
+    }
+}

@@ -1,0 +1,61 @@
+//! What `--with` means for the scopes of a guarantee, which the user has not chosen one by one.
+
+use super::bounds::{self, ScopeError};
+use crate::process::text::joined;
+use crate::world::scope::Scope;
+use katakv_core::Limits;
+use serde_json::Value;
+
+/// The budgets in which the scopes of a guarantee differ.
+const BUDGETS: [&str; 7] = [
+    "epochs",
+    "writes",
+    "reads",
+    "crashes",
+    "heartbeats",
+    "pre_votes",
+    "compactions",
+];
+
+/// `scope` with the bounds in `text`, and with what they need. `first` is the first scope of the guarantee.
+/// Also returns a remark on each difference from `text`, which the names of scopes complete.
+pub(super) fn with(scope: Scope, first: &Scope, text: &str) -> Result<(Scope, Vec<String>), ScopeError> {
+    let (own, usual) = (scope.fields(), first.fields());
+    let mut given = Vec::new();
+    let mut remarks = Vec::new();
+    for (key, value) in bounds::parse(text)? {
+        let key = bounds::plain_key(&key);
+        // A budget above that of the first scope asks for a larger search.
+        let count = value.as_u64();
+        if BUDGETS.contains(&key.as_str()) && usual[&key].as_u64() < count && count < own[&key].as_u64() {
+            remarks.push(format!("`{key}={value}` does not lower the larger budget of"));
+        } else {
+            given.push((key, value));
+        }
+    }
+    let get = |key: &str| Some(&given.iter().find(|(it, _)| it == key)?.1);
+    let mut all = Vec::from_iter(
+        given
+            .iter()
+            .map(|(key, value)| format!("{key}={}", bounds::text(value))),
+    );
+    if get("pre_vote") == Some(&Value::Bool(true)) && scope.pre_votes == 0 && get("pre_votes").is_none() {
+        // Each epoch takes an election timeout, and the first failover takes one more.
+        let epochs = get("epochs").and_then(Value::as_u64).unwrap_or(scope.epochs);
+        all.push(format!("pre_votes={}", epochs + u64::from(epochs > 1)));
+        remarks.push("`pre_vote=true` also sets the `pre_votes` that elections need in".to_owned());
+    }
+    let mut changed = super::with(scope, &joined(all, ","))?;
+    if changed.trusts_old_disks() && get("recall_attempts").is_none() {
+        changed = super::with_value(
+            changed,
+            "recall_attempts",
+            &Limits::of_server().recall_attempts.into(),
+        )?;
+        remarks.push(
+            "These `losses` also switch on a server's check for a disk rollback, `recall_attempts`, in"
+                .to_owned(),
+        );
+    }
+    Ok((changed, remarks))
+}

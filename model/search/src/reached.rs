@@ -1,0 +1,208 @@
+//! What a search has reached. A bound only permits: `epochs=3` says nothing of a third epoch if the election timeouts
+//! run out before it.
+
+use katakv_core::{Index, Limits, Log};
+use katakv_model_lib::system::observed::Watcher;
+use katakv_model_lib::system::step::Arrival;
+use katakv_model_lib::{MemNode, Scope, State, System, properties};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+
+const BOUNDS: usize = 20;
+
+/// Each key, its bound, and how much of it `state` has used.
+pub fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] {
+    let (ledger, idempotent) = (&state.ledger, &state.ledger.idempotent_writes);
+    let epoch = state
+        .all()
+        .map(|replica| replica.node().epoch().0)
+        .max()
+        .unwrap_or_default();
+    let writes = (ledger.levels.len() - ledger.transactions.len()) as u8;
+    [
+        ("epochs", scope.epochs as u8, epoch as u8),
+        (
+            "writes",
+            scope.writes,
+            if scope.has_writing_client() {
+                writes.min(scope.writes)
+            } else {
+                writes
+            },
+        ),
+        (
+            "client.writes",
+            scope.client.map_or(0, |script| script.writes.len() as u8),
+            state
+                .client
+                .as_ref()
+                .map_or(0, |client| client.sent_writes() as u8),
+        ),
+        (
+            "client.reads",
+            scope.client.map_or(0, |script| script.reads),
+            state.clients().map(|client| client.sent_reads).sum(),
+        ),
+        (
+            "transactions",
+            scope.transactions,
+            ledger.transactions.len() as u8,
+        ),
+        (
+            "reads",
+            scope.reads,
+            ledger.history.as_ref().map_or(0, |history| history.reads),
+        ),
+        ("crashes", scope.crashes, ledger.crashes),
+        ("losses", scope.losses.0, ledger.losses),
+        ("heartbeats", scope.heartbeats, ledger.heartbeats),
+        ("pre_votes", scope.pre_votes, ledger.pre_votes),
+        ("transfers", scope.transfers, ledger.transfers),
+        ("compactions", scope.compactions, ledger.compactions),
+        ("ticks", scope.ticks, ledger.ticks),
+        ("expiries", scope.expiries, ledger.expiries),
+        ("moves", scope.moves, ledger.moves),
+        ("undos", scope.undos, ledger.undos),
+        ("retries", scope.retries, idempotent.retries),
+        (
+            "registrations",
+            scope.registrations,
+            idempotent.registrations.saturating_sub(1),
+        ),
+        ("router", scope.router.unwrap_or_default(), ledger.router_resets),
+        (
+            "handovers",
+            scope.handovers,
+            state.client.as_ref().map_or(0, |client| client.handovers),
+        ),
+    ]
+}
+
+/// One bound of a scope, and how much of it a search has used.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Budget {
+    /// The key of the bound.
+    pub key: &'static str,
+    /// What the scope allows.
+    pub bound: u8,
+    /// What the steps before the scope's first state have spent, such as the first election.
+    pub at_start: u8,
+    /// The most that any state has used, with `at_start`.
+    pub reached: u8,
+}
+
+/// The most that a search has seen of each thing. Different paths may have reached them.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Reached {
+    /// The scope that was searched.
+    pub scope: Scope,
+    /// Successive leaders: the epochs in one committed log. A replica that is elected again counts again.
+    pub leaders: u8,
+    /// The writes in one committed log.
+    pub committed_writes: u8,
+    /// Every bound.
+    pub budgets: Vec<Budget>,
+}
+
+/// Records what the threads of a search reach.
+#[derive(Clone, Default)]
+pub(crate) struct Spent(Arc<Maxima>);
+
+#[derive(Default)]
+struct Maxima {
+    budgets: [AtomicU8; BOUNDS],
+    leaders: AtomicU8,
+    committed_writes: AtomicU8,
+}
+
+/// Threads share `most`, so this writes only what is new.
+fn raise(most: &AtomicU8, seen: u8) {
+    if most.load(Ordering::Relaxed) < seen {
+        most.fetch_max(seen, Ordering::Relaxed);
+    }
+}
+
+impl Watcher for Spent {
+    fn begins(&self, system: &System, state: &mut State, _: Arrival<'_>) {
+        self.note_budgets(&system.scope, state);
+        state
+            .all()
+            .for_each(|replica| self.note_commits(state, replica.node()));
+    }
+
+    fn admits(&self, system: &System, state: &mut State, arrival: Arrival<'_>) -> bool {
+        self.note_budgets(&system.scope, state);
+        if let Some((before, action)) = arrival
+            && let Some((old, new)) = before.find(action.node()).zip(state.find(action.node()))
+            && new.node().commit() > old.node().commit()
+        {
+            self.note_commits(state, new.node());
+        }
+        true
+    }
+}
+
+impl Spent {
+    fn note_budgets(&self, scope: &Scope, state: &State) {
+        for (most, (.., used)) in self.0.budgets.iter().zip(bounds(scope, state)) {
+            raise(most, used);
+        }
+    }
+
+    fn note_commits(&self, state: &State, node: &MemNode) {
+        let log = node.log();
+        let committed = (1..=node.commit().0).map(Index);
+        let barriers = committed
+            .clone()
+            .filter(|at| log.epoch_at(*at) > log.epoch_at(at.previous()));
+        raise(&self.0.leaders, barriers.count() as u8);
+        let entries = committed.filter_map(|at| properties::entry_at(state, log, at));
+        let writes = entries.filter(|entry| !entry.payload.ops().is_empty());
+        raise(&self.0.committed_writes, writes.count() as u8);
+    }
+
+    /// What the search of `system` has reached so far.
+    pub(crate) fn total(&self, system: &System) -> Reached {
+        let both = self
+            .0
+            .budgets
+            .iter()
+            .zip(bounds(&system.scope, &system.initial()));
+        let budgets = both.map(|(most, (key, bound, at_start))| Budget {
+            key,
+            bound,
+            at_start,
+            reached: most.load(Ordering::Relaxed),
+        });
+        Reached {
+            scope: system.scope,
+            leaders: self.0.leaders.load(Ordering::Relaxed),
+            committed_writes: self.0.committed_writes.load(Ordering::Relaxed),
+            budgets: budgets.collect(),
+        }
+    }
+}
+
+impl Reached {
+    /// A sentence for each bound that was not reached.
+    pub fn unused(&self) -> Vec<String> {
+        let unused = self.budgets.iter().filter_map(
+            |Budget {
+                 key, bound, reached, ..
+             }| match reached {
+                most if most >= bound => None,
+                0 => Some(format!("`{key}={bound}` was never used")),
+                most => Some(format!("`{key}={bound}` was never used beyond {most}")),
+            },
+        );
+        // Liveness has heartbeats without a budget, so only a search can tell that this limit is idle.
+        let limit = self.scope.limits.quorum_heartbeats;
+        let is_idle =
+            ![0, Limits::of_server().quorum_heartbeats].contains(&limit) && self.scope.heartbeats == 0;
+        let check_quorum =
+            is_idle.then(|| format!("`quorum_heartbeats={limit}` was never reached: it needs `heartbeats`"));
+        unused.chain(check_quorum).collect()
+    }
+}
