@@ -7,6 +7,9 @@ use katakv_model::search::check;
 use katakv_model::{Action, Msg, Scope, System, Trace, scopes};
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::scopes::{GUARANTEES, Selection};
+use katakv_model_lib::world::digest::mix;
+use katakv_model_search::own::onward;
+use stateright::Model;
 use std::collections::BTreeSet;
 
 /// Each key, with those that it needs. All stay within the fault model.
@@ -125,10 +128,23 @@ fn a_stopped_guarantee_names_the_limit_and_a_bound_to_lower() {
 }
 
 #[test]
-fn a_search_continues_after_a_linearizable_read_of_the_client() {
-    let file = tempfile::NamedTempFile::with_suffix(".trace").unwrap();
-    let name = file.path().to_str().unwrap();
-    let goal = "the leader's answer alone ends the client's read";
-    run(&["find", "client-newest", goal, "-o", name], 0);
-    run(&["find", "--from", name, "true"], 0);
+fn a_search_can_continue_after_any_walk_of_a_client() {
+    let scopes = GUARANTEES.iter().flat_map(|it| it.all_scopes());
+    for scope in scopes.filter(|it| it.client.is_some()) {
+        let system = System::new(scope, &Sound);
+        for walk in 0..60 {
+            let mut state = system.initial();
+            let mut trace = Trace::new(scope.name, None, Vec::new());
+            for step in 0..10 + walk / 2 {
+                let mut next = system.next_steps(&state);
+                let Some(index) = (mix([walk, step]) as usize).checked_rem(next.len()) else {
+                    break;
+                };
+                let (action, after) = next.swap_remove(index);
+                trace.steps.push(action);
+                state = after;
+            }
+            onward::scope_after(&trace, scope, &Sound).unwrap();
+        }
+    }
 }

@@ -80,7 +80,10 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     // in the budget, but a failed pre-vote spends none, so the count above misses it.
     let one_more = scopes::with(larger, &format!("epochs={}", larger.epochs + 1));
     let replay_in = |scope: Scope| taken(&System::new(scope, rules), &trace.steps).map(|_| scope);
-    let retry = |step| one_more.ok().and_then(|scope| replay_in(scope).ok()).ok_or(step);
+    // A client that writes sends all its linearizable reads first, so more of them may displace a session read.
+    let same_reads = scopes::with(larger, &format!("reads={}", scope.reads));
+    let mut others = [one_more, same_reads].into_iter().flatten();
+    let retry = |step| others.find_map(|scope| replay_in(scope).ok()).ok_or(step);
     replay_in(larger).or_else(retry).map_err(|step| {
         format!(
             "step {step} of the trace (“{}”) is not possible in the scope {}, or not under these rules. \
