@@ -1,6 +1,6 @@
 //! Selects a guarantee's traces by what they cover. Each is a shortest path, if possible one that whole servers can take.
 
-use super::{HEADING, name};
+use super::{HEADING, name, stored};
 use crate::replay::shrink::possible;
 use anyhow::Context;
 use katakv_core::{Branch, Coverage, Rules, Sound};
@@ -97,6 +97,18 @@ pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
         add_branches(guarantee, scope, &mut selected)?;
     }
     progress.clear();
+    // Scripts select tests by name, so a stored test stays for as long as the model takes its trace.
+    for (name, trace) in stored(guarantee) {
+        if let Ok(trace) = trace
+            && selected.iter().all(|it| it.name != name)
+        {
+            selected.push(Selected {
+                name: name.to_owned(),
+                about: "Kept from an earlier selection.".to_owned(),
+                trace,
+            });
+        }
+    }
     let mut text = format!(
         "Written by `katakv-conformance generate --guarantee {}`.\n",
         guarantee.name

@@ -28,6 +28,7 @@ pub static GUARANTEES: [Guarantee; 3] = [
                its level asks for. Once the faults stop, a committed write reaches every running replica.",
         scopes: &[
             "server",
+            "replication-unordered",
             "server-restart",
             "server-window",
             "large-entries",
@@ -37,7 +38,6 @@ pub static GUARANTEES: [Guarantee; 3] = [
             "reordered",
             "two-restarts",
             "server-compaction",
-            "replication-unordered",
             "figure-8",
             "window",
             "slow-disks",
