@@ -65,8 +65,6 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
             "disk that goes back",
             "compaction",
             "leadership transfer",
-            "leader that steps down",
-            "recall",
         ],
         "a batch is several entries in one record and one append, as a follower gets them after an absence",
     ),
@@ -77,12 +75,7 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "linearizable read",
-        &[
-            "damaged record",
-            "disk that goes back",
-            "repeated messages",
-            "quarantine",
-        ],
+        &["damaged record", "disk that goes back", "repeated messages"],
         "a read leaves nothing on a disk, and a repeated confirmation names its round",
     ),
     (
