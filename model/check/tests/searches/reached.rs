@@ -57,6 +57,7 @@ fn reached(system: &System, index: usize) -> u8 {
 
 /// With `--nocapture`, this prints the declared and the reached bounds.
 #[test]
+#[allow(clippy::print_stdout, reason = "the test harness captures the table")]
 fn every_built_in_scope_reaches_each_of_its_bounds() {
     let mut missed = Vec::new();
     for scope in scopes::all() {
