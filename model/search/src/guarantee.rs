@@ -89,7 +89,9 @@ impl<'a> GuaranteeReport<'a> {
     pub fn left_out(&self) -> Vec<String> {
         let mut parts = Vec::new();
         if self.is_restricted {
-            parts.push("the paths that --only excludes, and the scenarios".to_owned());
+            parts.push(
+                "the paths that --only excludes, which may be all failovers, and the scenarios".to_owned(),
+            );
         }
         let is_searched = |name: &&str| self.scopes.iter().any(|it| it.scope.root_name() == *name);
         let skipped = Vec::from_iter(
@@ -125,9 +127,14 @@ impl<'a> GuaranteeReport<'a> {
             };
             return Some((Verdict::Fails, format!("{what} in {}", report.scope.name)));
         }
-        // A scenario is required only if its scope was searched with its own bounds.
+        // A scenario must occur only with its scope's own bounds. With other bounds, its search must still end.
         let scenario = |wanted| {
-            let is_required = |it: &Scenario| self.scopes.iter().any(|report| report.scope.name == it.scope);
+            let is_required = |it: &Scenario| {
+                self.scopes.iter().any(|report| match wanted {
+                    Occurrence::NotSearched => report.scope.root_name() == it.scope,
+                    _ => report.scope.name == it.scope,
+                })
+            };
             self.scenarios
                 .iter()
                 .find(|(it, found)| *found == wanted && is_required(it))

@@ -24,9 +24,11 @@
 //! | `explain` | whether a trace shows what it claims, and why |
 //! | `play` | high-level commands, and a search over them for what a client suffers |
 //! | `watchdog` | limits for work that cannot be asked to stop |
+//! | `advice` | which limit has stopped a search, and which bounds to lower |
 //! | `mutant_search`, `matrix` | which property catches which mutant |
 //! | `coverage`, `unseen` | what a search covers of the protocol and its faults, and what no search does |
 
+pub mod advice;
 pub mod check;
 pub mod check_own;
 pub mod coverage;

@@ -109,17 +109,6 @@ pub fn is_exceeded(stop: &Stop, started: Instant) -> bool {
     started.elapsed().as_secs() >= stop.seconds_max || is_out_of_memory(memory::resident_mib(), stop)
 }
 
-/// The limit of `stop` that a search with these figures has reached, in words.
-pub fn exceeded(stop: &Stop, unique: usize, seconds: f64, memory_mib: u64) -> Option<String> {
-    if memory_mib > memory_mib_max(stop) {
-        Some(format!("the memory limit of {} MiB", memory_mib_max(stop)))
-    } else if seconds >= stop.seconds_max as f64 {
-        Some(format!("the time limit of {} s", stop.seconds_max))
-    } else {
-        (unique >= stop.states_max).then(|| format!("`states_max = {}`", stop.states_max))
-    }
-}
-
 /// Runs `work`. If it exceeds the time or the memory of `stop`, this says so of `what`, and ends the process with `code`.
 pub fn within<T>(stop: Stop, what: &str, code: u8, work: impl FnOnce() -> T) -> T {
     let started = Instant::now();

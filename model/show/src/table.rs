@@ -1,10 +1,10 @@
 //! The tables that `katakv-model` and the conformance suite print.
 
+use katakv_model_lib::Scope;
 use katakv_model_lib::process::text::grouped;
-use katakv_model_lib::{NetworkKind, Scope, Start};
 use katakv_model_search::check::{ScopeReport, Verdict};
 use katakv_model_search::verdicts::{self, PropertyVerdict};
-use katakv_model_search::{Walks, watchdog};
+use katakv_model_search::{Walks, advice};
 use std::slice;
 use tabular::{Table, row};
 
@@ -107,30 +107,14 @@ pub fn scopes_summary(reports: &[ScopeReport]) -> String {
 
 /// How fast a search has grown until it was stopped, and which bounds make the most states.
 pub fn too_large(scope: &Scope, unique: usize, seconds: f64, memory_mib: u64) -> String {
-    let by_growth = [
-        ("heartbeats", scope.heartbeats.into(), 0),
-        ("epochs", scope.epochs, 1),
-        ("writes", scope.writes.into(), 0),
-        ("crashes", scope.crashes.into(), 0),
-        ("pre_votes", scope.pre_votes.into(), scope.epochs + 1),
-        ("losses", scope.losses.0.into(), 0),
-        ("reads", scope.reads.into(), 0),
-        ("compactions", scope.compactions.into(), 0),
-        ("transfers", scope.transfers.into(), 0),
-    ];
-    let lowered = by_growth.into_iter().filter(|(_, now, least)| now > least);
-    let lowered = lowered.map(|(key, now, _)| format!("{key}={}", now - 1));
-    let lowered = lowered.chain((scope.network != NetworkKind::Ordered).then(|| "network=ordered".into()));
-    let lowered = lowered.chain((scope.start == Start::Fresh).then(|| "start=leading".into()));
-    let lowered = Vec::from_iter(lowered.map(|bound| format!(", or --with {bound}")));
-    let limit = watchdog::exceeded(&scope.stop, unique, seconds, memory_mib);
+    let limit = advice::exceeded(&scope.stop, unique, seconds, memory_mib);
     let limit = limit.map_or(String::new(), |limit| format!(" It has reached {limit}."));
     format!(
         "{} was stopped after {seconds:.0} s at {memory_mib} MiB, and grew by {} states a second.{limit}\n\
          Try more --seconds and --memory-mib{}.",
         scope.name,
         grouped((unique as f64 / seconds.max(1e-3)) as usize),
-        lowered.concat()
+        advice::smaller_bounds(scope)
     )
 }
 

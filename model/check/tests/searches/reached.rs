@@ -128,6 +128,30 @@ fn files_and_traces_keep_the_former_budgets_of_a_corrected_scope() {
 }
 
 #[test]
+fn a_search_from_a_trace_has_the_paths_of_its_scope_in_every_release() {
+    let file = tempfile::NamedTempFile::with_suffix(".trace").unwrap();
+    let write = "a client writes at n0, to be acknowledged at level quorum";
+    std::fs::write(&file, format!("scope: quorum-disks with pre_votes=3\n1. {write}")).unwrap();
+    run(
+        &["find", "--from", file.path().to_str().unwrap(), "n1.epoch == 2"],
+        0,
+    );
+}
+
+#[test]
+fn a_stopped_search_names_its_limit_and_first_the_bound_that_was_raised() {
+    for [command, what] in [["check", "server"], ["liveness", "replication"]] {
+        let text = run(
+            &[command, what, "--with", "compactions=2", "--memory-mib", "1"],
+            3,
+        );
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(text.contains("the memory limit of 1 MiB"), "{text}");
+        assert!(text.contains("--memory-mib, or --with compactions=1"), "{text}");
+    }
+}
+
+#[test]
 fn each_guarantee_searches_what_a_server_runs() {
     for guarantee in &GUARANTEES {
         let mut scopes = guarantee.all_scopes();

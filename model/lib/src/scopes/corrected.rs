@@ -1,7 +1,8 @@
-//! Built-in scopes whose budgets have changed since 0.7.0, because no path could reach them.
+//! Built-in scopes whose budgets have changed since 0.7.0, so that each bound is reached.
 //!
 //! A user's scope file and a stored trace say only how they differ from a built-in scope. To keep their meaning, a
 //! file always extends the former budgets, and a trace gets them if its steps are not possible with today's.
+//! A search from the end of a trace gets the larger of both, because a trace does not name its release.
 
 use super::bounds;
 use crate::world::scope::Scope;
@@ -21,4 +22,21 @@ pub(crate) fn with_former_bounds(scope: Scope, name: &str) -> Scope {
         super::with(root, bounds::split(name).1).ok()
     };
     former().unwrap_or(scope)
+}
+
+/// The scope `name`, with every path that this name allows today or allowed up to 0.7.0.
+///
+/// # Errors
+/// As [`by_name`](super::by_name).
+#[doc(hidden)]
+pub fn of_any_release(name: &str) -> Result<Scope, bounds::ScopeError> {
+    let today = super::by_name(name)?;
+    let former = with_former_bounds(today, name);
+    if former.epochs <= today.epochs && former.writes <= today.writes {
+        return Ok(today);
+    }
+    super::with(
+        today,
+        &format!("epochs={},writes={}", former.epochs, former.writes),
+    )
 }

@@ -2,13 +2,14 @@
 
 use super::graph::Graph;
 use super::{BuiltIn, Liveness, Point, Runs, lasso};
+use crate::advice;
 use crate::exhaustive::Exhaustive;
 use crate::own::Trouble;
 use crate::progress::{POLL, Progress};
 use crate::scope_report::Verdict;
-use katakv_model_lib::Action;
 use katakv_model_lib::process::{memory, text::grouped};
 use katakv_model_lib::world::digest::mix;
+use katakv_model_lib::{Action, Stop};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
@@ -78,12 +79,22 @@ impl<'a> Search<'a> {
         let holds = |how: &str| (Verdict::Holds, true, format!("holds {how}"));
         match end {
             End::Cycle(..) | End::Error(..) => (Verdict::Fails, true, "VIOLATED".to_owned()),
-            End::Limit => open(&format!(
-                "not exhausted, with {} states still queued at depth {}: try more --seconds and \
-                 --memory-mib, or lower bounds",
-                grouped(self.graph.len() - self.graph.expanded()),
-                self.graph.depth()
-            )),
+            End::Limit => {
+                let scope = &self.runs.faulty.scope;
+                let stop = Stop {
+                    seconds_max: self.time.as_secs().min(scope.stop.seconds_max),
+                    ..scope.stop
+                };
+                let seconds = self.started.elapsed().as_secs_f64();
+                let limit = advice::exceeded(&stop, self.graph.len(), seconds, memory::resident_mib());
+                open(&format!(
+                    "not exhausted{}, with {} states still queued at depth {}: try more --seconds and --memory-mib{}",
+                    limit.map_or(String::new(), |limit| format!(" within {limit}")),
+                    grouped(self.graph.len() - self.graph.expanded()),
+                    self.graph.depth(),
+                    advice::smaller_bounds(scope)
+                ))
+            }
             _ if self.undecided().is_some() => {
                 open("not decided: in some runs, elections or messages go on without end")
             }

@@ -17,7 +17,7 @@ const UNBOUNDED: u8 = 100;
 /// # Errors
 /// What is wrong with the scope or the budgets.
 pub fn original_scope(Claimed { trace, claim }: &Claimed) -> Result<Scope, String> {
-    let scope = scopes::by_name(&trace.scope).map_err(|error| error.to_string())?;
+    let scope = scopes::of_any_release(&trace.scope).map_err(|error| error.to_string())?;
     let budgets = claim.budgets.as_deref().unwrap_or_default();
     scopes::with(scope, budgets).map_err(|error| format!("the `budgets` of the trace: {error}"))
 }
@@ -89,7 +89,8 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
             "step {step} of the trace (“{}”) is not possible in the scope {}, or not under these rules. \
              The trace is of the scope `{}`, and its mutant is {}: search that scope, and change its \
              budgets with --with. \
-             The trace of an earlier release may need today's words for its messages",
+             The trace of an earlier release may need today's words for its messages, and cannot be continued \
+             if its network has duplicated a client's write",
             trace.steps[step - 1],
             scope.name,
             trace.scope,
