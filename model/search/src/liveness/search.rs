@@ -7,9 +7,9 @@ use crate::exhaustive::Exhaustive;
 use crate::own::Trouble;
 use crate::progress::{POLL, Progress};
 use crate::scope_report::Verdict;
+use katakv_model_lib::Action;
 use katakv_model_lib::process::{memory, text::grouped};
 use katakv_model_lib::world::digest::mix;
-use katakv_model_lib::{Action, Stop};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
@@ -81,12 +81,8 @@ impl<'a> Search<'a> {
             End::Cycle(..) | End::Error(..) => (Verdict::Fails, true, "VIOLATED".to_owned()),
             End::Limit => {
                 let scope = &self.runs.faulty.scope;
-                let stop = Stop {
-                    seconds_max: self.time.as_secs().min(scope.stop.seconds_max),
-                    ..scope.stop
-                };
                 let seconds = self.started.elapsed().as_secs_f64();
-                let limit = advice::exceeded(&stop, self.graph.len(), seconds, memory::resident_mib());
+                let limit = advice::exceeded(&scope.stop, self.graph.len(), seconds, memory::resident_mib());
                 open(&format!(
                     "not exhausted{}, with {} states still queued at depth {}: try more --seconds and --memory-mib{}",
                     limit.map_or(String::new(), |limit| format!(" within {limit}")),
