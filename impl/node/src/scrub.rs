@@ -1,7 +1,7 @@
 //! Runs the [scrub](crate::driver::scrub) in the background at a bounded rate, and reports its findings.
 //!
 //! The scrub never stops the node: most of a damaged node's data is intact, and a peer may need it. After a finding
-//! the node gives its leaderships and reads away, and `/stopz` no longer releases the nodes that have the good copies.
+//! the node gives its leaderships away, and `/stopz` no longer releases the nodes that have the good copies.
 
 use crate::dir_lock::DirWriter;
 use crate::driver::scrub::State;
@@ -58,6 +58,15 @@ impl Scrub {
             .lock()
             .as_ref()
             .is_some_and(|state| !state.findings.is_empty())
+    }
+
+    /// Whether the store may have damage that no read would notice.
+    pub(crate) fn suspects_old_values(&self) -> bool {
+        let state = self.0.lock();
+        state
+            .iter()
+            .flat_map(|state| &state.findings)
+            .any(|finding| finding.can_spread)
     }
 
     /// `None` if the scrub is switched off.

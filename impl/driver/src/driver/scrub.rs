@@ -32,7 +32,7 @@ pub struct Finding {
     pub file: String,
     /// Whether all blocks of the table are valid. A compaction then copies the damage into tables with right checksums.
     #[serde(default)]
-    can_spread: bool,
+    pub can_spread: bool,
 }
 
 /// The result of [`State::step`].

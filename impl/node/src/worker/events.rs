@@ -233,6 +233,13 @@ impl Worker {
             _ if body.write_level().is_some() => Kind::Write,
             _ => Kind::Other,
         };
+        // A leader still answers: it leads only while no intact node can take over.
+        if kind == Kind::Read
+            && !self.driver.node(partition).serving()
+            && self.health.scrub.suspects_old_values()
+        {
+            return reply_slot.reply(Refusal::Busy);
+        }
         if kind == Kind::Write {
             self.log_spans.push(partition, reply_slot.span.as_parent());
         }
@@ -249,14 +256,10 @@ impl Worker {
     }
 
     /// Whether the replica has about what its leader has. A sick one lags, and one without a leader may be cut off.
-    /// A damaged table may hold old values.
     fn is_current(&self, partition: Partition) -> bool {
         let node = self.driver.node(partition);
         let is_in_touch = node.leader().is_some() || self.leaders.had_one_lately(partition);
-        is_in_touch
-            && !self.is_late(partition)
-            && !self.health.leaves_work_to(node.peers())
-            && !self.health.scrub.has_findings()
+        is_in_touch && !self.is_late(partition) && !self.health.leaves_work_to(node.peers())
     }
 
     /// Takes a new snapshot here, because its epoch history is in the log. Its pages are read elsewhere.

@@ -59,9 +59,8 @@ async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_with_a_damaged_file_refuses_only_reads_that_can_go_elsewhere() {
+async fn a_node_that_may_have_old_values_answers_reads_only_where_it_leads() {
     let mut single = SingleWorker::leading().await;
-    assert!(!single.is_read_refused(P, ONLY_IF_CURRENT));
     let dir = tempfile::tempdir().unwrap();
     let nodes = [SocketAddr::from(([127, 0, 0, 1], 1)); 3];
     let config = ServerConfig::new(ClusterId(7), NodeId(0), nodes, dir.path().to_owned());
@@ -69,8 +68,12 @@ async fn a_node_with_a_damaged_file_refuses_only_reads_that_can_go_elsewhere() {
     std::fs::write(dir.path().join("store/tables/0"), [0; 1000]).unwrap();
     let mut scrub = crate::driver::scrub::State::default();
     scrub.step(dir.path(), config.driver().identity(), 0).unwrap();
-    *single.worker.health.scrub.0.lock() = Some(scrub);
-    assert!(single.is_read_refused(P, ONLY_IF_CURRENT) && !single.is_read_refused(P, 0));
+    for can_spread in [false, true] {
+        scrub.findings[0].can_spread = can_spread;
+        *single.worker.health.scrub.0.lock() = Some(scrub.clone());
+        assert_eq!(single.is_read_refused(Partition(4), 0), can_spread);
+        assert!(!single.is_read_refused(P, 0));
+    }
 }
 
 #[tokio::test(start_paused = true)]
