@@ -228,6 +228,7 @@ impl Connection {
         let (began, may_have_left) = (Instant::now(), Arc::clone(&self.may_have_left));
         may_have_left.store(false, Ordering::Relaxed);
         let tokens = Vec::from_iter(tokens(requests).map(Option::<&Bytes>::cloned));
+        self.is_shared |= tokens.iter().any(Option::is_some);
         let watch = async {
             sleep(SILENCE_MAX).await;
             let _ = reader.fill_buf().await;

@@ -5,6 +5,7 @@
 
 use katakv_core::session::Token;
 use katakv_core::{Bytes, EntryId, LostRange, PARTITIONS, Partition};
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 
@@ -27,7 +28,16 @@ impl OfPartition {
     }
 
     fn add_keys(&mut self, new: impl Iterator<Item = (u64, EntryId)>) {
-        let keys = Vec::from_iter(self.keys().chain(new).filter(|(_, at)| *at > self.all));
+        let mut new = BTreeMap::from_iter(new);
+        let mut keys = Vec::new();
+        for (key, at) in self.keys() {
+            match new.get_mut(&key) {
+                Some(later) => *later = at.max(*later),
+                None => keys.push((key, at)),
+            }
+        }
+        keys.extend(new);
+        keys.retain(|(_, at)| *at > self.all);
         let (oldest, kept) = keys.split_at(keys.len().saturating_sub(KEYS_MAX));
         self.all = oldest.iter().map(|(_, at)| *at).fold(self.all, EntryId::max);
         self.keys = (!kept.is_empty()).then(|| kept.into());
@@ -104,7 +114,9 @@ mod tests {
         let key = |index: usize| Bytes::from(index.to_string());
         let mut floor = Floor::default();
         for index in 1..=KEYS_MAX + 5 {
-            floor.raise_keys(partition, at(index), &[key(index)]);
+            for _twice in 0..2 {
+                floor.raise_keys(partition, at(index), &[key(index)]);
+            }
         }
         let of = |floor: &Floor| [0, 2, 9].map(|index| floor.get(partition, Some(&key(index))));
         assert_eq!(of(&floor), [5, 5, 9].map(at));

@@ -56,6 +56,8 @@ pub(crate) struct Connection {
     pub(crate) has_stalled: bool,
     /// A command of the session has timed out. What the session has sent before it could know that is not executed.
     pub(crate) has_timed_out: bool,
+    /// A request has had a token, so several users may share the connection.
+    pub(crate) is_shared: bool,
     /// `None` unless a command of any session has timed out in this pipeline.
     pub(crate) timeouts: Option<Timeouts>,
     /// The present commands take long, and the client has closed its end, or unread requests may hide that.
@@ -97,6 +99,7 @@ impl Connection {
             one_by_one: 0,
             has_stalled: false,
             has_timed_out: false,
+            is_shared: false,
             timeouts: None,
             may_have_left: Arc::default(),
             token: None,
@@ -167,6 +170,11 @@ impl Connection {
                 && (*session != Session::default() || self.floor != Floor::default())
             || self.queue.is_some()
             || !self.watched.is_empty()
+    }
+
+    pub(crate) fn unwatch(&mut self) {
+        self.watched.clear();
+        self.has_missed_watch = false;
     }
 
     /// Takes memory for a part of the reply, until that is in the output.

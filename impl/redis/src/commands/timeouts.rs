@@ -90,11 +90,11 @@ impl Connection {
 
     /// Whether a command must not begin, because of a timeout in this pipeline.
     pub(crate) fn is_too_late(&self, token: Option<&Bytes>, command: &Command, words: &[Bytes]) -> bool {
-        let Some(timeouts) = &self.timeouts else {
+        if self.timeouts.is_none() {
             return false;
-        };
+        }
         // Among several users, only its EXEC shows whose transaction a queued command is.
-        let is_left_to_exec = self.queue.is_some() && timeouts.survey.is_some();
+        let is_left_to_exec = self.queue.is_some() && self.is_shared;
         if is_left_to_exec || !matches!(command.access, Access::Reads | Access::Writes) {
             return false;
         }

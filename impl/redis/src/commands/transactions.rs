@@ -51,7 +51,7 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "UNWATCH",
         summary: "forgets the watched keys",
         run: Run::Connection(|connection, _| {
-            connection.watched.clear();
+            connection.unwatch();
             Ok(Answer::OK)
         }),
         ..Command::BASE
@@ -69,7 +69,7 @@ fn begin(connection: &mut Connection, _: &[Bytes]) -> Result<Answer, Failure> {
 fn discard(connection: &mut Connection, _: &[Bytes]) -> Result<Answer, Failure> {
     let queue = connection.queue.take();
     queue.ok_or_else(|| Failure::error("DISCARD without MULTI"))?;
-    connection.watched.clear();
+    connection.unwatch();
     Ok(Answer::OK)
 }
 

@@ -28,7 +28,7 @@ impl Connection {
             self.invalidate_transaction();
             // However EXEC fails, the connection must not go back to its pool with an open transaction.
             if command.name == "EXEC" && self.queue.take().is_some() {
-                self.watched.clear();
+                self.unwatch();
             }
         }
         answer

@@ -150,6 +150,7 @@ fn a_timeout_fails_only_its_session_and_the_partitions_that_are_down() {
             let pipeline = [
                 (format!("KATAKV WITH  WATCH {down}"), "-CLUSTERDOWN"),
                 (format!("MULTI; INCR {up}; EXEC"), "+OK +QUEUED -CLUSTERDOWN"),
+                (format!("WATCH {up}; UNWATCH"), "-CLUSTERDOWN"),
                 (format!("MULTI; INCR {up}; {bob} EXEC"), "+OK +QUEUED :4"),
                 (format!("MULTI; GET {down}; {bob} EXEC"), "+OK +QUEUED $-1"),
                 (format!("KATAKV WITH  GET {up}"), "4"),
