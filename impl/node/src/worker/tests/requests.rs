@@ -161,7 +161,20 @@ async fn nobody_reads_or_extends_a_key_in_the_backlog_of_expiries() {
     for peer in FOLLOWERS {
         clock.hear(peer, clock.steady_ms(), katakv_platform::unix_ms() + 9 * DAY_MS);
     }
-    let (event, mut early) = request(P, read(P, EntryId::ZERO));
+    // Unlike a read, a scan has no key removed out of turn.
+    let scan = katakv_core::Scan {
+        prefix: key(P),
+        after: None,
+        keys_max: 1,
+        bytes_max: 1,
+    };
+    let (event, mut early) = request(
+        P,
+        RequestBody::Scan {
+            scan,
+            seen: EntryId::ZERO,
+        },
+    );
     single.iterate([event]);
     advance(Duration::from_secs(1)).await;
     single.hear_from(P, &FOLLOWERS);
