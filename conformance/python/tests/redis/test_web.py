@@ -1,6 +1,7 @@
 """Web applications whose users keep a session token in a cookie. A request's path is a command, such as /GET/cart."""
 
 import http.client
+import runpy
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -54,16 +55,17 @@ class User:
         self.cookies.append(cookie)
 
 
-def test_the_manuals_recipe_for_cluster_clients_works_whichever_node_leads(processes: Processes) -> None:
+def test_the_manuals_recipe_for_cluster_clients_works_whichever_node_leads(processes: Processes, tmp_path: Path) -> None:
     cluster = Cluster(processes, 'redis.reads = "session"', host="127.0.0.1")
     manual = (Path(__file__).parents[4] / "specs/redis.md").read_text()
-    recipe = manual.partition("### Redis Cluster clients")[2].split("```")[1].removeprefix("python")
+    recipe = tmp_path / "recipe.py"
+    recipe.write_text(manual.partition("### Redis Cluster clients")[2].split("```")[1].removeprefix("python"))
     cluster.lead(lambda _: 0)
     client = redis.RedisCluster(host="127.0.0.1", port=cluster.ports[0])
     names = {"cluster": client, "token": ""}
     for turn in (1, 2, 3):
         cluster.lead(lambda partition, turn=turn: (partition + turn) % 3)
-        exec(recipe, names)
+        names = runpy.run_path(str(recipe), names)
         assert (names["saved"], names["lost"]) == (10 * turn, [])
         assert client.get("another user's key") is None
 
