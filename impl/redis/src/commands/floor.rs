@@ -1,7 +1,7 @@
 //! The oldest state that a connection's next command may read, whichever token it has.
 //!
 //! Only replies of nodes raise the floor, so a bad token cannot. A write at level `leader` may never be committed, so
-//! it raises the floor of its own keys alone: the reads of other users must not wait for it.
+//! it raises the floor only for its own keys, and for its token, which counts as a key. Other users must not wait for it.
 
 use katakv_core::session::Token;
 use katakv_core::{Bytes, EntryId, LostRange, PARTITIONS, Partition};
@@ -10,7 +10,7 @@ use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 
 /// How many keys of a partition can have a floor of their own. Beyond that, the oldest one's floor holds for all keys.
-const KEYS_MAX: usize = 256;
+const KEYS_MAX: usize = 512;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Floor([OfPartition; PARTITIONS as usize]);
@@ -61,6 +61,17 @@ impl Floor {
         own.map(|(_, at)| at).fold(floor.all, EntryId::max)
     }
 
+    /// The same for a request with `token`, which also follows the earlier writes with that token.
+    pub(crate) fn get_with(
+        &self,
+        partition: Partition,
+        key: Option<&Bytes>,
+        token: Option<&Bytes>,
+    ) -> EntryId {
+        let of_token = token.map(|token| self.get(partition, Some(token)));
+        self.get(partition, key).max(of_token.unwrap_or_default())
+    }
+
     /// A command was answered at the committed position `at`.
     pub(crate) fn raise(&mut self, partition: Partition, at: EntryId) {
         let floor = self.of(partition);
@@ -69,8 +80,10 @@ impl Floor {
 
     /// A write of `keys` was acknowledged at `at`, which may not be committed.
     pub(crate) fn raise_keys(&mut self, partition: Partition, at: EntryId, keys: &[Bytes]) {
-        self.of(partition)
-            .add_keys(keys.iter().map(|key| (hash(key), at)));
+        let floor = self.of(partition);
+        if at > floor.all && !keys.is_empty() {
+            floor.add_keys(keys.iter().map(|key| (hash(key), at)));
+        }
     }
 
     /// Adds what a lane has read and written for this connection.

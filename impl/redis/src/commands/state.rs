@@ -37,6 +37,8 @@ pub(crate) struct Connection {
     pub(crate) is_writer: Option<bool>,
     pub(crate) session: Session,
     pub(crate) floor: Floor,
+    /// The token that the session in use has begun with. All new users have the same one, so theirs is left out.
+    pub(crate) session_token: Option<Bytes>,
     /// When its access token was last checked. `None` before it has shown a valid one.
     pub(crate) token_checked: Option<Instant>,
     pub(crate) protocol: Protocol,
@@ -111,6 +113,7 @@ impl Connection {
             own_name: None,
             session: Session::default(),
             floor: Floor::default(),
+            session_token: None,
             token_checked: None,
             protocol: Protocol::default(),
             name: Bytes::default(),
@@ -134,6 +137,7 @@ impl Connection {
             may_have_left: Arc::clone(&self.may_have_left),
             session: self.session.clone(),
             floor: self.floor.clone(),
+            session_token: self.session_token.clone(),
             written: self.written.clone(),
             level: self.level,
             reads: self.reads,

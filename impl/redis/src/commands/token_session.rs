@@ -21,6 +21,7 @@ pub(crate) struct TokenSession(Arc<Mutex<Swapped>>);
 /// The fields of a [`Connection`] that belong to one user.
 #[derive(Debug)]
 struct Swapped {
+    session_token: Option<Bytes>,
     session: Session,
     written: BTreeMap<Partition, EntryId>,
     has_timed_out: bool,
@@ -40,6 +41,7 @@ impl Connection {
     /// Begins a request in `session`, which was parsed from `token` and belongs to this cluster.
     pub(crate) fn begin_session(&self, token: &Bytes, session: Session) -> TokenSession {
         TokenSession(Arc::new(Mutex::new(Swapped {
+            session_token: (session != Session::default()).then(|| token.clone()),
             session,
             written: BTreeMap::new(),
             has_timed_out: self.has_session_timed_out(Some(token)),
@@ -52,6 +54,7 @@ impl Connection {
         if let Some(TokenSession(request)) = request {
             let request = &mut *request.lock();
             mem::swap(&mut self.session, &mut request.session);
+            mem::swap(&mut self.session_token, &mut request.session_token);
             mem::swap(&mut self.written, &mut request.written);
             mem::swap(&mut self.has_timed_out, &mut request.has_timed_out);
             mem::swap(&mut self.client, &mut request.client);

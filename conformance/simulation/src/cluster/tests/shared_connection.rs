@@ -176,6 +176,28 @@ fn the_writes_of_many_users_share_entries_and_wait_counts_their_copies() {
     });
 }
 
+#[test]
+fn a_read_follows_an_uncommitted_write_with_the_same_token_whatever_its_key() {
+    run_against(
+        3,
+        &[(FaultKind::SlowDisk, 1), (FaultKind::SlowDisk, 2)],
+        async |router| {
+            let [connection, rival] = [router; 2].map(SharedConnection::open);
+            ask(&connection, "KATAKV LEVEL leader; KATAKV READS session").await;
+            ask(&rival, "KATAKV LEVEL leader").await;
+            for round in 0..10 {
+                let ann = user(&connection, "other").await;
+                ask(&rival, &format!("SET {{a}}flag {round}")).await;
+                let pipeline = [
+                    (format!("{ann} SET a 1"), "+OK"),
+                    (format!("{ann} GET {{a}}flag"), &round.to_string()[..]),
+                ];
+                expect(&connection, &pipeline).await;
+            }
+        },
+    );
+}
+
 /// Each expiry removes one key here, so the backlog takes 2,000 commits.
 #[test]
 fn no_request_for_an_overdue_key_waits_for_the_backlog_of_expiries() {

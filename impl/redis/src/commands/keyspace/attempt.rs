@@ -146,7 +146,10 @@ impl Connection {
             return Outcome::Answered(answers);
         };
         let conditions = transaction.conditions.clone();
-        let may_stay_uncommitted = transaction.keys().filter(|_| self.level == AckLevel::Leader);
+        let may_stay_uncommitted = transaction
+            .keys()
+            .chain(&self.session_token)
+            .filter(|_| self.level == AckLevel::Leader);
         let keys = Vec::from_iter(may_stay_uncommitted.cloned());
         let result = self
             .client
