@@ -12,7 +12,7 @@ use katakv_client::client::{ClientOptions, Cluster, Error};
 use katakv_common::Address;
 use katakv_common::placement::Placement;
 use katakv_common::wire::ClusterId;
-use katakv_core::{Limits, NodeId};
+use katakv_core::{Limits, NodeId, Partition};
 use katakv_node::driver::DriverConfig;
 use katakv_server::ops::backup::{self, BackupError, Manifest, RecoverError};
 use katakv_storage::disk::directory;
@@ -51,7 +51,7 @@ pub(crate) struct BackupArgs {
 /// for each partition what may be missing, and changes nothing in DIR. Go on with `katakv restore`, under a new cluster
 /// id. Name all nodes that are left, damaged ones too: each partition is taken from its newest intact copy. If a damaged
 /// copy may be newer, the partition's line has a WARNING. If a partition has no intact copy, the command names the
-/// damaged file and ends with code 7. If the directories are of several histories, as after a second bootstrap, it lists
+/// damaged file and ends with code 7, without a backup unless you give --partial. If the directories are of several histories, as after a second bootstrap, it lists
 /// them and ends with code 2.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -65,6 +65,12 @@ pub(crate) struct RecoverArgs {
     /// The directory for the backup: new or empty. It needs room for twice the data
     #[arg(long, value_name = "BACKUP", default_value = "recovered")]
     to: PathBuf,
+    /// Save the intact partitions even if others have no intact copy
+    ///
+    /// If a partition is missing, its line says MISSING, and the exit code is still 7. The backup then has the file
+    /// manifest.partial in place of manifest, with a line "missing N" for each such partition.
+    #[arg(long)]
+    partial: bool,
 }
 
 /// Create a node's data directory from a backup, or verify a backup
@@ -99,6 +105,9 @@ pub(crate) struct RestoreArgs {
     /// Found the cluster only together with all other nodes, as `katakv init --wait-for-all` does
     #[arg(long, requires = "data")]
     wait_for_all: bool,
+    /// Accept a backup from `katakv recover --partial` that lacks partitions. These will be empty
+    #[arg(long)]
+    partial: bool,
 }
 
 pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
@@ -124,17 +133,21 @@ pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
 
 pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
     let mut printed = Ok(Code::Ok);
-    let recovered = backup::recover(&args.data, &args.to, |partition| {
+    let recovered = backup::recover_with(&args.data, &args.to, args.partial, |partition| {
         if printed.is_ok() {
             printed = print::result(partition);
         }
     });
-    let saved = recovered.map_err(|error| match error {
-        RecoverError::Node(error) => super::check_data::failure(
-            error,
-            "No backup was made, because no other directory has an intact copy of this data. Name the directories \
-             of more nodes. If you leave this one out, the backup lacks the partitions that only it has",
-        ),
+    let advice = format!(
+        "No backup was made, because no other directory has an intact copy of this data. Name the directories of more nodes{}",
+        if args.partial {
+            ""
+        } else {
+            ". If there are none, --partial saves the partitions that are intact"
+        }
+    );
+    let (saved, missing) = recovered.map_err(|error| match error {
+        RecoverError::Node(error) => super::check_data::failure(error, &advice),
         RecoverError::Backup(error) => failed(error),
         error => CliError::new(Code::Usage, error),
     })?;
@@ -144,23 +157,42 @@ pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
         "The backup is in {backup}. Restore it for each node with `katakv restore`, under another cluster id than {old}.\n\
          If partitions have moved while all these nodes were away, their disks cannot show it, and any later write is missing"
     ));
-    Ok(Code::Ok)
+    check_complete(&missing, false)
+}
+
+/// Fails if a backup lacks partitions, unless that `is_accepted`.
+fn check_complete(missing: &[Partition], is_accepted: bool) -> Result<Code, CliError> {
+    if missing.is_empty() {
+        return Ok(Code::Ok);
+    }
+    let names = Vec::from_iter(missing.iter().map(Partition::to_string)).join(", ");
+    let warning = format!("this backup is PARTIAL: it lacks all keys of {names}");
+    if is_accepted {
+        print::note(warning);
+        return Ok(Code::Ok);
+    }
+    let advice = "To restore the other partitions, use `katakv restore --partial`";
+    Err(CliError::new(Code::Damaged, format_args!("{warning}. {advice}")))
 }
 
 pub(crate) fn restore(args: RestoreArgs) -> Result<Code, CliError> {
+    let load = || Manifest::load_partial(&args.dir).map_err(failed);
     let Some((data, id)) = args.data.zip(args.id) else {
-        return print_manifest(backup::verify(&args.dir));
+        let (manifest, missing) = load()?;
+        print_manifest(backup::verify_against(&args.dir, manifest))?;
+        return check_complete(&missing, args.partial);
     };
     let file = args.config.load()?;
     let configured = file.as_ref().map(|file| file.cluster);
     let cluster = args.cluster.or(configured).unwrap_or(ClusterId(1));
-    let saved = Manifest::load(&args.dir).map_err(failed)?.cluster;
+    let (Manifest { cluster: saved, .. }, missing) = load()?;
+    check_complete(&missing, args.partial)?;
     if saved == cluster {
         return Err(CliError::new(
             Code::Usage,
             format_args!(
                 "{saved} is the id of the cluster that was saved. A node that goes back to a backup has forgotten what it \
-                 acknowledged since. To replace one node, use `katakv rebuild`. To restore the whole cluster, choose a \
+                 acknowledged since. To replace one node while all others are up, use `katakv rebuild`. To restore the whole cluster, choose a \
                  new --cluster"
             ),
         ));

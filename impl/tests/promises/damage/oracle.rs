@@ -111,7 +111,7 @@ impl Expected {
         let passes = passes_check_data(directory);
         let started = Follower::start(&path, directory.config);
         let is_unchanged = started.is_ok() || files(&path) == before;
-        // A start does not read the data blocks of the tables. Damage there ends the node when it reads them.
+        // A start does not read the data blocks of the tables. Damage there is an error of the read that meets it.
         let served = started.and_then(read_back);
 
         let has_lost = served.as_ref().is_ok_and(|replicas| *replicas != self.replicas);

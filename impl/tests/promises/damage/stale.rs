@@ -117,7 +117,7 @@ fn recover_prefers_a_matching_checksum_and_keeps_the_newest_log() {
 }
 
 #[test]
-fn recover_warns_if_the_matching_copy_is_older_or_missing() {
+fn recover_warns_of_a_wrong_checksum_but_gives_up_no_committed_write_for_it() {
     let mut newer = with_value("N");
     let older = set_aside_copy(&newer);
     newer.run(|node| {
@@ -126,7 +126,7 @@ fn recover_warns_if_the_matching_copy_is_older_or_missing() {
     });
     make_stale(&newer);
     let (backup, warned) = recover(&[&older, &newer]).unwrap();
-    assert_eq!(backup.partitions[0], recover(&[&older]).unwrap().0.partitions[0]);
+    assert_eq!(backup.partitions[0], recover(&[&newer]).unwrap().0.partitions[0]);
     assert!(warned.contains(&0));
     assert!(recover(&[&newer]).unwrap().1.contains(&0));
 }

@@ -5,6 +5,7 @@ use super::follower::Follower;
 use super::harm::{Damage, Harm};
 use katakv::ops::backup::{self, Manifest, RecoverError};
 use katakv_core::{Op, Partition, Payload};
+use katakv_test_support::cli::Cli;
 use katakv_test_support::samples::files;
 use std::fs;
 
@@ -79,4 +80,45 @@ fn an_older_copy_is_never_taken_without_a_warning() {
     expected.partitions[3] = old.partitions[3];
     damage(&newer, 3);
     assert_eq!(recover(&[&older, &newer]).unwrap(), (expected, vec![3]));
+}
+
+#[tokio::test]
+async fn a_partial_backup_has_the_intact_partitions_and_passes_nowhere_for_a_complete_one() {
+    let [_, last] = older_and_newer(|_| {});
+    let (whole, _) = recover(&[&last]).unwrap();
+    damage(&last, 3);
+    let (cli, to) = (Cli::new(""), tempfile::tempdir().unwrap());
+    let saved = to.path().join("saved");
+    let recover = format!("recover {} --to {}", last.path().display(), saved.display());
+    cli.run(&recover, 7).await.notes("--partial");
+    assert!(Manifest::load_partial(&saved).is_err());
+    cli.run(&format!("{recover} --partial"), 7)
+        .await
+        .notes("lacks all keys of p3");
+
+    let (partial, missing) = Manifest::load_partial(&saved).unwrap();
+    for (found, whole) in partial.partitions.iter().zip(&whole.partitions) {
+        let is_damaged = whole.partition == Partition(3);
+        assert_eq!(found != whole, is_damaged);
+        assert_eq!(
+            missing.contains(&whole.partition),
+            is_damaged || whole.last == Default::default()
+        );
+    }
+    assert!(
+        fs::read_to_string(saved.join("manifest.partial"))
+            .unwrap()
+            .contains("\nmissing 3\n")
+    );
+    assert!(!saved.join("manifest").exists() && backup::verify(&saved).is_err());
+    let node = format!(
+        "--id 0 --cluster 00000000000000aa --data {}",
+        to.path().join("new").display()
+    );
+    for target in ["", &node] {
+        for (flag, code) in [("", 7), ("--partial", 0)] {
+            let restore = format!("restore {} {target} {flag}", saved.display());
+            cli.run(&restore, code).await.notes("PARTIAL");
+        }
+    }
 }

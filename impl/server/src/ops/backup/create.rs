@@ -20,7 +20,7 @@ const BREAKS_MAX: u32 = 50;
 /// `Io`, `NotEmpty` or `Unavailable`. Then nothing of the backup is left in `dir`, nor if the future is dropped.
 pub async fn create(cluster: &Cluster, dir: &Path) -> Result<Manifest, BackupError> {
     let unfinished = Unfinished::claim(dir)?;
-    unfinished.finish(write(cluster, dir).await?)
+    unfinished.finish(write(cluster, dir).await?, &[])
 }
 
 /// The directory of a backup that is not whole yet. If this is dropped, the files of the backup are removed, so that the next
@@ -35,14 +35,14 @@ impl<'a> Unfinished<'a> {
             return Err(BackupError::NotEmpty { dir: dir.to_owned() });
         }
         // Now another backup finds the directory in use. Otherwise the one that fails would remove the files of both.
-        let [_, unfinished] = manifest::paths(dir);
+        let [.., unfinished] = manifest::paths(dir);
         fs::File::create_new(&unfinished).map_err(BackupError::io("create", &unfinished))?;
         Ok(Unfinished(dir))
     }
 
     /// Stores the manifest, which makes the backup whole.
-    pub(super) fn finish(self, manifest: Manifest) -> Result<Manifest, BackupError> {
-        manifest.store(self.0)?;
+    pub(super) fn finish(self, manifest: Manifest, missing: &[Partition]) -> Result<Manifest, BackupError> {
+        manifest.store(self.0, missing)?;
         std::mem::forget(self);
         Ok(manifest)
     }

@@ -1,9 +1,12 @@
 //! The manifest: lines of text. The last one is the checksum of those before it.
+//!
+//! A *partial* backup lacks some partitions. Its manifest lists them as empty, and then has a line such as `missing 3`
+//! for each. That manifest has another file name, so that no script and no earlier release takes the backup for complete.
 
 use super::BackupError;
 use katakv_common::wire::ClusterId;
 use katakv_common::wire::greeting::Release;
-use katakv_core::{EntryId, Epoch, Index, Partition};
+use katakv_core::{EntryId, Epoch, Index, PARTITIONS, Partition};
 use katakv_storage::disk::disk;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -62,9 +65,17 @@ impl PartitionManifest {
     }
 }
 
-/// Where the manifest is, and where it is before it is complete.
-pub(super) fn paths(dir: &Path) -> [PathBuf; 2] {
-    ["manifest", "manifest.unfinished"].map(|name| dir.join(name))
+/// Where the manifest is: that of a complete backup, that of a partial one, and either before it is written whole.
+pub(super) fn paths(dir: &Path) -> [PathBuf; 3] {
+    ["manifest", "manifest.partial", "manifest.unfinished"].map(|name| dir.join(name))
+}
+
+/// The content of a manifest's file.
+pub(super) struct Stored {
+    pub manifest: Manifest,
+    /// 1, or [`FORMAT`].
+    pub format: u32,
+    pub missing: Vec<Partition>,
 }
 
 impl Manifest {
@@ -89,10 +100,16 @@ impl Manifest {
     }
 
     /// Writes the manifest, durably and atomically.
-    pub(super) fn store(&self, dir: &Path) -> Result<(), BackupError> {
-        let body = self.body();
+    pub(super) fn store(&self, dir: &Path, missing: &[Partition]) -> Result<(), BackupError> {
+        let mut body = self.body();
+        body.extend(
+            missing
+                .iter()
+                .map(|partition| format!("missing {}\n", partition.0)),
+        );
         let text = format!("{body}manifest crc {:08x}\n", crc32c::crc32c(body.as_bytes()));
-        let [file, unfinished] = paths(dir);
+        let [complete, partial, unfinished] = paths(dir);
+        let file = if missing.is_empty() { complete } else { partial };
         fs::write(&unfinished, text)
             .and_then(|()| disk().sync(&unfinished))
             .and_then(|()| disk().sync(dir))
@@ -105,14 +122,25 @@ impl Manifest {
     /// Reads the manifest of the backup in `dir`.
     ///
     /// # Errors
-    /// `Io` if there is none, or if a later program wrote it. `Damaged` if it cannot be read.
+    /// `Io` if there is none, or if a later program wrote it. `Damaged` if it cannot be read, or if the backup is partial.
     pub fn load(dir: &Path) -> Result<Manifest, BackupError> {
-        Ok(Manifest::load_with_format(dir)?.0)
+        match Manifest::load_partial(dir)? {
+            (manifest, missing) if missing.is_empty() => Ok(manifest),
+            _ => Err(BackupError::damaged(dir, "some partitions are missing")),
+        }
     }
 
-    /// The same, with the format of the backup: 1, or [`FORMAT`].
-    pub(super) fn load_with_format(dir: &Path) -> Result<(Manifest, u32), BackupError> {
-        let file = dir.join("manifest");
+    /// The same, also of a partial backup, with the partitions that it lacks.
+    #[doc(hidden)]
+    pub fn load_partial(dir: &Path) -> Result<(Manifest, Vec<Partition>), BackupError> {
+        Stored::load(dir).map(|stored| (stored.manifest, stored.missing))
+    }
+}
+
+impl Stored {
+    pub(super) fn load(dir: &Path) -> Result<Stored, BackupError> {
+        let [complete, partial, _] = paths(dir);
+        let file = if partial.exists() { partial } else { complete };
         let text = fs::read_to_string(&file).map_err(BackupError::io("read", &file))?;
         let damaged = |what: &str| BackupError::damaged(&file, what);
         // The last line ends with the checksum, in every format.
@@ -144,17 +172,24 @@ impl Manifest {
                 why,
             )));
         }
-        let manifest = parse(lines, format).ok_or_else(|| damaged("one of its lines cannot be read"))?;
-        Ok((manifest, format))
+        parse(lines, format).ok_or_else(|| damaged("one of its lines cannot be read"))
     }
 }
 
-fn parse(mut lines: Lines<'_>, format: u32) -> Option<Manifest> {
+fn parse(mut lines: Lines<'_>, format: u32) -> Option<Stored> {
     let cluster = lines.next()?.strip_prefix("cluster ")?.parse().ok()?;
-    let partitions = lines.map(|line| parse_partition(line, format));
+    let partitions = lines
+        .by_ref()
+        .take(PARTITIONS.into())
+        .map(|line| parse_partition(line, format));
     let partitions = partitions.collect::<Option<Vec<_>>>()?;
     let is_complete = Partition::all().eq(partitions.iter().map(|of| of.partition));
-    is_complete.then_some(Manifest { cluster, partitions })
+    let missing = lines.map(|line| line.strip_prefix("missing ")?.parse().ok().map(Partition));
+    is_complete.then_some(Stored {
+        manifest: Manifest { cluster, partitions },
+        format,
+        missing: missing.collect::<Option<_>>()?,
+    })
 }
 
 fn parse_partition(line: &str, format: u32) -> Option<PartitionManifest> {
@@ -193,7 +228,7 @@ mod tests {
             cluster: ClusterId(7),
             partitions: Partition::all().map(of).collect(),
         };
-        manifest.store(dir.path()).unwrap();
+        manifest.store(dir.path(), &[]).unwrap();
         assert_eq!(Manifest::load(dir.path()).unwrap(), manifest);
         let file = dir.path().join("manifest");
         let bytes = fs::read(&file).unwrap();

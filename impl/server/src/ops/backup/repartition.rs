@@ -66,7 +66,7 @@ pub fn repartition<'a>(
         partitions.push(writer.finish()?);
     }
     let manifest = Manifest { cluster, partitions };
-    manifest.store(dir)?;
+    manifest.store(dir, &[])?;
     Ok(manifest)
 }
 

@@ -1,6 +1,6 @@
 //! Makes the data directory of a node from a backup.
 
-use super::manifest::FORMAT;
+use super::manifest::{FORMAT, Stored};
 use super::{BackupError, Manifest, PartitionManifest, files, repartition};
 use katakv_codec as codec;
 use katakv_core::{Base, HardState, Record, Snapshot, SnapshotData};
@@ -15,7 +15,12 @@ use std::path::Path;
 /// # Errors
 /// `Io`, or `Damaged` with what is wrong.
 pub fn verify(backup: &Path) -> Result<Manifest, BackupError> {
-    let manifest = Manifest::load(backup)?;
+    verify_against(backup, Manifest::load(backup)?)
+}
+
+/// As [`verify`], with the `manifest` that the caller has loaded.
+#[doc(hidden)]
+pub fn verify_against(backup: &Path, manifest: Manifest) -> Result<Manifest, BackupError> {
     for expected in &manifest.partitions {
         files::read(backup, expected, |_| Ok(()))?;
     }
@@ -34,10 +39,11 @@ pub fn verify(backup: &Path) -> Result<Manifest, BackupError> {
 /// # Errors
 /// [`BackupError`]. Then `data` is as it was. If the process is killed, no node serves from `data`, and this may be called again.
 pub fn restore(backup: &Path, data: &Path, config: DriverConfig) -> Result<Manifest, BackupError> {
+    Manifest::load(backup)?;
     restore_with(backup, data, config, false)
 }
 
-/// As [`restore`]. With `waits_for_all`, the node founds its cluster only together with all other nodes.
+/// As [`restore`], also from a partial backup. With `waits_for_all`, the node founds its cluster only together with all other nodes.
 #[doc(hidden)]
 pub fn restore_with(
     backup: &Path,
@@ -46,11 +52,12 @@ pub fn restore_with(
     waits_for_all: bool,
 ) -> Result<Manifest, BackupError> {
     // Checks the whole backup before it writes anything.
-    let manifest = verify(backup)?;
+    let Stored { manifest, format, .. } = Stored::load(backup)?;
+    let manifest = verify_against(backup, manifest)?;
     if !data_dir::is_vacant(data)? {
         return Err(BackupError::NotEmpty { dir: data.to_owned() });
     }
-    let is_former = Manifest::load_with_format(backup)?.1 < FORMAT;
+    let is_former = format < FORMAT;
     let fill = |backup: &Path, manifest: Manifest| {
         write(backup, &manifest, data, config)?;
         compare(&manifest, data, config)?;

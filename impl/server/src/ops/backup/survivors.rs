@@ -86,7 +86,6 @@ impl Survivors {
         let (stores, partitions) = stopped.open_store(copy)?;
         for (partition, store) in Partition::all().zip(&partitions) {
             match &copied[&partition] {
-                // The whole error would advise a rebuild.
                 Err(error) => tracing::warn!("{partition}: {}", error.source().unwrap_or(error)),
                 Ok(_) => stopped.check_replica(&stores, partition, store)?,
             }
@@ -123,7 +122,7 @@ impl Survivors {
         }
         let (mut best, mut damage) = (None, None);
         let mut chosen: Option<Pair> = None;
-        let mut unproven = None;
+        let mut matching = None;
         while let Some(kept) = salvage(&Vec::from_iter(replicas.logs.iter().map(|log| log.survivor))) {
             let Candidate { survivor, log, store } = replicas.logs.remove(kept.place);
             best.get_or_insert((survivor.last, kept.has_writes_at));
@@ -131,8 +130,8 @@ impl Survivors {
                 damage = store.err().map(OpenError::from);
                 continue;
             };
-            if trust == Trust::Unproven {
-                unproven.get_or_insert((kept.node, survivor.last));
+            if trust < Trust::Unproven {
+                matching.get_or_insert((kept.node, survivor.last));
             }
             let pair = Pair {
                 kept,
@@ -148,10 +147,11 @@ impl Survivors {
         let Some((chosen, (best_last, best_level))) = chosen.zip(best) else {
             return damage.or_else(|| self.unreadable.take()).map_or(Ok(None), Err);
         };
-        if let Some((node, _)) = unproven.filter(|(_, last)| *last > chosen.last) {
+        if let Some((node, last)) = matching.filter(|_| chosen.trust == Trust::Unproven) {
             tracing::warn!(
-                "{partition}: {node} has later writes, but also a table with a wrong checksum. To get those writes, at the risk \
-                 of some outdated values, run recover on that node's directory alone"
+                "{partition}: the copy of {node} has right checksums, but lacks the writes after {last}. To take it \
+                 anyway, leave out the directory of {}",
+                chosen.kept.node
             );
         }
         if chosen.last < best_last {
@@ -192,10 +192,12 @@ struct Pair {
 }
 
 impl Pair {
-    /// Whether to take this pair although the core prefers the log of `other`. Damage in another partition's block
-    /// is no reason to give up entries.
+    /// Whether to take this pair although the core prefers the log of `other`. A wrong checksum may be harmless, so
+    /// it is no reason to give up writes that a quorum has acknowledged.
     fn replaces(&self, other: &Pair) -> bool {
-        self.trust < other.trust && (self.last == other.last || other.trust == Trust::Unproven)
+        let has_quorum_writes = self.kept.has_writes_at == Some(AckLevel::Quorum);
+        self.trust < other.trust
+            && (self.last == other.last || other.trust == Trust::Unproven && has_quorum_writes)
     }
 }
 
