@@ -243,7 +243,7 @@ impl ServerConfig {
             cluster: self.cluster,
             id: self.id,
             placement: self.nodes.placement,
-            limits: self.limits,
+            limits: self.timing.fit(self.limits),
             wal: self.wal,
         }
     }

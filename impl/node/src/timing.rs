@@ -1,5 +1,6 @@
 //! How long the timers of the protocol run.
 
+use katakv_core::Limits;
 use std::time::Duration;
 
 /// How long the timers of a replica run.
@@ -12,6 +13,24 @@ pub struct Timing {
     pub election_min: Duration,
     /// See `election_min`. The wider the range, the fewer elections have two candidates.
     pub election_max: Duration,
+}
+
+impl Timing {
+    /// A leader that hears no quorum steps down only when its followers' election timeouts are over, too. Stepping down
+    /// earlier would turn a short network cut into a whole election timeout without a leader.
+    ///
+    /// A program that has chosen its own `quorum_heartbeats` keeps that.
+    pub(crate) fn fit(&self, mut limits: Limits) -> Limits {
+        if limits.quorum_heartbeats == Limits::of_server().quorum_heartbeats {
+            let heartbeats = self
+                .election_max
+                .as_nanos()
+                .div_ceil(self.heartbeat.as_nanos().max(1));
+            let heartbeats = u32::try_from(heartbeats).unwrap_or(u32::MAX);
+            limits.quorum_heartbeats = limits.quorum_heartbeats.max(heartbeats);
+        }
+        limits
+    }
 }
 
 impl Default for Timing {

@@ -70,3 +70,17 @@ async fn a_leader_that_steps_down_cancels_its_snapshots() {
         Ok(snapshots::send::Event::Cancel(P))
     ));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_without_answers_stays_for_the_longest_election_timeout() {
+    let mut single = SingleWorker::leading_with(|config| {
+        config.timing.election_min = Duration::from_secs(8);
+        config.timing.election_max = Duration::from_secs(12);
+    })
+    .await;
+    let resigned = (0..1000).find(|_| {
+        single.input(P, Input::Timeout(Timer::Heartbeat));
+        !single.worker.driver.node(P).serving()
+    });
+    assert_eq!(resigned, Some(12_000 / 50));
+}
