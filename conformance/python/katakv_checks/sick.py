@@ -158,23 +158,49 @@ def all_clocks_were_wrong(ward: Ward) -> str:
 
 
 def table_is_damaged(ward: Ward) -> str:
+    """Two nodes have a damaged block each. They serve on, and are rebuilt in turn."""
     ward.start_all(leader=None)
-    mark = b"a value that nobody reads"
-    for number, value in enumerate([os.urandom(50_000), mark + os.urandom(50_000), os.urandom(50_000)]):
-        ward.redis().set(key(0, str(number)), value)
-    tables = ward.folder / "node0/store/tables"
-    until("n0 has it in a table", lambda: any(mark in table.read_bytes() for table in tables.iterdir()))
-    ward.stop(0)
+    values = {node: os.urandom(50_000) for node in (0, 1)}
+    for node, value in values.items():
+        for number, written in enumerate([os.urandom(50_000), value, os.urandom(50_000)]):
+            ward.redis().set(key(node, str(number)), written)
+    for node, value in values.items():
+        damage(ward, node, value[100:200])
+
+    def serves() -> None:
+        session = ward.redis()
+        session.readonly()
+        for turn in range(30):
+            for partition, value in values.items():
+                session.set(key(partition, f"brief{turn}"), 1, px=1)
+                found = [connection.get(key(partition, "1")) for connection in (session, ward.redis())]
+                check(found == [value, value], "another replica answers")
+        check(all(process.poll() is None for process in ward.processes.values()), "no node exits")
+
+    serves()
+    ward.ask("backup", ward.folder / "backup")
+    until("both are reported", lambda: ward.ask("status").stdout.count("DAMAGED") == 2)
+    for node in values:
+        ward.stop(node)
+        serves()
+        run(ward.katakv, "rebuild", *ward.options(node))
+        ward.start_all(leader=None)
+        serves()
+    check("DAMAGED" not in ward.ask("status").stdout, "no damage is left")
+    return ward.until_service()
+
+
+def damage(ward: Ward, node: int, mark: bytes) -> None:
+    """Overwrites `mark` in the node's tables."""
+    tables = ward.folder / f"node{node}/store/tables"
+    until("it is in a table", lambda: any(mark in table.read_bytes() for table in tables.iterdir()))
+    ward.stop(node)
     for table in tables.iterdir():
-        table.write_bytes(table.read_bytes().replace(mark, mark.upper()))
+        table.write_bytes(table.read_bytes().replace(mark, bytes(len(mark))))
     # A start would verify a table that is newer than its manifest. Damage by the disk itself changes no time.
     for manifest in tables.parent.glob("v*"):
         os.utime(manifest, (time.time() + DAY,) * 2)
-    ward.start_all()
-    ward.ask("backup", ward.folder / "backup", code=None)
-    until("n0 ends", lambda: ward.processes[0].poll() is not None)
-    check(ward.processes[0].poll() == 7, "n0 says that it is damaged")
-    return ward.until_service()
+    ward.start_all(leader=None)
 
 
 def write_ruins_its_blocks(ward: Ward) -> str:

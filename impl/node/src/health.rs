@@ -82,6 +82,11 @@ impl Health {
         [ailment, symptom] == [Some(Ailment::LogHangs); 2]
     }
 
+    /// For how long the log has waited for its current write.
+    pub(crate) fn log_has_waited(&self) -> Duration {
+        Duration::from_micros(self.vitals().log.waiting_us)
+    }
+
     /// Whether it is sick, and has waited for its disk for as long as a worker may take.
     pub fn has_hung_for_long(&self) -> bool {
         let Vitals { log, store, .. } = self.vitals();

@@ -22,6 +22,8 @@ const VALID_FOR: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub struct PeerOutlooks {
     latest: Mutex<Option<(Instant, Vec<Outlook>)>>,
+    /// Whether each node had a damaged file when it last reported.
+    damaged: Mutex<BTreeMap<NodeId, bool>>,
     wanted: Notify,
 }
 
@@ -45,9 +47,12 @@ impl PeerOutlooks {
 
     /// Whether there are recent reports, and they show no damaged file on `node`. Each call triggers a new poll.
     pub(crate) fn is_intact(&self, node: NodeId) -> bool {
-        let shows_damage = |outlook: &Outlook| outlook.node == node && outlook.is_damaged();
-        self.recent()
-            .is_some_and(|outlooks| !outlooks.iter().any(shows_damage))
+        self.recent().is_some() && !self.was_damaged(node)
+    }
+
+    /// Whether the last report of `node`, however old, shows a damaged file.
+    pub(crate) fn was_damaged(&self, node: NodeId) -> bool {
+        self.damaged.lock().get(&node) == Some(&true)
     }
 
     fn recent(&self) -> Option<Vec<Outlook>> {
@@ -57,6 +62,12 @@ impl PeerOutlooks {
     }
 
     pub(crate) fn set(&self, outlooks: Vec<Outlook>) {
+        let reports = outlooks
+            .iter()
+            .filter(|outlook| **outlook != Outlook::of_silent(outlook.node));
+        self.damaged
+            .lock()
+            .extend(reports.map(|outlook| (outlook.node, outlook.is_damaged())));
         *self.latest.lock() = Some((Instant::now(), outlooks));
     }
 

@@ -34,6 +34,7 @@ mechanisms! {
     ApplyWaits: "applying waits for the store",
     DiskFull: "a write is refused for lack of space",
     SpaceReclaimed: "deleted keys give their space back",
+    DamageReported: "a node reports a damaged table, and goes on",
     Balanced: "the balancer transfers a leadership",
     HandedOver: "a sick leader transfers a leadership",
     SteppedDown: "a leader steps down because its log hangs",

@@ -65,6 +65,10 @@ impl CliError {
     }
 }
 
+/// Goes with each advice to rebuild a node. Two rebuilds at once leave their partitions without a majority for good.
+pub(crate) const BEFORE_REBUILD: &str = "Before a rebuild, check with `katakv status` that all other nodes are up, and that \
+none is rebuilding. If a second node cannot start, rebuild neither: use `katakv recover`";
+
 const AFTER_LOST: &str = "Only their leader had acknowledged these entries, and a failover truncated them. \
 The session still names them. To go on without them, run the command again with --forget-lost.";
 

@@ -66,6 +66,19 @@ impl ExpectedEffects {
 
     /// A client was answered. Without a checksum, the request was deferred: it is an input again later.
     pub fn replied(&mut self, id: RequestId, sum: Option<Checksum>) -> Result<Reply, EventError> {
+        // The replayed store never fails, but a real one may have a damaged table. Its node then refuses the read.
+        let busy = Reply::from(Refusal::Busy);
+        let is_read = |effect: &Effect| {
+            matches!(effect, Effect::Reply {
+                request,
+                reply: Reply::Value { .. } | Reply::StaleValue { .. } | Reply::Page { .. },
+            } if *request == id)
+        };
+        if sum == Some(Checksum::of(&busy, &mut self.scratch))
+            && self.take(is_read, None, String::new).is_ok()
+        {
+            return Ok(busy);
+        }
         let is_reply = |effect: &Effect| match effect {
             Effect::Reply { request, reply } => {
                 let may_defer = matches!(
@@ -129,6 +142,16 @@ mod tests {
     fn reply(reply: Reply) -> Effect {
         let request = REQUEST;
         Effect::Reply { request, reply }
+    }
+
+    #[test]
+    fn a_node_may_refuse_a_read_that_the_protocol_answers_and_nothing_else() {
+        let (_, busy) = expecting(reply(Refusal::Busy.into()));
+        let value = Reply::value(&katakv_core::MemStore::default(), &"k".into(), EntryId::ZERO);
+        for (answer, may_refuse) in [(value, true), (Reply::ClientExpired, false)] {
+            let (mut expected, _) = expecting(reply(answer));
+            assert_eq!(expected.replied(REQUEST, Some(busy)).is_ok(), may_refuse);
+        }
     }
 
     #[test]

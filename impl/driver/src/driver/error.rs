@@ -54,7 +54,7 @@ pub enum OpenError {
     /// its data, use `katakv rebuild`.
     #[error(
         "{} holds no node's data. If this node has never run, begin with `katakv init`. If it has lost its \
-         disk, use `katakv rebuild`: a node that forgot its votes must not start as a new one",
+         disk, check with `katakv status` that all other nodes are up, and use `katakv rebuild`: a node that forgot its votes must not start as a new one",
         dir.display()
     )]
     NotInitialized { dir: PathBuf },
@@ -71,7 +71,7 @@ pub enum OpenError {
     Copy { dir: PathBuf },
     /// A new node should be initialized in a directory that is not empty. Serve from it, or choose another
     /// one.
-    #[error("{} is not empty. Serve from it, rebuild it, or choose another directory", dir.display())]
+    #[error("{} is not empty. Serve from it, or choose another directory", dir.display())]
     AlreadyInitialized { dir: PathBuf },
     /// The log does not open: see the error. [`WalError::Refused`] holds a [`RecordError`].
     #[error(transparent)]
@@ -85,7 +85,7 @@ pub enum OpenError {
     /// Log and store contradict each other: one of them is not this node's, or has lost synced data. Keep the
     /// directory, and rebuild the replica from its peers.
     #[error(
-        "{} has lost data: {partition}: {source}. Rebuild this replica from its peers",
+        "{} has lost data: {partition}: {source}",
         dir.join(if let RecoverError::StoreBehind { .. } = source { "store" } else { "wal" }).display()
     )]
     Recover {

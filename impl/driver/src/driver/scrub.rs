@@ -68,6 +68,18 @@ impl State {
             .find(|table| !directory::exists(table))
     }
 
+    /// Adds a table that other work has found damaged. The next pass verifies that finding like any other.
+    pub fn add_table(&mut self, table: u64) {
+        let id = FileId::Table(table);
+        if self.findings.iter().all(|finding| finding.id != id) {
+            self.findings.push(Finding {
+                id,
+                file: format!("store/tables/{table}"),
+                can_spread: false,
+            });
+        }
+    }
+
     /// Saves the state durably. The caller must hold the lock of `dir`.
     pub fn save(&self, dir: &Path) -> io::Result<()> {
         small_file::write(&dir.join(FILE), &toml::to_string(self).map_err(io::Error::other)?)
@@ -120,7 +132,7 @@ impl State {
                 _ => format!("cannot be read: {error}"),
             };
             tracing::error!(
-                "scrub: {} {what}. Check the disk. Then stop this node, and run `katakv rebuild` for it",
+                "scrub: {} {what}. Check the disk. The node goes on, and `katakv status` says what to do",
                 file.path.display()
             );
             let file = file

@@ -201,7 +201,7 @@ impl SnapshotSender {
         }
     }
 
-    /// Sends as many pages as may be in flight. Ends the transfer if it cannot continue.
+    /// Sends as many pages as may be in flight.
     async fn send_more(&mut self, index: usize) {
         let transfer = &mut self.transfers[index];
         transfer.paused_until = None;
@@ -211,7 +211,8 @@ impl SnapshotSender {
                 break;
             }
             if !transfer.send_page(&self.rates).await {
-                self.transfers.swap_remove(index);
+                // Another replica will lead soon. Until then, a new transfer would only send the same pages again.
+                transfer.paused_until = Some(Instant::now() + CHECK_INTERVAL);
                 return;
             }
         }

@@ -53,7 +53,7 @@ impl Standing {
         let why = if founding.is_restored() {
             format!(
                 "the cluster of {peers} has begun, and is not known to have begun with the backup of {own}. To replace \
-                 one node, use `katakv rebuild`"
+                 one node while all others are up, use `katakv rebuild`"
             )
         } else {
             format!(

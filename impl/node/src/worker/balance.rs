@@ -70,7 +70,7 @@ impl Worker {
         }
         self.balance.next = now + PAUSE.min(self.balance.after.unwrap_or(PAUSE));
         if self.health.scrub.has_findings() {
-            return self.hand_over_to_intact_nodes();
+            return self.hand_over_for_damage();
         }
         let Some(after) = self.balance.after else {
             return Ok(());

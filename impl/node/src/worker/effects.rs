@@ -65,6 +65,7 @@ impl Worker {
             frames.clear();
         }
         FRAMES.set(frames);
+        snapshots.retain(|outgoing| !self.withholds_values(outgoing.partition));
         for outgoing in snapshots {
             self.snapshots.start(outgoing);
         }

@@ -185,8 +185,14 @@ impl Worker {
                 return self.handle_transfer(partition, to, reply_slot);
             }
             ClientRequest::Quarantine { partition, from, .. } => {
+                self.driver.stores().damage().take_failed_read(partition);
                 let page = self.driver.quarantine(partition, from);
-                reply_slot.send(ClientReply::Quarantine(page));
+                // The page may lack entries.
+                if self.driver.stores().damage().take_failed_read(partition) {
+                    reply_slot.reply(Refusal::Busy);
+                } else {
+                    reply_slot.send(ClientReply::Quarantine(page));
+                }
             }
             ClientRequest::SnapshotPage {
                 partition,
@@ -233,10 +239,10 @@ impl Worker {
             _ if body.write_level().is_some() => Kind::Write,
             _ => Kind::Other,
         };
-        // A leader still answers: it leads only while no intact node can take over.
-        if kind == Kind::Read
-            && !self.driver.node(partition).serving()
-            && self.health.scrub.suspects_old_values()
+        // A follower still has to send clients to its leader.
+        if self.withholds_values(partition)
+            && body.reads_keys()
+            && (!body.needs_leader() || self.driver.node(partition).leader() == Some(self.driver.id()))
         {
             return reply_slot.reply(Refusal::Busy);
         }
@@ -270,6 +276,9 @@ impl Worker {
         after: Option<Bytes>,
         reply_slot: ReplySlot,
     ) {
+        if self.withholds_values(partition) {
+            return reply_slot.reply(Refusal::Busy);
+        }
         let page = match snapshot {
             Some(snapshot) => PageRequest::Next { snapshot, after },
             None => {

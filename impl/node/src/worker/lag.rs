@@ -123,7 +123,8 @@ impl Worker {
         let node = self.driver.node(partition);
         let heartbeat = self
             .timers
-            .heartbeat()
+            .timing()
+            .heartbeat
             .max(self.health.time_needed(node, Timer::Heartbeat));
         heartbeat.saturating_mul(node.config().limits.transfer_heartbeats.saturating_add(1))
     }
@@ -144,6 +145,13 @@ impl Worker {
             is_late: lag.is_some_and(|lag| lag.is_late(matched, self.health.clock.steady_ms())),
         };
         follower.obstacles()
+    }
+
+    /// Whether the leader of `partition` counts the replica at `peer`.
+    pub(super) fn is_voter(&self, partition: Partition, peer: NodeId) -> bool {
+        !self
+            .obstacles_of_replica(partition, peer)
+            .any(|obstacle| matches!(obstacle, Obstacle::NoMember | Obstacle::Learner))
     }
 
     /// All that keeps `peer` from leading `partition` in place of this node, the worst first.

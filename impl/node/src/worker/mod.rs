@@ -16,7 +16,7 @@
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
 //! `lag.rs` knows which replicas are far behind. `stretch.rs` lengthens timeouts on slow disks and links.
-//! `lives.rs` holds back replicas that may not go on.
+//! `lives.rs` holds back replicas that may not go on. `damage.rs` leaves the work of a damaged node to others.
 //! `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit of that.
 //! `wrong_copies.rs` corrects damaged copies of the layout.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
@@ -27,6 +27,7 @@ mod backpressure;
 mod balance;
 pub(crate) mod batches;
 mod compaction;
+mod damage;
 pub(crate) mod deferred;
 mod effects;
 mod events;

@@ -7,7 +7,7 @@
 use crate::bounds;
 use crate::driver::Output;
 use crate::inbox::Inbox;
-use katakv_core::{EntryId, PARTITIONS, Partition, Reply, RequestId};
+use katakv_core::{EntryId, PARTITIONS, Partition, Refusal, Reply, RequestId};
 use katakv_platform::blocking;
 use katakv_storage::store::ScanView;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
@@ -74,10 +74,8 @@ pub(super) async fn read(mut pages: UnboundedReceiver<Page>, inbox: Inbox) {
         view,
     }) = pages.recv().await
     {
-        // If the engine has failed, the node is about to end.
-        let Ok(page) = blocking(move || view.read()).await else {
-            return;
-        };
-        inbox.push_scan_page(worker, request, Reply::Page { page, at });
+        let page = blocking(move || view.read()).await;
+        let reply = page.map_or(Refusal::Busy.into(), |page| Reply::Page { page, at });
+        inbox.push_scan_page(worker, request, reply);
     }
 }

@@ -213,6 +213,10 @@ pub(super) fn open(
     };
     let wal = Arc::new(WalHandle::start(wal, count, notify)?);
     health.watch(wal.stopwatch(), driver.stores().stopwatch());
+    health
+        .scrub
+        .of_store
+        .get_or_init(|| Arc::clone(driver.stores().damage()));
     let staging = driver.stores().staging().clone();
     let (active_transfers, watchers) = (Arc::<ActiveTransfers>::default(), Arc::<Watchers>::default());
     let rates = Arc::<Rates>::default();

@@ -1,6 +1,6 @@
 //! `check-data`: checks the disk of a stopped node.
 
-use crate::cli::exit::{CliError, Code};
+use crate::cli::exit::{BEFORE_REBUILD, CliError, Code};
 use crate::cli::print;
 use katakv_node::driver::{Driver, Inspection, OpenError, PartitionInspection, inspect, owner_of};
 use katakv_storage::wal::WalError;
@@ -22,10 +22,10 @@ pub(crate) struct Args {
     data: PathBuf,
 }
 
-const REBUILD: &str = "`katakv rebuild` keeps the old data, and copies it from the other nodes";
-
 pub(crate) fn run(args: Args) -> Result<Code, CliError> {
-    let failed = |error| failure(error, REBUILD);
+    let advice =
+        format!("`katakv rebuild` keeps the old data, and copies it from the other nodes. {BEFORE_REBUILD}");
+    let failed = |error| failure(error, &advice);
     let inspection = inspect(&args.data).map_err(failed)?;
     print::result(report(&inspection))?;
     // A program that calls `Driver::open` as a library creates a log and a store, but none of these metadata
@@ -46,7 +46,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     if !inspection.is_valid() {
         return Err(CliError::new(
             Code::Damaged,
-            format_args!("the disk is damaged. {REBUILD}"),
+            format_args!("the disk is damaged. {advice}"),
         ));
     }
     Ok(Code::Ok)

@@ -6,7 +6,7 @@ use crate::cli::args::target::with_addresses;
 use crate::cli::args::typed;
 use crate::cli::block_on;
 use crate::cli::config::raise_small_reserve;
-use crate::cli::exit::{CliError, Code};
+use crate::cli::exit::{BEFORE_REBUILD, CliError, Code};
 use crate::cli::process::shutdown;
 use katakv_common::Address;
 use katakv_core::PARTITIONS;
@@ -179,8 +179,8 @@ fn result(served: Result<(), ServeError>, rebuild: &str) -> Result<Code, CliErro
         Err(error) if error.needs_rebuild() => Err(CliError::new(
             Code::Damaged,
             format_args!(
-                "{error}\nThis node cannot serve. If the other nodes have all their data, \
-                 rebuild this one, then start it again:\n  {rebuild}"
+                "{error}\nThis node cannot serve. {BEFORE_REBUILD}.\n\
+                 Otherwise rebuild this node, and start it again:\n  {rebuild}"
             ),
         )),
         Err(error) => Err(CliError::failed(error)),

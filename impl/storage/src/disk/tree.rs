@@ -4,6 +4,7 @@
 
 use std::io;
 use std::ops::Bound;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use lsm_tree::Slice;
@@ -13,6 +14,15 @@ pub type Write = io::Result<(Slice, Option<Slice>)>;
 
 /// Keys with their rows, in order. Each is read when the iterator gets there.
 pub type Rows = Box<dyn Iterator<Item = io::Result<(Slice, Slice)>>>;
+
+/// The payload of an error that a read of one table has met. The tree itself still works.
+#[derive(Debug, thiserror::Error)]
+#[error("{} is missing or damaged", path.display())]
+#[doc(hidden)]
+pub struct UnreadableTable {
+    pub id: u64,
+    pub path: PathBuf,
+}
 
 /// An open tree. Any number of threads may read and write, but no two may write the same key at the same time.
 pub trait Tree: Send + Sync {

@@ -6,6 +6,7 @@
 
 use super::Expected;
 use super::changes::Changes;
+use super::damage::Damage;
 use super::error::StoreError;
 use super::layout::{
     FORMAT, GENERATION_PREFIX_BYTES, IDENTITY, KINDS, RECEIPT, VALUE, decode_number, generation_key,
@@ -44,6 +45,7 @@ pub(super) struct Position {
 pub(super) struct Engine {
     dir: PathBuf,
     pub(super) tree: Box<dyn Tree>,
+    pub(super) damage: Arc<Damage>,
     /// There may be tables to merge.
     pub(super) compaction_due: Notify,
     is_reclaiming: AtomicBool,
@@ -59,6 +61,7 @@ impl Engine {
         let engine = Engine {
             dir: dir.to_owned(),
             tree,
+            damage: Arc::default(),
             compaction_due: Notify::new(),
             is_reclaiming: AtomicBool::new(false),
         };
@@ -176,7 +179,17 @@ impl Engine {
 
     /// Merges some tables, if there are too many. Returns whether there may be more to merge.
     pub(super) fn compact(&self) -> Result<bool, StoreError> {
-        self.tree.compact().map_err(self.failed("compact the store"))
+        let compacted = self.tree.compact().map_err(self.failed("compact the store"));
+        compacted.or_else(|error| self.survive(error).map(|()| false))
+    }
+
+    /// Notes the `error` of background work if its cause is a damaged table. Any other error is returned.
+    pub(super) fn survive(&self, error: StoreError) -> Result<(), StoreError> {
+        if error.unreadable_table().is_none() {
+            return Err(error);
+        }
+        self.damage.note(&error);
+        Ok(())
     }
 
     /// Whether the snapshot stored as `generation` has its receipt, the row that marks it as complete.

@@ -1,14 +1,13 @@
 //! The errors of the store, and what to do about each.
 
 use super::layout::FORMAT;
-use crate::disk::owner;
+use crate::disk::{lsm, owner};
 use crate::wal::Identity;
 use katakv_core::Partition;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// An error of the store. In a running node only `Engine`, `Damaged` and `Panicked` are possible, and each
-/// ends it.
+/// An error of the store. In a running node only `Engine`, `Damaged` and `Panicked` are possible.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each message explains its fields")]
 pub enum StoreError {
@@ -19,9 +18,9 @@ pub enum StoreError {
         dir.display(),
         match source.kind() {
             io::ErrorKind::Unsupported => "Start the version of the program that wrote it",
-            io::ErrorKind::InvalidData => "Check the disk, and rebuild this replica from its peers",
+            io::ErrorKind::InvalidData => "Check the disk",
             io::ErrorKind::PermissionDenied => owner::ADVICE,
-            _ => "Check the disk and its free space; if it does not open, rebuild this replica from its peers",
+            _ => "Check the disk and its free space",
         }
     )]
     Engine {
@@ -32,7 +31,7 @@ pub enum StoreError {
 
     /// The store belongs to another node or cluster. Configure this node's own directory.
     #[error(
-        "{}: the store belongs to {found}, this node is {expected}. Use this node's own store, or rebuild it",
+        "{}: the store belongs to {found}, this node is {expected}. Use this node's own store",
         dir.display()
     )]
     WrongIdentity {
@@ -44,22 +43,20 @@ pub enum StoreError {
     /// The store is not new and has no readable identity: it is damaged, or another program's. If it was this
     /// node's, rebuild the replica from its peers.
     #[error(
-        "{}: the store does not say which node it belongs to. If it was this node's, rebuild this replica \
-         from its peers",
+        "{}: the store does not say which node it belongs to. It is damaged, or another program's",
         dir.display()
     )]
     NoIdentity { dir: PathBuf },
 
-    /// Another version of the program wrote this store, in another format. Rebuild the replica from its
-    /// peers.
+    /// Another version of the program wrote this store, in another format.
     #[error(
-        "{}: the store has another format than this version's. Rebuild this replica from its peers",
+        "{}: the store has another format than this version's. Start the version of the program that wrote it, or see specs/upgrades.md",
         dir.display()
     )]
     UnknownFormat { dir: PathBuf },
 
     /// A row cannot be decoded: the store is damaged. Rebuild the replica from its peers.
-    #[error("{}: a row of {partition} is damaged. Rebuild this replica from its peers", dir.display())]
+    #[error("{}: a row of {partition} is damaged. Check the disk", dir.display())]
     Damaged { dir: PathBuf, partition: Partition },
 
     /// A peer sent an item of a snapshot that no store can hold. It is not a KataKV node: close its
@@ -82,6 +79,14 @@ impl StoreError {
         match self {
             StoreError::Engine { source, .. } => source.kind() == io::ErrorKind::InvalidData,
             other => matches!(other, StoreError::Damaged { .. } | StoreError::NoIdentity { .. }),
+        }
+    }
+
+    /// The id of the table that a read has failed on.
+    pub(super) fn unreadable_table(&self) -> Option<u64> {
+        match self {
+            StoreError::Engine { source, .. } => lsm::error::unreadable_table(source),
+            _ => None,
         }
     }
 

@@ -63,7 +63,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garb
             () = shared.engine.compaction_due.notified() => compact(&shared),
             () = sleep(READERS_CHECK_INTERVAL), if has_readers => Ok(()),
         };
-        if let Err(error) = collected {
+        if let Err(error) = collected.or_else(|error| shared.engine.survive(error)) {
             shared.memtable.fail(error);
         }
         // The node may stop here.

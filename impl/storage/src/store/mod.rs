@@ -23,7 +23,7 @@
 //! # Failure
 //! When the engine fails, [`Stores::failure`] returns the error from then on, and the node has to end. Until
 //! it has ended, entries are only applied in memory and reads may be wrong. So nothing may leave the node
-//! after a failure.
+//! after a failure. A damaged table is a failure only if an entry cannot be applied without it: see `damage.rs`.
 //!
 //! # Where things are
 //! `partition.rs` is the store of one partition, and `recent_reads.rs` its cache. `changes.rs` and `memtable.rs` hold what is not
@@ -33,6 +33,7 @@
 //! and compacts the tables. `salvage.rs` copies the intact partitions of a damaged store.
 
 mod changes;
+mod damage;
 mod engine;
 mod error;
 mod flusher;
@@ -54,6 +55,8 @@ mod tests;
 
 #[doc(hidden)]
 pub use crate::disk::lsm::read_only::Trust;
+#[doc(hidden)]
+pub use damage::Damage;
 pub use error::StoreError;
 #[doc(hidden)]
 pub use format_3::FIRST_EPOCH_MIN;
@@ -331,6 +334,12 @@ impl Stores {
     /// The engine's failure, if it has failed.
     pub fn failure(&self) -> Option<Arc<StoreError>> {
         self.shared.memtable.failure()
+    }
+
+    /// The damage that was no failure.
+    #[doc(hidden)]
+    pub fn damage(&self) -> &Arc<Damage> {
+        &self.shared.engine.damage
     }
 
     /// Requests a sync of all applied entries. [`Stores::synced`] says when it is done.

@@ -35,20 +35,22 @@ impl Default for RecentReads {
 
 impl RecentReads {
     /// The value of `key`. If it is not here, `read` looks for it.
-    pub(super) fn get_or_read(
+    pub(super) fn get_or_read<E>(
         &self,
         key: &Bytes,
-        read: impl FnOnce() -> Option<Versioned>,
-    ) -> Option<Versioned> {
+        read: impl FnOnce() -> Result<Option<Versioned>, E>,
+    ) -> Result<Option<Versioned>, E> {
         let mut cache = self.0.lock();
         if let Some(found) = cache.get(key) {
-            return Some(found.clone());
+            return Ok(Some(found.clone()));
         }
         let found = read()?;
-        if found.value.len() <= VALUE_BYTES_MAX {
+        if let Some(found) = &found
+            && found.value.len() <= VALUE_BYTES_MAX
+        {
             cache.insert(key.clone(), found.clone());
         }
-        Some(found)
+        Ok(found)
     }
 
     /// `key` has changed.
@@ -68,7 +70,7 @@ mod tests {
     /// Whether the store had to read `key`, which has a value of so many bytes.
     fn is_read(recent: &RecentReads, key: &str, bytes: usize) -> bool {
         let (value, version, mut is_read) = (vec![0; bytes].into(), katakv_core::EntryId::ZERO, false);
-        let expected = Some(Versioned { value, version });
+        let expected = Ok::<_, ()>(Some(Versioned { value, version }));
         let read = || {
             is_read = true;
             expected.clone()

@@ -62,7 +62,7 @@ pub struct SnapshotCheck {
 /// on the disk for as long as this exists.
 #[derive(Clone)]
 pub struct StoreSnapshot {
-    pub(super) shared: Arc<Shared>,
+    shared: Arc<Shared>,
     partition: Partition,
     tables: Arc<dyn Version>,
     /// What the tables may lack.
@@ -103,11 +103,11 @@ impl StoreSnapshot {
         self.changes.waiting.position
     }
 
-    /// What was `read` from it, if that may go to another node or into a backup. Damage is the engine's failure, which
-    /// ends the node, wherever it is met. And after a failure the snapshot may be wrong.
+    /// What was `read` from it, if that may leave the node. Damage is noted. After the engine's failure the snapshot
+    /// may be wrong.
     #[doc(hidden)]
     pub fn passed_on<T>(&self, read: Result<T, StoreError>) -> Result<T, Arc<StoreError>> {
-        let read = read.map_err(|error| self.shared.memtable.fail(error))?;
+        let read = read.inspect_err(|error| self.shared.engine.damage.note_read(self.partition, error))?;
         self.shared.memtable.failure().map_or(Ok(read), Err)
     }
 

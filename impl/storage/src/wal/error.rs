@@ -27,7 +27,7 @@ pub enum WalError {
         file.display(),
         match source.kind() {
             io::ErrorKind::PermissionDenied => owner::ADVICE,
-            io::ErrorKind::InvalidData => "Check the disk, and rebuild this replica from its peers",
+            io::ErrorKind::InvalidData => "Check the disk",
             _ => "Check the disk and its free space before starting again",
         }
     )]
@@ -49,7 +49,7 @@ pub enum WalError {
     /// for examination, and rebuild the replica from its peers.
     #[error(
         "{}: offset {offset}: the {part} was synced and is now damaged. Keep the directory for examination, \
-         check the disk, and rebuild this replica from its peers",
+         and check the disk",
         file.display()
     )]
     Damaged {
@@ -61,8 +61,7 @@ pub enum WalError {
     /// A segment is missing, and no record replaces its content. If somebody moved the
     /// file, put it back. Otherwise do as for `Damaged`.
     #[error(
-        "{} is missing from the log. If it was moved while the node was stopped, put it back. Otherwise \
-         rebuild this replica from its peers",
+        "{} is missing from the log. If it was moved while the node was stopped, put it back",
         file.display()
     )]
     MissingSegment { file: PathBuf },

@@ -13,7 +13,10 @@ pub fn stale_read<L: Log, S: Store>(node: &Node<L, S>, key: &Bytes) -> Reply {
     if !node.membership().is_voter() {
         return Refusal::NotCaughtUp { applied }.into();
     }
-    let found = node.store().get(key);
+    let found = match node.store().try_get(key) {
+        Ok(found) => found,
+        Err(refusal) => return refusal.into(),
+    };
     let (value, version) = found.map(|found| (found.value, found.version)).unzip();
     Reply::StaleValue {
         value,

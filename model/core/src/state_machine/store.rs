@@ -1,8 +1,8 @@
 //! What the protocol needs of a key-value store.
 
 use crate::{
-    Bytes, Change, ClientTable, ClientUpdate, Deadlines, Entry, EntryId, Scan, ScanPage, SnapshotData,
-    Versioned,
+    Bytes, Change, ClientTable, ClientUpdate, Deadlines, Entry, EntryId, Refusal, Scan, ScanPage,
+    SnapshotData, Versioned,
 };
 
 /// The data that committed entries change. The protocol decides what they do.
@@ -20,6 +20,13 @@ pub trait Store {
 
     /// The value and version of `key`.
     fn get(&self, key: &Bytes) -> Option<Versioned>;
+
+    /// As [`Store::get`], for a client's read. A store that cannot read the key refuses, and the client asks another
+    /// replica. Applying an entry has no such way out.
+    #[doc(hidden)]
+    fn try_get(&self, key: &Bytes) -> Result<Option<Versioned>, Refusal> {
+        Ok(self.get(key))
+    }
 
     /// The keys that `scan` includes, with their values and versions.
     fn scan(&self, scan: &Scan) -> ScanPage;

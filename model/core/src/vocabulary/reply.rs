@@ -140,7 +140,10 @@ impl LostRange {
 impl Reply {
     /// The answer to a read of `key` in `store`, whose state is that of `at`.
     pub fn value(store: &impl Store, key: &Bytes, at: EntryId) -> Reply {
-        let found = store.get(key);
+        let found = match store.try_get(key) {
+            Ok(found) => found,
+            Err(refusal) => return refusal.into(),
+        };
         let (value, version) = found.map(|found| (found.value, found.version)).unzip();
         Reply::Value {
             value,

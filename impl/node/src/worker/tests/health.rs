@@ -13,7 +13,7 @@ impl SingleWorker {
         assert_eq!(self.worker.health.ailment(), Some(Ailment::DiskIsFull));
     }
 
-    fn is_read_refused(&mut self, partition: Partition, wait_ms: u32) -> bool {
+    pub(super) fn is_read_refused(&mut self, partition: Partition, wait_ms: u32) -> bool {
         let body = read(partition, EntryId::ZERO);
         let (event, mut answer) = client(ClientRequest::Partition {
             partition,
@@ -59,24 +59,6 @@ async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_may_have_old_values_answers_reads_only_where_it_leads() {
-    let mut single = SingleWorker::leading().await;
-    let dir = tempfile::tempdir().unwrap();
-    let nodes = [SocketAddr::from(([127, 0, 0, 1], 1)); 3];
-    let config = ServerConfig::new(ClusterId(7), NodeId(0), nodes, dir.path().to_owned());
-    Driver::init(dir.path(), config.driver()).unwrap();
-    std::fs::write(dir.path().join("store/tables/0"), [0; 1000]).unwrap();
-    let mut scrub = crate::driver::scrub::State::default();
-    scrub.step(dir.path(), config.driver().identity(), 0).unwrap();
-    for can_spread in [false, true] {
-        scrub.findings[0].can_spread = can_spread;
-        *single.worker.health.scrub.0.lock() = Some(scrub.clone());
-        assert_eq!(single.is_read_refused(Partition(4), 0), can_spread);
-        assert!(!single.is_read_refused(P, 0));
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_leader_whose_log_hangs_steps_down_unless_nobody_else_is_fit() {
     for has_followers in [true, false] {
         let mut single = SingleWorker::leading().await;
@@ -90,6 +72,12 @@ async fn a_leader_whose_log_hangs_steps_down_unless_nobody_else_is_fit() {
             follower.disconnected();
         }
         single.worker.health.hang(0, Duration::from_secs(1)).await;
+        single.iterate([]);
+        assert!(
+            single.worker.driver.node(P).serving(),
+            "an election would take longer"
+        );
+        advance(NEVER).await;
         single.iterate([]);
         assert_eq!(single.worker.driver.node(P).leader().is_none(), has_followers);
     }
@@ -237,7 +225,7 @@ async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_an
     };
     assert!(!standing.admits(one) && standing.waits().unwrap().contains("when n1, n2 can be reached"));
     standing.hear(one, 0, founded(1), true).await.unwrap();
-    let stored = crate::driver::founding_file::read(single._data_dir.path());
+    let stored = crate::driver::founding_file::read(single.data_dir.path());
     assert!(matches!(
         stored,
         Ok(Some(Origin::Committed {

@@ -1,6 +1,7 @@
 //! One worker without sockets. A test gives it events, plays its followers, and moves its clock.
 
 mod backpressure;
+mod damage;
 mod health;
 mod idle;
 mod leadership;
@@ -39,7 +40,7 @@ struct SingleWorker {
     worker: Worker,
     scan_pages: UnboundedReceiver<scans::Page>,
     lock: crate::dir_lock::DirLock,
-    _data_dir: TempDir,
+    data_dir: TempDir,
 }
 
 /// Takes the reply to one request, if it is there.
@@ -75,7 +76,7 @@ impl SingleWorker {
             worker: opened.workers.remove(0),
             scan_pages: opened.scan_pages,
             lock: opened.lock,
-            _data_dir: data_dir,
+            data_dir,
         };
         single.lead(P).await;
         single

@@ -94,7 +94,7 @@ fn scrubs(outlooks: &[Outlook]) -> String {
         });
         if !scrub.damaged.is_empty() {
             findings += &format!(
-                "DAMAGED: {} of {node}. Check its disk. Then stop {node}, and run `katakv rebuild --id {}` with its \
+                "DAMAGED: {} of {node}. Check its disk, and that all other nodes are up and none is rebuilding. Then stop {node}, and run `katakv rebuild --id {}` with its \
                  --data and --config\n",
                 scrub.damaged.join(", ").escape_debug(),
                 node.0
@@ -102,8 +102,8 @@ fn scrubs(outlooks: &[Outlook]) -> String {
         }
     }
     if findings.lines().count() > 1 {
-        findings += "Several nodes are damaged. Wait until they lead nothing, rebuild them in turn, and keep their \
-                     old data for `katakv recover`\n";
+        findings += "Several nodes are damaged. Leave them running, and rebuild one at a time: stop the next one only when \
+                     this status no longer says `rebuilding`. Keep their old data for `katakv recover`\n";
     }
     if ages.is_empty() {
         return String::new();

@@ -1,5 +1,7 @@
 //! Tells damage from other errors. Damage has the kind `InvalidData`, and names its file.
 
+use crate::disk::tree::UnreadableTable;
+use lsm_tree::Table;
 use rustix::io::Errno;
 use std::fmt::Display;
 use std::io;
@@ -31,7 +33,30 @@ pub(super) fn damaged(what: impl Display) -> io::Error {
 
 /// Whether a read has met damage, or a sector that the disk cannot read.
 pub(crate) fn is_unreadable(error: &io::Error) -> bool {
-    is_damage(error) || Errno::from_io_error(error) == Some(Errno::IO)
+    is_damage(error) || Errno::from_io_error(error) == Some(Errno::IO) || unreadable_table(error).is_some()
+}
+
+/// For `map_err` on a read of `table`: names the table in an error that shows damage or a bad sector.
+pub(super) fn in_table(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
+    |error| {
+        let error = io_error(error);
+        if !is_unreadable(&error) {
+            return error;
+        }
+        // A sector may be readable again later, so its error does not ask for a rebuild.
+        let kind = if is_damage(&error) {
+            InvalidData
+        } else {
+            io::ErrorKind::Other
+        };
+        let (id, path) = (table.id(), table.path.to_path_buf());
+        io::Error::new(kind, UnreadableTable { id, path })
+    }
+}
+
+/// The id of the table that [`in_table`] has named in `error`.
+pub(crate) fn unreadable_table(error: &io::Error) -> Option<u64> {
+    Some(error.get_ref()?.downcast_ref::<UnreadableTable>()?.id)
 }
 
 pub(super) fn ensure(is_intact: bool) -> io::Result<()> {

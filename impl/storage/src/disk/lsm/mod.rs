@@ -6,10 +6,11 @@
 //! `version.rs` reads the tables of one moment, and `read_only.rs` those of a stopped node. `files.rs` checks that
 //! no file is missing or damaged, with `manifest.rs`, `table_file.rs` and `short_writes.rs`. `new_tables.rs` reads
 //! new tables back, and `corrections.rs` remembers which wrong checksums are harmless. `strays.rs` and
-//! `unlisted.rs` protect the files that do not belong to the tree.
+//! `unlisted.rs` protect the files that do not belong to the tree. `failed_compactions.rs` works around a damaged table.
 
 pub(crate) mod corrections;
 pub(crate) mod error;
+mod failed_compactions;
 pub(crate) mod files;
 pub(crate) mod manifest;
 mod new_tables;
@@ -32,7 +33,7 @@ use lsm_tree::{
     SequenceNumberCounter, Table, ValueType,
 };
 use new_tables::{Digest, Merged, Unchecked};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::collections::BTreeMap;
 use std::io::ErrorKind::{InvalidData, ResourceBusy};
 use std::path::{Path, PathBuf};
@@ -56,6 +57,9 @@ const TABLE_BYTES: u64 = 24 << 20;
 /// How much the first level holds.
 const FIRST_LEVEL_BYTES: u64 = NEW_TABLES as u64 * TABLE_BYTES;
 
+/// The manifest counts the runs of a level in one byte. This leaves room for writes that are under way.
+const RUNS_MAX: usize = 240;
+
 /// A compaction may drop all that was overwritten: a reader's [`Version`] keeps its own tables.
 const NO_READERS: SeqNo = SeqNo::MAX;
 
@@ -71,6 +75,10 @@ pub(super) struct LsmTree {
     compacting: Mutex<()>,
     /// During a compaction, each table that it may read, by id. Their files stay until its results are checked.
     mergeable: Mutex<Option<BTreeMap<u64, Table>>>,
+    /// Shared by the writes whose tables the manifest does not list yet.
+    writing: RwLock<()>,
+    /// The newest table that a compaction could not read.
+    damaged: Mutex<Option<u64>>,
     has_failed: AtomicBool,
     /// The files that the manifest did not list when the tree was opened. They must be deleted before the
     /// first write, because new files may reuse their names.
@@ -112,6 +120,8 @@ impl LsmTree {
             former: Mutex::default(),
             compacting: Mutex::default(),
             mergeable: Mutex::default(),
+            writing: RwLock::default(),
+            damaged: Mutex::default(),
             has_failed: AtomicBool::new(false),
             leftovers: Mutex::new(leftovers),
             _lock,
@@ -126,16 +136,19 @@ impl LsmTree {
         new.table_count() >= enough && new.run_count() < enough && new.size() < FIRST_LEVEL_BYTES
     }
 
-    /// Changes the list of tables, and shows it to readers. After a failure nobody knows which manifest the disk has,
-    /// and another attempt could overwrite that one.
-    fn change(&self, change: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
+    /// After a failed write of the manifest nobody knows which one the disk has, and another attempt could overwrite that.
+    fn ensure_known_manifest(&self) -> io::Result<()> {
         if self.has_failed.load(Ordering::Acquire) {
             return Err(io::Error::other("an earlier write has failed"));
         }
+        Ok(())
+    }
+
+    /// Changes the list of tables, and shows it to readers.
+    fn change(&self, change: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
+        self.ensure_known_manifest()?;
         self.remove_leftovers()?;
-        change()
-            .map_err(io_error)
-            .inspect_err(|_| self.has_failed.store(true, Ordering::Release))?;
+        change().map_err(io_error)?;
         let mut former = self.former.lock();
         let newest = LsmVersion::newest(&self.tree);
         former.push(mem::replace(&mut *self.version.lock(), newest));
@@ -146,19 +159,28 @@ impl LsmTree {
 
     /// Adds the `tables` of a flush to the manifest.
     fn register(&self, tables: &[Table]) -> io::Result<()> {
+        if self.version.lock().runs() >= RUNS_MAX {
+            return Err(io::Error::other("too many tables wait for a compaction"));
+        }
         self.change(|| {
             let mut mergeable = self.mergeable.lock();
             if let Some(mergeable) = &mut *mergeable {
                 mergeable.extend(tables.iter().map(with_id));
             }
-            self.tree.register_tables(tables, None, None, &[], NO_READERS)
+            let registered = self.tree.register_tables(tables, None, None, &[], NO_READERS);
+            registered.inspect_err(|_| self.has_failed.store(true, Ordering::Release))
         })
     }
 
     /// Runs a `compaction`, and checks its results. The caller holds `compacting`.
     fn compact_by(&self, compaction: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
         let _unchecked = Unchecked::from_now_on(&self.tree);
-        self.merge(compaction)?.check(&self.tree.tree_config().path)
+        let first_result = self.tree.next_table_id();
+        match self.merge(compaction) {
+            Ok(merged) => merged.check(&self.tree.tree_config().path),
+            Err(error) if self.has_failed.load(Ordering::Acquire) => Err(error),
+            Err(error) => self.give_up_compaction(first_result, &error),
+        }
     }
 
     /// Runs a `compaction`, and finds out what it has read and written, which `lsm-tree` does not say.
@@ -168,6 +190,14 @@ impl LsmTree {
         let changed = MutexGuard::unlocked(&mut mergeable, || self.change(compaction));
         let mut sources = mergeable.take().unwrap_or_default();
         let version = self.tree.current_version();
+        let has_removed_sources = || {
+            sources
+                .keys()
+                .any(|id| version.iter_tables().all(|table| table.id() != *id))
+        };
+        if changed.is_err() && (self.may_have_new_manifest() || has_removed_sources()) {
+            self.has_failed.store(true, Ordering::Release);
+        }
         drop(mergeable);
         changed?;
 
@@ -198,6 +228,7 @@ impl Tree for LsmTree {
 
     fn write(&self, rows: &mut dyn Iterator<Item = Write>) -> io::Result<()> {
         self.remove_leftovers()?;
+        let _writing = self.writing.read();
         let (number, mut last) = (self.writes.next(), Slice::empty());
         let mut written = Digest::default();
         let rows = rows.map(|row| {
@@ -221,6 +252,9 @@ impl Tree for LsmTree {
 
     fn compact(&self) -> io::Result<bool> {
         let _one_at_a_time = self.compacting.lock();
+        if self.is_impaired() {
+            return self.compact_above_damage().map(|()| false);
+        }
         if self.gathers_disjoint_tables() {
             return Ok(false);
         }
@@ -234,6 +268,9 @@ impl Tree for LsmTree {
 
     fn compact_all(&self) -> io::Result<()> {
         let _one_at_a_time = self.compacting.lock();
+        if self.damaged.lock().is_some() {
+            return Ok(());
+        }
         self.compact_by(|| self.tree.major_compact(TABLE_BYTES, NO_READERS))
     }
 

@@ -1,6 +1,6 @@
 //! A version of the tree: its tables at one moment. Their files stay on the disk for as long as it exists.
 
-use super::error::{in_file, io_error};
+use super::error::in_table;
 use crate::disk::tree::{self, Version};
 use crate::merge::merge;
 use lsm_tree::table::filter::standard_bloom;
@@ -108,11 +108,6 @@ impl LsmVersion {
     fn first_tables(&self, key: &[u8]) -> impl Iterator<Item = &Table> {
         self.0.iter().filter_map(move |run| tables_from(run, key).first())
     }
-}
-
-/// For `map_err` on a read of `table`: adds the table's path to an error that shows damage.
-fn in_table(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
-    |error| in_file(&table.path)(io_error(error))
 }
 
 /// The tables of a run that do not end before `key`.

@@ -2,6 +2,7 @@
 //! what waits for the engine.
 
 mod agreement;
+mod damage;
 mod memtable;
 mod reclaim;
 mod snapshots;
@@ -229,17 +230,6 @@ fn a_panic_of_the_engine_is_reported_as_a_failure() {
         memtable.failure().as_deref(),
         Some(StoreError::Panicked)
     ));
-}
-
-#[test]
-fn damage_that_a_compaction_finds_ends_the_node() {
-    let data_dir = tempfile::tempdir().unwrap();
-    let (stores, _partitions) = open(&data_dir);
-    fs::write(data_dir.path().join("store/tables/0"), "damaged").unwrap();
-    stores.remove_deleted_keys(u64::MAX);
-    assert!(eventually(|| stores
-        .failure()
-        .is_some_and(|error| error.needs_rebuild())));
 }
 
 #[test]

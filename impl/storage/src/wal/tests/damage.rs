@@ -22,7 +22,7 @@ fn assert_damaged(test_dir: &TestDirectory, location: &Appended) {
     let error = test_dir.refuses();
     let text = error.to_string();
     assert!(text.contains(&format!("offset {}", location.start)), "{text}");
-    assert!(text.contains("rebuild this replica from its peers"), "{text}");
+    assert!(text.contains("Keep the directory"), "{text}");
     match error {
         WalError::Damaged { file, offset, part } => {
             assert_eq!(

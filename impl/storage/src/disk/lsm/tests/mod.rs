@@ -1,3 +1,4 @@
+mod failed_compactions;
 mod wrong_checksums;
 
 use super::*;

@@ -1,0 +1,75 @@
+//! What a node with a damaged table still answers, and to whom it gives its partitions.
+
+use super::*;
+use crate::driver::scrub::State;
+use katakv_common::wire::Outlook;
+
+impl SingleWorker {
+    fn hear_of_damage_at(&self, nodes: &[NodeId]) {
+        let outlook = |node: &NodeId| {
+            let mut outlook = Outlook::of_silent(*node);
+            outlook
+                .scrub
+                .get_or_insert_default()
+                .damaged
+                .push("file".to_owned());
+            outlook
+        };
+        self.worker
+            .health
+            .peer_outlooks
+            .set(nodes.iter().map(outlook).collect());
+    }
+
+    fn successor_for_damage(&mut self) -> Option<NodeId> {
+        self.worker.hand_over_for_damage().unwrap();
+        self.worker.driver.node(P).transfer_target()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_that_meets_damage_is_refused_and_moves_the_partition_even_to_a_damaged_node() {
+    for (damaged, successor) in [(&FOLLOWERS[..1], FOLLOWERS[1]), (&FOLLOWERS, FOLLOWERS[0])] {
+        let mut single = SingleWorker::leading().await;
+        single.write(put(P, 10)).await;
+        single.worker.driver.stores().flush().unwrap();
+        for table in std::fs::read_dir(single.data_dir.path().join("store/tables")).unwrap() {
+            std::fs::write(table.unwrap().path(), "damaged").unwrap();
+        }
+        assert!(single.is_read_refused(P, 0));
+        assert!(single.worker.health.scrub.has_findings());
+        single.hear_of_damage_at(damaged);
+        assert_eq!(single.successor_for_damage(), Some(successor));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_voter_is_damaged() {
+    let mut single = SingleWorker::leading().await;
+    let mut scrub = State::default();
+    scrub.add_table(0);
+    single.worker.health.scrub.publish(&mut scrub);
+    assert!(!single.is_read_refused(P, 0) && !single.is_read_refused(Partition(4), 0));
+
+    scrub.findings[0].can_spread = true;
+    single.worker.health.scrub.publish(&mut scrub);
+    single.hear_of_damage_at(&FOLLOWERS[..1]);
+    for (event, mut answer) in [
+        request(P, read(P, EntryId::ZERO)),
+        request(P, RequestBody::LinearizableRead { key: key(P) }),
+        request(P, write(Op::Increment { key: key(P), by: 1 })),
+        client(ClientRequest::SnapshotPage {
+            partition: P,
+            snapshot: None,
+            after: None,
+        }),
+    ] {
+        single.iterate([event]);
+        assert_eq!(reply(&mut answer), Some(Refusal::Busy.into()));
+    }
+    single.write(put(P, 1)).await;
+
+    single.hear_of_damage_at(&FOLLOWERS[1..]);
+    assert!(!single.is_read_refused(P, 0) && single.is_read_refused(Partition(4), 0));
+    assert_eq!(single.successor_for_damage(), None);
+}

@@ -1,0 +1,87 @@
+//! Keeps a tree working after a compaction has failed.
+//!
+//! A compaction that fails before it writes the manifest has changed nothing, so the node goes on. If the cause is a
+//! damaged table, every compaction of that table would fail. But new tables still have to be merged, or reads would get
+//! slower with each flush. So they are merged in a level above the damaged table, and the levels below stay as they are.
+
+use super::error::{in_table, is_unreadable, unreadable_table};
+use super::{LsmTree, NEW_TABLES, NO_READERS, TABLE_BYTES};
+use lsm_tree::compaction::{CompactionStrategy, MoveDown, PullDown};
+use lsm_tree::{AbstractTree, Table};
+use std::sync::Arc;
+use std::{fs, io};
+
+impl LsmTree {
+    /// Whether a change that has failed may have begun to write the next manifest.
+    pub(super) fn may_have_new_manifest(&self) -> bool {
+        let next = format!("v{}", self.tree.current_version().id() + 1);
+        fs::exists(self.tree.tree_config().path.join(next)).unwrap_or(true)
+    }
+
+    /// Removes what a failed compaction has written, from the table `first_result` on, and looks for the cause.
+    /// Fails if that is a damaged table, which `lsm-tree` does not name.
+    pub(super) fn give_up_compaction(&self, first_result: u64, error: &io::Error) -> io::Result<()> {
+        tracing::warn!(%error, "a compaction has failed, and has changed nothing");
+        let no_flush = self.writing.write();
+        self.ensure_known_manifest()?;
+        let version = self.tree.current_version();
+        for id in first_result..self.tree.next_table_id() {
+            if version.iter_tables().all(|table| table.id() != id) {
+                // If the file stays, the next start removes it.
+                let _ = fs::remove_file(self.tree.tree_config().path.join(format!("tables/{id}")));
+            }
+        }
+        drop(no_flush);
+        if !is_unreadable(error) {
+            return Ok(());
+        }
+        let damage = version.iter_tables().find_map(damage_in);
+        *self.damaged.lock() = damage.as_ref().and_then(unreadable_table);
+        damage.map_or(Ok(()), Err)
+    }
+
+    /// Whether the usual strategy cannot be used. It also expects that each level but the first is one sorted run.
+    pub(super) fn is_impaired(&self) -> bool {
+        let version = self.tree.current_version();
+        self.damaged.lock().is_some() || version.iter_levels().skip(1).any(|level| level.run_count() > 1)
+    }
+
+    /// Merges the new tables of an impaired tree, if there are enough. The caller holds `compacting`.
+    pub(super) fn compact_above_damage(&self) -> io::Result<()> {
+        let version = self.tree.current_version();
+        if version.l0().run_count() < NEW_TABLES.into() {
+            return Ok(());
+        }
+        let damaged = *self.damaged.lock();
+        let is_still_damaged = |table: &Table| Some(table.id()) == damaged && damage_in(table).is_some();
+        let damaged_level = version
+            .iter_levels()
+            .position(|level| level.iter().flat_map(|run| run.iter()).any(is_still_damaged));
+        let Some(damaged_level) = damaged_level else {
+            // The node has restarted, or the table is readable again. This finds the damage, or ends the impairment.
+            *self.damaged.lock() = None;
+            return self.compact_by(|| self.tree.major_compact(TABLE_BYTES, NO_READERS));
+        };
+        let mut lower_levels = (0..).zip(version.iter_levels()).skip(1);
+        let Some((next, _)) = lower_levels.find(|(_, level)| !level.is_empty()) else {
+            return Ok(());
+        };
+        let strategy: Arc<dyn CompactionStrategy> = match damaged_level {
+            // Only a level that has tables keeps overlapping ones apart.
+            0 => Arc::new(MoveDown(0, next)),
+            1 => return Ok(()),
+            level if level == usize::from(next) => Arc::new(PullDown(0, next - 1)),
+            _ => Arc::new(PullDown(0, next)),
+        };
+        self.compact_by(|| self.tree.compact(strategy, NO_READERS))
+    }
+}
+
+/// Reads `table` as a compaction does.
+fn damage_in(table: &Table) -> Option<io::Error> {
+    let read = table
+        .scan()
+        .and_then(|mut rows| rows.try_for_each(|row| row.map(drop)));
+    let error = read.map_err(in_table(table)).err();
+    error.filter(|error| unreadable_table(error).is_some())
+}
