@@ -70,8 +70,15 @@ class Cluster:
     def address(self, port: int) -> str:
         return f"{self.host}:{port}"
 
+    def port(self, process: int) -> int:
+        """Where the process listens."""
+        return 7100 + process
+
+    def data(self, node: int) -> Path:
+        return self.folder / f"node{node}"
+
     def options(self, node: int) -> list[object]:
-        return ["--config", self.config, "--id", node % ADDED, "--data", self.folder / f"node{node}"]
+        return ["--config", self.config, "--id", node % ADDED, "--data", self.data(node)]
 
     def log(self, process: int) -> Path:
         return self.folder / f"{process}.log"
@@ -103,7 +110,7 @@ class Cluster:
         if self.processes[process].poll() is not None:
             raise RuntimeError(f"process {process} has ended:\n{self.log(process).read_text()[-2000:]}")
         with socket.socket() as probe:
-            return probe.connect_ex((self.host, 7100 + process)) == 0
+            return probe.connect_ex((self.host, self.port(process))) == 0
 
     def stop(self, process: int, how: signal.Signals = signal.SIGTERM) -> None:
         stopped = self.processes.pop(process)

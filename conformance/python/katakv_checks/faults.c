@@ -3,6 +3,7 @@
  *   hang    syncs of files whose path has the file's text do not return
  *   slow    each sync takes so many microseconds more
  *   fail    syncs fail
+ *   skip    syncs of files whose path has the file's text do nothing, and succeed
  *   ruin    the next write to the log ruins the blocks that it covers, and the power fails
  *   clock   the time of day is wrong by so many seconds
  */
@@ -42,6 +43,7 @@ static int path_has(int file, const char *part) {
 static int sync_with_faults(long call, int file) {
     char text[TEXT];
     while (is_on("hang", text) && path_has(file, text)) usleep(10000);
+    if (is_on("skip", text) && path_has(file, text)) return 0;
     if (is_on("slow", text)) usleep(atoi(text));
     if (!is_on("fail", text)) return syscall(call, file);
     errno = EIO;

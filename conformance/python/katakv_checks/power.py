@@ -39,18 +39,18 @@ def value_of(name: str) -> bytes:
 
 
 class Disk:
-    def __init__(self, image: Path, place: Path, inode_bytes: int) -> None:
+    def __init__(self, image: Path, place: Path, inode_bytes: int, size_bytes: int = 1 << 30) -> None:
         self.image, self.place, self.device = image, place, ""
-        run("truncate", "-s", "1G", image)
+        run("truncate", "-s", size_bytes, image)
         run("mkfs.ext4", "-q", "-b", 4096, "-I", inode_bytes, image)
         place.mkdir()
 
-    def attach(self) -> None:
+    def attach(self, options: str = "defaults") -> None:
         """Under another number than before."""
         former, self.device = self.device, run("losetup", "--find", "--show", self.image).stdout.strip()
         if former:
             run("losetup", "--detach", former)
-        run("mount", self.device, self.place)
+        run("mount", "-o", options, self.device, self.place)
 
     def lose_power(self) -> None:
         folder = os.open(self.place, os.O_RDONLY)
@@ -63,8 +63,8 @@ class Disk:
 
 
 class OnDisks(Ward):
-    def options(self, node: int) -> list[object]:
-        return ["--config", self.config, "--id", node, "--data", self.folder / f"disk{node}" / "data"]
+    def data(self, node: int) -> Path:
+        return self.folder / f"disk{node}" / "data"
 
 
 def write(ward: Ward, prefix: str, acknowledged: list[str]) -> None:
@@ -121,7 +121,7 @@ def main(katakv: str, failures: str = "4") -> None:
                     verify(ward, acknowledged)
                     fail_under_load(ward, disks, failure, acknowledged)
                     for node in NODES:
-                        run(ward.katakv, "check-data", folder / f"disk{node}" / "data")
+                        run(ward.katakv, "check-data", ward.data(node))
                 ward.start_all(leader=None)
                 verify(ward, acknowledged)
         finally:

@@ -10,6 +10,7 @@ import time
 import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +23,8 @@ from katakv_checks.cluster import NODES, ROUTER, Cluster, run, until
 REDIS_PORT = 7300
 PARTITIONS = range(10)
 SLOTS = 16384
+#: Enough for the greeting and the hello of a connection.
+OPENING_BYTES = 128
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -113,30 +116,46 @@ class Ward(Cluster):
 
 
 class Link:
-    """Forwards connections to an address, until it is cut."""
+    """Forwards connections to an address. While it is cut, it holds their bytes back, as TCP does without a network."""
 
-    def __init__(self, host: str, port: int) -> None:
+    def __init__(self, host: str, port: int, own_port: int = 0) -> None:
         self.to, self.is_cut = (host, port), threading.Event()
-        self.listener = socket.create_server((host, 0))
+        self.forwarded_bytes = 0
+        self.listener = socket.create_server((host, own_port))
         self.address = f"{host}:{self.listener.getsockname()[1]}"
         threading.Thread(target=self.accept, daemon=True).start()
 
-    def accept(self) -> None:
-        while True:
-            near = self.listener.accept()[0]
-            try:
-                far = socket.create_connection(self.to)
-            except OSError:
-                near.close()
-                continue
-            for ends in ((near, far), (far, near)):
-                threading.Thread(target=self.forward, args=ends, daemon=True).start()
+    def close(self) -> None:
+        """Refuses new connections."""
+        with suppress(OSError):
+            self.listener.shutdown(socket.SHUT_RDWR)
 
-    def forward(self, source: socket.socket, target: socket.socket) -> None:
-        try:
+    def blocks(self, opening: bytearray) -> bool:
+        """Whether the connection is cut whose caller has begun with these bytes."""
+        return self.is_cut.is_set()
+
+    def accept(self) -> None:
+        with self.listener, suppress(OSError):
+            while True:
+                threading.Thread(target=self.connect, args=(self.listener.accept()[0],), daemon=True).start()
+
+    def connect(self, near: socket.socket) -> None:
+        opening = bytearray()
+        with near, suppress(OSError), socket.create_connection(self.to) as far:
+            replies = threading.Thread(target=self.forward, args=(far, near, opening, False), daemon=True)
+            replies.start()
+            self.forward(near, far, opening, True)
+            replies.join()
+
+    def forward(self, source: socket.socket, target: socket.socket, opening: bytearray, is_caller: bool) -> None:
+        with suppress(OSError):
+            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(1 << 16):
-                if not self.is_cut.is_set():
-                    target.sendall(data)
-            target.shutdown(socket.SHUT_WR)
-        except OSError:
-            pass
+                if is_caller:
+                    opening += data[: OPENING_BYTES - len(opening)]
+                while self.blocks(opening):
+                    time.sleep(0.05)
+                target.sendall(data)
+                self.forwarded_bytes += len(data)
+        with suppress(OSError):
+            target.shutdown(socket.SHUT_RDWR)
