@@ -131,7 +131,7 @@ PARTS = (
         ("conformance/faults/run",),
         needs=("install", "release"),
         paths=rf"{STORE}|conformance/faults/|conformance/python/\w+/soak/|{PYTHON}",
-        seconds=300,
+        seconds=330,
     ),
     Part(
         "operators",

@@ -1,11 +1,16 @@
 """The soak test: four real nodes and a router, under load and faults.
 
 The test fills the nodes with random data. Then it overwrites, deletes and sets TTLs at all three levels, while it kills
-and rebuilds nodes, moves partitions and flips bits. It reads each write back, and again before it replaces it. At the
-end it runs check-data on each node, and reads every key from each replica. A write may be missing only if its level
-was `leader` and its session got LOST.
+nodes, cuts their power and their network, and flips bits. It also rebuilds nodes and moves partitions, with and without
+a fault in the middle. It reads each write back from the leader, and with its session token from the followers, and again
+before it replaces it. At the end it runs check-data on each node, and reads every key from each replica. A write may be
+missing only if its level was `leader` and its session got LOST.
 
-Memory and descriptors must level off in n0 and the router, which are never restarted. So must disk space.
+The load begins and ends with a power failure of all nodes. In between, n0 and the router are never restarted, and their
+memory and descriptors must level off. So must disk space.
+
+Power failures need root, loop devices and mkfs.ext4. Without those the test runs all other faults and says so. It then
+cannot notice a missing fsync.
 
 Exit codes: 0 it holds; 1 it fails, and the data is kept; 2 wrong usage; 3 the run exercised too little to tell.
 """
@@ -26,7 +31,8 @@ from pathlib import Path
 from random import Random
 
 from katakv_checks.cluster import ADDED, run
-from katakv_checks.soak.faults import FAULTS, schedule
+from katakv_checks.soak.disks import mounted
+from katakv_checks.soak.faults import BLACKOUT, FAULTS, POWER_FAULTS, schedule
 from katakv_checks.soak.verdict import FAILS, judge
 from katakv_checks.soak.watched import ALL_NODES, SCRUB, Watched
 from katakv_checks.soak.writer import LEVELS, Writer
@@ -63,28 +69,42 @@ def parse() -> argparse.Namespace:
     return options
 
 
+def impossible_faults(ward: Watched) -> set[str]:
+    return set() if ward.disks else POWER_FAULTS
+
+
+def cause(ward: Watched, name: str, random: Random) -> None:
+    began = time.monotonic()
+    ward.say(f"{name}: begins")
+    has_happened = FAULTS[name](ward, Random(random.random()))
+    ward.placement()
+    ward.await_writes()
+    outcome = name if has_happened else f"{name} (missed)"
+    ward.faults[outcome] += 1
+    ward.say(f"{outcome}: over after {time.monotonic() - began:.0f} s")
+
+
 def load_with_faults(ward: Watched, pool: ThreadPoolExecutor, options: argparse.Namespace) -> None:
     is_over = threading.Event()
     rate = options.mb_per_second * 1e6 / len(ward.writers)
     random = Random(options.seed)
-    faults = schedule(random)
-    ward.load_began = time.monotonic()
-    end = ward.load_began + 60 * options.minutes
+    faults = schedule(random, impossible_faults(ward))
     try:
-        ward.tasks = [pool.submit(writer.run, rate, is_over) for writer in ward.writers]
+        ward.tasks = [pool.submit(writer.run, rate, is_over, ward.redis()) for writer in ward.writers]
+        if ward.disks:
+            ward.await_writes()
+            cause(ward, BLACKOUT, random)
+        ward.load_began = time.monotonic()
+        end = ward.load_began + 60 * options.minutes
         while time.monotonic() + options.pause_seconds < end:
             ward.pause(options.pause_seconds)
-            name = next(faults)
-            began = time.monotonic()
-            FAULTS[name](ward, Random(random.random()))
-            ward.placement()
-            ward.await_writes()
-            ward.faults[name] += 1
-            ward.say(f"{name}: over after {time.monotonic() - began:.0f} s")
+            cause(ward, next(faults), random)
         ward.pause(end - time.monotonic())
+        ward.load_began = None
+        if ward.disks:
+            cause(ward, BLACKOUT, random)
     finally:
         is_over.set()
-    ward.load_began = None
     ward.finish_tasks()
 
 
@@ -135,15 +155,11 @@ def soak(ward: Watched, options: argparse.Namespace) -> tuple[int, str]:
         finally:
             for writer in ward.writers:
                 writer.is_aborted.set()
-    return judge(ward.counts(), ward.resources, 60 * options.minutes, sum(sizes))
+    return judge(ward.counts(), ward.resources, 60 * options.minutes, sum(sizes), impossible_faults(ward))
 
 
-def main(options: argparse.Namespace) -> int:
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) != signal.SIG_IGN:
-            signal.signal(number, signal.default_int_handler)
+def soak_and_report(ward: Watched, options: argparse.Namespace) -> tuple[int, str]:
     began = time.monotonic()
-    ward = Watched(Path(tempfile.mkdtemp(prefix="katakv-soak-")), options.katakv.resolve(), options.node_mb * 1e6)
     ward.say(f"{run(ward.katakv, '--version').stdout.strip()}, seed {options.seed}, in {ward.folder}")
     try:
         code, verdict = soak(ward, options)
@@ -153,11 +169,29 @@ def main(options: argparse.Namespace) -> int:
     print(f"\n{(time.monotonic() - began) / 60:.1f} minutes in all, {sum(os.times()[:4]) / 60:.1f} of processor time")
     for name, count in sorted(ward.counts().items()):
         print(f"{count:>15,}  {name}")
+    if missing := [name for name in FAULTS if not ward.faults[name]]:
+        print(f"Faults that were not exercised to their end: {'; '.join(missing)}")
     print("The lower quartile in each third of the run:", *ward.resources, sep="\n  ")
+    return code, verdict
+
+
+def main(options: argparse.Namespace) -> int:
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, signal.default_int_handler)
+    folder, node_bytes = Path(tempfile.mkdtemp(prefix="katakv-soak-")), options.node_mb * 1e6
+    with mounted(folder, ALL_NODES, node_bytes) as disks:
+        ward = Watched(folder, options.katakv.resolve(), node_bytes, disks)
+        code, verdict = soak_and_report(ward, options)
     if code != FAILS:
         for node in ALL_NODES:
-            shutil.rmtree(ward.data(node))
-    print(f"{'Data, logs' if code == FAILS else 'Logs'} and samples are in {ward.folder}\n{verdict}")
+            if disks:
+                disks[node].image.unlink()
+            else:
+                shutil.rmtree(ward.data(node))
+    elif disks:
+        print(f"To see the data of n0: mount -o loop {disks[0].image} {disks[0].place}")
+    print(f"{'Data, logs' if code == FAILS else 'Logs'} and samples are in {folder}\n{verdict}")
     return code
 
 

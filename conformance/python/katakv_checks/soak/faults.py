@@ -1,23 +1,45 @@
-"""The faults. Each begins and ends with three voters in every partition, so one disk at most is lost at a time."""
+"""The faults. Each begins and ends with three voters in every partition, so one disk at most is lost at a time.
+
+A fault returns whether it has happened as its name says. Only then does it count as exercised.
+"""
 
 import os
 import shutil
 import signal
-from collections.abc import Callable, Iterator
+import subprocess
+import time
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from random import Random
 
-from katakv_checks.cluster import ADDED, check, run
+import redis
+
+from katakv_checks.cluster import ADDED, TIMEOUT_SECONDS, check, run
 from katakv_checks.soak.watched import ALL_NODES, PARTITIONS_MIN, SCRUB, VICTIMS, Watched
+from katakv_checks.ward import PARTITIONS, key
 
 EXIT_DAMAGED = 7
 #: For the node that gets a flipped bit. At the default rate, a few flips would take the whole run.
 FAST_SCRUB = ("--scrub-interval", "1s", "--scrub-rate", "256MiB")
-FOUND, EXITED, DELETED = "found by the scrub", "found by a read or a compaction", "deleted unread"
+FOUND, EXITED, DELETED = "reported by the running node", "reported by an exit", "deleted unread"
+BLACKOUT = "power failure of all nodes"
+#: How long the copy of a move takes if a fault is to interrupt it.
+SLOW_MOVE_SECONDS = 10
+
+Fault = Callable[[Watched, Random], bool]
 
 
-def kill(ward: Watched, random: Random) -> None:
+class LostWrites(RuntimeError):
+    """A power failure has removed acknowledged writes."""
+
+
+def names(nodes: Sequence[int]) -> str:
+    return " ".join(f"n{node % ADDED}" for node in nodes)
+
+
+def kill(ward: Watched, random: Random) -> bool:
     """The last node to be killed returns last, so that writes which only it has are truncated."""
     nodes = random.sample(VICTIMS, random.choice((1, 1, 2, 3)))
     for node in nodes:
@@ -28,37 +50,141 @@ def kill(ward: Watched, random: Random) -> None:
     for node in nodes:
         ward.pause(random.uniform(0, 6))
         ward.start(node, *SCRUB)
+    return True
 
 
-def rebuild(ward: Watched, random: Random) -> None:
-    replace_disk(ward, random.choice(VICTIMS))
+def cycle_power(ward: Watched, nodes: Sequence[int]) -> None:
+    # The signals come first, so that no process reacts to the errors of its disk. They flush nothing.
+    for node in nodes:
+        ward.processes[node].kill()
+    for node in nodes:
+        ward.disks[node].lose_power()
+    ward.say(f"the power has failed on {names(nodes)}")
+    for node in nodes:
+        ward.stop(node, signal.SIGKILL)
+        ward.disks[node].power_on()
+    for node in nodes:
+        ward.start(node, *SCRUB)
 
 
-def replace_disk(ward: Watched, node: int) -> None:
+def power_failure(ward: Watched, random: Random) -> bool:
+    cycle_power(ward, random.sample(VICTIMS, random.randint(1, len(VICTIMS))))
+    return True
+
+
+def blackout(ward: Watched, random: Random) -> bool:
+    """All nodes lose power right after each partition has acknowledged a write, so only a sync can have saved it."""
+    suffix = f"before-blackout-{ward.faults[BLACKOUT]}"
+    written = {key(partition, suffix): random.randbytes(100) for partition in PARTITIONS}
+
+    def is_written() -> bool:
+        with suppress(redis.RedisError):
+            return bool(ward.redis().mset(written))
+        return False
+
+    def is_read() -> bool:
+        try:
+            values = ward.redis().mget(list(written))
+        except redis.RedisError:
+            return False
+        if lost := [name for name, value in zip(written, values, strict=True) if value != written[name]]:
+            raise LostWrites(f"a power failure has removed writes that were acknowledged at quorum: {' '.join(lost)}")
+        return True
+
+    ward.wait("every partition takes a write", is_written)
+    cycle_power(ward, ALL_NODES)
+    ward.wait("every partition serves after the power failure", is_read, TIMEOUT_SECONDS)
+    return True
+
+
+def cut(ward: Watched, random: Random, is_one_way: bool = False) -> bool:
+    """Cuts one or two nodes off from the others, for longer than an election timeout. Clients still reach all."""
+    nodes = random.sample(ALL_NODES, len(ALL_NODES))
+    count = random.choice((1, 1, 2, 3, 3))
+    senders, receivers = nodes[:count], nodes[count:]
+    pairs = {(sender % ADDED, receiver % ADDED) for sender in senders for receiver in receivers}
+    if not is_one_way:
+        pairs |= {(receiver, sender) for sender, receiver in pairs}
+    ward.say(f"cutting the network from {names(senders)} to {names(receivers)}{'' if is_one_way else ', and back'}")
+    with ward.cuts.of(pairs):
+        ward.pause(random.uniform(3, 12))
+    return ward.cuts.blocked >= pairs
+
+
+def interrupt_copy(ward: Watched, random: Random, node: int, partitions: set[int], fault: Fault) -> bool:
+    """Lets `node` receive a part of `partitions`, and causes `fault` unless it has become a voter of all by then."""
+    link = ward.links[node]
+    enough = link.forwarded_bytes + random.uniform(0, 0.5) * len(partitions) * ward.partition_bytes
+    end = time.monotonic() + SLOW_MOVE_SECONDS
+    while link.forwarded_bytes < enough and time.monotonic() < end:
+        time.sleep(0.005)
+    metrics = ward.metrics(node)
+    is_voter = all(metrics.get(f'katakv_voter{{partition="{partition}"}}') for partition in partitions)
+    return bool(metrics) and not is_voter and fault(ward, random)
+
+
+def rebuild(ward: Watched, random: Random, meanwhile: Fault | None = None) -> bool:
+    node = random.choice(VICTIMS)
+    partitions = ward.placement()[node]
+    begin_rebuild(ward, node)
+    has_happened = not meanwhile or interrupt_copy(ward, random, node, partitions, meanwhile)
+    finish_rebuild(ward, node)
+    return has_happened
+
+
+def begin_rebuild(ward: Watched, node: int) -> None:
     ward.say(f"rebuilding n{node % ADDED}")
     ward.stop(node, signal.SIGKILL)
     run(ward.katakv, "rebuild", *ward.options(node))
     ward.damaged = None
     ward.start(node, *SCRUB)
+
+
+def finish_rebuild(ward: Watched, node: int) -> None:
     ward.placement()
-    shutil.rmtree(f"{ward.data(node)}.lost-1")
+    # A power failure can bring back a directory that was removed here before.
+    for set_aside in ward.data(node).parent.glob(f"{ward.data(node).name}.lost-*"):
+        shutil.rmtree(set_aside)
 
 
-def move(ward: Watched, random: Random) -> None:
+def move(ward: Watched, random: Random, meanwhile: Fault | None = None) -> bool:
     held = ward.placement()
     source = random.choice([node for node in ALL_NODES if len(held[node]) > PARTITIONS_MIN])
     target = random.choice([node for node in ALL_NODES if len(held[node]) == PARTITIONS_MIN])
     partition = random.choice(sorted(held[source] - held[target]))
     ward.say(f"moving p{partition} from n{source % ADDED} to n{target % ADDED}")
+    words = ["move", f"p{partition}", "--from", str(source % ADDED), "--to", str(target % ADDED)]
+    has_happened = not meanwhile
+    if meanwhile:
+        rate_mib = max(1, int(ward.partition_bytes / SLOW_MOVE_SECONDS) >> 20)
+        is_under_way = begin_move(ward, words, rate_mib)
+        has_happened = is_under_way and interrupt_copy(ward, random, target, {partition}, meanwhile)
 
     def has_moved() -> bool:
         """A move is refused while its target is sick, as it may be on a busy machine."""
-        ended = ward.ask("move", f"p{partition}", "--from", source % ADDED, "--to", target % ADDED, code=None)
+        if partition in ward.placement()[target]:
+            return True
+        ended = ward.ask(*words, code=None)
         if ended.returncode != 0:
             ward.say(ended.stderr.strip())
         return partition in ward.placement()[target]
 
     ward.wait(f"p{partition} moves", has_moved)
+    return has_happened
+
+
+def begin_move(ward: Watched, words: list[str], rate_mib: int) -> bool:
+    """Returns whether the move is under way. The cluster then has to finish it without the command."""
+    line = [str(ward.katakv), *words, "--rate-mib", str(rate_mib), *ward.by_nodes]
+    end = time.monotonic() + TIMEOUT_SECONDS
+    with subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as command:
+        try:
+            while command.poll() is None and time.monotonic() < end:
+                if (status := ward.status()) and status["moves"]:
+                    return True
+            return False
+        finally:
+            command.kill()
 
 
 def old_tables(data: Path) -> list[Path]:
@@ -110,7 +236,7 @@ def await_detection(ward: Watched, node: int, path: Path) -> str:
     return outcome
 
 
-def flip(ward: Watched, random: Random, files: Callable[[Path], list[Path]]) -> None:
+def flip(ward: Watched, random: Random, files: Callable[[Path], list[Path]]) -> bool:
     """Flips bits under a running node until the node notices one, and then rebuilds it."""
     node = random.choice(VICTIMS)
     ward.stop(node)
@@ -137,20 +263,29 @@ def flip(ward: Watched, random: Random, files: Callable[[Path], list[Path]]) -> 
         return outcome != DELETED
 
     ward.wait("a bit is flipped and noticed", is_noticed)
-    replace_disk(ward, node)
+    begin_rebuild(ward, node)
+    finish_rebuild(ward, node)
+    return True
 
 
-FAULTS: dict[str, Callable[[Watched, Random], None]] = {
-    "kill": kill,
+OUTAGES: dict[str, Fault] = {"kill": kill, "power failure": power_failure, "network cut": cut}
+FAULTS: dict[str, Fault] = {
+    **OUTAGES,
+    "one-way network cut": partial(cut, is_one_way=True),
     "move": move,
     "rebuild": rebuild,
-    "flip in a table": lambda ward, random: flip(ward, random, old_tables),
-    "flip in the log": lambda ward, random: flip(ward, random, closed_segments),
+    **{f"{name} during a move": partial(move, meanwhile=outage) for name, outage in OUTAGES.items()},
+    **{f"{name} during a rebuild": partial(rebuild, meanwhile=outage) for name, outage in OUTAGES.items()},
+    "flip in a table": partial(flip, files=old_tables),
+    "flip in the log": partial(flip, files=closed_segments),
+    BLACKOUT: blackout,
 }
+POWER_FAULTS = {name for name in FAULTS if name.startswith("power failure")}
 
 
-def schedule(random: Random) -> Iterator[str]:
-    """Endless rounds, each with every fault, and with the cheap ones more than once."""
-    names = [*FAULTS, *["kill"] * 5, *["move"] * 2]
+def schedule(random: Random, impossible: Collection[str] = ()) -> Iterator[str]:
+    """Endless rounds, each with every fault that lets n0 run on, and then with the cheap ones once more."""
     while True:
-        yield from random.sample(names, len(names))
+        for group in (FAULTS, OUTAGES):
+            possible = [name for name in group if name != BLACKOUT and name not in impossible]
+            yield from random.sample(possible, len(possible))

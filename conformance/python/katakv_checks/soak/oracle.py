@@ -1,4 +1,4 @@
-"""What a linearizable read of a key may return, if the key has one writer."""
+"""What a read of a key may return, if the key has one writer."""
 
 import math
 import zlib
@@ -40,7 +40,7 @@ class Key:
     unknown: list[Write] = field(default_factory=list)
 
     def observe(self, value: bytes | None, began: float, ended: float) -> None:
-        """Fails unless a read between these two times may return `value`."""
+        """Fails unless a linearizable read between these two times may return `value`."""
         found = checksum(value)
         if not self.current.explains(found, began, ended):
             causes = [write for write in self.unknown if write.explains(found, began, ended)]
@@ -51,3 +51,7 @@ class Key:
                 self.unknown.remove(self.current)
         if found is None:
             self.current = ABSENT
+
+    def observe_in_session(self, value: bytes | None, ended: float) -> None:
+        """The same for a session whose token covers `current`. A replica without a leader may serve an overdue key."""
+        self.observe(value, -math.inf, ended)

@@ -1,18 +1,22 @@
 """Four nodes and a router. Whenever the test waits, it checks that they run, and samples their resources."""
 
 import shutil
+import signal
 import time
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import Future
 from pathlib import Path
+from typing import Any
 
 from katakv_checks.cluster import ADDED, NODES, ROUTER, check
+from katakv_checks.soak.disks import Disks
+from katakv_checks.soak.network import Cuts, PeerLink
 from katakv_checks.soak.resources import Series, descriptors, disk_bytes, memory_mb
 from katakv_checks.soak.writer import TIMEOUT_SECONDS, Writer
 from katakv_checks.ward import PARTITIONS, REDIS_PORT, Ward
 
-#: A restart would hide a leak. So this node and the router run from beginning to end.
+#: A restart would hide a leak. So this node and the router run as long as the resources are sampled.
 SURVIVOR = 0
 VICTIMS = (1, 2, ADDED + 3)
 ALL_NODES = (SURVIVOR, *VICTIMS)
@@ -27,8 +31,11 @@ PROGRESS_SECONDS = 60
 
 
 class Watched(Ward):
-    def __init__(self, folder: Path, katakv: Path, node_bytes: float) -> None:
+    def __init__(self, folder: Path, katakv: Path, node_bytes: float, disks: Disks) -> None:
+        self.disks = disks
         super().__init__(folder, katakv, SETTINGS)
+        self.cuts = Cuts()
+        self.links: dict[int, PeerLink] = {}
         self.partition_bytes = node_bytes / PARTITIONS_MIN
         self.writers: list[Writer] = []
         self.tasks: list[Future[None]] = []
@@ -56,7 +63,23 @@ class Watched(Ward):
         self.wait("the partitions are spread", lambda: self.ask("balance", code=None).returncode == 0)
 
     def data(self, node: int) -> Path:
-        return self.folder / f"node{node}"
+        return self.disks[node].place / "data" if self.disks else super().data(node)
+
+    def port(self, process: int) -> int:
+        """A node listens behind its link, which has the address that all others know."""
+        return super().port(process) if process == ROUTER else 7400 + process
+
+    def start(self, process: int, *more: object, **how: Any) -> None:
+        if process == ROUTER:
+            super().start(process, *more, **how)
+        else:
+            super().start(process, "--listen", self.address(self.port(process)), *more, **how)
+            self.links[process] = PeerLink(self.host, self.port(process), super().port(process), self.cuts)
+
+    def stop(self, process: int, how: signal.Signals = signal.SIGTERM) -> None:
+        super().stop(process, how)
+        if link := self.links.pop(process, None):
+            link.close()
 
     def placement(self) -> dict[int, set[int]]:
         """Waits until every partition has three voters and none moves. Returns the partitions of each node."""
@@ -119,7 +142,7 @@ class Watched(Ward):
             counts = self.counts()
             self.say(
                 f"{counts['writes']:,} writes, {counts['reads checked']:,} reads checked, "
-                f"{disk_bytes(self.folder) / 1e6:,.0f} MB on disk, "
+                f"{sum(disk_bytes(self.data(node)) for node in ALL_NODES) / 1e6:,.0f} MB on disk, "
                 f"{memory_mb(self.processes[SURVIVOR].pid):.0f} MB of memory on n0"
             )
 
@@ -129,8 +152,8 @@ class Watched(Ward):
         for node, values in metrics.items():
             check(not values.get("katakv_scrub_damaged_files"), f"the scrub finds {self.data(node)} intact")
         held = sum(value for name, value in metrics[SURVIVOR].items() if name.startswith("katakv_voter{"))
-        # While a node is away, the others have fewer connections.
-        if self.load_began is None or not held or not all(metrics.values()):
+        # While a node is away or cut off, the others have another number of connections.
+        if self.load_began is None or not held or self.cuts.pairs or not all(metrics.values()):
             return
         pids = [self.processes[process].pid for process in (SURVIVOR, ROUTER)]
         disks = {node: 100 * disk_bytes(self.data(node)) / self.partition_bytes for node in ALL_NODES}

@@ -1,4 +1,7 @@
-"""The load. Each writer has its own keys, and reads each of them before and after it writes it."""
+"""The load. Each writer has its own keys, and reads each of them before and after it writes it.
+
+Session reads take a second connection, which the router serves from followers. Only a token tells it what to wait for.
+"""
 
 import itertools
 import math
@@ -37,6 +40,14 @@ def make_keys(name: str, bytes_per_partition: float) -> list[Key]:
     return [Key(f"{prefixes[partition]}-{number:07}", partition, size) for partition, (number, size) in pairs]
 
 
+def execute(connection: Any, *words: object) -> Any:
+    """Also raises the error of a command inside `KATAKV WITH`."""
+    reply = connection.execute_command(*words)
+    if isinstance(reply, list) and isinstance(reply[0], redis.RedisError):
+        raise reply[0]
+    return reply
+
+
 class Writer:
     def __init__(self, connection: Any, number: int, seed: int, bytes_per_partition: float) -> None:
         self.connection = connection
@@ -48,25 +59,21 @@ class Writer:
         self.counts = Counter[str]()
         self.is_aborted = threading.Event()
 
-    def insist(self, *words: object) -> Any:
-        """Repeats a command that changes nothing, until it is answered."""
+    def insist(self, *words: object, followers: Any = None) -> Any:
+        """Repeats a command that changes nothing, until it is answered. `followers` is the second connection."""
         end = time.monotonic() + TIMEOUT_SECONDS
         while not self.is_aborted.is_set():
             try:
-                return self.execute(*words)
+                if followers:
+                    # Each time, because a connection that has timed out is replaced.
+                    followers.execute_command("READONLY")
+                return execute(followers or self.connection, *words)
             except redis.RedisError as error:
                 # Only writes at level `leader` may be lost, and each of those has a session of its own.
                 if str(error).startswith("LOST") or time.monotonic() > end:
                     raise
             time.sleep(0.2)
         raise RuntimeError("the run was aborted")
-
-    def execute(self, *words: object) -> Any:
-        """Also raises the error of a command inside `KATAKV WITH`."""
-        reply = self.connection.execute_command(*words)
-        if isinstance(reply, list) and isinstance(reply[0], redis.RedisError):
-            raise reply[0]
-        return reply
 
     def fill(self) -> None:
         for partition in PARTITIONS:
@@ -88,14 +95,27 @@ class Writer:
             one.current = Write(checksum(values[one.name]))
         return True
 
-    def verify(self, keys: list[Key]) -> None:
+    def verify(self, keys: list[Key], followers: Any = None) -> None:
+        """Reads from the leaders. With the token of that read, `followers` must then return nothing older."""
         began = time.time()
-        values = self.insist("MGET", *(one.name for one in keys))
+        words = ["MGET", *(one.name for one in keys)]
+        values, token = self.insist("KATAKV", "WITH", "", *words) if followers else (self.insist(*words), b"")
         ended = time.time()
         for one, value in zip(keys, values, strict=True):
             self.counts["expiries seen"] += value is None and one.current.latest_expiry < ended
             one.observe(value, began, ended)
         self.counts["reads checked"] += len(keys)
+        if followers:
+            self.verify_session(keys, token, followers)
+
+    def verify_session(self, keys: list[Key], token: bytes, followers: Any) -> None:
+        values, _ = self.insist("KATAKV", "WITH", token, "MGET", *(one.name for one in keys), followers=followers)
+        for one, value in zip(keys, values, strict=True):
+            try:
+                one.observe_in_session(value, time.time())
+            except RuntimeError as error:
+                raise RuntimeError(f"in the session {token.decode()}, {error}") from None
+        self.counts["session reads checked"] += len(keys)
 
     def verify_partition(self, partition: int) -> None:
         for batch in batches(self.permanent + self.volatile, partition):
@@ -113,7 +133,7 @@ class Writer:
         # Each time, because a connection that has timed out is replaced.
         self.insist("KATAKV", "LEVEL", self.level)
         try:
-            _, token = self.execute("KATAKV", "WITH", "", *words)
+            _, token = execute(self.connection, "KATAKV", "WITH", "", *words)
         except redis.RedisError:
             one.unknown.append(write)
             self.counts[f"not acknowledged at {self.level}"] += 1
@@ -121,26 +141,33 @@ class Writer:
         self.counts.update({f"{operation} at {self.level}": 1, "writes": 1, "bytes written": len(value or b"")})
         return one, replace(write, latest_expiry=time.time() + ttl), token
 
-    def confirm(self, one: Key, write: Write, token: bytes) -> None:
+    def confirm(self, one: Key, write: Write, token: bytes, followers: Any = None) -> None:
         """An acknowledged write must last, unless its level is `leader` and the store reports its loss."""
         if self.level == "leader" and self.insist("KATAKV", "WITH", token, "KATAKV", "CONFIRM")[0]:
             self.counts["reported as LOST at leader"] += 1
         else:
             one.current = write
+            if followers:
+                self.verify_session([one], token, followers)
 
-    def run(self, bytes_per_second: float, is_over: threading.Event) -> None:
+    def run(self, bytes_per_second: float, is_over: threading.Event, followers: Any) -> None:
         due = time.monotonic()
         while not is_over.is_set():
             plan = [(one, "overwrite") for one in self.random.sample(self.permanent, 10)]
             plan += [(one, self.random.choice(OPERATIONS)) for one in self.random.sample(self.volatile, 5)]
             keys = [one for one, _ in plan]
-            self.verify(keys)
-            acknowledged = []
+            self.verify(keys, followers)
+            undecided = []
             for one, operation in plan:
                 # After a stall, the writer makes up for ten seconds at most.
                 due = max(due, time.monotonic() - 10) + one.value_bytes / bytes_per_second
-                if not is_over.wait(due - time.monotonic()):
-                    acknowledged.append(self.write(one, operation))
-            for arguments in filter(None, acknowledged):
-                self.confirm(*arguments)
+                if is_over.wait(due - time.monotonic()) or not (written := self.write(one, operation)):
+                    continue
+                if self.level == "leader":
+                    # To confirm it is to wait for its commit, and a failover should find several uncommitted writes.
+                    undecided.append(written)
+                else:
+                    self.confirm(*written, followers)
+            for written in undecided:
+                self.confirm(*written, followers)
             self.verify(keys)
