@@ -22,8 +22,8 @@ const VALID_FOR: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub struct PeerOutlooks {
     latest: Mutex<Option<(Instant, Vec<Outlook>)>>,
-    /// Whether each node had a damaged file when it last reported.
-    damaged: Mutex<BTreeMap<NodeId, bool>>,
+    /// Whether each node suspected old values in its store when it last answered.
+    pub(crate) suspicions: Mutex<BTreeMap<NodeId, bool>>,
     wanted: Notify,
 }
 
@@ -47,27 +47,27 @@ impl PeerOutlooks {
 
     /// Whether there are recent reports, and they show no damaged file on `node`. Each call triggers a new poll.
     pub(crate) fn is_intact(&self, node: NodeId) -> bool {
-        self.recent().is_some() && !self.was_damaged(node)
+        let shows_damage = |outlook: &Outlook| outlook.node == node && outlook.is_damaged();
+        self.recent()
+            .is_some_and(|outlooks| !outlooks.iter().any(shows_damage))
     }
 
-    /// Whether the last report of `node`, however old, shows a damaged file.
-    pub(crate) fn was_damaged(&self, node: NodeId) -> bool {
-        self.damaged.lock().get(&node) == Some(&true)
+    /// Whether `node` had damage that no read notices when it last answered. The caller has to keep polling.
+    pub(crate) fn suspects_old_values(&self, node: NodeId) -> bool {
+        self.suspicions.lock().get(&node) == Some(&true)
+    }
+
+    pub(crate) fn poll(&self) {
+        self.wanted.notify_one();
     }
 
     fn recent(&self) -> Option<Vec<Outlook>> {
-        self.wanted.notify_one();
+        self.poll();
         let (at, outlooks) = self.latest.lock().clone()?;
         (at.elapsed() < VALID_FOR).then_some(outlooks)
     }
 
     pub(crate) fn set(&self, outlooks: Vec<Outlook>) {
-        let reports = outlooks
-            .iter()
-            .filter(|outlook| **outlook != Outlook::of_silent(outlook.node));
-        self.damaged
-            .lock()
-            .extend(reports.map(|outlook| (outlook.node, outlook.is_damaged())));
         *self.latest.lock() = Some((Instant::now(), outlooks));
     }
 
@@ -75,7 +75,12 @@ impl PeerOutlooks {
     pub async fn run(self: Arc<Self>, cluster: Cluster) {
         loop {
             self.wanted.notified().await;
-            self.set(cluster.outlooks().await);
+            let outlooks = cluster.outlooks().await;
+            for outlook in outlooks.iter().filter(|it| **it != Outlook::of_silent(it.node)) {
+                let suspects = outlook.is_damaged() && cluster.suspects_old_values(outlook.node).await;
+                self.suspicions.lock().insert(outlook.node, suspects);
+            }
+            self.set(outlooks);
             sleep(PAUSE).await;
         }
     }

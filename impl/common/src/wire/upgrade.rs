@@ -42,6 +42,9 @@ pub enum UpgradeRequest {
     Outlooks,
     /// As `Outlooks`, with what each node's scrub has found. A program before 0.7.0 closes the connection.
     OutlooksWithScrubs,
+    /// Whether the node's scrub has found damage that no read notices. Nodes only. A program before 0.8.0 closes the
+    /// connection.
+    SuspectsOldValues,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +61,7 @@ pub enum UpgradeReply {
     WholeLayout(ClusterId, Box<WholeLayout>),
     Outlooks(Vec<Outlook>),
     OutlooksWithScrubs(Vec<(Outlook, Option<ScrubReport>)>),
+    SuspectsOldValues(bool),
 }
 
 impl UpgradeReply {

@@ -143,7 +143,7 @@ pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
         if args.partial {
             ""
         } else {
-            ". If there are none, --partial saves the partitions that are intact"
+            ". If there are none, try --partial: some partitions may be intact"
         }
     );
     let (saved, missing) = recovered.map_err(|error| match error {

@@ -48,6 +48,16 @@ impl Cluster {
         answers.filter_map(|(_, own)| own).flatten().collect()
     }
 
+    /// Whether `node` says that it has damage which no read notices.
+    #[doc(hidden)]
+    pub async fn suspects_old_values(&self, node: NodeId) -> bool {
+        let answer = self.answer_of(node, UpgradeRequest::SuspectsOldValues).await;
+        matches!(
+            answer,
+            Ok(Answer::Reply(_, UpgradeReply::SuspectsOldValues(true)))
+        )
+    }
+
     async fn outlook_of(self, node: NodeId) -> Vec<Outlook> {
         for question in OUTLOOKS {
             let own = match self.answer_of(node, question).await {

@@ -44,7 +44,7 @@ async fn a_read_that_meets_damage_is_refused_and_moves_the_partition_even_to_a_d
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_voter_is_damaged() {
+async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_voter_may() {
     let mut single = SingleWorker::leading().await;
     let mut scrub = State::default();
     scrub.add_table(0);
@@ -53,7 +53,9 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_voter_is_dam
 
     scrub.findings[0].can_spread = true;
     single.worker.health.scrub.publish(&mut scrub);
-    single.hear_of_damage_at(&FOLLOWERS[..1]);
+    single.hear_of_damage_at(&FOLLOWERS);
+    let outlooks = Arc::clone(&single.worker.health.peer_outlooks);
+    outlooks.suspicions.lock().insert(FOLLOWERS[0], true);
     for (event, mut answer) in [
         request(P, read(P, EntryId::ZERO)),
         request(P, RequestBody::LinearizableRead { key: key(P) }),
@@ -69,7 +71,8 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_voter_is_dam
     }
     single.write(put(P, 1)).await;
 
-    single.hear_of_damage_at(&FOLLOWERS[1..]);
+    outlooks.suspicions.lock().insert(FOLLOWERS[1], true);
+    single.hear_of_damage_at(&FOLLOWERS);
     assert!(!single.is_read_refused(P, 0) && single.is_read_refused(Partition(4), 0));
     assert_eq!(single.successor_for_damage(), None);
 }
