@@ -3,6 +3,7 @@
 
 use crate::machine;
 use katakv_storage::disk::disk;
+use katakv_storage::disk::sample::Sample;
 use katakv_storage::disk::tree::{Rows, Slice, Tree, Version, Write};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -96,15 +97,15 @@ impl Version for MemoryVersion {
         0
     }
 
-    /// As if each row had an older version, so that they are merged whenever keys were removed.
-    fn rows(&self) -> u64 {
-        2 * self.0.len() as u64
+    fn update_sample(&self, _: &mut Sample) -> io::Result<bool> {
+        Ok(false)
     }
 
     fn has_removed_rows(&self) -> bool {
         false
     }
 
+    /// So a rewrite and a snapshot seem free, and the node never avoids them.
     fn bytes(&self) -> u64 {
         0
     }

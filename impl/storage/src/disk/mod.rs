@@ -14,6 +14,7 @@ pub mod directory;
 pub(crate) mod lsm;
 mod os;
 pub(crate) mod owner;
+pub mod sample;
 pub mod small_file;
 pub mod tree;
 pub(crate) mod uncached;

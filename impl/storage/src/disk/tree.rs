@@ -2,6 +2,7 @@
 //!
 //! An error of the kind `InvalidData` means that a file is damaged. `Unsupported` means another format.
 
+use super::sample::Sample;
 use std::io;
 use std::ops::Bound;
 use std::path::PathBuf;
@@ -61,8 +62,8 @@ pub trait Version: Send + Sync {
     /// How many sorted runs there are. A read may have to look into one table of each.
     fn runs(&self) -> usize;
 
-    /// How many rows the tables have, with those that are overwritten or removed.
-    fn rows(&self) -> u64;
+    /// Brings a sample of an earlier version up to date. Returns whether there are new tables; if not, it reads nothing.
+    fn update_sample(&self, sample: &mut Sample) -> io::Result<bool>;
 
     /// Whether a table has the mark of a removed key.
     fn has_removed_rows(&self) -> bool;

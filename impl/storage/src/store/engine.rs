@@ -31,9 +31,6 @@ pub(super) const RUNS_MAX: usize = 24;
 /// The same while all tables are merged, which takes much longer.
 const RUNS_MAX_WHILE_RECLAIMING: usize = 128;
 
-/// All tables are merged to give space back if one part in so many is of no use any more.
-const WASTE_DIVISOR: u64 = 8;
-
 /// Where a partition is: the last entry that it has applied, and the generation of its data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Position {
@@ -248,25 +245,32 @@ impl Engine {
 
     /// Removes what deletes and overwrites have left in the files. Compactions do that only while keys are written.
     /// It rewrites the remaining data before it removes the old files, so it does nothing if that takes more than
-    /// `bytes_max`. Unless it `is_urgent`, it also does nothing for a small gain.
-    pub(super) fn remove_deleted_keys(&self, bytes_max: u64, is_urgent: bool) -> Result<(), StoreError> {
-        let (version, mut bytes, mut rows) = (self.tree.version(), 0, 0);
-        // Tables may be compressed, so their bytes alone do not tell.
-        let [useful_bytes_max, useful_rows_max] =
-            [version.bytes(), version.rows()].map(|all| all - all / WASTE_DIVISOR);
-        for row in version.range(Unbounded, IDENTITY.into()) {
-            let (key, row) = row.map_err(self.failed("read"))?;
-            (bytes, rows) = (bytes + (key.len() + row.len()) as u64, rows + 1);
-            if bytes > bytes_max || (!is_urgent && bytes > useful_bytes_max && rows > useful_rows_max) {
-                return Ok(());
-            }
+    /// `bytes_max`.
+    pub(super) fn remove_deleted_keys(&self, bytes_max: u64) -> Result<(), StoreError> {
+        if !self.fits(bytes_max)? {
+            return Ok(());
         }
-        drop(version);
         Mechanism::SpaceReclaimed.reached();
         self.is_reclaiming.store(true, Ordering::Relaxed);
         let merged = self.tree.compact_all();
         self.is_reclaiming.store(false, Ordering::Relaxed);
         merged.map_err(self.failed("compact the store"))
+    }
+
+    /// Whether the remaining data takes at most `bytes_max`. In doubt it counts: a rewrite that fills the disk ends the node.
+    fn fits(&self, bytes_max: u64) -> Result<bool, StoreError> {
+        let (version, mut bytes) = (self.tree.version(), 0);
+        if version.bytes() <= bytes_max {
+            return Ok(true);
+        }
+        for row in version.range(Unbounded, IDENTITY.into()) {
+            let (key, row) = row.map_err(self.failed("read"))?;
+            bytes += (key.len() + row.len()) as u64;
+            if bytes > bytes_max {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// How many bytes a rewrite may take on the way: half of what is free.

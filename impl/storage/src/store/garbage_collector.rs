@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 /// How often to look whether merged tables are still being read.
 const READERS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The search for deleted keys reads the whole store. So the next one waits so many times as long as it has taken.
+/// A reclamation rewrites the whole store. So the next one waits so many times as long as it has taken.
 const RECLAIM_PAUSE_FACTOR: u32 = 10;
 
 /// What the task gets.
@@ -26,7 +26,7 @@ pub(super) enum Garbage {
     DeletedKeys {
         bytes_max: u64,
     },
-    /// Keys were removed since the last search.
+    /// Keys were removed since the last decision about their space.
     KeysRemoved,
 }
 
@@ -44,6 +44,8 @@ pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garb
     let _report = ReportPanic(&shared.memtable);
     let (mut reclaim_at, mut not_before) = (None, Instant::now());
     while shared.memtable.failure().is_none() {
+        // New tables are still in the page cache. After an error, the next estimate tries again and reports it.
+        let _ = shared.sample_tables();
         let has_readers = shared.engine.tree.remove_unused_files();
         let collected = tokio::select! {
             biased;
@@ -78,12 +80,20 @@ fn compact(shared: &Shared) -> Result<(), StoreError> {
     Ok(())
 }
 
-async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), StoreError> {
+pub(super) async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), StoreError> {
     // Keys that are deleted from now on need another call.
     match garbage {
         Garbage::DeletedKeys { .. } => shared.deleted_keys_wait.store(false, Ordering::Release),
         Garbage::KeysRemoved => shared.has_removed_keys.store(false, Ordering::Release),
         Garbage::Generation(..) => {}
+    }
+    let is_due = match garbage {
+        Garbage::KeysRemoved => shared.is_worth_reclaiming()? && shared.may_fit(shared.engine.room())?,
+        Garbage::DeletedKeys { bytes_max } => shared.may_fit(bytes_max)?,
+        Garbage::Generation(..) => true,
+    };
+    if !is_due {
+        return Ok(());
     }
     // First the disk gets the position that names the next generation, and all changes of this one.
     disk_latency(DiskWork::Tables).await;
@@ -102,7 +112,7 @@ async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), StoreError> {
             shared.note_removed_keys();
             Ok(())
         }
-        Garbage::DeletedKeys { bytes_max } => shared.engine.remove_deleted_keys(bytes_max, true),
-        Garbage::KeysRemoved => shared.engine.remove_deleted_keys(shared.engine.room(), false),
+        Garbage::DeletedKeys { bytes_max } => shared.engine.remove_deleted_keys(bytes_max),
+        Garbage::KeysRemoved => shared.engine.remove_deleted_keys(shared.engine.room()),
     }
 }

@@ -149,6 +149,18 @@ impl ItemKind<'_> {
     }
 }
 
+/// The key of the item in a snapshot that has the deadline of `key`.
+#[doc(hidden)]
+pub fn deadline_item_key(key: &[u8]) -> Bytes {
+    [&[DEADLINE], key].concat().into()
+}
+
+/// The key and its deadline, if the item of a snapshot is of that kind.
+#[doc(hidden)]
+pub fn decode_deadline_item(item_key: &[u8], row: &[u8]) -> Option<(Bytes, u64)> {
+    Some((item_key.strip_prefix(&[DEADLINE])?.into(), decode_number(row)?))
+}
+
 /// Checks an item of a snapshot: a row without the prefix of its generation. Returns the entry that it
 /// belongs to, if it names one; `None` if no store can hold the item.
 pub(super) fn check_item(key: &[u8], row: &[u8]) -> Option<Option<EntryId>> {

@@ -30,7 +30,8 @@
 //! in the engine yet, `flusher.rs` moves it there. `engine.rs` wraps the tree, and `layout.rs` has the format of its
 //! rows, `format_3.rs` an earlier one. `snapshot.rs` reads the data of one moment, `scan.rs` a page of it.
 //! `staging.rs` takes in a snapshot of another node. `garbage_collector.rs` removes the data that it replaces,
-//! and compacts the tables. `salvage.rs` copies the intact partitions of a damaged store.
+//! and compacts the tables. `space.rs` decides when all of them are rewritten.
+//! `salvage.rs` copies the intact partitions of a damaged store.
 
 mod changes;
 mod damage;
@@ -46,6 +47,7 @@ mod recent_reads;
 mod salvage;
 mod scan;
 mod snapshot;
+mod space;
 mod staging;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
@@ -61,9 +63,9 @@ pub use error::StoreError;
 #[doc(hidden)]
 pub use format_3::FIRST_EPOCH_MIN;
 pub use format_3::row_of_format_3;
-#[doc(hidden)]
-pub use layout::ItemKind;
 pub use layout::KEY_BYTES_MAX;
+#[doc(hidden)]
+pub use layout::{ItemKind, deadline_item_key, decode_deadline_item};
 pub use memtable::SyncTicket;
 pub use partition::PartitionStore;
 pub use scan::ScanView;
@@ -80,6 +82,7 @@ use katakv_platform::{BackgroundTask, Sizes, sizes};
 use memtable::Memtable;
 use parking_lot::Mutex;
 use snapshot::Pending;
+use space::Space;
 use staging::Gathering;
 use std::path::Path;
 use std::sync::Arc;
@@ -128,6 +131,7 @@ struct Shared {
     deleted_keys_wait: AtomicBool,
     /// The same for [`Garbage::KeysRemoved`].
     has_removed_keys: AtomicBool,
+    space: Space,
     /// How long flushes take.
     stopwatch: Arc<Stopwatch>,
     gathering: Gathering,
@@ -229,6 +233,7 @@ impl Stores {
             garbage,
             deleted_keys_wait: AtomicBool::new(false),
             has_removed_keys: AtomicBool::new(false),
+            space: Space::default(),
             stopwatch: Arc::default(),
             gathering: Gathering::default(),
             last_generation: AtomicU64::new(last_generation),
@@ -311,6 +316,12 @@ impl Stores {
             let _ = self.shared.garbage.send(Garbage::DeletedKeys { bytes_max });
         }
         is_new
+    }
+
+    /// About how large a snapshot of the partition was at the last flush. This never waits for the disk.
+    #[doc(hidden)]
+    pub fn snapshot_bytes(&self, partition: Partition) -> u64 {
+        self.shared.partition_bytes(partition)
     }
 
     /// How much of [`MEMTABLE_BYTES_MAX`] waits for the engine.

@@ -6,7 +6,8 @@
 //! `version.rs` reads the tables of one moment, and `read_only.rs` those of a stopped node. `files.rs` checks that
 //! no file is missing or damaged, with `manifest.rs`, `table_file.rs` and `short_writes.rs`. `new_tables.rs` reads
 //! new tables back, and `corrections.rs` remembers which wrong checksums are harmless. `strays.rs` and
-//! `unlisted.rs` protect the files that do not belong to the tree. `failed_compactions.rs` works around a damaged table.
+//! `unlisted.rs` protect the files that do not belong to the tree. `failed_compactions.rs` works around a damaged
+//! table, and `sampling.rs` draws a sample of the rows.
 
 pub(crate) mod corrections;
 pub(crate) mod error;
@@ -15,6 +16,7 @@ pub(crate) mod files;
 pub(crate) mod manifest;
 mod new_tables;
 pub(crate) mod read_only;
+mod sampling;
 pub(crate) mod short_writes;
 mod strays;
 pub(crate) mod table_file;

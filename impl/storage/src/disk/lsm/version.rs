@@ -1,6 +1,8 @@
 //! A version of the tree: its tables at one moment. Their files stay on the disk for as long as it exists.
 
 use super::error::in_table;
+use super::sampling;
+use crate::disk::sample::Sample;
 use crate::disk::tree::{self, Version};
 use crate::merge::merge;
 use lsm_tree::table::filter::standard_bloom;
@@ -71,12 +73,8 @@ impl Version for LsmVersion {
         self.0.len()
     }
 
-    fn rows(&self) -> u64 {
-        self.0
-            .iter()
-            .flatten()
-            .map(|table| table.metadata.item_count)
-            .sum()
+    fn update_sample(&self, sample: &mut Sample) -> io::Result<bool> {
+        sampling::update(sample, &Vec::from_iter(self.0.iter().flatten()))
     }
 
     fn has_removed_rows(&self) -> bool {

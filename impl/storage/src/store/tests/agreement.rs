@@ -128,7 +128,7 @@ fn the_store_answers_like_the_checkers_store() {
             flush.advance(&stores);
         }
         if random.random_ratio(1, 100) {
-            stores.shared.engine.remove_deleted_keys(u64::MAX, true).unwrap();
+            stores.shared.engine.remove_deleted_keys(u64::MAX).unwrap();
         }
         if random.random_ratio(1, 20) {
             assert_eq!(&stores.dump(P).unwrap(), memory.contents());

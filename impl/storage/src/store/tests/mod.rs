@@ -324,14 +324,14 @@ fn deleted_keys_leave_the_disk_if_it_has_room_for_the_rest() {
         partitions[3].apply(id(index), &[change], None, 0);
     }
     stores.flush().unwrap();
-    engine.remove_deleted_keys(u64::MAX, true).unwrap();
+    engine.remove_deleted_keys(u64::MAX).unwrap();
     assert!(engine.tree.version().bytes() > 1_000_000);
 
     for index in 1..=990 {
         partitions[3].apply(id(1000 + index), &[delete(&index.to_string())], None, 0);
     }
     stores.flush().unwrap();
-    engine.remove_deleted_keys(9_000, true).unwrap();
+    engine.remove_deleted_keys(9_000).unwrap();
     assert!(
         engine.tree.version().bytes() > 1_000_000,
         "ten values are more than it may write"

@@ -1,0 +1,127 @@
+//! Estimates from a [`Sample`] of the tables: whether a rewrite would give enough space back, and how large each partition is.
+
+use super::Shared;
+use super::error::StoreError;
+use super::layout::{ItemKind, generation_key};
+use crate::disk::sample::{RowState, Sample};
+use katakv_core::{PARTITIONS, Partition};
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The tables are rewritten if one part in so many belongs to removed keys. One partition that moves away is enough.
+const WASTE_DIVISOR: u64 = 16;
+/// The same while that part still grows. Under steady expiry, three bytes are then rewritten for each removed one.
+const GROWING_WASTE_DIVISOR: u64 = 4;
+
+/// An estimate is hardly ever wrong by more than one part in so many of the tables.
+const ERROR_DIVISOR: u64 = 16;
+
+#[derive(Debug, Default)]
+pub(super) struct Space {
+    /// Locked while tables are read.
+    sample: Mutex<Sample>,
+    /// For partition workers, which must not wait for the disk.
+    sizes: Mutex<Sizes>,
+    /// The bytes of removed keys at the last decision, if that has put a rewrite off.
+    last_waste: AtomicU64,
+}
+
+#[derive(Debug, Default)]
+struct Sizes {
+    /// What the tables took on the disk when they were sampled.
+    sampled_bytes: u64,
+    /// By partition, and before compression.
+    live_bytes: [u64; PARTITIONS as usize],
+}
+
+impl Shared {
+    /// Samples the tables that are new. Returns whether there were any.
+    pub(super) fn sample_tables(&self) -> Result<bool, StoreError> {
+        let mut sample = self.space.sample.lock();
+        let version = self.engine.tree.version();
+        let has_new = version
+            .update_sample(&mut sample)
+            .map_err(self.engine.failed("read"))?;
+        let mut sizes = Sizes {
+            sampled_bytes: version.bytes(),
+            ..Sizes::default()
+        };
+        for row in sample.rows().filter(|row| row.state == RowState::Live) {
+            if let Some(partition) = partition_of(&row.key) {
+                sizes.live_bytes[usize::from(partition.0)] += row.uncompressed_bytes;
+            }
+        }
+        *self.space.sizes.lock() = sizes;
+        Ok(has_new)
+    }
+
+    /// About how many bytes the tables have of a partition, before compression.
+    pub(super) fn partition_bytes(&self, partition: Partition) -> u64 {
+        let bytes = self.engine.tree.version().bytes();
+        let sizes = self.space.sizes.lock();
+        // The partition may have all that is not sampled yet, and all that lies between two sampled rows.
+        let unknown = bytes.saturating_sub(sizes.sampled_bytes) + bytes / Sample::ROWS;
+        sizes.live_bytes[usize::from(partition.0)] + unknown
+    }
+
+    /// Whether removed keys take so much space that the tables should be rewritten now.
+    pub(super) fn is_worth_reclaiming(&self) -> Result<bool, StoreError> {
+        let waste = self.estimate(RowState::Removed)?;
+        let bytes = self.engine.tree.version().bytes();
+        let has_grown = self.space.last_waste.swap(0, Ordering::Relaxed) < waste;
+        let is_enough = waste >= bytes / WASTE_DIVISOR;
+        if is_enough && has_grown && waste < bytes / GROWING_WASTE_DIVISOR {
+            self.space.last_waste.store(waste, Ordering::Relaxed);
+            // Asks for another decision, even if no further key is removed.
+            self.note_removed_keys();
+            return Ok(false);
+        }
+        Ok(is_enough)
+    }
+
+    /// `false` if the rows that a rewrite would keep clearly take more than `bytes_max`.
+    pub(super) fn may_fit(&self, bytes_max: u64) -> Result<bool, StoreError> {
+        let bytes = self.engine.tree.version().bytes();
+        Ok(bytes <= bytes_max || self.estimate(RowState::Live)? <= bytes_max + bytes / ERROR_DIVISOR)
+    }
+
+    /// The bytes of the rows in this state. Removals in the memtable count without a flush: each flush brings the next
+    /// compaction closer, which rewrites cold data.
+    fn estimate(&self, state: RowState) -> Result<u64, StoreError> {
+        loop {
+            for row in self.space.sample.lock().rows_mut() {
+                if self.is_removed_in_memtable(&row.key) {
+                    row.state = RowState::Removed;
+                }
+            }
+            // The tables come last, so a removal that is flushed meanwhile is found there.
+            if !self.sample_tables()? {
+                return Ok(self.space.sample.lock().bytes(state));
+            }
+        }
+    }
+
+    fn is_removed_in_memtable(&self, row_key: &[u8]) -> bool {
+        partition_of(row_key).is_some_and(|partition| {
+            let generation = self
+                .memtable
+                .read(partition, |changes| changes.waiting.position.generation);
+            match row_key
+                .strip_prefix(&generation_key(partition, generation)[..])
+                .map(ItemKind::of)
+            {
+                Some(ItemKind::OfKey(key)) => self.memtable.get(partition, key) == Some(None),
+                _ => false,
+            }
+        })
+    }
+}
+
+/// `None` for the row with the node's identity.
+fn partition_of(row_key: &[u8]) -> Option<Partition> {
+    row_key
+        .first()
+        .copied()
+        .filter(|first| *first < PARTITIONS)
+        .map(Partition)
+}
