@@ -36,13 +36,20 @@ impl ReplicaLog {
     /// The last entry that can be compacted if the log keeps about `bytes` of entries, for followers that are
     /// slightly behind.
     pub fn compaction_point(&self, bytes: usize) -> Index {
+        self.bytes_back_from(self.last().index, bytes)
+    }
+
+    /// The index that lies about `bytes` of entries before `index`, as far as the log reaches back.
+    #[doc(hidden)]
+    pub fn bytes_back_from(&self, index: Index, bytes: usize) -> Index {
         let mut left = bytes;
-        let kept = self.entries.iter().rev().take_while(|entry| {
+        let before = self.entries.iter().take(self.offset(index).unwrap_or(0));
+        let kept = before.rev().take_while(|entry| {
             let fits = entry.bytes() <= left;
             left = left.saturating_sub(entry.bytes());
             fits
         });
-        Index(self.epoch_history.last().index.0 - kept.count() as u64)
+        Index(index.0 - kept.count() as u64)
     }
 }
 

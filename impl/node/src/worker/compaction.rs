@@ -10,17 +10,19 @@
 //! store removes what was deleted.
 //!
 //! The logs keep a few entries for followers that are slightly behind. They also keep what a follower needs
-//! that is catching up or is receiving a snapshot, but not for ever. Entries that are not committed cannot be
-//! compacted, so they are in the checkpoint. A replica bounds how many there are, and large checkpoints delay
-//! the next ones.
+//! that is catching up or is receiving a snapshot, but not for ever. `retention.rs` decides about followers that
+//! are away. Entries that are not committed cannot be compacted, so they are in the checkpoint. A replica bounds
+//! how many there are, and large checkpoints delay the next ones.
 
 use super::Worker;
+use super::retention::{Backlog, Retention};
 use crate::disk_space::DiskSpace;
 use crate::driver::{Compaction, Driver};
 use crate::error::ServeError;
 use crate::snapshots::ActiveTransfers;
 use katakv_core::{Index, Input, PARTITIONS, Partition};
 use katakv_platform::Mechanism;
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -47,6 +49,8 @@ pub(super) struct WalUsage {
     appended_bytes: AtomicU64,
     /// By worker: the size of its last checkpoint.
     checkpoint_bytes: Vec<AtomicU64>,
+    /// What the logs keep for followers that are away. It is at most `interval_bytes`.
+    backlog_bytes: Mutex<u64>,
 }
 
 impl WalUsage {
@@ -56,6 +60,7 @@ impl WalUsage {
             interval_bytes,
             appended_bytes: AtomicU64::new(wal_bytes),
             checkpoint_bytes: (0..workers).map(|_| AtomicU64::new(0)).collect(),
+            backlog_bytes: Mutex::default(),
         }
     }
 
@@ -85,6 +90,9 @@ pub(super) struct CompactionProgress {
     last_on_low_disk: Option<(Instant, u64)>,
     /// The compaction for the next checkpoint, while it waits until the store is synced.
     begun: Option<Compaction>,
+    retention: Retention,
+    /// This worker's part of [`WalUsage::backlog_bytes`].
+    backlog_bytes: u64,
 }
 
 impl CompactionProgress {
@@ -95,6 +103,8 @@ impl CompactionProgress {
             kept_bytes: 0,
             last_on_low_disk: None,
             begun: None,
+            retention: Retention::default(),
+            backlog_bytes: 0,
         }
     }
 
@@ -145,8 +155,30 @@ impl CompactionProgress {
             let needed = first_of(driver.needed_by_followers(partition), transfers.oldest(partition));
             needed.filter(|_| self.usage.has_room_for_followers(log_bytes))
         };
-        let compactable = driver.compactable(self.begun.as_ref()?, retained_bytes, needed)?;
+        let mut compactable = driver.compactable(self.begun.as_ref()?, retained_bytes, needed)?;
+        let backlogs = compactable
+            .iter()
+            .filter(|_| !disk_space.is_low())
+            .filter_map(|(partition, to)| Backlog::of(driver, *partition, *to, retained_bytes));
+        let kept = self.keep(backlogs.collect());
+        for (partition, to) in &mut compactable {
+            if let Some(backlog) = kept.iter().find(|backlog| backlog.partition == *partition) {
+                *to = backlog.after;
+            }
+        }
         Some((self.begun.take()?, compactable))
+    }
+
+    /// The backlogs to keep, in the room that the other workers leave.
+    fn keep(&mut self, backlogs: Vec<Backlog>) -> Vec<Backlog> {
+        let mut of_all = self.usage.backlog_bytes.lock();
+        let of_others = *of_all - self.backlog_bytes;
+        let kept = self
+            .retention
+            .choose(backlogs, self.usage.interval_bytes - of_others);
+        self.backlog_bytes = kept.iter().map(|backlog| backlog.bytes).sum();
+        *of_all = of_others + self.backlog_bytes;
+        kept
     }
 
     /// The records of the checkpoint of `worker`, once its logs are compacted. Without any, the compaction begins again.
@@ -276,6 +308,21 @@ mod tests {
         tokio::time::advance(2 * LOW_DISK_INTERVAL).await;
         assert!(!progress.is_due_on_low_disk(7), "nothing was applied since");
         assert!(progress.is_due_on_low_disk(8));
+    }
+
+    #[test]
+    fn the_workers_together_keep_one_interval_for_followers_that_are_away() {
+        let usage = Arc::new(WalUsage::new(2, 100, 0));
+        let mut workers = [(); 2].map(|()| CompactionProgress::new(Arc::clone(&usage)));
+        for (worker, bytes, kept) in [(0, 60, 1), (1, 41, 0), (1, 40, 1), (0, 61, 0), (1, 100, 1)] {
+            let backlog = Backlog {
+                partition: Partition(0),
+                after: Index(1),
+                bytes,
+                snapshot_bytes: 1000,
+            };
+            assert_eq!(workers[worker].keep(vec![backlog]).len(), kept, "{bytes} bytes");
+        }
     }
 
     #[test]

@@ -15,6 +15,7 @@
 //! `start.rs` starts the workers. `timers.rs` are the replicas' timers, `ttl.rs` expires keys, and
 //! `deferred.rs` keeps requests that have to wait. `compaction.rs` keeps the log short. `leaders.rs` reports
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
+//! `retention.rs` keeps entries for followers that are away.
 //! `lag.rs` knows which replicas are far behind. `stretch.rs` lengthens timeouts on slow disks and links.
 //! `lives.rs` holds back replicas that may not go on. `damage.rs` leaves the work of a damaged node to others.
 //! `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit of that.
@@ -39,6 +40,7 @@ mod lives;
 mod moves;
 mod repeated_acks;
 mod requests;
+mod retention;
 mod scans;
 mod spans;
 mod start;
