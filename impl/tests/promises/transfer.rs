@@ -1,14 +1,19 @@
 //! `export` and `import`.
 
 use crate::settled;
-use katakv_core::{AckLevel, EntryId, Epoch, Index, Reply, RequestBody, ScanPage};
+use katakv::client::{Client, ClientOptions};
+use katakv_core::{
+    AckLevel, EntryId, Epoch, Index, NodeId, Partition, Reply, RequestBody, ScanPage, Versioned,
+};
 use katakv_test_support::cli::{Cli, katakv, words};
 use katakv_test_support::fake_node::{FakeNode, Reaction, value, written};
+use katakv_test_support::nodes::free_ports;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::net::SocketAddr;
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
@@ -129,6 +134,74 @@ async fn an_export_begins_where_the_leaders_are_and_replaces_its_file_only_when_
         .await;
     assert_eq!(fs::read_to_string(&old).unwrap(), "old");
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
+}
+
+/// The fake node's snapshot is of entry 0, and has no deadlines.
+#[tokio::test]
+async fn an_export_reads_only_those_keys_again_whose_deadlines_it_may_have_missed() {
+    let at = EntryId::new(Epoch(1), Index(9));
+    let item = |key: String, version| {
+        (
+            key.into(),
+            Versioned {
+                value: "v".into(),
+                version,
+            },
+        )
+    };
+    let mut items = vec![item("k".to_owned(), EntryId::ZERO)];
+    items.extend((10..50).map(|number| item(format!("k{number}"), EntryId::ZERO)));
+    items.push(item("k_changed".to_owned(), at));
+    let page = ScanPage { items, more: false };
+    let node = FakeNode::start(0, move |request, _| match request {
+        RequestBody::Scan { .. } => Reaction::Reply(Reply::Page {
+            page: page.clone(),
+            at,
+        }),
+        _ => Reaction::Reply(value(1, 9)),
+    });
+    let node = node.await;
+    let cli = Cli::with_nodes(node.as_all_nodes()).with("--timeout-ms 60000");
+    cli.run("export --prefix k", 0).await;
+    let read = node.requests().into_iter().filter_map(|request| match request {
+        RequestBody::Read { key, .. } if key.starts_with(b"k") => Some(key),
+        _ => None,
+    });
+    assert_eq!(BTreeSet::from_iter(read), ["k".into(), "k_changed".into()].into());
+}
+
+#[tokio::test]
+async fn an_export_has_the_deadlines_of_many_pages_also_through_a_router() {
+    let (nodes, dir) = (settled().await, tempfile::tempdir().unwrap());
+    let source = dir.path().join("source");
+    let line = |number: u64| match (format!("{{a}}{number:01000}"), number % 4) {
+        (key, 0) => json!({"key": key, "value": ""}),
+        (key, hours) => json!({"key": key, "value": "", "expires_ms": now_ms() + hours * HOUR_MS}),
+    };
+    nodes.cli().write(&save(&source, (0..800).map(line))).await;
+    let address = SocketAddr::from(([127, 0, 0, 1], free_ports(1)));
+    let _router = nodes.start_router(address);
+    let options = ClientOptions {
+        timeout: Duration::from_secs(60),
+        ..ClientOptions::default()
+    };
+    let client = Client::with_router(address.into(), options);
+    // An export would do without this, and only be slower.
+    let page = client.snapshot_page(Partition::of_key(b"{a}"), "".into()).await;
+    assert!(page.unwrap().0.last_key().is_some());
+    let node_as_router = Client::with_router(nodes.address(NodeId(0)).into(), options);
+    // Once n0 has a key, it sends that one, although the request is for the items after it.
+    let page = || node_as_router.snapshot_page(Partition::of_key(b"{a}"), vec![u8::MAX].into());
+    while let Ok((items, _)) = page().await {
+        assert_eq!(items.last_key(), None);
+    }
+    for cli in [
+        nodes.cli(),
+        Cli::new(&format!("--router {address} --timeout-ms 60000")),
+    ] {
+        let exported = cli.run("export", 0).await.stdout;
+        assert!(parsed(&exported) == parsed(&fs::read_to_string(&source).unwrap()));
+    }
 }
 
 fn text(text: &str) -> String {

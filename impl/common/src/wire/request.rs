@@ -44,8 +44,8 @@ pub enum ClientRequest {
         /// The first entry to return.
         from: EntryId,
     },
-    /// Read a page of a node's snapshot of a partition, for a backup. The reply is `SnapshotPage`. Nodes
-    /// only.
+    /// Read a page of a node's snapshot of a partition, for a backup. The reply is `SnapshotPage`. A router
+    /// answers only if `after` is given and `snapshot` is not: it asks the leader, and closes the snapshot.
     SnapshotPage {
         /// The partition.
         partition: Partition,

@@ -1,6 +1,7 @@
 //! `export`: keys as JSON Lines.
 
 use super::Progress;
+use super::deadlines::Deadlines;
 use super::record::Record;
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
@@ -9,7 +10,7 @@ use futures_util::future::try_join_all;
 use katakv_client::client::{Client, Error, any_key_in};
 use katakv_common::session::Session;
 use katakv_core::limits::SCAN_KEYS_MAX;
-use katakv_core::{Bytes, Partition};
+use katakv_core::{Bytes, Partition, Versioned};
 use katakv_storage::disk::directory;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Write};
@@ -17,6 +18,9 @@ use std::path::{Path, PathBuf};
 
 /// How many keys are read at a time.
 const READS_MAX: usize = 256;
+
+/// Up to so many keys of a partition are cheaper to read again than to fetch its [`Deadlines`].
+const FEW_KEYS: usize = 16;
 
 /// Write keys, values and deadlines as JSON Lines
 ///
@@ -75,7 +79,7 @@ async fn export(
     to: &mut dyn Write,
     failed: impl Fn(io::Error) -> CliError,
 ) -> Result<Progress, CliError> {
-    let (mut to, mut progress) = (BufWriter::new(to), Progress::new("exported"));
+    let (mut to, mut progress) = (BufWriter::with_capacity(64 << 10, to), Progress::new("exported"));
     // The session learns how far each leader is. From then on any replica may answer.
     let mut session = Session::default();
     for partition in Partition::all() {
@@ -84,13 +88,29 @@ async fn export(
             .await?;
     }
     let mut cursor = None;
+    // Of the current partition: how many keys its pages had so far, and its deadlines.
+    let (mut partition, mut keys, mut deadlines) = (Partition(0), 0, None);
+    let mut may_fetch = true;
     loop {
         let page = client
             .scan(&mut session, prefix, cursor.as_ref(), SCAN_KEYS_MAX)
             .await?;
+        if page.partition != partition {
+            (partition, keys, deadlines) = (page.partition, 0, None);
+        }
+        keys += page.items.len();
+        if may_fetch && deadlines.is_none() && keys > FEW_KEYS {
+            // Whatever keeps this from working, such as the caller's role, the export can do without it.
+            deadlines = Deadlines::fetch(client, partition, prefix).await.ok();
+            may_fetch = deadlines.is_some();
+            // The page is read again, from a state that is no older than the deadlines.
+            client
+                .get_linearizable(&mut session, any_key_in(partition))
+                .await?;
+            continue;
+        }
         for items in page.items.chunks(READS_MAX) {
-            let reads = items.iter().map(|(key, _)| read(client, session.clone(), key));
-            let records = Vec::from_iter(try_join_all(reads).await?.into_iter().flatten());
+            let records = records(client, &session, deadlines.as_ref(), items).await?;
             for record in &records {
                 writeln!(to, "{}", record.to_line()).map_err(&failed)?;
             }
@@ -101,6 +121,25 @@ async fn export(
             return to.flush().map(|()| progress).map_err(failed);
         }
     }
+}
+
+/// The records of scanned keys, in order. A key is read again if `deadlines` cannot answer for it.
+async fn records(
+    client: &Client,
+    session: &Session,
+    deadlines: Option<&Deadlines>,
+    items: &[(Bytes, Versioned)],
+) -> Result<Vec<Record>, Error> {
+    let (mut records, mut reads) = (Vec::new(), Vec::new());
+    for (key, found) in items {
+        match deadlines.and_then(|deadlines| deadlines.record(key, found)) {
+            Some(record) => records.push(record),
+            None => reads.push(read(client, session.clone(), key)),
+        }
+    }
+    records.extend(try_join_all(reads).await?.into_iter().flatten());
+    records.sort_by(|one, other| one.key.cmp(&other.key));
+    Ok(records)
 }
 
 /// A page of a scan has no deadlines. A read has the value and the deadline of one moment.

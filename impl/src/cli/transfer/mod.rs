@@ -2,9 +2,11 @@
 //!
 //! - `record`: a key with its value and deadline, and its line of JSON
 //! - `export`, `import`: the commands
+//! - `deadlines`: spares an export a read of each key
 //! - `writer`: writes records to a cluster, many at a time
 //! - `redis`: reads those of a Redis server; `survey`: whether that has them all
 
+mod deadlines;
 pub(crate) mod export;
 pub(crate) mod import;
 mod record;

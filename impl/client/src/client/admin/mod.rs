@@ -2,6 +2,7 @@
 
 mod layout;
 pub(crate) mod quarantine;
+mod snapshot_page;
 pub(crate) mod status;
 pub(crate) mod transfer_leadership;
 mod upgrade;

@@ -246,6 +246,11 @@ impl Cluster {
                 Ok(reply) => Ok(reply),
                 Err(error) => Err(Error::unanswered(format!("{node}: {error}"), false)),
             },
+            ClientRequest::SnapshotPage {
+                partition,
+                snapshot: None,
+                after: Some(after),
+            } => Box::pin(self.snapshot_page(partition, after)).await,
             ClientRequest::SnapshotPage { .. } | ClientRequest::Watch { .. } => Err(Error::Invalid(
                 "a router cannot answer this: ask a node".to_owned(),
             )),
