@@ -4,6 +4,7 @@
 - `sick`, `power`, `moves`: sick nodes, power failures, and what a move costs
 - `soak`: an hour of load and faults on gigabytes of data
 - `speed`: this store against Redis and etcd
+- `cost`, with `upkeep`: what operations and background work cost
 - `offered`, `public_paths`, `rolling`, `samples`: what the releases have offered and stored, and an upgrade from them
 - `commands`: the same command lines on the last releases and on today's programs
 - `ci`: which parts CI runs, and how

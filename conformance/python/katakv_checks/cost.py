@@ -1,6 +1,11 @@
-"""Counts the instructions and system calls of one put and of one get. It checks nothing: see specs/performance.md.
+"""Counts what operations and background work cost. It checks nothing: see specs/performance.md.
 
-Usage: run -m katakv_checks.cost KATAKV... Each KATAKV is a release build, of any version from 0.3.0 on.
+Usage: run -m katakv_checks.cost [CASE...] KATAKV... Each KATAKV is a release build. Without a CASE, all of them run.
+
+expiry, restart, transfer: bytes read, written and sent, and CPU time, at two sizes. They need 0.7.0 or later.
+All traffic on the loopback interface counts as sent, so nothing else should use it.
+
+operations: the instructions and system calls of one put and of one get, in any version from 0.3.0 on.
 It needs valgrind and perf, and root's rights to trace system calls and to use real-time scheduling.
 The profiles stay in target/cost, for callgrind_annotate.
 """
@@ -14,6 +19,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+from katakv_checks import upkeep
 from katakv_checks.cluster import NODES, Cluster, check, run
 
 PROFILES = Path(__file__).parents[3] / "target" / "cost"
@@ -125,7 +131,13 @@ def version(katakv: Path) -> str:
     return run(katakv, "--version").stdout.split()[1]
 
 
-def main(programs: list[Path]) -> None:
+def measure_operations(programs: list[Path]) -> None:
+    if missing := [name for name in ("valgrind", "perf") if not shutil.which(name)]:
+        sys.exit(f"not found: {', '.join(missing)}. On Debian: apt-get install valgrind linux-perf")
+    try:
+        fix_the_schedule()
+    except PermissionError:
+        sys.exit("real-time scheduling is not permitted: run this as root, in a container with CAP_SYS_NICE")
     print(f"| each | version | {' | '.join(LOADS)} |\n|---|---|{'--:|' * len(LOADS)}")
     for name, set_up, digits in [("instructions", instructions, 0), ("system calls", system_calls, 1)]:
         for katakv in programs:
@@ -138,13 +150,14 @@ def main(programs: list[Path]) -> None:
 
 
 if __name__ == "__main__":
-    given = [Path(word).resolve() for word in sys.argv[1:]]
+    known = [*upkeep.CASES, "operations"]
+    cases = [word for word in sys.argv[1:] if word in known] or known
+    given = [Path(word).resolve() for word in sys.argv[1:] if word not in known]
     if not given or not all(program.is_file() for program in given):
         sys.exit(__doc__)
-    if missing := [name for name in ("valgrind", "perf") if not shutil.which(name)]:
-        sys.exit(f"not found: {', '.join(missing)}. On Debian: apt-get install valgrind linux-perf")
-    try:
-        fix_the_schedule()
-    except PermissionError:
-        sys.exit("real-time scheduling is not permitted: run this as root, in a container with CAP_SYS_NICE")
-    main(given)
+    if of_upkeep := [case for case in cases if case in upkeep.CASES]:
+        for program in given:
+            upkeep.measure(program, of_upkeep)
+    # Last, because it changes the scheduling of this process.
+    if "operations" in cases:
+        measure_operations(given)
