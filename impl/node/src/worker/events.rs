@@ -135,6 +135,16 @@ impl Worker {
             message,
             spans,
         } = frame;
+        match &message {
+            Message::RequestVote { .. } => Mechanism::VoteRequested.reached(),
+            Message::Append {
+                prev,
+                commit,
+                entries,
+                ..
+            } if prev.index < *commit && !entries.is_empty() => Mechanism::CatchUp.reached(),
+            _ => {}
+        }
         let first = self.outputs.len();
         match self.step_driver(partition, Input::Receive { from, message }) {
             Ok(()) => {

@@ -4,7 +4,7 @@
 use super::Shared;
 use super::error::StoreError;
 use super::memtable::Memtable;
-use katakv_platform::{DiskWork, disk_latency};
+use katakv_platform::{DiskWork, Mechanism, disk_latency};
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -43,6 +43,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
     loop {
         let engine_bytes = shared.engine.tree.version().bytes();
         shared.memtable.gather(delay(engine_bytes)).await;
+        Mechanism::Flush.reached();
         // It includes the wait for a flush of another thread.
         shared.stopwatch.start();
         disk_latency(DiskWork::Tables).await;
