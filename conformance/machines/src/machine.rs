@@ -10,8 +10,8 @@ pub(crate) mod tree;
 
 pub use process::Process;
 
-use disk_faults::DiskFaults;
-pub use disk_faults::{DiskConditions, Power};
+use disk_faults::{Aim, DiskFaults};
+pub use disk_faults::{DiskConditions, Power, Strike};
 use files::{PageCache, SECTOR_BYTES, read, write};
 use katakv_platform::tcp::WriteHalf;
 use katakv_platform::{DiskWork, Mechanism};
@@ -76,6 +76,7 @@ pub(super) struct State {
     /// Whether snapshot transfers wait as long as those of a real process before they give up.
     pub(super) has_real_transfer_timeout: bool,
     pub(super) reached: BTreeSet<Mechanism>,
+    pub(super) reached_lately: BTreeSet<Mechanism>,
     /// The budgets of its last process, by name. Each says how much of that budget is taken.
     pub(super) budgets: BTreeMap<&'static str, Box<dyn Fn() -> usize + Send>>,
 }
@@ -135,6 +136,12 @@ pub(super) fn check_power() -> io::Result<()> {
     current(|machine| machine.disk.check_power())
 }
 
+/// Fails if the power has failed, or if an error is aimed at this change of a directory.
+pub(super) fn check_change() -> io::Result<()> {
+    check_power()?;
+    current(|machine| machine.disk.check_aim())
+}
+
 /// What a disk held at some time.
 #[derive(Clone)]
 pub struct Disk {
@@ -167,6 +174,7 @@ impl Machine {
                 has_dialed_itself: false,
                 has_real_transfer_timeout: false,
                 reached: BTreeSet::new(),
+                reached_lately: BTreeSet::new(),
                 budgets: BTreeMap::new(),
             }),
         }))
@@ -230,6 +238,27 @@ impl Machine {
         self.0.state.lock().disk.power = power;
     }
 
+    /// Lets the disk strike when a process next reaches `mechanism`.
+    pub fn aim(&self, mechanism: Mechanism, strike: Strike) {
+        self.0.state.lock().disk.aim = Aim::Waiting(mechanism, strike);
+    }
+
+    pub fn has_struck(&self) -> bool {
+        matches!(
+            self.0.state.lock().disk.aim,
+            Aim::Struck | Aim::Reached(Strike::Stall)
+        )
+    }
+
+    pub fn clear_aim(&self) {
+        self.0.state.lock().disk.aim = Aim::None;
+    }
+
+    /// Whether an aimed error has hit its last process.
+    pub fn has_refused_call(&self) -> bool {
+        self.0.state.lock().disk.has_refused_call
+    }
+
     /// Whether its last process was told of a damaged block.
     pub fn has_met_damage(&self) -> bool {
         self.0.state.lock().disk.has_met_damage
@@ -253,6 +282,11 @@ impl Machine {
     /// What its processes have done.
     pub fn reached(&self) -> BTreeSet<Mechanism> {
         self.0.state.lock().reached.clone()
+    }
+
+    /// What they have done since this was last asked.
+    pub fn take_reached(&self) -> BTreeSet<Mechanism> {
+        std::mem::take(&mut self.0.state.lock().reached_lately)
     }
 
     /// The names of the budgets that are not back at zero.

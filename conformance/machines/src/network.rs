@@ -22,6 +22,8 @@ pub enum Fate {
     Arrives(Duration),
     /// It is lost.
     Lost,
+    /// If it carries data, that is lost, and both ends of its connection get a reset.
+    Resets,
     /// This `share` of its bytes arrives at once. The rest arrives at this time, and so do the later packets of its connection.
     /// Other connections overtake them.
     Stalls { share: f64, until: Duration },
@@ -99,6 +101,11 @@ impl Network {
         let mut arrives = held_until.unwrap_or(now.max(*last));
         match (fate, held_until) {
             (Fate::Lost, _) => return,
+            (Fate::Resets, _) => {
+                if let Some(answer) = reset(&mut packet) {
+                    self.deliver_at(now, answer);
+                }
+            }
             // The simulated TCP has a fixed retransmission timeout, so a queued acknowledgement would make it repeat bytes.
             (Fate::Trickles { .. }, _) if only_acknowledges(&packet) => arrives = now,
             (Fate::Trickles { bytes_per_second }, _) => {
@@ -209,6 +216,24 @@ fn bytes(packet: &Packet) -> usize {
 fn only_acknowledges(packet: &Packet) -> bool {
     let is_bare = |flags: TcpFlags| !(flags.syn || flags.fin || flags.rst);
     matches!(&packet.payload, Transport::Tcp(segment) if segment.payload.is_empty() && is_bare(segment.flags))
+}
+
+/// Turns a packet with data into a reset, and returns the reset for its sender.
+fn reset(packet: &mut Packet) -> Option<Packet> {
+    let segment = match &mut packet.payload {
+        Transport::Tcp(segment) if !segment.payload.is_empty() => segment,
+        _ => return None,
+    };
+    segment.payload.clear();
+    segment.flags.rst = true;
+    let mut answer = segment.clone();
+    std::mem::swap(&mut answer.src_port, &mut answer.dst_port);
+    Some(Packet {
+        src: packet.dst,
+        dst: packet.src,
+        ttl: packet.ttl,
+        payload: Transport::Tcp(answer),
+    })
 }
 
 /// Takes the `first` bytes out of a packet that has more, as a packet of their own.

@@ -1,5 +1,6 @@
 //! What is wrong with the disk of a machine.
 
+use crate::STEP;
 use katakv_platform::{DiskWork, Mechanism};
 use rand::Rng;
 use std::io;
@@ -15,9 +16,11 @@ pub struct DiskConditions {
     pub latency_max: [Option<Duration>; 3],
     /// How long a write of the log takes besides that.
     pub sync_takes: Duration,
+    /// The same for [`DiskWork::Other`], such as a page of a snapshot.
+    pub page_takes: Duration,
     /// How likely it is that it refuses a write.
     pub failures: f64,
-    /// How likely it is that a range of the tables has a damaged block.
+    /// How likely it is that a read of the tables meets a damaged block.
     pub damage: f64,
     /// Whether a block is damaged that only snapshots read.
     pub has_cold_damage: bool,
@@ -30,6 +33,7 @@ impl DiskConditions {
     pub const SOUND: DiskConditions = DiskConditions {
         latency_max: [Some(Duration::from_millis(1)); 3],
         sync_takes: Duration::ZERO,
+        page_takes: Duration::ZERO,
         failures: 0.0,
         damage: 0.0,
         has_cold_damage: false,
@@ -50,7 +54,29 @@ pub enum Power {
     HasFailed,
 }
 
+/// What a disk does once its process has reached the mechanism that it is aimed at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Strike {
+    /// Its operations outlast the step, so a fault that begins with the next step finds them unfinished.
+    Stall,
+    /// It takes so many more calls, refuses one, and then works again.
+    Error(u32),
+    /// It takes so many more calls, and then loses power.
+    PowerFailure(u32),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Aim {
+    None,
+    Waiting(Mechanism, Strike),
+    Reached(Strike),
+    Struck,
+}
+
 pub(crate) struct DiskFaults {
+    pub(crate) aim: Aim,
+    /// Whether [`Strike::Error`] has hit the process that runs.
+    pub(crate) has_refused_call: bool,
     pub(crate) conditions: DiskConditions,
     pub(crate) power: Power,
     /// Whether the process that runs was told of a damaged block.
@@ -62,6 +88,8 @@ pub(crate) struct DiskFaults {
 
 impl DiskFaults {
     pub(crate) const NONE: DiskFaults = DiskFaults {
+        aim: Aim::None,
+        has_refused_call: false,
         conditions: DiskConditions::SOUND,
         power: Power::Stays,
         has_met_damage: false,
@@ -72,12 +100,24 @@ impl DiskFaults {
     /// Draws how long an operation takes.
     pub(crate) fn latency(&self, work: DiskWork, rng: &mut impl Rng) -> Duration {
         let max = self.conditions.latency_max[work as usize];
-        let steady = self.conditions.sync_takes * u32::from(matches!(work, DiskWork::Log));
-        max.map_or(HANGS, |max| steady + max.mul_f64(rng.random::<f64>().powi(3)))
+        let steady = match work {
+            DiskWork::Log => self.conditions.sync_takes,
+            DiskWork::Tables => Duration::ZERO,
+            DiskWork::Other => self.conditions.page_takes,
+        };
+        let stall = 2 * STEP * u32::from(self.aim == Aim::Reached(Strike::Stall));
+        max.map_or(HANGS, |max| {
+            stall + steady + max.mul_f64(rng.random::<f64>().powi(3))
+        })
     }
 
     pub(crate) fn reached(&mut self, mechanism: Mechanism) {
         self.reads_snapshot |= mechanism == Mechanism::SnapshotRead;
+        if let Aim::Waiting(aim, strike) = self.aim
+            && aim == mechanism
+        {
+            self.aim = Aim::Reached(strike);
+        }
         if let Power::FailsAt(aim, calls) = self.power
             && aim == mechanism
         {
@@ -90,14 +130,37 @@ impl DiskFaults {
         if let Power::FailsIn(calls) = self.power {
             self.power = calls.checked_sub(1).map_or(Power::HasFailed, Power::FailsIn);
         }
+        match &mut self.aim {
+            Aim::Reached(Strike::PowerFailure(0)) => {
+                self.aim = Aim::Struck;
+                self.power = Power::HasFailed;
+            }
+            Aim::Reached(Strike::PowerFailure(calls)) => *calls -= 1,
+            _ => {}
+        }
         match self.power {
             Power::HasFailed => Err(io::Error::other("the power has failed")),
             _ => Ok(()),
         }
     }
 
+    /// Counts a call that changes the disk. Fails if an error is aimed at it.
+    pub(crate) fn check_aim(&mut self) -> io::Result<()> {
+        match &mut self.aim {
+            Aim::Reached(Strike::Error(0)) => {
+                self.aim = Aim::Struck;
+                self.has_refused_call = true;
+                return Err(io::Error::other("the disk has refused one call"));
+            }
+            Aim::Reached(Strike::Error(calls)) => *calls -= 1,
+            _ => {}
+        }
+        Ok(())
+    }
+
     /// Fails if the disk refuses this write.
-    pub(crate) fn check_write(&self, rng: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn check_write(&mut self, rng: &mut impl Rng) -> io::Result<()> {
+        self.check_aim()?;
         match self.conditions.failures > 0.0 && rng.random_bool(self.conditions.failures) {
             true => Err(io::Error::other("the disk has failed")),
             false => Ok(()),
@@ -107,7 +170,12 @@ impl DiskFaults {
     /// Fails if this read of the tables meets damage.
     pub(crate) fn check_read(&mut self, rng: &mut impl Rng) -> io::Result<()> {
         let is_cold = std::mem::take(&mut self.reads_snapshot) && self.conditions.has_cold_damage;
-        if is_cold || self.conditions.damage > 0.0 && rng.random_bool(self.conditions.damage) {
+        self.check_block(is_cold, rng)
+    }
+
+    /// The same for the read of one row. `is_damaged` leaves nothing to chance.
+    pub(crate) fn check_block(&mut self, is_damaged: bool, rng: &mut impl Rng) -> io::Result<()> {
+        if is_damaged || self.conditions.damage > 0.0 && rng.random_bool(self.conditions.damage) {
             self.has_met_damage = true;
             return Err(io::Error::new(io::ErrorKind::InvalidData, "a checksum is wrong"));
         }

@@ -5,7 +5,7 @@ use super::port::{Listener, Stream};
 use super::told;
 use super::tree::MemoryTree;
 use crate::DATA;
-use crate::machine::{self, check_power, current};
+use crate::machine::{self, check_change, current};
 use katakv_platform::tcp::{BoxFuture, TcpListener, TcpStream};
 use katakv_platform::{DiskWork, Mechanism, Platform, Sizes};
 use katakv_storage::disk::tree::Tree;
@@ -89,6 +89,7 @@ impl Platform for Simulated {
     fn reached(&self, mechanism: Mechanism) {
         current(|machine| {
             machine.reached.insert(mechanism);
+            machine.reached_lately.insert(mechanism);
             machine.disk.reached(mechanism);
         });
     }
@@ -132,7 +133,7 @@ impl Disk for Simulated {
     }
 
     fn write(&self, path: &Path, content: &[u8]) -> io::Result<()> {
-        check_power()?;
+        check_change()?;
         fs::write(path, content)
     }
 
@@ -145,7 +146,7 @@ impl Disk for Simulated {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        check_power()?;
+        check_change()?;
         machine::rename_tables(from, to);
         if !fs::metadata(from)?.is_dir() {
             fs::rename(from, to)?;
@@ -166,7 +167,7 @@ impl Disk for Simulated {
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        check_power()?;
+        check_change()?;
         current(|machine| machine.vacated.insert(path.to_owned()));
         current(|machine| machine.removed.insert(path.to_owned()));
         fs::remove_file(path)
@@ -193,7 +194,7 @@ impl Disk for Simulated {
 
     fn sync(&self, path: &Path) -> io::Result<()> {
         match fs::metadata(path)?.is_dir() {
-            true => check_power().and_then(|()| sync_directory(path)),
+            true => check_change().and_then(|()| sync_directory(path)),
             false => self.open(path, Mode::Read)?.sync_all(),
         }
     }

@@ -71,6 +71,7 @@ impl MemoryVersion {
 
 impl Version for MemoryVersion {
     fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
+        machine::current(|machine| machine.disk.check_block(false, &mut machine.rng))?;
         Ok(self.0.get(key).cloned())
     }
 
