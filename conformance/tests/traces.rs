@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 fn run(test: &Test) -> Result<(), Failed> {
     let hint = format!(
-        "To shrink and save the trace: cargo run -- replay --generated {}",
+        "To repeat, shrink and save it: cargo run -- replay --generated {}\nThen open divergence.html in a browser.",
         test.name
     );
     test.run(temporary_in_memory()?.path())
@@ -39,7 +39,14 @@ fn saved(file: &Path) -> Result<(), Failed> {
 }
 
 fn main() -> ExitCode {
-    let tests = generated::all()
+    let arguments = Arguments::from_args();
+    let mut tests = generated::all();
+    if let Some(filter) = &arguments.filter
+        && !tests.iter().any(|test| test.name.contains(filter))
+    {
+        tests.extend(generated::outages::on_request(filter));
+    }
+    let tests = tests
         .into_iter()
         .map(|test| Trial::test(test.name.clone(), move || run(&test)));
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../specs/traces/saved");
@@ -50,5 +57,5 @@ fn main() -> ExitCode {
             let name = format!("saved/{}", file.file_name().unwrap_or_default().display());
             Trial::test(name, move || saved(&file))
         });
-    libtest_mimic::run(&Arguments::from_args(), tests.chain(files).collect()).exit_code()
+    libtest_mimic::run(&arguments, tests.chain(files).collect()).exit_code()
 }

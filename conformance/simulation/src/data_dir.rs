@@ -38,6 +38,7 @@ pub fn keep(dir: &Path) {
         .push(dir.to_owned());
 }
 
+#[derive(Debug)]
 pub enum DataDir {
     Named(PathBuf),
     /// Removed when it is dropped, unless it has the logs of a failure.

@@ -14,6 +14,7 @@
 //! | `promises` | finds what the answers contradict, one promise a file |
 //! | `run` | one seed: runs it, and checks everything |
 //! | `replay` | in its place: a trace of the model decides what happens |
+//! | `outage` | in its place: one kind of fault, aimed at one piece of work |
 //! | `watchdog` | names a seed that hangs |
 //! | `search` | many seeds: those that reach something new are continued |
 //! | `shrink` | leaves out of a failing run what it does not need |
@@ -31,6 +32,7 @@ pub mod data_dir;
 #[cfg(test)]
 mod directories;
 pub mod history;
+pub mod outage;
 pub mod picture;
 pub mod plan;
 mod promises;

@@ -66,7 +66,7 @@ fn simulate(seed: &Seed, left_out: &LeftOut, record: &Path) -> (Plan, Ended) {
 }
 
 /// Checks what is left of a run: what clients were answered, and what nodes have recorded.
-fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
+pub(crate) fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
     let Ended {
         history,
         read_back,

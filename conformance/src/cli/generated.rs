@@ -4,7 +4,7 @@ use super::model::threads;
 use super::part::{Part, number};
 use super::replay::{DIVERGENCE_FILE, diverged};
 use super::{server_steps, servers};
-use crate::generated::{self, Case, Test};
+use crate::generated::{self, Case, Test, outages};
 use crate::machine::{self, Trouble};
 use crate::replay::harness::{self, Coverage};
 use crate::replay::interleaved::Schedule;
@@ -12,7 +12,7 @@ use anyhow::{Context, bail, ensure};
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
 use katakv_model_lib::scopes::Guarantee;
 use katakv_model_proof::threads::side_by_side;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -38,9 +38,18 @@ pub fn generate(guarantee: &Guarantee, output: &Path) -> anyhow::Result<Part> {
 }
 
 /// The tests of `guarantee`, or of all three, that have `filter` in their names.
-pub fn named(guarantee: Option<&Guarantee>, filter: &str) -> anyhow::Result<Vec<Test>> {
-    let mut tests = guarantee.map_or_else(generated::all, generated::of);
-    tests.retain(|test| test.name.contains(&filter.replace(['-', ' '], "_")));
+pub fn named(guarantee: Option<&Guarantee>, filter: &str, has_all_pairs: bool) -> anyhow::Result<Vec<Test>> {
+    let [prefix, part] = [guarantee.map_or("", |it| it.name), filter].map(|it| it.replace(['-', ' '], "_"));
+    let is_meant = |test: &Test| test.name.starts_with(&prefix) && test.name.contains(&part);
+    let mut tests = if has_all_pairs {
+        outages::all_pairs(&part)
+    } else {
+        guarantee.map_or_else(generated::all, generated::of)
+    };
+    tests.retain(is_meant);
+    if tests.is_empty() {
+        tests.extend(outages::on_request(&part).into_iter().filter(is_meant));
+    }
     ensure!(
         !tests.is_empty(),
         "no generated test has {filter:?} in its name{}. `cargo test --test traces -- --list` prints all names",
@@ -68,11 +77,23 @@ pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
     });
     progress.clear();
     let mut coverage = Coverage::default();
+    let mut by_name = Value::from_iter(tests.iter().map(|test| (&test.name, json!({"holds": null}))));
+    let mut first_failure = None;
     for (number, result) in results {
+        let test = &tests[number];
+        by_name[&test.name]["holds"] = json!(result.is_ok());
         match result {
             Ok(more) => coverage = coverage.merge(more),
-            Err(error) => return failed(&tests[number], &error, data_dir),
+            Err(error) => {
+                by_name[&test.name]["failure"] = json!(format!("{error:#}\n{}", how_to_repeat(test)));
+                first_failure.get_or_insert((test, error));
+            }
         }
+    }
+    if let Some((test, error)) = first_failure {
+        let mut part = failed(test, &error, data_dir)?;
+        part.json["tests"] = by_name;
+        return Ok(part);
     }
     let on_servers = tests
         .iter()
@@ -103,6 +124,7 @@ pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
         holds: syncs.is_ok(),
         json: json!({
             "traces": tests.len(),
+            "tests": by_name,
             "on_servers": on_servers,
             "not_followed": not_followed,
             "transitions": coverage.edges().values().sum::<usize>(),
@@ -110,6 +132,13 @@ pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
             "seconds": started.elapsed().as_secs_f64(),
         }),
     })
+}
+
+fn how_to_repeat(test: &Test) -> String {
+    format!(
+        "To run the test again: katakv-conformance replay --generated {}",
+        test.name
+    )
 }
 
 fn failed(test: &Test, error: &anyhow::Error, data_dir: &Path) -> anyhow::Result<Part> {
@@ -129,7 +158,12 @@ fn failed(test: &Test, error: &anyhow::Error, data_dir: &Path) -> anyhow::Result
     });
     json["test"] = json!(test.name);
     Ok(Part {
-        text: format!("{} FAILS.\n{text}", test.name),
+        text: format!(
+            "{} FAILS.\n{}\n{}\n",
+            test.name,
+            text.trim_end(),
+            how_to_repeat(test)
+        ),
         summary,
         holds: false,
         json,

@@ -92,7 +92,7 @@ mod tests {
             ..GUARANTEES[2]
         };
         let data_dir = crate::temporary_in_memory().unwrap();
-        let tests = generated::named(Some(&guarantee), "a read passes a stale follower").unwrap();
+        let tests = generated::named(Some(&guarantee), "a read passes a stale follower", false).unwrap();
         let replayed = || generated::replay(&tests, data_dir.path()).unwrap();
         let report = &mut Report::default();
         let mut part = check(&guarantee, false, replayed(), report);

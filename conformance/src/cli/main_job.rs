@@ -70,7 +70,7 @@ struct Finished {
     took: Duration,
     /// All that the part has found, for programs.
     details: Value,
-    case: Case,
+    cases: Vec<Case>,
 }
 
 /// Runs parts one after the other, and prints the result of each at once.
@@ -113,7 +113,7 @@ impl Runner {
             json: Value::Null,
         });
         let took = started.elapsed();
-        let case = part.case(task.name);
+        let cases = part.cases(task.name);
         let result = PartResult {
             name: task.name,
             holds: part.holds,
@@ -131,7 +131,7 @@ impl Runner {
             result,
             took,
             details: part.json,
-            case,
+            cases,
         });
     }
 
@@ -312,7 +312,7 @@ impl Runner {
         let mut cases = Vec::new();
         for part in self.finished.drain(..) {
             self.report.parts.push(part.result);
-            cases.push(part.case);
+            cases.extend(part.cases);
         }
         if !has_proof {
             self.report

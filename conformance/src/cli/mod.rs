@@ -9,6 +9,7 @@
 //! | `model.rs` | `check` and `mutants`, which need the model alone |
 //! | `replay.rs` | `generate` and `replay` |
 //! | `server_steps.rs`, `servers.rs` | `replay` with server steps, and on whole servers |
+//! | `server_page.rs` | a failure on whole servers as a page |
 //! | `generated.rs` | `generate --guarantee` and `replay --generated` |
 //! | `test.rs` | `test`: any program as a replica |
 //! | `promises.rs` | `test --promises`: any program as all three replicas |
@@ -31,6 +32,7 @@ pub mod part;
 mod promises;
 mod recorded;
 mod replay;
+mod server_page;
 mod server_steps;
 mod servers;
 mod simulate;
@@ -209,7 +211,7 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
         }
     };
     let cases = match report.checked.is_empty() {
-        true => vec![part.case(name)],
+        true => part.cases(name),
         false => junit::of_check(&report.checked),
     };
     let holds = part.print(json);

@@ -6,10 +6,28 @@ use katakv_model_lib::process::text::grouped;
 use katakv_model_search::check::Verdict;
 use katakv_model_show::junit::Case;
 use serde_json::{Value, json};
+use std::path::Path;
 
 /// `1234567` as `1,234,567`, which stays together when a summary is wrapped.
 pub(super) fn number(number: usize) -> String {
     grouped(number).replace(' ', ",")
+}
+
+/// The last lines of a failure that is saved in `file`, and drawn in `page`. `flags` are those that its replay needs.
+pub(super) fn next_steps(file: &Path, flags: &str, page: Option<&Path>) -> String {
+    let opener = if cfg!(target_os = "macos") {
+        "open"
+    } else {
+        "xdg-open"
+    };
+    let open = match page {
+        Some(page) => format!("{opener} {}", page.display()),
+        None => format!("katakv-model explore --trace {}", file.display()),
+    };
+    format!(
+        "\nTo repeat it: katakv-conformance replay --traces {}{flags}\nTo open it:   {open}\n",
+        file.display()
+    )
 }
 
 /// The result of one check.
@@ -59,6 +77,29 @@ impl Part {
         }
     }
 
+    /// One case for each generated test that the check has listed. The check itself is a case unless those tell its result.
+    pub(super) fn cases(&self, name: &str) -> Vec<Case> {
+        let of_replay = self.json.get("replay");
+        let tests = of_replay.unwrap_or(&self.json)["tests"].as_object();
+        let mut cases = Vec::from_iter(tests.into_iter().flatten().map(|(name, result)| {
+            let (verdict, text) = match result["holds"].as_bool() {
+                Some(true) => (Verdict::Holds, ""),
+                Some(false) => (Verdict::Fails, result["failure"].as_str().unwrap_or_default()),
+                None => (Verdict::NotExhausted, "not run, because another test has failed"),
+            };
+            Case {
+                name: name.clone(),
+                verdict,
+                text: text.to_owned(),
+            }
+        }));
+        let own = self.case(name);
+        if of_replay.is_some() || cases.iter().all(|case| case.verdict != own.verdict) {
+            cases.insert(0, own);
+        }
+        cases
+    }
+
     pub fn of_matrix(matrix: &Matrix) -> anyhow::Result<Part> {
         Ok(Part {
             text: matrix.to_string(),
@@ -66,5 +107,35 @@ impl Part {
             holds: matrix.holds(),
             json: json!(matrix),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Verdict::{Fails, Holds, NotExhausted};
+
+    #[test]
+    fn each_test_is_a_case_and_no_failure_of_the_check_is_hidden() {
+        let passed = json!({"tests": {"a": {"holds": true}}});
+        let failed = json!({"tests": {"a": {"holds": false}, "b": {"holds": null}}});
+        for (json, holds, expected) in [
+            (&passed, true, vec![Holds]),
+            (&passed, false, vec![Fails, Holds]),
+            (&failed, false, vec![Fails, NotExhausted]),
+            (&json!({"replay": passed}), true, vec![Holds, Holds]),
+            (&Value::Null, true, vec![Holds]),
+        ] {
+            let part = Part {
+                json: json.clone(),
+                holds,
+                ..Part::default()
+            };
+            assert_eq!(
+                Vec::from_iter(part.cases("check").iter().map(|it| it.verdict)),
+                expected,
+                "{json}"
+            );
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
-use super::part::{Part, number};
+use super::part::{Part, next_steps, number};
 use super::{generated, server_steps, servers};
 use crate::data_dir::free_bytes;
 use crate::machine::{self, ensure_no_trouble};
@@ -49,7 +49,11 @@ pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
 /// Replays traces on real nodes below `data_dir`. The report gets the edges that were taken.
 pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
     if let Some(filter) = &selection.generated {
-        return generated::replay(&generated::named(selection.guarantee, filter)?, data_dir);
+        let mut tests = generated::named(selection.guarantee, filter, selection.all_pairs)?;
+        if let Some(shard) = selection.shard {
+            tests = shard.of(tests)?;
+        }
+        return generated::replay(&tests, data_dir);
     }
     let (binary, files) = (selection.binary.as_deref(), machine::allow_open_files());
     if let Some(binary) = binary {
@@ -213,10 +217,12 @@ pub fn diverged(
     let shortest = shrink_on(binary, &traces[divergence.trace], &data_dir.join("shrink"));
     let file = PathBuf::from(DIVERGENCE_FILE);
     let page = shortest.save_with_page(&file)?;
+    let flags = binary.map_or(String::new(), |binary| format!(" --binary {}", binary.display()));
+    let next = next_steps(&file, &flags, page.as_deref());
     let drawn = page.map_or(String::new(), |page| format!(", drawn in {}", page.display()));
     Ok(Part {
         text: format!(
-            "{text}{found}\n\nThe shortest trace, in {}{drawn}:\n{shortest}",
+            "{text}{found}\n\nThe shortest trace, in {}{drawn}:\n{shortest}{next}",
             file.display()
         ),
         summary: format!("DIVERGED in trace {}, step {}", divergence.trace, divergence.step),

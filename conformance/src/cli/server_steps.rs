@@ -2,7 +2,7 @@
 
 use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
-use super::part::{Part, number};
+use super::part::{Part, next_steps, number};
 use crate::machine::{self, ensure_no_trouble};
 use crate::replay::harness::Divergence;
 use crate::replay::interleaved::{self, Schedule, WALKS, walk};
@@ -88,7 +88,8 @@ pub fn replay(
                 file.display(),
                 shortest.text()
             );
-            return shortest.save_with_page(file).map(drop);
+            part.text += &next_steps(file, "", shortest.save_with_page(file)?.as_deref());
+            return Ok(());
         }
     };
     let steps = schedules.iter().map(|schedule| schedule.server_steps.len()).sum();

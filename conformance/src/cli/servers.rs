@@ -1,7 +1,8 @@
 //! `replay --servers`: traces on whole servers.
 
 use super::model::threads;
-use super::part::{Part, number};
+use super::part::{Part, next_steps, number};
+use super::server_page;
 use crate::replay::servers::ServerTrace;
 use anyhow::{Context, ensure};
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
@@ -83,25 +84,82 @@ fn diverged(trace: &ServerTrace, divergence: &Divergence, file: &Path) -> anyhow
         "model and whole servers diverge in `{}`: {divergence}",
         trace.trace.scope
     );
-    note(format_args!(
-        "{}\nShrinking the trace.",
-        found.lines().next().unwrap_or_default()
-    ));
-    let shortest = trace.shrunk();
-    fs::write(file, serde_json::to_string(&shortest)? + "\n")
-        .with_context(|| format!("cannot write {}", file.display()))?;
-    let about = format!(
-        "The shrunk trace. `replay --traces {}` repeats it on whole servers.",
-        file.display()
-    );
-    let difference = match shortest.replay()? {
-        Verdict::Diverged(again) => format!("Model and whole servers diverge at {again}"),
-        _ => format!("Replayed again, it does not diverge. At first, {found}"),
-    };
+    let mut shortest = trace.clone();
+    let mut shorter = None;
+    if !trace.trace.steps.is_empty() {
+        note(format_args!(
+            "{}\nShrinking the trace.",
+            found.lines().next().unwrap_or_default()
+        ));
+        let shrunk = trace.shrunk();
+        if let Verdict::Diverged(again) = shrunk.replay()? {
+            (shortest, shorter) = (shrunk, Some(again));
+        }
+    }
+    let shown = shorter.as_ref().unwrap_or(divergence);
+    let mut saved = json!(shortest);
+    saved["failure"] = json!(shown.to_string());
+    saved["timeline"] = shown.timeline.lines().collect();
+    let page = file.with_extension("html");
+    for (file, content) in [
+        (file, format!("{saved}\n")),
+        (&page, server_page::page(&shortest.trace, shown)),
+    ] {
+        fs::write(file, content).with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    let mut text = String::new();
+    if !shortest.trace.steps.is_empty() {
+        text += &shortest.trace.to_text("The shrunk trace.")?;
+    }
+    text += &server_page::faults(shown);
+    text += &format!("\nModel and whole servers diverge at {shown}\n");
     Ok(Part {
-        text: format!("{}\n\n{difference}", shortest.trace.to_text(&about)?.trim_end()),
+        text: text + &next_steps(file, "", Some(&page)),
         summary: format!("DIVERGED on whole servers at step {}", divergence.step),
         holds: false,
         json: json!({"engine": "servers", "diverged": found, "step": divergence.step, "file": file}),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replay::saved;
+    use katakv_model_trace::Trace;
+
+    #[test]
+    fn a_failure_is_saved_and_drawn_and_says_what_to_do_next() {
+        // Only the model runs the mutant, so the correct servers differ from it.
+        let text = "scope: restart\nmutant: acknowledge-before-sync\n\
+                    a client writes at n0, to be acknowledged at level leader";
+        let trace = ServerTrace::of(Trace::from_text(text).unwrap());
+        let Verdict::Diverged(mut divergence) = trace.replay().unwrap() else {
+            panic!("the servers have the mutant's bug")
+        };
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("divergence.json");
+        let part = diverged(&trace, &divergence, &file).unwrap();
+        for said in [
+            "To repeat it: katakv-conformance replay --traces",
+            "divergence.html",
+        ] {
+            assert!(part.text.contains(said), "{}", part.text);
+        }
+        assert_eq!(saved::read(&file).unwrap().1.on_servers[0], trace);
+        let page = fs::read_to_string(file.with_extension("html")).unwrap();
+        for shown in [
+            "model:  ",
+            "server: ",
+            "The model's trace",
+            "The replicas' last steps",
+        ] {
+            assert!(page.contains(shown), "{shown}");
+        }
+        divergence.timeline = "1 s  FAULT   n0 is killed\n2 s  client  get <k>\n".to_owned();
+        let page = server_page::page(&trace.trace, &divergence);
+        assert_eq!(
+            ["n0 is killed", "get &lt;k>"].map(|it| page.matches(it).count()),
+            [2, 1]
+        );
+    }
 }

@@ -3,8 +3,10 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `select` | searches a trace for each scenario, witness, mutant and branch. The results are kept in `conformance/generated` |
-//! | `walked` | tests from long walks: each server step with each fault, and each outage on whole servers |
+//! | `walked` | tests from long walks: each server step with each fault |
+//! | `outages` | selects combinations of a fault, the work that it interrupts, and a workload |
 
+pub mod outages;
 mod select;
 #[cfg(test)]
 mod tests;
@@ -65,6 +67,7 @@ pub fn of(guarantee: &Guarantee) -> Vec<Test> {
         }));
     }
     tests.extend(walked::tests(guarantee.name));
+    tests.extend(outages::tests(guarantee.name));
     tests
 }
 

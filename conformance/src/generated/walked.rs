@@ -1,16 +1,14 @@
 //! Tests from long walks through the model. A walk needs no search, so no file keeps them.
 
 use super::{Case, Test, name};
-use crate::replay::interleaved::{Inserted, Schedule, WALKS, WORKLOADS, may_flush, walk, walk_in};
+use crate::replay::interleaved::{Inserted, Schedule, WALKS, WORKLOADS, may_flush, walk};
 use crate::replay::real::ServerStep::{
     self, BrokenTransfer, Checkpoint, Log, Merge, PowerFailure, Read, Store,
 };
-use crate::replay::servers::ServerTrace;
 use anyhow::Context;
 use katakv_core::Log as _;
-use katakv_model_lib::{Action, MemNode, State};
+use katakv_model_lib::{Action, MemNode};
 use katakv_model_trace::Trace;
-use katakv_simulation::replay::{OUTAGES, Outage, obstacle_of_step};
 
 const CHECKPOINTS: [ServerStep; 2] = [Checkpoint { worker: 0 }, Checkpoint { worker: 1 }];
 
@@ -71,19 +69,6 @@ const FAULTS: [Fault; 4] = [
 /// In so many walks each fault is looked for.
 const WALKS_SEARCHED: u64 = 1_000;
 
-/// A server's settings, with budgets for a long walk.
-const SERVER: &str =
-    "server with network=Unordered,epochs=9,pre_votes=12,heartbeats=12,crashes=2,stores=[Kept,Lost]";
-
-/// Each outage follows one walk of each of these.
-const BEFORE_OUTAGE: [(&str, &str); 2] = [
-    (
-        "concurrent writes",
-        "writes=6,reads=2,levels=[Leader,Quorum,All],batches=[1,2]",
-    ),
-    ("a session", "writes=0,client={writes=[Leader,Leader],reads=6}"),
-];
-
 pub fn tests(guarantee: &str) -> Vec<Test> {
     let mut tests = Vec::new();
     let mut add = |words: &[&str], case: anyhow::Result<Case>| {
@@ -115,17 +100,6 @@ pub fn tests(guarantee: &str) -> Vec<Test> {
             ],
             Schedule::of(walk(number)).map(Case::ServerSteps),
         );
-    }
-    for (number, outage) in (0..)
-        .zip(&OUTAGES)
-        .filter(|(_, outage)| outage.guarantee == guarantee)
-    {
-        for (before, bounds) in BEFORE_OUTAGE {
-            add(
-                &[&format!("{} after {before}", outage.name), "on servers"],
-                Ok(Case::Servers(before_outage(outage, bounds, number))),
-            );
-        }
     }
     tests
 }
@@ -167,15 +141,4 @@ fn interrupted(work: &[&[ServerStep]], trace: Trace, at: usize) -> anyhow::Resul
         server_steps,
         ..Schedule::of(trace)?
     })
-}
-
-fn before_outage(outage: &Outage, bounds: &str, number: u64) -> ServerTrace {
-    let has_no_obstacle = |steps: &[Action], before: &State| {
-        steps
-            .split_last()
-            .is_none_or(|(last, earlier)| obstacle_of_step(earlier, before, last).is_none())
-    };
-    let mut trace = ServerTrace::of(walk_in(&format!("{SERVER},{bounds}"), number, has_no_obstacle));
-    trace.servers.outage = Some(outage.name.to_owned());
-    trace
 }

@@ -9,6 +9,27 @@ use serde::{Deserialize, Serialize};
 
 const REPLAYS_MAX: usize = 60;
 
+/// The outages that 0.7.0 has named in tests and files: the guarantee, that name, and the nearest generated outage.
+#[rustfmt::skip]
+pub(crate) const FORMER_OUTAGES: [(&str, &str, &str); 16] = [
+    ("replication", "a follower is killed twice", "kill during recovery with sessions"),
+    ("replication", "a follower loses power", "power-failure during flush with sessions"),
+    ("replication", "a follower loses its disk", "lost-disk during flush with sessions"),
+    ("replication", "two leaders lose power in turn", "power-failure during rollback with sessions"),
+    ("failover", "the leader is killed on a slow network", "kill during congestion with sessions"),
+    ("failover", "a leader whose links had stalled is killed", "kill during congestion with sessions"),
+    ("failover", "the leader is stopped", "stop during flush with sessions"),
+    ("failover", "the leader is paused", "pause during flush with sessions"),
+    ("failover", "the log of the leader hangs", "hung-disk during flush with sessions"),
+    ("failover", "an idle leader is unreachable", "isolation during idleness with sessions"),
+    ("read-your-writes", "two leaders are cut off in turn", "cut-from-peers during rollback with sessions"),
+    ("read-your-writes", "an idle leader is cut off from its peers", "cut-from-peers during idleness with sessions"),
+    ("read-your-writes", "a failover loses the writes of many sessions", "cut-from-peers during flush with many-sessions"),
+    ("read-your-writes", "the replies of the leader are lost", "cut-link during flush with sessions"),
+    ("read-your-writes", "a follower is cut off from its peers", "cut-from-peers during flush with sessions"),
+    ("read-your-writes", "a follower is unreachable", "isolation during flush with sessions"),
+];
+
 /// As JSON, this is a trace with one more key. So every command that reads traces opens it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ServerTrace {
@@ -30,7 +51,14 @@ impl ServerTrace {
     }
 
     pub fn replay(&self) -> anyhow::Result<Verdict> {
-        replay(&self.trace.system()?, &self.trace.steps, &self.servers)
+        let mut setup = self.servers.clone();
+        let former = FORMER_OUTAGES
+            .iter()
+            .find(|(_, name, _)| setup.outage.as_deref() == Some(name));
+        if let Some((.., present)) = former {
+            setup.outage = Some((*present).to_owned());
+        }
+        replay(&self.trace.system()?, &self.trace.steps, &setup)
     }
 
     /// Leaves out steps for as long as the servers still diverge.

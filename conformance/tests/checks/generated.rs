@@ -82,7 +82,20 @@ fn a_saved_trace_runs_on_whole_servers_with_its_setup() {
 
     save("a.json", Some("a flood"));
     let (code, _, err) = run(&["replay", "--traces", folder]);
-    assert!(code == 1 && err.contains("the leader is killed"), "{err}");
+    assert!(code == 1 && err.contains("kill during catch-up"), "{err}");
+}
+
+#[test]
+fn the_outages_of_0_7_0_still_run_by_name_and_each_is_a_junit_case() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let junit = file.path().to_str().unwrap();
+    replay(&["--generated", "the_leader_is_stopped", "--junit", junit], 0);
+    let xml = fs::read_to_string(junit).unwrap();
+    let name = "failover::the_leader_is_stopped_after_a_session::on_servers";
+    assert!(
+        xml.contains(r#"tests="2" failures="0""#) && xml.contains(name),
+        "{xml}"
+    );
 }
 
 #[test]

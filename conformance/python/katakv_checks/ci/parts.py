@@ -271,12 +271,16 @@ PARTS = (
     ),
     Part(
         "long",
-        "the main job in its long form",
+        "the main job in its long form, and a share of the outages that it leaves out",
         "alone",
-        ('"$programs/katakv-conformance" report target/report --long', REPORT_MISSING_Z3),
+        (
+            '"$programs/katakv-conformance" report target/report --long',
+            '"$programs/katakv-conformance" replay --generated --all-pairs --shard "$((commits % 8 + 1))/8"',
+            REPORT_MISSING_Z3,
+        ),
         needs=("install", "release"),
         paths=rf"{STORE}|impl/redis/|model/(proof|lib|mutants|search)/src/"
         r"|conformance/(validate/|machines/|simulation/)?src/",
-        seconds=550,
+        seconds=570,
     ),
 )

@@ -6,6 +6,7 @@ use katakv_core::Origin;
 use katakv_machines::{DATA, Disk, DiskConditions, Machine, Power, Process};
 use katakv_node::driver::{Driver, Inspection, OpenError, founding_file, inspect};
 use katakv_server::server::{DISK_RESERVE_BYTES, ServeError, ServerConfig};
+use katakv_storage::disk::{Mode, disk};
 use std::path::Path;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -62,6 +63,8 @@ pub struct Host {
     pub starts: u32,
     /// How long each sync of its log takes, if that is slow and steady.
     pub sync_takes: Duration,
+    /// The same for each page of a snapshot.
+    pub page_takes: Duration,
     process: Option<Process<Result<(), ServeError>>>,
     /// Dropped to end the process in good order.
     stop: Option<Stop>,
@@ -100,6 +103,7 @@ impl Host {
             role,
             starts: 0,
             sync_takes: Duration::ZERO,
+            page_takes: Duration::ZERO,
             process: None,
             stop: None,
             paused: Duration::ZERO,
@@ -193,7 +197,7 @@ impl Host {
         self.process = Some(Process::start(&self.machine, main).expect(HAS_ROOM));
         self.stop = stop;
         self.starts += 1;
-        self.may_have_failed = self.disk.failures > 0.0;
+        self.may_have_failed = false;
         self.since_damage = Duration::ZERO;
     }
 
@@ -259,6 +263,23 @@ impl Host {
         }
     }
 
+    /// Removes a segment of the log, cuts it short, or zeroes its header. The node need not notice if it loses no record.
+    pub fn lose_segment(&mut self, fault: &Fault) {
+        self.may_be_damaged = true;
+        let harmed = self.machine.run(|| {
+            let mut segments = disk().list(&Path::new(DATA).join("wal"))?;
+            segments.retain(|it| it.extension() == Some("seg".as_ref()) && !it.ends_with("wal-00000000.seg"));
+            segments.sort();
+            let segment = &segments[(fault.severity * segments.len() as f64) as usize];
+            match fault.variant() {
+                0 => disk().remove_file(segment),
+                1 => disk().write(segment, &disk().read(segment)?[..1 << 10]),
+                _ => disk().open(segment, Mode::Write)?.write_all_at(&[0; 64], 0),
+            }
+        });
+        harmed.expect("the disk is sound");
+    }
+
     /// Makes disk and clock as the active faults of this machine say. `stops`: the disk finishes no write any more.
     pub fn set_conditions<'a>(
         &mut self,
@@ -293,6 +314,7 @@ impl Host {
             }
         }
         disk.sync_takes = self.sync_takes;
+        disk.page_takes = self.page_takes;
         if stops {
             disk.latency_max = [None; 3];
         }
@@ -345,6 +367,7 @@ impl Host {
             }
             Some(Err(error)) if error.needs_rebuild() && self.machine.has_met_damage() => Ok(()),
             Some(Err(_)) if self.may_have_failed || self.machine.power() == Power::HasFailed => Ok(()),
+            Some(Err(_)) if self.machine.has_refused_call() => Ok(()),
             Some(Err(error)) => Err(error.to_string()),
         }
     }

@@ -1,8 +1,8 @@
 //! Runs a cluster piece by piece, for a caller that has a schedule of its own. Each method fails if a process has ended by itself.
 
-use super::Cluster;
 use super::packets::machine;
-use crate::plan::{Fault, FaultKind};
+use super::{Cluster, name, step};
+use crate::plan::{Fault, FaultKind, describe};
 use anyhow::{bail, ensure};
 use katakv_machines::{Fate, STEP};
 use std::collections::BTreeSet;
@@ -54,9 +54,40 @@ impl Cluster<'_> {
         self.ended.push(false);
     }
 
-    pub fn end_faults(&mut self, kind: FaultKind) {
-        for fault in self.plan.faults.iter_mut().filter(|fault| fault.kind == kind) {
+    pub fn end_faults(&mut self, is_meant: impl Fn(FaultKind) -> bool) {
+        for fault in self.plan.faults.iter_mut().filter(|fault| is_meant(fault.kind)) {
             fault.ends = fault.ends.min(self.now.max(fault.begins + STEP));
+        }
+    }
+
+    /// The faults, the servers' mechanisms and the random clients' operations so far, in order.
+    pub fn timeline(&self) -> String {
+        let name = |machine| name(machine, self.plan.nodes);
+        let mut events = Vec::new();
+        for fault in &self.plan.faults {
+            let what = describe(fault, name);
+            events.push((fault.begins, format!("FAULT   {what}")));
+            events.push((fault.ends, format!("HEALED  {what}")));
+        }
+        for (time, machine, mechanism) in &self.reached {
+            events.push((*time, format!("{:<8}{}", name(*machine), mechanism.name())));
+        }
+        events.extend(
+            self.history
+                .lines()
+                .into_iter()
+                .map(|(time, line)| (time, format!("client  {line}"))),
+        );
+        events.retain(|(time, _)| *time <= self.now);
+        events.sort_by_key(|(time, _)| *time);
+        let line = |(time, text): (Duration, String)| format!("{:>7.2} s  {text}\n", time.as_secs_f64());
+        events.into_iter().map(line).collect()
+    }
+
+    fn run_host(&mut self, number: usize, time: Duration) {
+        self.start_if_due(number);
+        for incident in step::run_host(&mut self.hosts[number], time) {
+            self.handle(number, incident, self.now);
         }
     }
 

@@ -3,6 +3,7 @@
 //! Everything runs on one thread, in steps: each process works for [`STEP`] of its own time, then the network
 //! carries what they have sent.
 //!
+//! - `step.rs`: one such step;
 //! - `host.rs`: a machine, and what has happened to it;
 //! - `process.rs`: what runs there;
 //! - `packets.rs`: what becomes of what they send;
@@ -12,18 +13,19 @@ pub mod host;
 mod manual;
 pub mod packets;
 pub mod process;
+pub mod step;
 #[cfg(test)]
 mod tests;
 
 use super::history::History;
 use super::plan::{Fault, FaultKind, Plan};
+use super::workload::Habits;
 use host::{Host, Role};
 use katakv_client::client::{AckLevel, Partition};
 use katakv_common::placement::Nodes;
-use katakv_machines::{Network, Power, STEP};
+use katakv_machines::{Network, Power};
 use katakv_platform::Mechanism;
 use katakv_server::server::ServerConfig;
-use packets::{fate, machine};
 use process::{Main, Target};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -31,6 +33,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use step::{Incident, Step};
 
 /// How long after the last fault everything must be answered.
 const RECOVERY: Duration = Duration::from_secs(3);
@@ -39,17 +42,19 @@ const RECOVERED: Duration = Duration::from_secs(60);
 const PARTITIONS: u8 = 2;
 
 pub struct Cluster<'a> {
-    plan: Plan,
+    pub plan: Plan,
     pub nodes: Nodes,
     /// Where the nodes record what they do.
     pub record: &'a Path,
-    history: History,
+    pub history: History,
     /// The nodes, the router, two applications and an operator.
     pub hosts: Vec<Host>,
     /// Dropped after the processes that use it.
     network: Network,
     rng: StdRng,
-    now: Duration,
+    pub now: Duration,
+    /// When which machine has reached a mechanism.
+    pub reached: Vec<(Duration, usize, Mechanism)>,
     /// Which faults have begun, and which of them have ended.
     begun: Vec<bool>,
     ended: Vec<bool>,
@@ -98,6 +103,7 @@ impl<'a> Cluster<'a> {
             hosts: hosts.collect(),
             rng,
             now: Duration::ZERO,
+            reached: Vec::new(),
             begun: vec![false; plan.faults.len()],
             ended: vec![false; plan.faults.len()],
             problems: Vec::new(),
@@ -121,22 +127,27 @@ impl<'a> Cluster<'a> {
         while cluster.now < plan.ends {
             cluster.step();
         }
-        cluster.read_final_state();
-        cluster.await_budgets();
-        for node in 0..plan.nodes {
-            let problem = cluster.hosts[node].check_data();
-            cluster.note(node, problem);
+        cluster.finish()
+    }
+
+    /// Lets the clients end after the last fault, reads the final state, and checks the disks.
+    pub fn finish(&mut self) -> Ended {
+        self.read_final_state();
+        self.await_budgets();
+        for node in 0..self.plan.nodes {
+            let problem = self.hosts[node].check_data();
+            self.note(node, problem);
         }
         Ended {
-            reached: cluster
+            reached: self
                 .hosts
                 .iter()
                 .flat_map(|host| host.machine.reached())
                 .collect(),
-            history: cluster.history,
+            history: self.history.clone(),
             read_back: 0,
-            problems: cluster.problems,
-            time: cluster.now,
+            problems: self.problems.clone(),
+            time: self.now,
         }
     }
 
@@ -198,16 +209,28 @@ impl<'a> Cluster<'a> {
 
     fn step(&mut self) {
         self.begin_and_end_faults();
-        self.set_conditions();
-        for number in 0..self.hosts.len() {
-            self.run_host(number, STEP);
+        (0..self.hosts.len()).for_each(|number| self.start_if_due(number));
+        let began = self.now;
+        let step = Step {
+            hosts: &mut self.hosts,
+            nodes: self.plan.nodes,
+            faults: &self.plan.faults,
+            network: &mut self.network,
+            rng: &mut self.rng,
+            now: &mut self.now,
+            history: &self.history,
+        };
+        for (number, incident) in step.take(|_, _, _| None) {
+            self.handle(number, incident, began);
         }
-        self.now += STEP;
-        self.history.set_time(self.now);
-        let (plan, now, rng) = (&self.plan, self.now, &mut self.rng);
-        let active: Vec<&Fault> = plan.faults.iter().filter(|fault| fault.is_active(now)).collect();
-        let fate = |from, to| fate(&active, plan.nodes, machine(from), machine(to), rng);
-        self.network.step(now, fate);
+        for (number, host) in self.hosts.iter_mut().enumerate() {
+            let reached = host.machine.take_reached().into_iter();
+            self.reached
+                .extend(reached.map(|mechanism| (began, number, mechanism)));
+            if host.machine.power() == Power::HasFailed {
+                host.lose_power();
+            }
+        }
     }
 
     fn begin_and_end_faults(&mut self) {
@@ -228,7 +251,7 @@ impl<'a> Cluster<'a> {
         let nodes = self.plan.nodes;
         let host = &mut self.hosts[fault.machine];
         match fault.kind {
-            FaultKind::Kill | FaultKind::FlippedBit | FaultKind::FlippedTail => {
+            FaultKind::Kill | FaultKind::FlippedBit | FaultKind::FlippedTail | FaultKind::LostSegment => {
                 host.kill();
                 let problem = host.check_log();
                 self.note(fault.machine, problem);
@@ -241,6 +264,10 @@ impl<'a> Cluster<'a> {
                 host.machine.set_power(Power::FailsAt(aim, calls));
             }
             FaultKind::ColdBlock => self.hosts[fault.other].kill(),
+            FaultKind::LostQuorum => {
+                self.hosts[fault.other].kill();
+                self.hosts[fault.third].kill();
+            }
             FaultKind::Stop => host.stop(),
             FaultKind::LostDisk => {
                 host.kill();
@@ -290,59 +317,37 @@ impl<'a> Cluster<'a> {
                 let problem = host.restore_disk();
                 self.note(fault.machine, problem);
             }
+            FaultKind::LostSegment => host.lose_segment(fault),
             FaultKind::FlippedBit => host.flip_bit(false, fault.severity),
             FaultKind::FlippedTail => host.flip_bit(true, fault.severity),
             FaultKind::AimedPowerFailure => host.machine.set_power(Power::Stays),
-            FaultKind::FailingDisk | FaultKind::HungDisk => host.lose_power(),
+            FaultKind::FailingDisk | FaultKind::HungDisk | FaultKind::DiskError => host.lose_power(),
             _ => {}
         }
     }
 
-    /// Makes disks and clocks as the faults say.
-    fn set_conditions(&mut self) {
-        let (faults, now) = (&self.plan.faults, self.now);
-        for (number, host) in self.hosts.iter_mut().enumerate() {
-            let of_machine = faults.iter().filter(|fault| fault.machine == number);
-            let stops = faults.iter().any(|fault| fault.stops_disk(number, now));
-            host.set_conditions(of_machine.filter(|fault| fault.is_active(now)), stops, now);
+    fn handle(&mut self, number: usize, incident: Incident, now: Duration) {
+        match incident {
+            Incident::Problem(problem) => self.note(number, Some(problem)),
+            Incident::Ended(result) => {
+                let config = self.node_config(number);
+                if let Err(problem) = self.hosts[number].ended(result, config, now) {
+                    let name = name(number, self.plan.nodes);
+                    self.problems
+                        .push(format!("{name} has ended by itself: {problem}"));
+                }
+            }
         }
     }
 
-    fn run_host(&mut self, number: usize, time: Duration) {
-        let (faults, now) = (&self.plan.faults, self.now);
-        let host = &mut self.hosts[number];
+    fn start_if_due(&mut self, number: usize) {
+        let (host, now) = (&self.hosts[number], self.now);
         let is_node = number < self.plan.nodes;
-        if faults.iter().any(|fault| fault.pauses(number, now)) {
-            return host.pause(time);
-        }
-        let mut active = faults.iter().filter(|fault| fault.is_active(now));
-        if !host.is_running()
-            && host.may_start(self.now)
-            && !active.any(|fault| fault.keeps_down(number, is_node, now))
-        {
+        let prevents = |fault: &Fault| {
+            fault.pauses(number, now) || fault.is_active(now) && fault.keeps_down(number, is_node, now)
+        };
+        if !host.is_running() && host.may_start(now) && !self.plan.faults.iter().any(prevents) {
             self.start(number);
-        }
-        let host = &mut self.hosts[number];
-        let had_waited = host.machine.has_waited_for_output();
-        let ended = host.run(time);
-        if !had_waited && host.machine.has_waited_for_output() {
-            self.note(number, Some("it waits for output that blocks".into()));
-        }
-        self.note(number, self.hosts[number].machine.told_too_early());
-        let host = &mut self.hosts[number];
-        if host.ignores_damage(time) {
-            self.note(number, Some("it has met a damaged block, and goes on".into()));
-        }
-        if let Some(ended) = ended {
-            let config = self.node_config(number);
-            if let Err(problem) = self.hosts[number].ended(ended, config, self.now) {
-                let name = name(number, self.plan.nodes);
-                self.problems
-                    .push(format!("{name} has ended by itself: {problem}"));
-            }
-        }
-        if self.hosts[number].machine.power() == Power::HasFailed {
-            self.hosts[number].lose_power();
         }
     }
 
@@ -377,34 +382,37 @@ impl<'a> Cluster<'a> {
                     .iter()
                     .filter(|client| (*client % 2 == 0) == first);
                 let clients = clients.map(|client| client + 100 * host.starts).collect();
-                let target = match first {
-                    true => Target::Nodes(self.nodes.clone()),
-                    false => Target::Router(process::address(&self.hosts[self.plan.nodes].machine)),
-                };
-                let seed = self.plan.seed.first();
-                let levels: &[AckLevel] = match self.plan.lasting_from {
+                let mut habits = Habits::USUAL;
+                if self.plan.lasting_from.is_some() {
                     // The third level needs the sick node.
-                    Some(_) => &[AckLevel::Leader, AckLevel::Quorum],
-                    None => &[AckLevel::Leader, AckLevel::Quorum, AckLevel::All],
-                };
-                let mut redis = vec![process::redis_address(&self.hosts[self.plan.nodes].machine); 2];
-                // Where faults stay, every command must succeed. So no client asks a node that may be the sick one.
-                redis.extend(
-                    self.plan
-                        .lasting_from
-                        .is_none()
-                        .then(|| process::redis_address(&self.hosts[0].machine)),
-                );
-                process::clients(
-                    clients,
-                    (target, redis),
-                    (seed, levels),
-                    self.history.clone(),
-                    time,
-                )
+                    habits.levels = &[AckLevel::Leader, AckLevel::Quorum];
+                }
+                self.clients(clients, habits, time)
             }
             Role::Operator => return,
         };
         self.hosts[number].start(main, Some(stop));
+    }
+
+    /// An application with the clients of these `numbers`, which end after `time`.
+    pub fn clients(&self, numbers: Vec<u32>, habits: Habits, time: Duration) -> Main {
+        let router = &self.hosts[self.plan.nodes].machine;
+        let targets = [
+            Target::Nodes(self.nodes.clone()),
+            Target::Router(process::address(router)),
+        ];
+        let mut redis = vec![process::redis_address(router); 2];
+        // Where faults stay, every command must succeed. So no client asks a node that may be the sick one.
+        if self.plan.lasting_from.is_none() {
+            redis.push(process::redis_address(&self.hosts[0].machine));
+        }
+        let seed = self.plan.seed.first();
+        process::clients(
+            numbers,
+            (targets, redis),
+            (seed, habits),
+            self.history.clone(),
+            time,
+        )
     }
 }

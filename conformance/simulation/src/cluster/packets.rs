@@ -40,6 +40,9 @@ pub(crate) fn fate(active: &[&Fault], nodes: usize, from: usize, to: usize, rng:
                 }
                 false
             }
+            FaultKind::ConnectionReset if fault.machine == from && rng.random_bool(fault.severity) => {
+                return Fate::Resets;
+            }
             _ => fault.isolates(from) || fault.isolates(to),
         };
         if is_lost && from != to {

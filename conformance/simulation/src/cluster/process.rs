@@ -2,8 +2,10 @@
 
 use crate::history::History;
 use crate::plan::{Fault, Plan, WEB_CLIENTS};
-use crate::workload::{REDIS_CLIENTS, read_final_state, run_client, run_redis_client, run_web_application};
-use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
+use crate::workload::{
+    Habits, REDIS_CLIENTS, read_final_state, run_client, run_redis_client, run_web_application,
+};
+use katakv_client::client::{Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
 use katakv_common::placement::{Layout, Nodes, Placement};
 use katakv_common::security::SecuritySettings;
 use katakv_common::wire::greeting::{FOUNDINGS, Greeting, UPGRADES};
@@ -36,9 +38,7 @@ const CHECKPOINT_BYTES: u64 = 4 << 10;
 /// How many workers the nodes have, in turn. With `WORKERS_MAX` and more than three nodes, some workers have
 /// no partition.
 const WORKERS: [NonZeroUsize; 3] = [NonZeroUsize::MIN, WORKERS_MAX, NonZeroUsize::new(2).unwrap()];
-/// The smallest segments.
-pub const SEGMENT_BYTES: u64 = 16 << 10;
-/// So that every append fits into one.
+/// So that every append fits into the smallest segment.
 const APPEND_BYTES_MAX: u32 = 4 << 10;
 /// The limit of some moves. They take a second or so.
 const MOVE_BYTES_PER_SECOND: u64 = 2 << 10;
@@ -71,7 +71,7 @@ pub fn node_config(number: usize, nodes: &Nodes, plan: &Plan, record: &Path) -> 
     config.timing.election_max *= plan.timer_factor;
     config.balance_after = plan.balance_after;
     config.workers = WORKERS[number % WORKERS.len()];
-    config.wal.segment_bytes = SEGMENT_BYTES;
+    config.wal.segment_bytes = plan.segment_bytes;
     config.limits = plan.limits;
     config.limits.append_bytes_max = plan.limits.append_bytes_max.min(APPEND_BYTES_MAX);
     config.checkpoint_bytes = CHECKPOINT_BYTES;
@@ -138,12 +138,12 @@ pub fn read_takes(is_routed: bool) -> Duration {
     STEP * if is_routed { 6 } else { 4 }
 }
 
-/// An application with several clients, which write at `levels` and end after `time`. Those of Redis connect to
-/// `redis`.
+/// An application with several clients, which end after `time`. Those with even numbers ask the first of `targets`, and those
+/// of Redis connect to `redis`.
 pub fn clients(
     numbers: Vec<u32>,
-    (target, redis): (Target, Vec<SocketAddr>),
-    (seed, levels): (u64, &'static [AckLevel]),
+    (targets, redis): ([Target; 2], Vec<SocketAddr>),
+    (seed, habits): (u64, Habits),
     history: History,
     time: Duration,
 ) -> Main {
@@ -151,7 +151,8 @@ pub fn clients(
         let until = Instant::now() + time;
         let mut clients = JoinSet::new();
         for number in numbers {
-            let (target, redis, history) = (target.clone(), redis.clone(), history.clone());
+            let target = targets[number as usize % 2].clone();
+            let (redis, history) = (redis.clone(), history.clone());
             let rng = StdRng::seed_from_u64(seed ^ u64::from(number) << 32);
             clients.spawn(async move {
                 if REDIS_CLIENTS.contains(&(number % 100)) {
@@ -165,7 +166,7 @@ pub fn clients(
                     number,
                     connect,
                     read_takes(matches!(target, Target::Router(_))),
-                    levels,
+                    habits,
                     rng,
                     &history,
                     until,

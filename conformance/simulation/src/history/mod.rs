@@ -141,6 +141,15 @@ impl History {
         self.state().operations.clone()
     }
 
+    /// The operations of all kinds of clients as text, each with the time at which it began.
+    pub(super) fn lines(&self) -> Vec<(Duration, String)> {
+        let state = self.state();
+        let rust = state.operations.iter().map(|it| (it.began.time, it.to_string()));
+        let redis = state.redis.iter().map(|it| (it.began.time, it.to_string()));
+        let web = state.web.iter().map(|it| (it.began.time, it.to_string()));
+        rust.chain(redis).chain(web).collect()
+    }
+
     /// Records a request. `answer` is dropped if it takes longer than `timeout`.
     pub(super) async fn record(
         &self,

@@ -66,6 +66,14 @@ pub enum FaultKind {
     Move,
     /// Some connections of a node stall at any byte, while its other ones go on. The rest arrives when the fault ends.
     LateConnection,
+    /// A disk refuses one call. Soon afterwards its machine loses power.
+    DiskError,
+    /// Connections on which a node sends are reset, and lose the bytes that are under way.
+    ConnectionReset,
+    /// A segment of a node's log is removed, is cut short, or loses its header.
+    LostSegment,
+    /// Two nodes are down for longer than a client waits.
+    LostQuorum,
 }
 
 /// A fault of one run.
@@ -106,13 +114,21 @@ const AIMS: [Mechanism; 5] = [
 const AIMED_CALLS: usize = 16;
 
 impl FaultKind {
+    /// No seed draws these. They need the aim and the timing of an outage.
+    pub(super) const ONLY_IN_OUTAGES: [FaultKind; 4] = [
+        FaultKind::DiskError,
+        FaultKind::ConnectionReset,
+        FaultKind::LostSegment,
+        FaultKind::LostQuorum,
+    ];
+
     pub fn name(self) -> String {
         let value = self.to_possible_value().expect("every kind has a name");
         value.get_name().to_owned()
     }
 
     /// Whether it happens to nodes only.
-    pub(super) fn is_of_node(self) -> bool {
+    pub(crate) fn is_of_node(self) -> bool {
         !matches!(
             self,
             FaultKind::Kill
@@ -124,12 +140,33 @@ impl FaultKind {
         )
     }
 
+    /// Whether the cluster must serve for as long as one node has this fault.
+    pub fn is_masked(self) -> bool {
+        super::lasting::KINDS.contains(&self)
+            || matches!(
+                self,
+                FaultKind::PowerFailure | FaultKind::Stop | FaultKind::LostDisk
+            )
+    }
+
+    /// Whether it hits single disk calls or packets, so that its effect depends on the very moment.
+    pub fn is_momentary(self) -> bool {
+        matches!(
+            self,
+            FaultKind::AimedPowerFailure | FaultKind::DiskError | FaultKind::ConnectionReset
+        )
+    }
+
     /// Whether a node loses what it had synced. The specification promises to survive that once, until the
     /// node is rebuilt.
     pub fn loses_data(self) -> bool {
         matches!(
             self,
-            FaultKind::LostDisk | FaultKind::OldDisk | FaultKind::FlippedBit | FaultKind::FlippedTail
+            FaultKind::LostDisk
+                | FaultKind::OldDisk
+                | FaultKind::FlippedBit
+                | FaultKind::FlippedTail
+                | FaultKind::LostSegment
         )
     }
 
@@ -182,10 +219,12 @@ impl Fault {
             FaultKind::AimedPowerFailure => self.machine == machine && now + AIMING < self.ends,
             FaultKind::ColdBlock => self.other == machine && now + AIMING < self.ends,
             FaultKind::Blackout => is_node,
+            FaultKind::LostQuorum => [self.other, self.third].contains(&machine),
             FaultKind::Kill
             | FaultKind::PowerFailure
             | FaultKind::Stop
             | FaultKind::LostDisk
+            | FaultKind::LostSegment
             | FaultKind::FlippedTail
             | FaultKind::FlippedBit => self.machine == machine,
             _ => false,
@@ -210,11 +249,16 @@ impl Fault {
 
     /// What hangs or crawls on a disk.
     pub fn disk_work(&self) -> &'static [DiskWork] {
-        match self.draw(300) % 3 {
+        match self.variant() {
             0 => &[DiskWork::Log],
             1 => &[DiskWork::Tables],
             _ => &[DiskWork::Log, DiskWork::Tables, DiskWork::Other],
         }
+    }
+
+    /// One of three forms of the fault, by the last digits of its severity.
+    pub fn variant(&self) -> usize {
+        self.draw(300) % 3
     }
 
     fn draw(&self, count: usize) -> usize {
@@ -318,6 +362,14 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
         FaultKind::Isolation => format!("{machine} is cut off"),
         FaultKind::PacketLoss => format!("{:.0} % of the packets are lost", percent / 5.0),
         FaultKind::LateConnection => format!("some connections of {machine} stall"),
+        FaultKind::LostSegment => {
+            format!("{machine} is down, and loses a segment of its log, or a part of one")
+        }
+        FaultKind::LostQuorum => format!("{other} and {third} are killed"),
+        FaultKind::ConnectionReset => format!("some connections of {machine} are reset"),
+        FaultKind::DiskError => {
+            format!("the disk of {machine} has refused one call, and then its power fails")
+        }
         FaultKind::SlowNetwork => "packets are slow".into(),
         FaultKind::LeadershipTransfer => "an operator lets another node lead".into(),
         FaultKind::Move => {

@@ -36,12 +36,14 @@ const RECOVERING: Duration = Duration::from_millis(500);
 /// How long after the last fault the cluster is whole again, so that one node may fall sick for good.
 const RECOVERED: Duration = Duration::from_secs(6);
 /// After how long a leader transfers a partition that another node should lead.
-const BALANCE_AFTER: Duration = Duration::from_secs(2);
+pub const BALANCE_AFTER: Duration = Duration::from_secs(2);
 /// The last four are clients of Redis.
 const CLIENTS: u32 = 16;
 /// The numbers of the web applications, which are the only clients of a `W` seed.
 pub const WEB_CLIENTS: RangeInclusive<u32> = 17..=18;
 const TIMER_FACTOR_MAX: u32 = 3;
+/// The smallest segments.
+pub const SEGMENT_BYTES: u64 = 16 << 10;
 
 /// What happens in one run.
 #[derive(Clone, Debug)]
@@ -61,6 +63,8 @@ pub struct Plan {
     pub balance_after: Option<Duration>,
     /// The bounds of each replica.
     pub limits: Limits,
+    /// The size of a WAL segment at the nodes that start from now on.
+    pub segment_bytes: u64,
     /// In years: what has happened, when, and in which chapter. Faults have the number of their chapter.
     pub told: Vec<(Duration, usize, String)>,
 }
@@ -132,6 +136,7 @@ impl Plan {
             lasting_from,
             balance_after,
             limits: Limits::of_server(),
+            segment_bytes: SEGMENT_BYTES,
         };
         // Years are long, so they have one client in each application. They add their nodes and faults as they go.
         if !seed.is_planned() {
@@ -139,6 +144,22 @@ impl Plan {
             plan.clients.retain(|client| *client <= 2);
         }
         plan
+    }
+
+    /// A new cluster without faults or clients, for a caller that adds its own.
+    pub(crate) fn manual(seed: u32, nodes: usize) -> Plan {
+        let mut seeds = (u64::from(seed)..).map(Seed::new);
+        let of_machines = seeds
+            .find(|seed| !seed.has_former_founding())
+            .expect("most seeds bootstrap a new cluster");
+        Plan {
+            nodes,
+            timer_factor: 1,
+            faults: Vec::new(),
+            ends: Duration::ZERO,
+            balance_after: None,
+            ..Plan::new(&of_machines, &LeftOut::new())
+        }
     }
 
     /// Whether an operator moves a partition in it.
@@ -163,7 +184,7 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
         FaultKind::ColdBlock,
         FaultKind::Move,
     ];
-    let kinds = kinds.filter(|kind| !not_drawn.contains(kind));
+    let kinds = kinds.filter(|kind| !not_drawn.contains(kind) && !FaultKind::ONLY_IN_OUTAGES.contains(kind));
     let count = rng.random_range(1..=6);
     let mut kinds = kinds.choose_multiple(rng, count);
     // It has many places to hit.
@@ -246,7 +267,7 @@ mod tests {
         let drawn = drawn.flat_map(|seed| faults(&seed));
         let drawn: BTreeSet<FaultKind> = drawn.map(|fault| fault.kind).collect();
         let all: BTreeSet<FaultKind> = FaultKind::value_variants().iter().copied().collect();
-        assert_eq!(drawn, all);
+        assert_eq!(&all - &drawn, FaultKind::ONLY_IN_OUTAGES.into());
     }
 
     #[test]

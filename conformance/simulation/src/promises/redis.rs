@@ -47,8 +47,15 @@ pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String>
 /// Whether a fault between two moments may make a command look late. The network may have kept the server from hearing of its
 /// client.
 fn may_look_late(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
-    use FaultKind::{CutLink, Isolation, PacketLoss, Pause, SlowNetwork};
-    let kinds = [CutLink, Isolation, PacketLoss, Pause, SlowNetwork];
+    use FaultKind::{ConnectionReset, CutLink, Isolation, PacketLoss, Pause, SlowNetwork};
+    let kinds = [
+        ConnectionReset,
+        CutLink,
+        Isolation,
+        PacketLoss,
+        Pause,
+        SlowNetwork,
+    ];
     let misleads = |fault: &&Fault| kinds.contains(&fault.kind);
     let faults = excuses
         .faults

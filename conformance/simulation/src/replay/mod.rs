@@ -30,17 +30,19 @@ mod steps;
 mod workload;
 
 pub use obstacle::{Obstacle, obstacle_of_step, obstacle_of_trace};
-pub use outage::{OUTAGES, Outage};
 
 use crate::cluster::Cluster;
 use crate::data_dir::DataDir;
-use crate::plan::{LeftOut, Plan, Seed};
+use crate::outage::{Outage, random};
+use crate::plan::{Plan, SEGMENT_BYTES};
 use crate::watchdog;
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use disk::Disk;
 use gate::{Gate, Sent};
 use katakv_core::{Limits, Partition};
 use katakv_model_lib::{Action, MEMBERS, System};
+use katakv_model_show::diagram::TraceSteps;
+use katakv_validate::excerpt::{Selection, excerpt};
 use requests::Requests;
 use serde::{Deserialize, Serialize};
 use sessions::Sessions;
@@ -66,7 +68,7 @@ pub struct Setup {
     pub seed: u32,
     /// Whether a Redis connection is the first choice for the trace's requests, and not a Rust client.
     pub through_redis: bool,
-    /// The name of one of the [`OUTAGES`], which follows the trace.
+    /// The name of an [`Outage`], which follows the trace.
     pub outage: Option<String>,
 }
 
@@ -88,6 +90,19 @@ pub struct Divergence {
     /// The step or the phase of the ending that has failed, in words.
     during: String,
     difference: String,
+    /// The faults, the servers' mechanisms and the clients' operations after the trace, one a line.
+    pub timeline: String,
+    /// The nodes' event logs, and the partition under test. An excerpt cannot follow a disk that has gone back.
+    record: Option<(DataDir, Partition)>,
+}
+
+impl Divergence {
+    /// The replicas' last steps before the event that the validator rejects, or else before the end.
+    pub fn last_steps(&self, count: usize) -> Option<TraceSteps> {
+        let (record, partition) = self.record.as_ref()?;
+        let of = |partition| excerpt(record.path(), None, &Selection { partition, key: None }, count).ok();
+        of(None).or_else(|| of(Some(*partition)))
+    }
 }
 
 /// The real side of a replay.
@@ -118,13 +133,32 @@ pub fn replay(system: &System, steps: &[Action], setup: &Setup) -> anyhow::Resul
     let prelude = system.prelude();
     let mut begun: usize = 0;
     let command = Vec::from_iter(std::env::args_os().map(|word| word.display().to_string())).join(" ");
-    let (result, during) = watchdog::watch(&command, record.path(), || {
+    if let Some(outage) = outage.filter(|it| !it.load.follows_trace()) {
+        ensure!(
+            steps.is_empty(),
+            "the outage \"{outage}\" begins with a new cluster: remove the trace's steps"
+        );
+        let run = || random::run(outage, setup.seed, record.path());
+        let (Err(error), timeline) = watchdog::watch(&command, record.path(), run) else {
+            return Ok(Verdict::Passed);
+        };
+        return Ok(Verdict::Diverged(Divergence {
+            step: 0,
+            during: format!("in the outage \"{outage}\""),
+            difference: format!("{error:#}"),
+            timeline,
+            record: (!outage.kind.goes_back()).then_some((record, random::partition(outage.load))),
+        }));
+    }
+    let (result, during, timeline) = watchdog::watch(&command, record.path(), || {
         let mut servers = Servers::new(system, setup, record.path());
         let actions = prelude.iter().chain(steps).inspect(|_| begun += 1);
         let result = servers
             .follow(actions)
-            .and_then(|last| servers.end(&last, setup.seed, outage));
-        (result, servers.during)
+            .and_then(|last| servers.end(&last, setup.seed, outage.as_ref()));
+        let operations = servers.sessions.history().into_iter();
+        let operations = String::from_iter(operations.map(|it| format!("session {}: {it}\n", it.session)));
+        (result, servers.during, servers.cluster.timeline() + &operations)
     });
     // The validator knows the first wrong event, which is nearer to the cause than a client's wrong answer.
     let validated =
@@ -141,6 +175,8 @@ pub fn replay(system: &System, steps: &[Action], setup: &Setup) -> anyhow::Resul
         step: begun.saturating_sub(prelude.len()),
         during,
         difference,
+        timeline,
+        record: Some((record, partition())),
     }))
 }
 
@@ -152,18 +188,13 @@ impl<'a> Servers<'a> {
             clients_max: Limits::of_server().clients_max,
             ..system.scope.limits
         };
-        let mut seeds = (u64::from(setup.seed)..).map(Seed::new);
-        let of_machines = seeds
-            .find(|seed| !seed.has_former_founding())
-            .expect("most seeds bootstrap a new cluster");
         let plan = Plan {
-            nodes: MEMBERS.len(),
-            timer_factor: 1,
-            faults: Vec::new(),
-            ends: Duration::ZERO,
-            balance_after: None,
             limits,
-            ..Plan::new(&of_machines, &LeftOut::new())
+            segment_bytes: setup
+                .outage
+                .as_ref()
+                .map_or(SEGMENT_BYTES, |_| Outage::SEGMENT_BYTES),
+            ..Plan::manual(setup.seed, MEMBERS.len())
         };
         let mut cluster = Cluster::new(&plan, record);
         Servers {

@@ -10,8 +10,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The longest pause between two requests.
-const PAUSE_MS_MAX: u64 = 800;
 /// A caller that is in a hurry waits for an answer up to so long. The others wait for as long as the client does.
 const HURRY_MS_MAX: u64 = 50;
 pub(super) const NO_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -21,6 +19,33 @@ const RECOVERY: Duration = Duration::from_secs(2);
 /// How often a client asks the leader of each partition then. A question may still find a new one.
 const QUESTIONS: u32 = 3;
 
+/// Which requests a client prefers.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Mix {
+    Even,
+    /// No read settles what a session has in doubt.
+    OnlyWrites,
+    Deletes,
+    Scans,
+    LargeValues,
+}
+
+#[derive(Clone, Copy)]
+pub struct Habits {
+    pub levels: &'static [AckLevel],
+    pub mix: Mix,
+    /// The longest pause between two requests.
+    pub pause_ms_max: u64,
+}
+
+impl Habits {
+    pub const USUAL: Habits = Habits {
+        levels: &[AckLevel::Leader, AckLevel::Quorum, AckLevel::All],
+        mix: Mix::Even,
+        pause_ms_max: 800,
+    };
+}
+
 /// Runs client `number` until `until`. `connect` makes a new client of the cluster: of its nodes, or of a router.
 /// A linearizable read takes it up to `read_takes`, if it knows the leader.
 ///
@@ -29,7 +54,7 @@ pub async fn run_client(
     number: u32,
     connect: impl Fn() -> Client,
     read_takes: Duration,
-    levels: &[AckLevel],
+    habits: Habits,
     mut rng: StdRng,
     history: &History,
     until: Instant,
@@ -41,7 +66,7 @@ pub async fn run_client(
         connect: &connect,
         client: client.clone(),
         rng: StdRng::seed_from_u64(rng.random()),
-        levels,
+        habits,
         history,
         session: (history.new_session(), Session::default()),
         versions: BTreeMap::new(),
@@ -73,7 +98,7 @@ pub struct Caller<'a, C> {
     connect: &'a C,
     client: Client,
     pub(super) rng: StdRng,
-    pub(super) levels: &'a [AckLevel],
+    pub(super) habits: Habits,
     history: &'a History,
     session: (u32, Session),
     /// What this caller has read last.
@@ -86,7 +111,8 @@ pub struct Caller<'a, C> {
 impl<C: Fn() -> Client> Caller<'_, C> {
     async fn run(mut self, until: Instant) {
         while Instant::now() < until && !self.history.is_closed() {
-            sleep(Duration::from_millis(self.rng.random_range(0..PAUSE_MS_MAX))).await;
+            let pause_ms = self.rng.random_range(0..self.habits.pause_ms_max);
+            sleep(Duration::from_millis(pause_ms)).await;
             match self.rng.random_range(0..20) {
                 0 => self.exchange_session(),
                 1 => self.merge_session().await,

@@ -55,7 +55,7 @@ pub async fn run_redis_client(
     let mut pool: Vec<Option<BufReader<TcpStream>>> = servers.iter().map(|_| None).collect();
     loop {
         sleep(Duration::from_millis(client.rng.random_range(0..PAUSE_MS_MAX))).await;
-        if Instant::now() >= until {
+        if Instant::now() >= until || history.is_closed() {
             return;
         }
         let place = client.rng.random_range(0..pool.len());
@@ -110,7 +110,7 @@ async fn close(mut connection: TcpStream, pipeline: usize, history: History) {
     }
 }
 
-pub(super) fn key_in(partition: Partition, name: &str) -> String {
+pub fn key_in(partition: Partition, name: &str) -> String {
     let tag = (0..).find(|tag: &u32| Partition::of_key(tag.to_string().as_bytes()) == partition);
     format!("r{{{}}}{name}", tag.unwrap_or_default())
 }

@@ -4,11 +4,12 @@
 //! unique. One key of each partition is a counter: it is only incremented, so its number says how often. Another is a
 //! list: it is only extended, so it has all values, in their order.
 
-use super::caller::Caller;
+use super::caller::{Caller, Mix};
 use crate::history::{Read, Request};
 use katakv_client::client::{AckLevel, Bytes, Client, Condition, Op, Partition, Transaction, put_with_ttl};
 use rand::Rng;
 use rand::seq::IndexedRandom;
+use std::ops::Range;
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -20,6 +21,8 @@ const COUNTER: &str = "kn";
 const LIST: &str = "kl";
 /// Short enough to expire during a run, long enough to be read before.
 const TTL_MS: [u64; 3] = [20, 300, 2_000];
+/// Some of these are larger than a simulated append.
+const LARGE_BYTES: Range<usize> = 500..5_000;
 
 /// The keys of each partition, the counter and the list last.
 static KEYS: LazyLock<Vec<[Bytes; 5]>> = LazyLock::new(|| partitions().map(find_keys).collect());
@@ -46,10 +49,23 @@ pub fn partitions() -> impl Iterator<Item = Partition> {
 pub const LIST_END: &[u8] = b";";
 
 impl<C: Fn() -> Client> Caller<'_, C> {
-    /// The next request: half of them write.
+    /// The next request: in an even mix, half of them write.
     pub(super) fn choose(&mut self) -> Request {
         let partition = Partition(self.rng.random_range(0..PARTITIONS));
-        match (self.rng.random_range(0..20), self.last_write) {
+        match (self.rng.random_range(0..20_i32), self.last_write) {
+            (drawn, _) if self.habits.mix == Mix::OnlyWrites => {
+                // A leader that is cut off acknowledges such a write, which is then lost.
+                let key = keys(partition)[drawn as usize % 3].clone();
+                Request::Write {
+                    transaction: self.op(key).into(),
+                    level: if drawn < 16 {
+                        AckLevel::Leader
+                    } else {
+                        self.level()
+                    },
+                }
+            }
+            (8..13, _) if self.habits.mix == Mix::Scans => self.scan(),
             (0, Some((partition, at))) => Request::Fate { partition, at },
             (1, Some((partition, at))) => Request::AwaitLevel {
                 partition,
@@ -120,6 +136,15 @@ impl<C: Fn() -> Client> Caller<'_, C> {
         }
         match self.rng.random_range(0..6) {
             0 => Op::Delete { key },
+            2 | 4 if self.habits.mix == Mix::Deletes => Op::Delete { key },
+            4 | 5 if self.habits.mix == Mix::LargeValues => {
+                let mut value = self.value().to_vec();
+                value.resize(self.rng.random_range(LARGE_BYTES), b'_');
+                Op::Put {
+                    key,
+                    value: value.into(),
+                }
+            }
             1 | 2 => {
                 let ttl_ms = TTL_MS.choose(&mut self.rng).copied().unwrap_or(1);
                 put_with_ttl(key, self.value(), Duration::from_millis(ttl_ms))
@@ -146,6 +171,10 @@ impl<C: Fn() -> Client> Caller<'_, C> {
     }
 
     fn level(&mut self) -> AckLevel {
-        *self.levels.choose(&mut self.rng).unwrap_or(&AckLevel::Quorum)
+        *self
+            .habits
+            .levels
+            .choose(&mut self.rng)
+            .unwrap_or(&AckLevel::Quorum)
     }
 }

@@ -72,7 +72,7 @@ pub async fn run_web_application(
 
 impl User {
     async fn run(mut self, pause_max: Duration, until: Instant) {
-        while Instant::now() < until {
+        while Instant::now() < until && !self.history.is_closed() {
             sleep(pause_max.mul_f64(self.rng.random()).min(until - Instant::now())).await;
             let page = (0..self.rng.random_range(1..=PARALLEL_MAX))
                 .map(|_| self.choose())

@@ -4,8 +4,7 @@
 use super::links::{put, unused_partitions};
 use super::world::{APPLICATIONS, HTTP_PORT, Lived, ROUTER, SECOND, World};
 use crate::cluster::host::SEGMENTS_MAX;
-use crate::cluster::process::SEGMENT_BYTES;
-use crate::plan::{Fault, FaultKind};
+use crate::plan::{Fault, FaultKind, SEGMENT_BYTES};
 use crate::workload::read_final_state;
 use anyhow::{Context, ensure};
 use katakv_client::client::{Client, ClientOptions, ClusterStatus, Error};

@@ -19,7 +19,7 @@ fn with_each_leader(fault: FaultKind, test: impl Fn(&mut World<'_>, u8) -> Lived
         let mut world = World::new(&mut plan, record.path(), REPLICAS);
         // Use larger log segments. A leader keeps its entries for a follower whose disk is full, and a
         // checkpoint must still fit into one segment.
-        world.segment_bytes = 256 << 10;
+        world.plan.segment_bytes = 256 << 10;
         world.found();
         for machine in APPLICATIONS {
             world.hosts[machine].kill();

@@ -2,17 +2,17 @@
 
 use super::takeovers::BadLink;
 use crate::cluster::host::{self, Host, Role};
-use crate::cluster::packets;
-use crate::cluster::process::{self, CLUSTER, PORT, SEGMENT_BYTES};
+use crate::cluster::process::{self, CLUSTER, PORT};
+use crate::cluster::step::{Incident, Step};
 use crate::history::History;
 use crate::plan::{Fault, FaultKind, Plan};
 use crate::saved::Saved;
-use crate::workload::run_client;
-use katakv_client::client::{AckLevel, Client, ClientOptions, Session, any_key_in};
+use crate::workload::{Habits, run_client};
+use katakv_client::client::{Client, ClientOptions, Session, any_key_in};
 use katakv_common::Address;
 use katakv_common::placement::{Layout, Nodes};
 use katakv_core::{NodeId, Partition};
-use katakv_machines::{Fate, Network, STEP};
+use katakv_machines::{Fate, Network};
 use katakv_node::driver::Driver;
 use katakv_server::router::Router;
 use katakv_server::server::{Extras, ServeError, ServerConfig, serve_with_extras};
@@ -84,8 +84,6 @@ pub struct World<'a> {
     pub chapter: usize,
     /// How many nodes the first configuration has.
     pub founders: usize,
-    /// The size of a WAL segment at the nodes that start from now on.
-    pub segment_bytes: u64,
     pub nodes: BTreeMap<NodeId, Node>,
     pub file: Arc<Mutex<File>>,
     /// When it has last converged, and to what.
@@ -124,7 +122,6 @@ impl<'a> World<'a> {
             now: Duration::ZERO,
             chapter: 0,
             founders,
-            segment_bytes: SEGMENT_BYTES,
             nodes: BTreeMap::new(),
             converged: (Duration::ZERO, Layout::of(&nodes)),
             file: Arc::new(Mutex::new(File { nodes, join })),
@@ -198,8 +195,7 @@ impl<'a> World<'a> {
 
     pub fn config(&self, id: NodeId) -> ServerConfig {
         let node = self.nodes[&id];
-        let mut config = process::node_config(id.0.into(), &self.file.lock().nodes, self.plan, self.record);
-        config.wal.segment_bytes = self.segment_bytes;
+        let config = process::node_config(id.0.into(), &self.file.lock().nodes, self.plan, self.record);
         ServerConfig {
             listen: Vec::from_iter(node.is_told_address.then(|| node.address.into())),
             http: Some(self.address(node.machine, HTTP_PORT).into()),
@@ -255,15 +251,12 @@ impl<'a> World<'a> {
             let number = number + 100 * self.hosts[machine].starts;
             let rng = StdRng::seed_from_u64(self.plan.seed.first() ^ u64::from(number) << 32);
             self.begin(machine, async move {
-                let (levels, until) = (
-                    [AckLevel::Leader, AckLevel::Quorum, AckLevel::All],
-                    Instant::now() + 100 * ENDLESS,
-                );
+                let until = Instant::now() + 100 * ENDLESS;
                 run_client(
                     number,
                     connect,
                     process::read_takes(is_routed),
-                    &levels,
+                    Habits::USUAL,
                     rng,
                     &history,
                     until,
@@ -376,61 +369,53 @@ impl<'a> World<'a> {
         }
     }
 
+    /// The active faults, each on the machine of its node.
+    fn faults_of_machines(&self) -> Vec<Fault> {
+        use FaultKind::{CutLink, Isolation, PacketLoss, SlowNetwork};
+        // A chapter shapes these links itself. Its fault only excuses the consequences.
+        let is_shaped = |kind| matches!(kind, CutLink | Isolation | PacketLoss | SlowNetwork);
+        let on_machine = |fault: &Fault| {
+            let machine = self.nodes.get(&NodeId(fault.machine as u8))?.machine;
+            Some(Fault { machine, ..*fault })
+        };
+        let active = self.plan.faults.iter().filter(|fault| fault.is_active(self.now));
+        active
+            .filter(|fault| !is_shaped(fault.kind))
+            .filter_map(on_machine)
+            .collect()
+    }
+
     fn step(&mut self) -> Lived {
-        for (machine, host) in self
-            .hosts
-            .iter_mut()
-            .enumerate()
-            .filter(|(_, host)| host.is_running())
-        {
+        let step = Step {
+            faults: &self.faults_of_machines(),
+            hosts: &mut self.hosts,
+            nodes: ROUTER,
+            network: &mut self.network,
+            rng: &mut self.rng,
+            now: &mut self.now,
+            history: &self.history,
+        };
+        let incidents = step.take(|from, to, rng| {
+            let usual = Fate::Arrives(self.link_takes.max(self.distance) * u32::from(from.max(to) < ROUTER));
+            let of_link = self.bad_link.and_then(|link| link.fate(from, to, rng));
+            self.all_packets
+                .filter(|_| from != to)
+                .or(of_link)
+                .or(Some(usual))
+        });
+        for (machine, incident) in incidents {
             let node = self.nodes.iter().find(|(_, node)| node.machine == machine);
-            let is_own = |fault: &&Fault| {
-                fault.is_active(self.now) && node.is_some_and(|(id, _)| fault.machine == usize::from(id.0))
-            };
-            let faults = self.plan.faults.iter().filter(is_own);
-            if faults.clone().any(|fault| fault.kind == FaultKind::Pause) {
-                host.pause(STEP);
-                continue;
-            }
-            host.set_conditions(faults, false, self.now);
-            let ended = host.run(STEP);
-            if let (Some(problem), Some((id, _))) = (host.machine.told_too_early(), node) {
-                return Err(format!("{id}: {problem}"));
-            }
-            match (ended, node) {
-                (None, _) | (Some(Some(Ok(()))), None | Some((_, Node { is_retired: true, .. }))) => {}
-                (Some(Some(Ok(()))), _) if host.is_stopped() => {}
-                (Some(ended), node) => {
-                    let who = node.map_or(format!("machine {machine}"), |(id, _)| id.to_string());
-                    return Err(format!(
-                        "{who} has ended by itself: {:?}",
-                        ended.ok_or("it has panicked")
-                    ));
+            let who = node.map_or(format!("machine {machine}"), |(id, _)| id.to_string());
+            let may_end = node.is_none_or(|(_, node)| node.is_retired) || self.hosts[machine].is_stopped();
+            match incident {
+                Incident::Problem(problem) => return Err(format!("{who}: {problem}")),
+                Incident::Ended(Some(Ok(()))) if may_end => {}
+                Incident::Ended(result) => {
+                    let result = result.ok_or("it has panicked");
+                    return Err(format!("{who} has ended by itself: {result:?}"));
                 }
             }
         }
-        self.now += STEP;
-        self.history.set_time(self.now);
-        // Only founders get these faults, and each is on the machine of its number.
-        let is_of_network =
-            |fault: &&Fault| matches!(fault.kind, FaultKind::LateConnection | FaultKind::CutFromPeers);
-        let active = self.plan.faults.iter().filter(|fault| fault.is_active(self.now));
-        let faults = Vec::from_iter(active.filter(is_of_network));
-        self.network.step(self.now, |from, to| {
-            let [from, to] = [from, to].map(packets::machine);
-            match packets::fate(&faults, ROUTER, from, to, &mut self.rng) {
-                Fate::Arrives(_) => {
-                    let usual =
-                        Fate::Arrives(self.link_takes.max(self.distance) * u32::from(from.max(to) < ROUTER));
-                    let of_link = self.bad_link.and_then(|link| link.fate(from, to, &mut self.rng));
-                    self.all_packets
-                        .filter(|_| from != to)
-                        .or(of_link)
-                        .unwrap_or(usual)
-                }
-                other => other,
-            }
-        });
         Ok(())
     }
 }

@@ -81,8 +81,11 @@ pub struct TraceSelection {
     /// Run the generated tests of the guarantees, or those that have TEXT in their names. --data keeps only the
     /// files of a test that fails on Lockstep.
     #[arg(long, value_name = "TEXT", num_args = 0..=1, default_missing_value = "")]
-    #[arg(conflicts_with_all = ["scopes", "with", "traces", "trace", "shard", "binary", "servers"])]
+    #[arg(conflicts_with_all = ["scopes", "with", "traces", "trace", "binary", "servers"])]
     pub generated: Option<String>,
+    /// In place of the usual tests, run outages that cover every feasible pair of fault, work and workload.
+    #[arg(long, requires = "generated")]
+    pub all_pairs: bool,
 }
 
 /// Which steps of a recording are shown.

@@ -3,6 +3,7 @@
 mod shared_connection;
 mod tokens;
 
+use super::packets::fate;
 use super::*;
 use crate::data_dir::DataDir;
 use crate::plan::{LeftOut, Seed};

@@ -1,0 +1,200 @@
+//! The outage's own client. It runs on the second application's machine, and has keys of its own in one partition.
+
+use crate::cluster::Cluster;
+use crate::workload::key_in;
+use anyhow::{Context, bail, ensure};
+use katakv_client::client::{self, Client, ClientOptions, Session};
+use katakv_common::wire::{ClientReply, ClientRequest};
+use katakv_core::limits::{SCAN_BYTES_MAX, SCAN_KEYS_MAX};
+use katakv_core::{
+    AckLevel, Bytes, EntryId, NodeId, Op, Partition, REPLICAS, Reply, RequestBody, Scan, Transaction,
+};
+use katakv_machines::STEP;
+use katakv_platform::tcp::BoxFuture;
+use std::time::Duration;
+use tokio::sync::{mpsc, oneshot};
+
+/// Within this time after a fault, every replica must count again. A snapshot transfer may have to time out first.
+const RECOVERY_MAX: Duration = Duration::from_secs(45);
+/// These keys are written once, so no later write hides their loss. They give a snapshot many pages.
+const COLD_KEYS: u32 = 40;
+/// These are put and deleted in turn.
+const WARM_KEYS: u32 = 8;
+
+type Job = Box<dyn FnOnce(Client, client::Cluster) -> BoxFuture<'static, ()> + Send>;
+pub(super) type Pending<T> = oneshot::Receiver<anyhow::Result<T>>;
+
+pub(super) struct Probe {
+    pub partition: Partition,
+    jobs: mpsc::UnboundedSender<Job>,
+    writes: u32,
+}
+
+/// Runs the cluster until a job of the probe has ended.
+pub(super) fn finish<T>(cluster: &mut Cluster<'_>, mut pending: Pending<T>) -> anyhow::Result<T> {
+    cluster.run_until(RECOVERY_MAX, || !pending.is_empty())?;
+    pending.try_recv().context("a request outlasts its timeout")?
+}
+
+impl Probe {
+    /// The process ends when the probe is dropped.
+    pub fn start(cluster: &mut Cluster<'_>, partition: Partition) -> Probe {
+        let (jobs, mut queue) = mpsc::unbounded_channel::<Job>();
+        let nodes = cluster.nodes.clone();
+        let main = async move {
+            let client = Client::with_nodes(nodes.clone(), ClientOptions::default());
+            let nodes = client::Cluster::new(nodes, ClientOptions::default());
+            while let Some(job) = queue.recv().await {
+                tokio::spawn(job(client.clone(), nodes.clone()));
+            }
+            Ok(())
+        };
+        cluster.hosts[cluster.plan.nodes + 2].start(Box::pin(main), None);
+        Probe {
+            partition,
+            jobs,
+            writes: 0,
+        }
+    }
+
+    fn begin<T: Send + 'static, F: Future<Output = anyhow::Result<T>> + Send + 'static>(
+        &self,
+        job: impl FnOnce(Client, client::Cluster) -> F + Send + 'static,
+    ) -> Pending<T> {
+        let (result, pending) = oneshot::channel();
+        // If the process has panicked, the cluster reports that.
+        let _ = self.jobs.send(Box::new(|client, nodes| {
+            Box::pin(async move { drop(result.send(job(client, nodes).await)) })
+        }));
+        pending
+    }
+
+    fn key(&self, name: &str, number: u32) -> Bytes {
+        key_in(self.partition, &format!("{name}{number}")).into()
+    }
+
+    /// Begins a write of about so many `bytes`, which lets the log grow, but not the partition. It yields the leader.
+    pub fn write(&mut self, bytes: usize, level: AckLevel) -> Pending<usize> {
+        let put = |key, bytes| Op::Put {
+            key,
+            value: format!("{:<bytes$}", self.writes).into(),
+        };
+        let [new, key] = [0, 3].map(|ahead| self.key("warm", (self.writes + ahead) % WARM_KEYS));
+        let mut ops = vec![put(self.key("hot", 0), bytes), put(new, 0), Op::Delete { key }];
+        if self.writes == 0 {
+            ops.extend((0..COLD_KEYS).map(|number| put(self.key("cold", number), 0)));
+        }
+        self.writes += 1;
+        let conditions = Vec::new();
+        self.begin(move |client, _| async move {
+            let session = &mut Session::default();
+            let written = client
+                .transact(session, Transaction { conditions, ops }, level)
+                .await;
+            Ok(written
+                .with_context(|| format!("a write at level {level} must succeed"))?
+                .node
+                .0
+                .into())
+        })
+    }
+
+    /// Waits until the cluster is whole, and compares the partition's replicas. Returns their nodes, the leader first.
+    pub fn await_recovery(&mut self, cluster: &mut Cluster<'_>) -> anyhow::Result<[usize; REPLICAS]> {
+        let deadline = cluster.now + RECOVERY_MAX;
+        let replicas = loop {
+            cluster.run_until(5 * STEP, || false)?;
+            match self.replicas(cluster) {
+                Ok(replicas) => break replicas,
+                Err(error) if cluster.now > deadline => {
+                    return Err(error.context("the cluster does not recover"));
+                }
+                Err(_) => {}
+            }
+        };
+        finish(cluster, self.write(0, AckLevel::All))?;
+        self.compare(cluster, replicas)?;
+        Ok(replicas)
+    }
+
+    /// Fails unless each partition has a leader, and three replicas that count.
+    fn replicas(&self, cluster: &mut Cluster<'_>) -> anyhow::Result<[usize; REPLICAS]> {
+        let status = finish(
+            cluster,
+            self.begin(async |_, nodes| Ok(nodes.cluster_status().await)),
+        )?;
+        ensure!(status.failures.is_empty(), "{}", status.failures.join("; "));
+        let mut own = [0; REPLICAS];
+        for partition in Partition::all() {
+            let mut all = Vec::from_iter(status.nodes.iter().flatten().filter_map(|node| {
+                let replica = node.partitions.iter().find(|it| it.partition == partition)?;
+                Some((node.node, replica))
+            }));
+            all.sort_by_key(|(_, it)| !it.serving);
+            let agree = all
+                .iter()
+                .all(|(_, it)| it.counts() && it.leader == Some(all[0].0));
+            ensure!(
+                all.len() == REPLICAS && all[0].1.serving && agree,
+                "{partition} has {all:?}"
+            );
+            if partition == self.partition {
+                own = std::array::from_fn(|replica| all[replica].0.0.into());
+            }
+        }
+        Ok(own)
+    }
+
+    /// Reads all keys from each replica. They must agree, and the validator compares their replies with the model's.
+    fn compare(&self, cluster: &mut Cluster<'_>, replicas: [usize; REPLICAS]) -> anyhow::Result<()> {
+        let seen = EntryId::ZERO;
+        let scan = Scan {
+            prefix: Bytes::default(),
+            after: None,
+            keys_max: SCAN_KEYS_MAX,
+            bytes_max: SCAN_BYTES_MAX,
+        };
+        // A scan bypasses the read cache.
+        let gets = (0..WARM_KEYS).map(|number| self.key("warm", number));
+        let gets = gets.map(|key| RequestBody::Read { key, seen });
+        let reads = gets.chain([RequestBody::Scan { scan, seen }]);
+        let reads =
+            Vec::from_iter(reads.flat_map(|read| replicas.map(|node| (node, self.ask(node, read.clone())))));
+        let mut pages = Vec::new();
+        for (node, pending) in reads {
+            if let Reply::Page { page, at } = finish(cluster, pending)? {
+                pages.push((node, at, page.items));
+            }
+        }
+        let cold = key_in(self.partition, "cold");
+        for (one, at, items) in &pages {
+            for (other, other_at, others) in &pages {
+                // An item has existed from its version up to its page, and a cold one stays.
+                let mut due = items.iter().filter(|(key, found)| {
+                    found.version <= *other_at && (other_at <= at || key.starts_with(cold.as_bytes()))
+                });
+                if let Some((key, found)) = due.find(|item| !others.contains(item)) {
+                    let actual = others.iter().find(|it| it.0 == *key).map(|it| &it.1);
+                    bail!(
+                        "n{other} has another {key} as of {other_at}\n  expected, as on n{one}: {found:?}\n  actual: {actual:?}"
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn ask(&self, node: usize, body: RequestBody) -> Pending<Reply> {
+        let request = ClientRequest::Partition {
+            partition: self.partition,
+            body,
+            wait_ms: 0,
+        };
+        self.begin(move |_, nodes| async move {
+            match nodes.call(NodeId(node as u8), request).await {
+                Ok(ClientReply::Partition(response)) => Ok(response.reply),
+                other => bail!("n{node} answers a read with {other:?}"),
+            }
+        })
+    }
+}

@@ -1,0 +1,110 @@
+//! An outage under the simulation's random clients, with all of the simulation's checks.
+
+use super::{Load, Outage, Striker, Work};
+use crate::cluster::Cluster;
+use crate::cluster::process::{self, Target};
+use crate::plan::{BALANCE_AFTER, Plan, WEB_CLIENTS};
+use crate::run::examine;
+use crate::workload::{Habits, Mix, REDIS_CLIENTS};
+use anyhow::anyhow;
+use katakv_core::{Partition, REPLICAS};
+use std::path::Path;
+use std::time::Duration;
+
+/// A partition in which the clients of `load` have keys.
+pub(crate) fn partition(load: Load) -> Partition {
+    Partition(if load == Load::Pipelines { 2 } else { 0 })
+}
+
+/// Returns what is wrong, and the timeline of the run. The nodes write their event logs to `record`.
+pub(crate) fn run(outage: Outage, seed: u32, record: &Path) -> (anyhow::Result<()>, String) {
+    let plan = Plan {
+        segment_bytes: Outage::SEGMENT_BYTES * if outage.load == Load::LargeValues { 2 } else { 1 },
+        // Other work needs its leader to stay until the fault.
+        balance_after: matches!(outage.work, Work::Flush | Work::Checkpoint).then_some(BALANCE_AFTER),
+        ..Plan::manual(seed, outage.nodes())
+    };
+    let mut cluster = Cluster::new(&plan, record);
+    if let Err(error) = strike_all_rounds(&mut cluster, outage) {
+        return (Err(error), cluster.timeline());
+    }
+    cluster.history.close();
+    cluster.plan.ends = cluster.now;
+    let ended = cluster.finish();
+    let checked = examine(cluster.plan.clone(), ended, record);
+    match checked.map(|run| run.violations.into_iter().next()) {
+        Ok(None) => (Ok(()), String::new()),
+        Ok(Some(violation)) => (Err(anyhow!(violation)), cluster.timeline()),
+        Err(error) => (Err(error), String::new()),
+    }
+}
+
+fn strike_all_rounds(cluster: &mut Cluster<'_>, outage: Outage) -> anyhow::Result<()> {
+    if outage.nodes() > REPLICAS {
+        cluster.operate(process::allow_moves(Target::Nodes(cluster.nodes.clone())));
+    }
+    let mut striker = Striker::new(cluster, outage, partition(outage.load))?;
+    if outage.work != Work::Idleness {
+        start_clients(cluster, outage.load);
+        cluster.run_until(Duration::from_millis(300), || false)?;
+    }
+    for round in 0..outage.rounds() {
+        striker.strike(cluster, round)?;
+        if outage.work == Work::Idleness {
+            start_clients(cluster, outage.load);
+        }
+        striker.endure(cluster)?;
+        striker.heal(cluster)?;
+    }
+    striker.end(cluster)
+}
+
+/// They run until the history is closed.
+fn start_clients(cluster: &mut Cluster<'_>, load: Load) {
+    let numbers = match load {
+        Load::Pipelines => REDIS_CLIENTS,
+        Load::Cookies => *WEB_CLIENTS.start()..=*WEB_CLIENTS.start(),
+        _ => 1..=4,
+    };
+    let mix = match load {
+        Load::OnlyWrites => Mix::OnlyWrites,
+        Load::Deletes => Mix::Deletes,
+        Load::Scans => Mix::Scans,
+        Load::LargeValues => Mix::LargeValues,
+        _ => Mix::Even,
+    };
+    let habits = Habits {
+        mix,
+        pause_ms_max: 200,
+        ..Habits::USUAL
+    };
+    let main = cluster.clients(numbers.collect(), habits, Duration::from_hours(1));
+    cluster.hosts[cluster.plan.nodes + 1].start(main, None);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fault_follows_its_mechanism_and_a_run_without_that_mechanism_fails() {
+        let record = tempfile::tempdir().unwrap();
+        let cluster = &mut Cluster::new(&Plan::manual(1, REPLICAS), record.path());
+        let mut strike = |name| {
+            let mut striker = Striker::new(cluster, Outage::named(name)?, Partition(0))?;
+            striker.strike(cluster, 0).map(|()| cluster.timeline())
+        };
+        // Three nodes leave none to move to.
+        let missed = strike("kill during move with scans").unwrap_err();
+        assert!(
+            missed.to_string().contains("no longer reaches its pair"),
+            "{missed}"
+        );
+        let timeline = strike("kill during election with scans").unwrap();
+        let last = Vec::from_iter(timeline.lines().rev().take(8)).join("\n");
+        assert!(
+            last.contains("is killed") && last.contains("asked for its vote"),
+            "{last}"
+        );
+    }
+}

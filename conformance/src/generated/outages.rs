@@ -1,0 +1,247 @@
+//! Selects the outages that are tests. `katakv_simulation::outage` has all combinations, and runs them.
+
+use super::{Case, Test, name};
+use crate::replay::interleaved::walk_in;
+use crate::replay::servers::{FORMER_OUTAGES, ServerTrace};
+use katakv_model_lib::{Action, State};
+use katakv_model_trace::Trace;
+use katakv_simulation::outage::{Load, Outage, Work};
+use katakv_simulation::plan::FaultKind;
+use katakv_simulation::replay::obstacle_of_step;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A server's settings, with budgets for a long walk.
+const SERVER: &str =
+    "server with network=Unordered,epochs=9,pre_votes=12,heartbeats=12,crashes=2,stores=[Kept,Lost]";
+
+/// The scripted sessions follow a walk with one of these bounds.
+const WALKS: [(&str, &str); 2] = [
+    (
+        "concurrent writes",
+        "writes=6,reads=2,levels=[Leader,Quorum,All],batches=[1,2]",
+    ),
+    ("a session", "writes=0,client={writes=[Leader,Leader],reads=6}"),
+];
+
+/// What an outage covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Goal {
+    FaultAndWork(FaultKind, Work),
+    FaultAndLoad(FaultKind, Load),
+    WorkAndLoad(Work, Load),
+    Fault(FaultKind),
+    Work(Work),
+    Load(Load),
+}
+
+fn goals(&Outage { kind, work, load }: &Outage) -> [Goal; 6] {
+    [
+        Goal::FaultAndWork(kind, work),
+        Goal::FaultAndLoad(kind, load),
+        Goal::WorkAndLoad(work, load),
+        Goal::Fault(kind),
+        Goal::Work(work),
+        Goal::Load(load),
+    ]
+}
+
+/// Whether the main job covers `goal`. It has every value of each dimension, and the pairs whose two sides meet in the same code.
+fn is_in_main_job(goal: Goal) -> bool {
+    use FaultKind::*;
+    use Work::{
+        Checkpoint, Congestion, Election, Flush, Idleness, Recovery, Rotation, SnapshotInstall,
+        SnapshotTransfer,
+    };
+    match goal {
+        Goal::FaultAndWork(DiskError, work) => {
+            matches!(work, Flush | Checkpoint | Rotation | Recovery | SnapshotTransfer)
+        }
+        Goal::FaultAndWork(AimedPowerFailure, work) => {
+            matches!(work, Election | Rotation | Recovery | SnapshotInstall)
+        }
+        Goal::FaultAndWork(ConnectionReset, work) => matches!(work, SnapshotTransfer | Work::Move),
+        Goal::FaultAndWork(LostSegment | FlippedBit, work) => work == Rotation,
+        Goal::FaultAndWork(DamagedTable, work) => work == Flush,
+        Goal::FaultAndWork(kind, SnapshotTransfer) => matches!(kind, Kill | ColdBlock),
+        // Failure detection has other timers in these states.
+        Goal::FaultAndWork(kind, Idleness) => matches!(kind, Isolation | CutFromPeers),
+        Goal::FaultAndWork(kind, Congestion) => kind == Kill,
+        // This fault loses acknowledged writes, which every kind of client must report.
+        Goal::FaultAndLoad(CutFromPeers, load) => !matches!(load, Load::Deletes | Load::LargeValues),
+        // These make clients retry, and give up.
+        Goal::FaultAndLoad(ConnectionReset | LostQuorum, load) => {
+            matches!(load, Load::Transactions | Load::Pipelines)
+        }
+        Goal::FaultAndLoad(DamagedTable, load) => matches!(load, Load::Scans | Load::Transactions),
+        // These clients set TTLs.
+        Goal::FaultAndLoad(ClockJump | WrongClock, load) => load == Load::Transactions,
+        // Only these clients demand that no operation fails.
+        Goal::FaultAndLoad(kind, Load::Sessions) => {
+            matches!(kind, Kill | Stop | Pause | HungDisk | CutLink | Isolation)
+        }
+        Goal::WorkAndLoad(Work::Rollback, load) => {
+            matches!(load, Load::OnlyWrites | Load::Cookies | Load::Sessions)
+        }
+        Goal::WorkAndLoad(SnapshotInstall, load) => matches!(load, Load::Deletes | Load::Scans),
+        Goal::FaultAndWork(..) | Goal::FaultAndLoad(..) | Goal::WorkAndLoad(..) => false,
+        Goal::Fault(_) | Goal::Work(_) | Goal::Load(_) => true,
+    }
+}
+
+/// Adds outages to `chosen` until they cover every feasible goal that `is_wanted`. Each covers as many open goals as
+/// possible, and otherwise has what is rarest so far.
+fn cover(mut chosen: Vec<Outage>, is_wanted: fn(Goal) -> bool) -> Vec<Outage> {
+    let mut candidates: BTreeMap<Goal, Vec<Outage>> = BTreeMap::new();
+    for outage in Outage::all() {
+        for goal in goals(&outage).into_iter().filter(|goal| is_wanted(*goal)) {
+            candidates.entry(goal).or_default().push(outage);
+        }
+    }
+    let mut covered = BTreeSet::from_iter(chosen.iter().flat_map(goals));
+    for (goal, outages) in candidates {
+        if covered.contains(&goal) {
+            continue;
+        }
+        let best = outages.into_iter().min_by_key(|outage| {
+            let open = goals(outage)
+                .into_iter()
+                .filter(|goal| is_wanted(*goal) && !covered.contains(goal));
+            let pairs = open.filter(|goal| !matches!(goal, Goal::Work(_) | Goal::Load(_)));
+            let same_work = chosen.iter().filter(|it| it.work == outage.work).count();
+            let same_load = chosen.iter().filter(|it| it.load == outage.load).count();
+            let is_repeated = covered.contains(&Goal::WorkAndLoad(outage.work, outage.load));
+            // The random clients cost less, and meet the work more often.
+            (
+                Reverse(pairs.count()),
+                outage.load.follows_trace(),
+                is_repeated,
+                same_work + same_load,
+            )
+        });
+        covered.extend(best.iter().flat_map(goals));
+        chosen.extend(best);
+    }
+    chosen
+}
+
+fn of_main_job() -> Vec<Outage> {
+    cover(Vec::new(), is_in_main_job)
+}
+
+/// The guarantee that is most at stake.
+fn guarantee_of(outage: &Outage) -> &'static str {
+    match outage.work {
+        Work::Election | Work::Congestion | Work::Idleness | Work::Move => "failover",
+        Work::Rollback | Work::CatchUp | Work::SnapshotInstall => "read-your-writes",
+        _ => "replication",
+    }
+}
+
+fn name_of(outage: &Outage) -> String {
+    name(&[guarantee_of(outage), "outage", &outage.to_string(), "on servers"])
+}
+
+/// The outage's name decides its seed and its walk, so a test stays the same when the selection changes.
+fn test(outage: &Outage) -> Test {
+    let seed = crc32c::crc32c(outage.to_string().as_bytes());
+    let mut trace = if outage.load.follows_trace() {
+        after_walk(WALKS[seed as usize % WALKS.len()].1, seed.into())
+    } else {
+        ServerTrace::of(Trace::new("server", None, Vec::new()))
+    };
+    trace.servers.seed = seed;
+    trace.servers.outage = Some(outage.to_string());
+    Test {
+        name: name_of(outage),
+        case: Case::Servers(trace),
+    }
+}
+
+fn after_walk(bounds: &str, number: u64) -> ServerTrace {
+    let has_no_obstacle = |steps: &[Action], before: &State| {
+        steps
+            .split_last()
+            .is_none_or(|(last, earlier)| obstacle_of_step(earlier, before, last).is_none())
+    };
+    ServerTrace::of(walk_in(&format!("{SERVER},{bounds}"), number, has_no_obstacle))
+}
+
+/// The outages of `guarantee` that the main job runs.
+pub(super) fn tests(guarantee: &str) -> Vec<Test> {
+    of_main_job()
+        .iter()
+        .filter(|it| guarantee_of(it) == guarantee)
+        .map(test)
+        .collect()
+}
+
+/// Outages that cover every feasible pair, as far as they have `filter` in their names.
+pub fn all_pairs(filter: &str) -> Vec<Test> {
+    let outages = cover(of_main_job(), |_| true);
+    outages
+        .iter()
+        .filter(|it| name_of(it).contains(filter))
+        .map(test)
+        .collect()
+}
+
+/// The tests that run only if `filter` asks for them: any feasible outage, and those under the names of 0.7.0.
+pub fn on_request(filter: &str) -> Vec<Test> {
+    let mut tests = Vec::new();
+    for (number, (guarantee, former, _)) in (0..).zip(FORMER_OUTAGES) {
+        for (before, bounds) in WALKS {
+            let name = name(&[guarantee, &format!("{former} after {before}"), "on servers"]);
+            if name.contains(filter) {
+                let mut trace = after_walk(bounds, number);
+                trace.servers.outage = Some(former.to_owned());
+                tests.push(Test {
+                    name,
+                    case: Case::Servers(trace),
+                });
+            }
+        }
+    }
+    if tests.is_empty() {
+        tests.extend(
+            Outage::all()
+                .iter()
+                .filter(|it| name_of(it).contains(filter))
+                .map(test),
+        );
+    }
+    tests
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::ValueEnum;
+
+    #[test]
+    fn the_main_job_has_every_kind_of_fault_and_all_pairs_take_few_runs() {
+        let kinds = BTreeSet::from_iter(of_main_job().iter().map(|it| it.kind));
+        assert!(kinds.iter().eq(FaultKind::value_variants()), "{kinds:?}");
+        let chosen = cover(of_main_job(), |_| true);
+        let covered = |outages: &[Outage]| BTreeSet::from_iter(outages.iter().flat_map(goals));
+        assert_eq!(covered(&chosen), covered(&Outage::all()));
+        let faults_and_work = kinds.len() * Work::value_variants().len();
+        assert!(chosen.len() < faults_and_work * 11 / 10, "{}", chosen.len());
+    }
+
+    #[test]
+    fn each_former_name_stands_for_an_outage_that_can_follow_a_trace() {
+        for (_, former, present) in FORMER_OUTAGES {
+            assert!(Outage::named(present).unwrap().load.follows_trace(), "{former}");
+        }
+        for name in [
+            "failover::the_leader_is_paused_after_a_session::on_servers",
+            "replication::outage::clock_jump_during_flush_with_cookies::on_servers",
+        ] {
+            assert_eq!(
+                Vec::from_iter(on_request(name).into_iter().map(|it| it.name)),
+                [name]
+            );
+        }
+    }
+}
