@@ -1,6 +1,6 @@
 //! `diagram`.
 
-use super::output::{Output, Show};
+use super::output::{Output, Show, note_servers};
 use super::scope_args::{Limits, With};
 use super::{USAGE, error};
 use katakv_model::process::terminal::say;
@@ -69,6 +69,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         args.show.explain(found.map_err(|problem| error(USAGE, problem))?)
     })?;
     args.output.write(&path)?;
+    note_servers(name);
     let steps = path.explained.claimed.trace.steps.len();
     say(format_args!("{}: {steps} steps", args.output.name));
     Ok(ExitCode::SUCCESS)

@@ -174,6 +174,7 @@ fn target(args: &Args) -> Result<(Path, String), ExitCode> {
             let found = trace_source::with_claim(file, None, args.number);
             args.show.explain(found.map_err(|problem| error(USAGE, problem))?)
         })?;
+        super::output::note_servers(file);
         let steps = path.explained.claimed.trace.steps.len();
         return Ok((path, format!("It shows the end of a trace of {steps} steps.")));
     }

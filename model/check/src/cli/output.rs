@@ -8,7 +8,32 @@ use katakv_model::{ReplayError, Scope};
 use katakv_model_search::explain::{Explained, Explainer};
 use katakv_model_search::own::{Language, Outcome, Own};
 use katakv_model_trace::Claimed;
+use katakv_model_trace::file::read_visiting;
 use std::process::ExitCode;
+
+const SAVED_BYTES_MAX: u64 = 16 << 20;
+
+/// Says if the file `name` has a run on whole servers, of which the model can show only the beginning.
+pub(super) fn note_servers(name: &str) {
+    let mut setup = None;
+    // A pipe cannot be read twice, and `replay` saves no large file.
+    if std::fs::metadata(name).is_ok_and(|it| it.is_file() && it.len() < SAVED_BYTES_MAX) {
+        let _ = read_visiting(name.as_ref(), &mut |json| {
+            setup = setup.take().or(json.get("servers").cloned());
+            Ok(())
+        });
+    }
+    if let Some(setup) = setup {
+        let rest = match setup["outage"].as_str() {
+            Some(outage) => format!("the outage {outage:?}"),
+            None => "a run under load".to_owned(),
+        };
+        note(format_args!(
+            "Only the model's steps are shown. On whole servers, {rest} follows them. \
+             `katakv-conformance replay --traces {name}` runs that, and draws a failure in divergence.html."
+        ));
+    }
+}
 
 /// A path, with all that is needed to show it.
 pub(super) struct Path {
