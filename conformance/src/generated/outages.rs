@@ -55,13 +55,15 @@ fn is_in_main_job(goal: Goal) -> bool {
     };
     match goal {
         Goal::FaultAndWork(DiskError, work) => {
-            matches!(work, Flush | Checkpoint | Rotation | Recovery | SnapshotTransfer)
+            matches!(work, Flush | Checkpoint | Rotation | Recovery | Work::Move)
         }
         Goal::FaultAndWork(AimedPowerFailure, work) => {
             matches!(work, Election | Rotation | Recovery | SnapshotInstall)
         }
         Goal::FaultAndWork(ConnectionReset, work) => matches!(work, SnapshotTransfer | Work::Move),
-        Goal::FaultAndWork(LostSegment | FlippedBit, work) => work == Rotation,
+        Goal::FaultAndWork(LostSegment, work) => work == Rotation,
+        // Soon after the start the log has only one segment.
+        Goal::FaultAndWork(FlippedBit, work) => matches!(work, Flush | Rotation),
         Goal::FaultAndWork(DamagedTable, work) => work == Flush,
         Goal::FaultAndWork(kind, SnapshotTransfer) => matches!(kind, Kill | ColdBlock),
         // Failure detection has other timers in these states.

@@ -74,6 +74,15 @@ impl PageCache {
         self.sectors.retain(|(of, _), _| of != path);
     }
 
+    /// A file keeps its unsynced sectors under its new name.
+    pub(crate) fn rename(&mut self, from: &Path, to: &Path) {
+        self.forget(to);
+        for ((path, number), sector) in std::mem::take(&mut self.sectors) {
+            let path = if path == from { to.to_owned() } else { path };
+            self.sectors.insert((path, number), sector);
+        }
+    }
+
     /// The power fails: files hold again what was on the disk.
     pub(crate) fn lose_power(&mut self, rng: &mut impl Rng) {
         self.synced = None;

@@ -151,7 +151,7 @@ impl Disk for Simulated {
         if !fs::metadata(from)?.is_dir() {
             fs::rename(from, to)?;
             current(|machine| {
-                machine.page_cache.forget(to);
+                machine.page_cache.rename(from, to);
                 machine.vacated.insert(from.to_owned());
             });
             return Ok(());

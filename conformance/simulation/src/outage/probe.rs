@@ -18,8 +18,8 @@ use tokio::sync::{mpsc, oneshot};
 const RECOVERY_MAX: Duration = Duration::from_secs(45);
 /// These keys are written once, so no later write hides their loss. They give a snapshot many pages.
 const COLD_KEYS: u32 = 40;
-/// These are put and deleted in turn.
-const WARM_KEYS: u32 = 8;
+/// Each write adds a key, which is deleted for good so many writes later. These keys are on a snapshot's first pages.
+const BRIEF_KEYS: u32 = 4;
 
 type Job = Box<dyn FnOnce(Client, client::Cluster) -> BoxFuture<'static, ()> + Send>;
 pub(super) type Pending<T> = oneshot::Receiver<anyhow::Result<T>>;
@@ -79,7 +79,7 @@ impl Probe {
             key,
             value: format!("{:<bytes$}", self.writes).into(),
         };
-        let [new, key] = [0, 3].map(|ahead| self.key("warm", (self.writes + ahead) % WARM_KEYS));
+        let [new, key] = [BRIEF_KEYS, 0].map(|ahead| self.key("brief", self.writes + ahead));
         let mut ops = vec![put(self.key("hot", 0), bytes), put(new, 0), Op::Delete { key }];
         if self.writes == 0 {
             ops.extend((0..COLD_KEYS).map(|number| put(self.key("cold", number), 0)));
@@ -155,9 +155,8 @@ impl Probe {
             bytes_max: SCAN_BYTES_MAX,
         };
         // A scan bypasses the read cache.
-        let gets = (0..WARM_KEYS).map(|number| self.key("warm", number));
-        let gets = gets.map(|key| RequestBody::Read { key, seen });
-        let reads = gets.chain([RequestBody::Scan { scan, seen }]);
+        let key = self.key("hot", 0);
+        let reads = [RequestBody::Read { key, seen }, RequestBody::Scan { scan, seen }].into_iter();
         let reads =
             Vec::from_iter(reads.flat_map(|read| replicas.map(|node| (node, self.ask(node, read.clone())))));
         let mut pages = Vec::new();

@@ -230,7 +230,7 @@ impl Striker {
             host.machine
                 .set_real_transfer_timeout(self.outage.kind != FaultKind::FullDisk);
         }
-        if is_transfer {
+        if is_transfer && self.outage.kind != FaultKind::DiskError {
             cluster.hosts[worker].page_takes = 4 * STEP;
         } else if !has_slow_syncs {
             cluster.add_fault(Fault {
@@ -263,11 +263,14 @@ impl Striker {
         match fault.kind {
             // The power has failed already.
             FaultKind::AimedPowerFailure => return self.fault(FaultKind::PowerFailure, victim, STEP),
-            FaultKind::DiskError => fault.ends = BRIEF * self.rng.random_range(1..4),
+            // A node that ignores the error gets time to finish its work, and another one to restart.
+            FaultKind::DiskError => fault.ends = 3 * BRIEF,
             // A peer connects again at once after one reset, while earlier answers are still due. After many, it backs off.
             FaultKind::ConnectionReset if round != 3 => return self.fault(fault.kind, victim, 3 * STEP),
             FaultKind::ConnectionReset => fault.severity /= 4.0,
             FaultKind::LostQuorum => fault.ends += ClientOptions::default().timeout,
+            // Only the log itself can notice damage to its newest records, because the store lacks them.
+            FaultKind::FlippedBit if round == 0 => (fault.severity, fault.ends) = (0.999, BRIEF),
             FaultKind::ColdBlock => fault.ends = 2 * NOTICED,
             FaultKind::CutLink if self.outage.load.follows_trace() => fault.other = self.outage.nodes(),
             FaultKind::LeadershipTransfer | FaultKind::InvalidMessage => {
