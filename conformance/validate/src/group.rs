@@ -76,7 +76,7 @@ impl Group {
         };
         let (node, is_original) = (&replica.node, recorded.membership() == Membership::Original);
         // A node that has joined later is initialized under the placement of that time.
-        let is_initial_member = is_original && !node.is_new() && !replica.has_moved;
+        let is_initial_member = is_original && !node.is_new() && !replica.has_moved && !self.came_later[id];
         if is_initial_member && *self.initial_members.get_or_insert(node.members()) != node.members() {
             return Err(EventError::OutOfPlace("a partition of other nodes than before"));
         }
