@@ -86,6 +86,8 @@ mod tests {
             ("acknowledge-before-sync", "sends other replies"),
             ("count-older-epochs", "has another state"),
             ("no-owner-check", "has another reply to `get k, seen e1:2`"),
+            ("snapshot-epoch-unchecked", "has another state"),
+            ("learner-votes", "sends other messages"),
             ("fallback-drops-token", "does not send the model's request"),
         ] {
             let verdict = counterexample(mutant).replay().unwrap();
@@ -118,6 +120,15 @@ mod tests {
     }
 
     #[test]
+    fn only_the_steps_of_a_trace_can_be_obstacles() {
+        for scope in ["restored-late", "expiry", "move-leader"] {
+            let trace = Trace::from_text(&format!("scope: {scope}\nn2 hears no leader")).unwrap();
+            let verdict = ServerTrace::of(trace).replay().unwrap();
+            assert!(matches!(verdict, Verdict::Passed), "{scope}: {verdict:?}");
+        }
+    }
+
+    #[test]
     fn a_trace_with_an_obstacle_does_not_pass() {
         const WRITE: &str = "a client writes at n0, to be acknowledged at level quorum";
         const SYNC: &str = "n0 syncs its oldest unsynced record";
@@ -147,10 +158,7 @@ mod tests {
             (&[CAMPAIGN, CAMPAIGN], Some(Obstacle::StretchedTimer)),
             (&[KEEP, LOSE], Some(Obstacle::FlushedStore)),
             (&[KEEP, KEEP], None),
-            (
-                &["n0's store is synced, and its log compacted"],
-                Some(Obstacle::OwnDecision),
-            ),
+            (&["n0's store is synced, and its log compacted", SYNC, LOSE], None),
         ];
         for (steps, expected) in cases {
             let text = format!(

@@ -17,12 +17,7 @@ fn generated_tests_are_chosen_by_guarantee_and_name() {
     assert!(found["transitions"].as_u64() > Some(0), "{found}");
 
     let found = replay(
-        &[
-            "--guarantee",
-            "replication",
-            "--generated",
-            "snapshot-before-sync",
-        ],
+        &["--guarantee", "replication", "--generated", "election-timer-late"],
         0,
     );
     assert_eq!([&found["traces"], &found["on_servers"]], [1, 0], "{found}");
@@ -45,7 +40,7 @@ fn generated_tests_are_chosen_by_guarantee_and_name() {
 fn a_trace_that_servers_cannot_follow_is_counted_and_does_not_pass() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("two.trace");
-    let text = "scope: tiny\n1. n0 hears no leader\n\nscope: compaction\n1. n0's store is synced, and its log compacted\n";
+    let text = "scope: tiny\n1. n0 hears no leader\n\nscope: expiry\n1. the clock of n0 advances by one\n";
     fs::write(&file, text).unwrap();
     let args = ["--servers", "--traces", file.to_str().unwrap(), "--trace=1"];
     let found = replay(&args[..3], 0);

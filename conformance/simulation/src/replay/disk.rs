@@ -29,6 +29,8 @@ struct State {
     sync: GroupSync,
     /// The process is about to crash: the log stands still, and the store may flush.
     is_flushing: bool,
+    /// Whether the store may flush once, for a compaction.
+    may_flush: bool,
     waiting: Vec<Waker>,
 }
 
@@ -51,6 +53,7 @@ impl Disk {
             has_appended: false,
             sync: GroupSync::None,
             is_flushing: false,
+            may_flush: false,
             waiting: Vec::new(),
         }));
         let shared = Arc::clone(&state);
@@ -69,6 +72,12 @@ impl Disk {
             self.wake();
         }
         is_held
+    }
+
+    /// Lets the next flush of the store end.
+    pub fn release_flush(&self) {
+        self.0.lock().may_flush = true;
+        self.wake();
     }
 
     /// Lets the store flush, and stops the log for good.
@@ -94,7 +103,7 @@ impl State {
     fn poll(&mut self, work: DiskWork, context: &Context<'_>) -> Poll<()> {
         let may_end = match work {
             DiskWork::Log => !self.is_flushing && self.may_sync(),
-            DiskWork::Tables => self.is_flushing,
+            DiskWork::Tables => self.is_flushing || std::mem::take(&mut self.may_flush),
             DiskWork::Other => true,
         };
         if may_end {

@@ -7,13 +7,13 @@ use super::requests::{own_connections, to_replica};
 use super::sessions::{Answer, Operation, describe, short};
 use super::steps::{compare, describe_reply};
 use super::workload::Workload;
-use super::{APPLICATION, OPERATOR, Outage, Servers, partition};
+use super::{Outage, Servers, partition};
 use anyhow::{bail, ensure};
 use katakv_common::wire::{ClientReply, Response};
-use katakv_core::{AckLevel, EntryId, Partition, REPLICAS, Reply, RequestBody};
+use katakv_core::{AckLevel, EntryId, NodeId, Partition, REPLICAS, Reply, RequestBody};
 use katakv_machines::STEP;
-use katakv_model_lib::{MEMBERS, State};
-use std::collections::BTreeSet;
+use katakv_model_lib::State;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Within this time, all sessions must have finished their operations. Each operation has the client's usual timeout.
@@ -33,7 +33,7 @@ impl Servers<'_> {
         self.await_success()?;
         self.compare_levels()?;
         self.cluster.operate(own_connections(&self.cluster));
-        self.settle(&[OPERATOR])?;
+        self.settle(&[self.machines.operator])?;
         for of in BTreeSet::from_iter(workload.tags.iter().map(|tag| Partition::of_key(tag.as_bytes()))) {
             let committed = self.compare_replicas(of)?;
             committed.check(&self.sessions.history())?;
@@ -59,7 +59,8 @@ impl Servers<'_> {
         // These operations meet the trace's last state, with its stale followers and deposed leaders.
         self.gate.release_requests(&self.cluster);
         workload.begin_random(&self.sessions, 1);
-        self.settle(&[APPLICATION])?;
+        self.settle(&[self.machines.application])?;
+        self.end_compactions();
         self.gate.traffic().holds_messages = false;
         for (host, disk) in self.cluster.hosts.iter().zip(&self.disks) {
             host.machine.set_disk_control(None);
@@ -145,23 +146,32 @@ impl Servers<'_> {
         Ok(())
     }
 
-    /// Waits until all replicas have applied the same log, and reads every key from each. Returns that log.
-    fn compare_replicas(&mut self, partition: Partition) -> anyhow::Result<Committed> {
-        let mut applied = [EntryId::ZERO; REPLICAS];
+    /// Waits until three nodes hold `partition`, and have applied the same log. Returns them, and its last entry.
+    fn await_agreement(&mut self, partition: Partition) -> anyhow::Result<(Vec<NodeId>, EntryId)> {
+        let mut applied = BTreeMap::new();
         for _ in 0..PHASE_MAX.div_duration_f64(STEP) as u32 {
-            for node in MEMBERS {
-                applied[usize::from(node.0)] = self.status(node, partition)?.applied;
+            applied.clear();
+            for node in self.cluster.nodes.placement.nodes() {
+                let held = self
+                    .replicas_of(node)?
+                    .into_iter()
+                    .find(|it| it.partition == partition);
+                applied.extend(held.map(|replica| (node, replica.applied)));
             }
-            if applied == [applied[0]; REPLICAS] {
-                break;
+            if let Some(seen) = applied.values().next().copied()
+                && applied.values().eq([&seen; REPLICAS])
+            {
+                return Ok((applied.into_keys().collect(), seen));
             }
             self.cluster.run_until(STEP, || false)?;
         }
-        let [seen, second, third] = applied;
-        ensure!(
-            applied == [seen; REPLICAS],
-            "the replicas of {partition} stay at {seen}, {second} and {third}"
-        );
+        let positions = Vec::from_iter(applied.iter().map(|(node, at)| format!("{at} on {node}")));
+        bail!("the replicas of {partition} stay at {}", positions.join(", "))
+    }
+
+    /// Reads every key from each replica, once they agree. Returns their log.
+    fn compare_replicas(&mut self, partition: Partition) -> anyhow::Result<Committed> {
+        let (holders, seen) = self.await_agreement(partition)?;
         let committed = Committed::new(&self.gate.traffic().entries, partition, seen)?;
         let keys = BTreeSet::from_iter(
             committed
@@ -169,7 +179,7 @@ impl Servers<'_> {
                 .iter()
                 .flat_map(|store| store.contents().data.keys()),
         );
-        for node in MEMBERS {
+        for node in holders {
             for key in keys.iter().copied().cloned() {
                 let what = format!("{node} serves another value of {key} as of {seen}");
                 let model = short(committed.value(seen.index.0 as usize, &key).as_ref());

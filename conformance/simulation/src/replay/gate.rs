@@ -3,19 +3,21 @@
 //! A frame that is held has left its sender, and has not entered the network yet. The replay releases it by writing it to
 //! the sender's connection. Greetings, health checks and the router's watches always pass.
 
-use super::{OPERATOR, partition};
+use super::snapshots::Transfer;
+use super::{Machines, partition};
 use crate::cluster::Cluster;
 use crate::cluster::packets::machine;
 use crate::cluster::process::{CLUSTER, PORT};
 use anyhow::Context as _;
 use katakv_codec::decode;
-use katakv_common::wire::greeting::BOOTSTRAPS;
+use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST};
 use katakv_common::wire::{
     ClientFrame, ClientReply, ClientRequest, Hello, NodeFrame, PeerFrame, PeerNews, Response, ServerFrame,
-    frame,
+    SnapshotFrame, SnapshotPart, frame,
 };
 use katakv_core::{
-    AckLevel, Bytes, Entry, EntryId, Message, NodeId, Op, Partition, REPLICAS, Reply, RequestBody,
+    AckLevel, Bytes, Entry, EntryId, Message, NodeId, Op, Partition, Reply, RequestBody, Snapshot,
+    SnapshotData, WireVersion,
 };
 use katakv_platform::tcp::WriteHalf;
 use parking_lot::{Mutex, MutexGuard};
@@ -69,6 +71,9 @@ pub(super) struct Traffic {
     /// While this is set, the messages of the trace's partition go to `messages`, and those of other partitions are lost.
     pub holds_messages: bool,
     pub messages: Vec<Sent>,
+    /// The snapshots among those messages, by the ids of their transfers.
+    pub transfers: BTreeMap<u64, Transfer>,
+    machines: Machines,
     passes_requests: bool,
     pub attempts: Vec<Attempt>,
     /// The calls whose replies are held, with the replies that have come.
@@ -86,6 +91,7 @@ impl Gate {
     /// Intercepts all connections that the cluster's processes will make to nodes.
     pub fn install(cluster: &Cluster<'_>) -> Gate {
         let gate = Gate::default();
+        gate.traffic().machines = Machines::of(cluster);
         for host in &cluster.hosts {
             let gate = gate.clone();
             host.machine
@@ -97,7 +103,7 @@ impl Gate {
     }
 
     fn intercept(&self, writer: WriteHalf, local: SocketAddr, remote: SocketAddr) -> WriteHalf {
-        let is_node = |address: SocketAddr| machine(address.ip()) < REPLICAS;
+        let is_node = |address: SocketAddr| machine(address.ip()) < self.traffic().machines.router;
         let (dialer, server, direction) = match (local.port(), remote.port()) {
             (_, PORT) if is_node(remote) => (local, remote, Direction::ToNode),
             (PORT, _) if is_node(local) && !is_node(remote) => (remote, local, Direction::FromNode),
@@ -130,20 +136,27 @@ impl Gate {
             .all(|direction| self.writer(link, *direction).is_some())
     }
 
-    /// Releases a message, on the connection that its sender has now.
-    pub fn deliver(&self, cluster: &Cluster<'_>, (from, to, message): Sent) -> anyhow::Result<()> {
+    /// Releases a frame, on the connection that its sender has now.
+    pub fn deliver(
+        &self,
+        cluster: &Cluster<'_>,
+        from: NodeId,
+        to: NodeId,
+        version: WireVersion,
+        value: &impl Serialize,
+    ) -> anyhow::Result<()> {
         let link = self
             .open_link(from.0.into(), to)
             .with_context(|| format!("{from} is not connected to {to}"))?;
-        let frame = NodeFrame::Message(PeerFrame::new(partition(), message));
-        self.write(cluster, link, Direction::ToNode, &frame);
+        self.write_as(version, cluster, link, Direction::ToNode, value);
         Ok(())
     }
 
     /// A new call on the replay's own connection to `node`.
     pub fn own_call(&self, node: NodeId) -> anyhow::Result<Call> {
+        let operator = self.traffic().machines.operator;
         let link = self
-            .open_link(OPERATOR, node)
+            .open_link(operator, node)
             .with_context(|| format!("{node} accepts no connection"))?;
         let mut traffic = self.traffic();
         traffic.last_id += 1;
@@ -195,7 +208,7 @@ impl Gate {
             traffic.passes_requests = true;
             traffic
                 .replies
-                .retain(|call, _| machine(call.link.dialer.ip()) == OPERATOR);
+                .retain(|call, _| machine(call.link.dialer.ip()) == Machines::of(cluster).operator);
             std::mem::take(&mut traffic.attempts)
         };
         for attempt in attempts {
@@ -214,12 +227,23 @@ impl Gate {
 
     /// Writes a frame in the name of its sender. On a broken connection the frame is lost.
     fn write(&self, cluster: &Cluster<'_>, link: Link, direction: Direction, value: &impl Serialize) {
+        self.write_as(FIRST, cluster, link, direction, value);
+    }
+
+    fn write_as(
+        &self,
+        version: WireVersion,
+        cluster: &Cluster<'_>,
+        link: Link,
+        direction: Direction,
+        value: &impl Serialize,
+    ) {
         let sender = match direction {
             Direction::ToNode => machine(link.dialer.ip()),
             Direction::FromNode => link.node.0.into(),
         };
         let mut bytes = Vec::new();
-        frame::encode(&mut bytes, value);
+        frame::encode_as(version, &mut bytes, value);
         if let Some(writer) = self.writer(link, direction) {
             let _ = cluster.hosts[sender].machine.run(|| write_now(&writer, &bytes));
         }
@@ -273,7 +297,7 @@ impl Filter {
             }
             (Direction::ToNode, None) => {
                 self.hello = decode(value).ok();
-                if dialer == OPERATOR || self.hello != Some(Hello::Client) {
+                if dialer == traffic.machines.operator || self.hello != Some(Hello::Client) {
                     traffic.newest.insert((dialer, link.node), link);
                 }
                 return None;
@@ -295,8 +319,9 @@ impl Filter {
                 traffic.attempts.push(Attempt { call, body, frame });
             }
             (Direction::ToNode, Some(Hello::Peer { from, .. })) => {
-                let NodeFrame::Message(frame) = decode(value).ok()? else {
-                    return None;
+                let frame = match decode(value).ok()? {
+                    NodeFrame::Message(frame) => frame,
+                    NodeFrame::Snapshot(frame) => return traffic.hold_part(*from, link.node, frame),
                 };
                 traffic.note_entries(&frame);
                 if !traffic.holds_messages {
@@ -312,6 +337,23 @@ impl Filter {
 }
 
 impl Traffic {
+    /// A snapshot counts as one message, which is sent with its first part. Returns `None` if the part passes.
+    fn hold_part(&mut self, from: NodeId, to: NodeId, frame: SnapshotFrame) -> Option<()> {
+        if !self.holds_messages || matches!(frame.part, SnapshotPart::Stored { .. } | SnapshotPart::Rejected)
+        {
+            return None;
+        }
+        if let SnapshotPart::Begin { epoch, epoch_history } = frame.part.clone() {
+            let state = SnapshotData::Stored(frame.transfer);
+            let snapshot = Snapshot { epoch_history, state };
+            self.messages
+                .push((from, to, Message::Snapshot { epoch, snapshot }));
+        }
+        let transfer = self.transfers.entry(frame.transfer).or_default();
+        transfer.parts.push(frame.part);
+        (!transfer.is_released).then_some(())
+    }
+
     fn note_entries(&mut self, frame: &PeerFrame) {
         if let Message::Append { prev, entries, .. } = &frame.message {
             let mut prev = *prev;

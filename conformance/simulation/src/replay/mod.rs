@@ -1,6 +1,6 @@
 //! Replays a trace of the model on whole servers.
 //!
-//! The cluster is the simulation's: three times the code of `katakv serve`, a router with its Redis port, and real
+//! The cluster is the simulation's: the code of `katakv serve` on each node, a router with its Redis port, and real
 //! clients. But no seed decides what happens. All clocks stand still, frames and syncs wait, and each step of the trace
 //! releases one of them. `specs/conformance.md` lists how a server may differ from the model.
 //!
@@ -9,7 +9,9 @@
 //! | `obstacle` | says which traces a server cannot take |
 //! | `gate` | holds back messages, requests and replies |
 //! | `disk` | holds back a node's syncs and flushes |
-//! | `steps` | takes one step, and compares messages, replies and state with the model's |
+//! | `steps` | takes one step, and compares the state with the model's |
+//! | `messages`, `snapshots` | compares and delivers what nodes send to each other |
+//! | `operator` | rebuilds nodes, transfers leadership and moves replicas |
 //! | `requests` | has real clients send the trace's requests |
 //! | `sessions`, `rust`, `redis` | those clients, and what they were told |
 //! | `ending` | heals all faults after the last step, and lets the cluster run by itself |
@@ -19,38 +21,62 @@
 mod disk;
 mod ending;
 mod gate;
+mod messages;
 mod obstacle;
+mod operator;
 mod oracle;
 mod outage;
 mod redis;
 mod requests;
 mod rust;
 mod sessions;
+mod snapshots;
 mod steps;
 mod workload;
 
 pub use obstacle::{Obstacle, obstacle_of_step, obstacle_of_trace};
 pub use outage::{OUTAGES, Outage};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, host, process};
 use crate::data_dir::DataDir;
 use crate::plan::{LeftOut, Plan, Seed};
 use crate::watchdog;
 use anyhow::Context;
 use disk::Disk;
 use gate::{Gate, Sent};
-use katakv_core::{Limits, Partition};
+use katakv_common::placement::Placement;
+use katakv_core::{Limits, Message, NodeId, Partition, REPLICAS, Regroup};
 use katakv_model_lib::{Action, MEMBERS, System};
+use katakv_server::server::ServerConfig;
 use requests::Requests;
 use serde::{Deserialize, Serialize};
 use sessions::Sessions;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-/// The machines after those of the three nodes.
-const ROUTER: usize = 3;
-const APPLICATION: usize = 4;
-const OPERATOR: usize = 6;
+/// The machines after those of the nodes.
+#[derive(Clone, Copy, Default)]
+struct Machines {
+    router: usize,
+    application: usize,
+    /// Sends the operator's requests about the layout.
+    admin: usize,
+    /// Has the replay's own connections.
+    operator: usize,
+}
+
+impl Machines {
+    fn of(cluster: &Cluster<'_>) -> Machines {
+        let nodes = cluster.nodes.addresses.len();
+        Machines {
+            router: nodes,
+            application: nodes + 1,
+            admin: nodes + 2,
+            operator: nodes + 3,
+        }
+    }
+}
 
 /// The key that every scope writes. The trace runs in its partition.
 const KEY: &str = "k";
@@ -94,11 +120,13 @@ pub struct Divergence {
 struct Servers<'a> {
     system: &'a System,
     gate: Gate,
-    disks: [Disk; 3],
+    machines: Machines,
+    configs: Vec<ServerConfig>,
+    disks: Vec<Disk>,
     sessions: Sessions,
     requests: Requests,
-    /// Every message that a node has sent during the trace.
-    sent: Vec<Sent>,
+    /// Every message of the model so far, and what a server has sent in its place.
+    sent: BTreeMap<Sent, Message>,
     /// What is under way, for the report of a divergence.
     during: String,
     /// Dropped last, because it owns the network.
@@ -119,7 +147,7 @@ pub fn replay(system: &System, steps: &[Action], setup: &Setup) -> anyhow::Resul
     let mut begun: usize = 0;
     let command = Vec::from_iter(std::env::args_os().map(|word| word.display().to_string())).join(" ");
     let (result, during) = watchdog::watch(&command, record.path(), || {
-        let mut servers = Servers::new(system, setup, record.path());
+        let mut servers = Servers::new(system, &[&prelude, steps].concat(), setup, record.path());
         let actions = prelude.iter().chain(steps).inspect(|_| begun += 1);
         let result = servers
             .follow(actions)
@@ -145,8 +173,8 @@ pub fn replay(system: &System, steps: &[Action], setup: &Setup) -> anyhow::Resul
 }
 
 impl<'a> Servers<'a> {
-    /// A cluster with the limits of `system`, in which no node runs yet.
-    fn new(system: &'a System, setup: &Setup, record: &'a Path) -> Servers<'a> {
+    /// A cluster with the limits of `system`, and the nodes that `actions` need. No node has run yet.
+    fn new(system: &'a System, actions: &[Action], setup: &Setup, record: &'a Path) -> Servers<'a> {
         // The real clients must not evict each other.
         let limits = Limits {
             clients_max: Limits::of_server().clients_max,
@@ -156,8 +184,15 @@ impl<'a> Servers<'a> {
         let of_machines = seeds
             .find(|seed| !seed.has_former_founding())
             .expect("most seeds bootstrap a new cluster");
+        let named = actions.iter().map(|action| match action {
+            Action::Regroup {
+                wish: Regroup::Move { to, .. },
+                ..
+            } => usize::from(to.0) + 1,
+            _ => REPLICAS,
+        });
         let plan = Plan {
-            nodes: MEMBERS.len(),
+            nodes: named.fold(REPLICAS, usize::max),
             timer_factor: 1,
             faults: Vec::new(),
             ends: Duration::ZERO,
@@ -166,20 +201,59 @@ impl<'a> Servers<'a> {
             ..Plan::new(&of_machines, &LeftOut::new())
         };
         let mut cluster = Cluster::new(&plan, record);
-        Servers {
+        let configs = configure(&mut cluster, &plan, actions);
+        let nodes = Vec::from_iter(cluster.nodes.placement.nodes());
+        let mut servers = Servers {
             system,
             gate: Gate::install(&cluster),
-            disks: MEMBERS.map(|node| Disk::install(&cluster, node, record)),
+            machines: Machines::of(&cluster),
+            configs,
+            disks: Vec::from_iter(nodes.iter().map(|node| Disk::install(&cluster, *node, record))),
             sessions: Sessions::start(&mut cluster, setup.seed),
             requests: Requests::new(system, setup),
-            sent: Vec::new(),
+            sent: BTreeMap::new(),
             during: "before the first step".to_owned(),
             cluster,
-        }
+        };
+        nodes.into_iter().for_each(|node| servers.restart(node));
+        servers
+    }
+
+    /// Starts a process of `node`, whose disk the trace controls.
+    fn restart(&mut self, node: NodeId) {
+        let machine = usize::from(node.0);
+        self.disks[machine] = Disk::install(&self.cluster, node, self.cluster.record);
+        let (stop, stopped) = host::stop();
+        let main = process::node(self.configs[machine].clone(), stopped);
+        self.cluster.hosts[machine].start(main, Some(stop));
     }
 
     /// Lets the processes of `machines`, and all that get a packet, work until they wait. No time passes.
     fn settle(&mut self, machines: &[usize]) -> anyhow::Result<()> {
         self.cluster.run_only(machines, Duration::ZERO)
     }
+}
+
+/// Puts the trace's partition on the model's first members, and returns the configuration of each node.
+fn configure(cluster: &mut Cluster<'_>, plan: &Plan, actions: &[Action]) -> Vec<ServerConfig> {
+    let ids = |nodes: [NodeId; REPLICAS]| nodes.map(|node| node.0).to_vec();
+    let mut replicas = Vec::from_iter(Partition::all().map(|of| ids(cluster.nodes.placement.replicas(of))));
+    replicas[usize::from(partition().0)] = ids(MEMBERS);
+    cluster.nodes.placement =
+        Placement::new(plan.nodes, Some(&replicas)).expect("each node has other partitions");
+    let mut configs = Vec::new();
+    for (number, host) in cluster.hosts[..plan.nodes].iter_mut().enumerate() {
+        let mut config = process::node_config(number, &cluster.nodes, plan, cluster.record);
+        let compacts = actions.contains(&Action::Compact { node: config.id });
+        if compacts {
+            config.checkpoint_bytes = snapshots::CHECKPOINT_BYTES;
+            config.wal.segment_bytes = snapshots::SEGMENT_BYTES;
+        }
+        if compacts || plan.nodes > REPLICAS {
+            host.machine.replace_disk();
+            host.initialize(config.clone());
+        }
+        configs.push(config);
+    }
+    configs
 }

@@ -1,16 +1,26 @@
 //! Which traces a whole server cannot take. `Lockstep` takes all of them.
 
 use anyhow::Context;
-use katakv_core::{Input, MemLog, MemStore, Regroup, Request, RequestBody, Role, Timer, recover};
-use katakv_model_lib::{Action, MEMBERS, Msg, State, StoreAfterCrash, System};
+use katakv_core::{
+    Epoch, Input, MemLog, MemStore, NodeId, Regroup, Request, RequestBody, Role, Timer, recover,
+};
+use katakv_model_lib::{Action, Loss, MEMBERS, Msg, State, StoreAfterCrash, System};
 
 /// Why whole servers cannot follow a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Obstacle {
-    #[error("a server decides by itself when it compacts, expires keys or hands over its leadership")]
+    #[error("a server decides by itself when it takes such a step, for example when it expires keys")]
     OwnDecision,
-    #[error("the replay has no operator who moves replicas or replaces disks")]
-    Operator,
+    #[error("a server gives its replica no late timeout, and the time only when a key is due")]
+    NeedlessInput,
+    #[error("the replay cannot remove single records from a server's log")]
+    OldDisk,
+    #[error("a server has no replica of a partition until the move to it is committed")]
+    NoReplicaYet,
+    #[error("a server transfers its leadership only to a follower that is fit to lead")]
+    UnfitSuccessor,
+    #[error("a server sends a follower one snapshot at a time, and only while it leads")]
+    OneTransfer,
     #[error("group commit writes and syncs all waiting records at once")]
     GroupCommit,
     #[error("a server stretches its timers while a sync is slow")]
@@ -30,12 +40,6 @@ pub enum Obstacle {
 /// # Errors
 /// If `steps` are no path of `system`.
 pub fn obstacle_of_trace(system: &System, steps: &[Action]) -> anyhow::Result<Option<Obstacle>> {
-    if system.scope.moves > 0 || system.scope.losses.0 > 0 {
-        return Ok(Some(Obstacle::Operator));
-    }
-    if system.scope.ttl.is_some() {
-        return Ok(Some(Obstacle::OwnDecision));
-    }
     let mut state = system.initial();
     let first = state.replica(MEMBERS[0]);
     let empty = recover(
@@ -74,6 +78,7 @@ pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> O
     let is_busy =
         matches!(replica.node().role(), Role::Leader(leader) if leader.reads.waiting.len() >= reads_max);
     match action {
+        _ if has_no_replica_yet(state, action) => Some(Obstacle::NoReplicaYet),
         _ if is_busy && is_linearizable_read(action) => Some(Obstacle::QueuedRead),
         // The oldest record is a group of its own. All records behind it would form the next group.
         Action::Sync { .. } => (unsynced > 2).then_some(Obstacle::GroupCommit),
@@ -96,18 +101,24 @@ pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> O
         Action::Timeout { timer, .. } => {
             (*timer == Timer::Election && unsynced > 0).then_some(Obstacle::StretchedTimer)
         }
-        Action::NoOp { input, .. } => (!matches!(input, Input::Requests(_))).then_some(Obstacle::OwnDecision),
+        Action::NoOp { input, .. } => {
+            (!matches!(input, Input::Requests(_))).then_some(Obstacle::NeedlessInput)
+        }
         Action::Register { .. } => {
             let registered = u32::from(state.ledger.idempotent_writes.registrations);
             (registered >= limits.clients_max).then_some(Obstacle::ClientTable)
         }
-        Action::Compact { .. }
-        | Action::Tick { .. }
-        | Action::Expire { .. }
-        | Action::Transfer { .. }
-        | Action::StepDown { .. } => Some(Obstacle::OwnDecision),
-        Action::Lose { .. } | Action::Regroup { .. } => Some(Obstacle::Operator),
+        // A server does not begin a transfer again that is under way.
+        Action::Transfer { to, .. } => {
+            (replica.node().transfer_target() == Some(*to)).then_some(Obstacle::OwnDecision)
+        }
+        Action::Regroup { wish, .. } => {
+            (!matches!(wish, Regroup::Move { .. } | Regroup::Undo)).then_some(Obstacle::OwnDecision)
+        }
+        Action::Lose { loss, .. } => matches!(loss, Loss::Latest(_)).then_some(Obstacle::OldDisk),
+        Action::Tick { .. } | Action::Expire { .. } | Action::StepDown { .. } => Some(Obstacle::OwnDecision),
         Action::Deliver { .. }
+        | Action::Compact { .. }
         | Action::Write { .. }
         | Action::Read { .. }
         | Action::Transact { .. }
@@ -116,6 +127,24 @@ pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> O
         | Action::NotifyRouter { .. }
         | Action::ResetRouter => None,
     }
+}
+
+/// Whether `action` is a newcomer's, and no replica has committed its move.
+pub(super) fn has_no_replica_yet(state: &State, action: &Action) -> bool {
+    let node = action.node();
+    let is_untouched = state
+        .find(node)
+        .is_some_and(|replica| replica.node().epoch() == Epoch::ZERO);
+    let mut committed = state.all().filter_map(|replica| replica.node().committed_group());
+    !MEMBERS.contains(&node) && is_untouched && !committed.any(|group| group.members.contains(node))
+}
+
+/// Whether the newest members that any replica has committed are without `node`.
+pub(super) fn has_left(state: &State, node: NodeId) -> bool {
+    let committed = state.all().filter_map(|replica| replica.node().committed_group());
+    committed
+        .max_by_key(|group| group.at)
+        .is_some_and(|group| !group.members.contains(node))
 }
 
 fn is_linearizable_read(action: &Action) -> bool {

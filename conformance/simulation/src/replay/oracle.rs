@@ -7,8 +7,8 @@ use super::gate::Entries;
 use super::sessions::{Answer, Finished, Operation, SESSIONS, describe, short};
 use anyhow::{Context, anyhow, bail, ensure};
 use katakv_core::{
-    AckLevel, Bytes, Config, EntryId, Index, Input, Limits, MemLog, MemStore, Message, Partition, Sound,
-    Store, recover, step,
+    AckLevel, Bytes, Config, EntryId, Index, Input, Limits, MemLog, MemStore, Message, Partition, Payload,
+    Sound, Store, recover, step,
 };
 use katakv_model_lib::MEMBERS;
 use std::collections::BTreeSet;
@@ -51,7 +51,11 @@ impl Committed {
         let config = Config::new(own, MEMBERS, Limits::default());
         let mut replica = recover(config, [], MemLog::default(), MemStore::default(), effects)?;
         let mut stores = vec![MemStore::default()];
-        for (prev, entry) in log.into_iter().rev() {
+        for (prev, mut entry) in log.into_iter().rev() {
+            // This replica applies the whole log, wherever the partition has moved.
+            if matches!(entry.payload, Payload::Group(_)) {
+                entry.payload = Payload::Barrier;
+            }
             let message = Message::Append {
                 epoch: last.epoch,
                 prev,
@@ -186,7 +190,7 @@ impl Committed {
 mod tests {
     use super::*;
     use crate::replay::{KEY, partition};
-    use katakv_core::{Entry, Epoch, Op, Payload};
+    use katakv_core::{Entry, Epoch, Op};
 
     /// A log in which each entry puts one of `values`.
     fn committed(values: &str) -> Committed {

@@ -2,7 +2,7 @@
 //! and snapshots. The faults are the simulation's, but each lasts until the sessions have worked around it.
 
 use super::workload::Workload;
-use super::{ROUTER, Servers, partition};
+use super::{Servers, partition};
 use crate::plan::Fault;
 use crate::plan::FaultKind::{self, *};
 use Conditions::{Busy, Crowd, Idle, Repeated, SlowLinks, StalledLinks};
@@ -209,7 +209,7 @@ fn fault(kind: FaultKind, machine: usize, begins: Duration) -> Fault {
         begins,
         ends: Duration::from_hours(1),
         machine,
-        other: ROUTER,
+        other: REPLICAS,
         third: 0,
         severity: 0.0,
     }

@@ -7,17 +7,17 @@
 use super::gate::Call;
 use super::sessions::{IN_TRACE, Operation, Sessions};
 use super::steps::{compare, describe_reply};
-use super::{APPLICATION, KEY, ROUTER, Servers, Setup, partition};
+use super::{KEY, Servers, Setup, partition};
 use crate::cluster::Cluster;
 use crate::cluster::process::{Main, address};
 use anyhow::bail;
 use katakv_common::wire::{ClientReply, ClientRequest, Hello, frame};
 use katakv_core::{
-    Effect, EntryId, Epoch, Index, NodeId, Op, Outcome, Partition, REPLICAS, Refusal, Reply, Request,
-    RequestBody, RequestId,
+    Effect, EntryId, Epoch, Index, NodeId, Op, Outcome, Partition, Refusal, Reply, Request, RequestBody,
+    RequestId,
 };
 use katakv_machines::STEP;
-use katakv_model_lib::{Action, CLIENT, MEMBERS, Msg, State, System};
+use katakv_model_lib::{Action, CLIENT, Msg, State, System};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
@@ -37,6 +37,9 @@ const REGISTERED: Reply = Reply::Written {
     copies: 2,
     outcome: Outcome::Done,
 };
+
+/// A tick of the model's clocks is an hour, so that no key expires while a timer runs.
+const TICK_MS: u64 = 3_600_000;
 
 pub(super) struct Requests {
     /// The session that plays the model's client actor, for as long as it can.
@@ -90,7 +93,7 @@ impl Servers<'_> {
             .network
             .envelopes()
             .find_map(|envelope| match &envelope.msg {
-                Msg::Request(request) if Some(request.id) == awaited && MEMBERS.contains(&node) => {
+                Msg::Request(request) if Some(request.id) == awaited && state.find(node).is_some() => {
                     Some(request)
                 }
                 _ => None,
@@ -98,7 +101,7 @@ impl Servers<'_> {
         let (Some(session), Some(request)) = (self.requests.actor, request) else {
             return Ok(());
         };
-        let body = in_one_partition(&request.body);
+        let body = for_servers(&request.body);
         let is_retry = self
             .requests
             .awaited
@@ -136,7 +139,7 @@ impl Servers<'_> {
             _ => false,
         };
         for request in requests {
-            let body = in_one_partition(&request.body);
+            let body = for_servers(&request.body);
             let call = if let Some(operation) = Operation::of(&body).filter(|_| is_for_session)
                 && let Some(session) = self.requests.choose_session(&self.sessions, epoch)
             {
@@ -221,7 +224,7 @@ impl Servers<'_> {
             }
         };
         for _ in 0..STEPS_TO_SEND_MAX {
-            self.settle(&[APPLICATION])?;
+            self.settle(&[self.machines.application])?;
             let is_next = |sent: &RequestBody| *sent == RequestBody::Register || is_same(sent, body);
             let attempt = self
                 .gate
@@ -238,7 +241,9 @@ impl Servers<'_> {
                 }
                 Some(attempt) => self.gate.reply(&self.cluster, attempt.call, refusal.into()),
                 None if self.sessions.is_idle(session) => break,
-                None => self.cluster.run_only(&[ROUTER, APPLICATION], STEP)?,
+                None => self
+                    .cluster
+                    .run_only(&[self.machines.router, self.machines.application], STEP)?,
             }
         }
         let sent = BTreeSet::from_iter(
@@ -263,10 +268,13 @@ fn is_same(real: &RequestBody, model: &RequestBody) -> bool {
     }
 }
 
-/// The model has one partition. A hash tag puts its second key beside the first.
-fn in_one_partition(body: &RequestBody) -> RequestBody {
+/// The model's request with its TTLs in milliseconds. A hash tag puts its second key into the partition of the first.
+fn for_servers(body: &RequestBody) -> RequestBody {
     let mut body = body.clone();
     for op in body.ops_mut() {
+        if let Op::PutWithTtl { ttl_ms, .. } = op {
+            *ttl_ms = ttl_ms.saturating_mul(TICK_MS);
+        }
         let (Op::Put { key, .. }
         | Op::PutWithTtl { key, .. }
         | Op::Delete { key }
@@ -299,7 +307,7 @@ pub(super) fn own_connections(cluster: &Cluster<'_>) -> Main {
         tokio::io::copy(&mut reader, &mut tokio::io::sink()).await
     }
     let nodes = Vec::from_iter(
-        cluster.hosts[..REPLICAS]
+        cluster.hosts[..cluster.nodes.addresses.len()]
             .iter()
             .map(|host| address(&host.machine)),
     );

@@ -1,8 +1,8 @@
 //! The real clients of a replay. Each has one session, and does one operation or pipeline at a time.
 
+use super::Machines;
 use super::redis::RedisSession;
 use super::rust::RustSession;
-use super::{APPLICATION, ROUTER};
 use crate::cluster::Cluster;
 use crate::cluster::process::{address, redis_address};
 use katakv_client::client::{Client, ClientOptions, ReadPreference};
@@ -90,7 +90,8 @@ enum Connection {
 impl Sessions {
     /// Starts the application. `seed` decides which replicas the clients without a router prefer.
     pub fn start(cluster: &mut Cluster<'_>, seed: u32) -> Sessions {
-        let router = &cluster.hosts[ROUTER].machine;
+        let machines = Machines::of(cluster);
+        let router = &cluster.hosts[machines.router].machine;
         let [router, redis] = [address(router), redis_address(router)];
         let nodes = cluster.nodes.clone();
         let options = ClientOptions::default();
@@ -117,7 +118,7 @@ impl Sessions {
             JoinSet::from_iter(tasks).join_all().await;
             Ok(())
         };
-        cluster.hosts[APPLICATION].start(Box::pin(application), None);
+        cluster.hosts[machines.application].start(Box::pin(application), None);
         Sessions { queues, progress }
     }
 

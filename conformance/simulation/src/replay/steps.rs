@@ -1,16 +1,15 @@
 //! Takes the model's steps on whole servers, and compares the two sides after each.
 
-use super::disk::Disk;
+use super::obstacle::{has_left, has_no_replica_yet};
 use super::requests::{own_connections, to_replica};
-use super::{APPLICATION, KEY, OPERATOR, Obstacle, ROUTER, Servers, partition};
+use super::{KEY, Obstacle, Servers, partition};
 use anyhow::{Context, bail, ensure};
 use katakv_common::wire::{ClientReply, ClientRequest, PartitionStatus};
-use katakv_core::{Effect, EntryId, Input, Log, Message, NodeId, Partition, Regroup, RequestBody, Timer};
+use katakv_core::{Effect, EntryId, Input, Log, NodeId, Partition, Regroup, RequestBody, Timer};
 use katakv_machines::STEP;
 use katakv_model_lib::transitions::no_op_request;
 use katakv_model_lib::{Action, Disks, Msg, State, StoreAfterCrash, Transition};
 use katakv_server::server::Timing;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The longest that a timer may run. A sync that the trace has held back stretches the next election timeout.
@@ -23,7 +22,7 @@ impl Servers<'_> {
     /// Bootstraps the cluster and takes `actions`. Returns the model's last state.
     pub(super) fn follow<'a>(&mut self, actions: impl Iterator<Item = &'a Action>) -> anyhow::Result<State> {
         self.cluster.operate(own_connections(&self.cluster));
-        self.settle(&[0, 1, 2, ROUTER, APPLICATION, OPERATOR])?;
+        self.settle(&Vec::from_iter(0..self.cluster.hosts.len()))?;
         self.gate.traffic().holds_messages = true;
         let mut state = self.system.empty();
         for action in actions {
@@ -32,9 +31,12 @@ impl Servers<'_> {
                 .system
                 .perform(&state, action)
                 .context("the step is not possible in the model")?;
-            self.take(action, &next)?;
+            for disk in &self.disks {
+                disk.take_inputs();
+            }
+            self.take(action, &state, &next)?;
             if state.find(action.node()).is_some() {
-                self.compare_messages(action.node(), &next.effects)?;
+                self.compare_messages(action.node(), &next.effects, has_left(&state, action.node()))?;
                 self.compare_replies(action.node(), &next.effects)?;
                 self.compare_state(action.node(), &next.state)?;
             }
@@ -43,7 +45,7 @@ impl Servers<'_> {
         Ok(state)
     }
 
-    fn take(&mut self, action: &Action, next: &Transition) -> anyhow::Result<()> {
+    fn take(&mut self, action: &Action, before: &State, next: &Transition) -> anyhow::Result<()> {
         let node = action.node();
         let machine = usize::from(node.0);
         match (action, next.input.as_deref()) {
@@ -58,17 +60,19 @@ impl Servers<'_> {
             // The real router watches the nodes by itself.
             (Action::NotifyRouter { .. } | Action::ResetRouter, _) => return Ok(()),
             (Action::Crash { keep, store, .. }, _) => self.crash(node, *keep, *store)?,
+            (Action::Lose { .. }, _) => self.rebuild(node, next.state.ledger.losses.into()),
+            (Action::Transfer { to, .. }, _) => self.transfer_leadership(node, *to)?,
+            (Action::Regroup { wish, .. }, _) => self.change_layout(node, wish)?,
+            (Action::Compact { .. }, _) => {
+                let replica = before.replica(node).node();
+                self.compact(node, replica.log().compacted().index, replica.applied().index)?;
+            }
             (_, Some(Input::Requests(requests))) => self.deliver_requests(action, requests, &next.state)?,
             (_, Some(Input::Receive { from, message })) => {
-                let wanted = describe(*from, node, message);
-                let sent = self
-                    .sent
-                    .iter()
-                    .rfind(|(from, to, message)| describe(*from, *to, message) == wanted);
-                self.gate.deliver(
-                    &self.cluster,
-                    sent.context("no server has sent this message")?.clone(),
-                )?;
+                if has_no_replica_yet(before, action) {
+                    self.announce_move(before.replica(*from).node(), node)?;
+                }
+                self.deliver(*from, node, message)?;
             }
             (_, Some(Input::Timeout(timer))) => self.fire(node, *timer)?,
             (_, Some(Input::Synced(_))) => ensure!(
@@ -111,7 +115,7 @@ impl Servers<'_> {
         bail!("the {timer:?} timer of {node} has not fired after {waited:?}")
     }
 
-    /// Ends the process of `node`. The cluster starts another when the machine runs again.
+    /// Ends the process of `node`, and starts another.
     fn crash(&mut self, node: NodeId, keep: u8, store: StoreAfterCrash) -> anyhow::Result<()> {
         let machine = usize::from(node.0);
         if store == StoreAfterCrash::Kept {
@@ -128,38 +132,18 @@ impl Servers<'_> {
             host.machine.discard_unsynced();
             host.lose_power();
         }
-        self.disks[machine] = Disk::install(&self.cluster, node, self.cluster.record);
+        self.restart(node);
         Ok(())
     }
 
-    /// Compares the messages that all servers have written to their connections with those of the model's `node`.
-    fn compare_messages(&mut self, node: NodeId, effects: &[Effect]) -> anyhow::Result<()> {
-        let sent = std::mem::take(&mut self.gate.traffic().messages);
-        let mut model = BTreeSet::new();
-        let mut real = BTreeSet::new();
-        for effect in effects {
-            if let Effect::Send { to, message } = effect {
-                model.insert(describe(node, *to, message));
-                // A server may drop an acknowledgement that it has sent before. The gate then repeats the earlier one.
-                if matches!(message, Message::Appended { .. })
-                    && self.sent.contains(&(node, *to, message.clone()))
-                {
-                    real.insert(describe(node, *to, message));
-                }
-            }
-        }
-        // When `node` restarts, its peers repeat their open questions on the new connections.
-        let compared = sent
-            .iter()
-            .filter(|(from, _, message)| *from == node || !message.is_question());
-        real.extend(compared.map(|(from, to, message)| describe(*from, *to, message)));
-        self.sent.extend(sent);
-        compare(&format!("{node} sends other messages"), model, real)
-    }
-
-    /// Compares what `node` tells a client: its status, and a read with the token of each acknowledged write.
+    /// Compares what `node` tells a client: its status, a read with the token of each acknowledged write, and the fate of
+    /// the last entry of each log that conflicts with its own.
     fn compare_state(&mut self, node: NodeId, state: &State) -> anyhow::Result<()> {
         let mut replica = state.replica(node).node().clone();
+        // Such a node sends clients away. The validator still checks each of its steps.
+        if has_left(state, node) {
+            return Ok(());
+        }
         let status = self.status(node, partition())?;
         let model = PartitionStatus {
             epoch: replica.epoch(),
@@ -176,11 +160,19 @@ impl Servers<'_> {
             [positions(&model)],
             [positions(&status)],
         )?;
-        for seen in state.ledger.acks.iter().map(|ack| ack.at).chain([EntryId::ZERO]) {
-            let read = RequestBody::Read {
-                key: KEY.into(),
-                seen,
-            };
+        let tokens = state.ledger.acks.iter().map(|ack| ack.at).chain([EntryId::ZERO]);
+        let mut reads = Vec::from_iter(tokens.map(|seen| RequestBody::Read {
+            key: KEY.into(),
+            seen,
+        }));
+        for at in state.all().map(|other| other.node().log().last()) {
+            let conflicts = replica
+                .log()
+                .epoch_at(at.index)
+                .is_some_and(|own| own != at.epoch);
+            reads.extend(conflicts.then_some(RequestBody::Fate { at }));
+        }
+        for read in reads {
             let mut effects = Vec::new();
             self.system
                 .rules
@@ -197,11 +189,18 @@ impl Servers<'_> {
     }
 
     pub(super) fn status(&mut self, node: NodeId, partition: Partition) -> anyhow::Result<PartitionStatus> {
+        let found = self
+            .replicas_of(node)?
+            .into_iter()
+            .find(|it| it.partition == partition);
+        found.with_context(|| format!("the status of {node} lacks {partition}"))
+    }
+
+    pub(super) fn replicas_of(&mut self, node: NodeId) -> anyhow::Result<Vec<PartitionStatus>> {
         let ClientReply::Status(status) = self.ask(node, ClientRequest::Status)? else {
             bail!("{node} does not tell its status");
         };
-        let found = status.partitions.into_iter().find(|it| it.partition == partition);
-        found.with_context(|| format!("the status of {node} lacks {partition}"))
+        Ok(status.partitions)
     }
 
     /// Sends a request that `node` must answer at once.
@@ -218,11 +217,6 @@ impl Servers<'_> {
             .take_reply(call)
             .with_context(|| format!("{node} does not answer {request:?}"))
     }
-}
-
-/// A message names its entries by their ids. The validator and the reads check what is in them.
-fn describe(from: NodeId, to: NodeId, message: &Message) -> String {
-    format!("{from} → {to}: {message}")
 }
 
 pub(super) fn describe_reply(reply: &ClientReply) -> String {

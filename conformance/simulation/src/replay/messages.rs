@@ -1,0 +1,101 @@
+//! Compares the servers' messages with the model's, and delivers them.
+
+use super::gate::Sent;
+use super::steps::compare;
+use super::{Obstacle, Servers, partition};
+use anyhow::Context;
+use katakv_common::wire::greeting::FIRST;
+use katakv_common::wire::{NodeFrame, PeerFrame};
+use katakv_core::{Effect, Message, NodeId, SnapshotData};
+use std::collections::BTreeSet;
+
+impl Servers<'_> {
+    /// Releases what the server has sent in place of the model's `message`.
+    pub(super) fn deliver(&mut self, from: NodeId, to: NodeId, message: &Message) -> anyhow::Result<()> {
+        // Only a snapshot can be missing.
+        let real = self
+            .sent
+            .get(&(from, to, message.clone()))
+            .context(Obstacle::OneTransfer)?;
+        if let Some(id) = transfer_of(real) {
+            return self.deliver_snapshot(from, to, id);
+        }
+        let frame = NodeFrame::Message(PeerFrame::new(partition(), real.clone()));
+        self.gate.deliver(&self.cluster, from, to, FIRST, &frame)
+    }
+
+    /// Compares the messages that all servers have written to their connections with those of the model's `node`.
+    pub(super) fn compare_messages(
+        &mut self,
+        node: NodeId,
+        effects: &[Effect],
+        has_left: bool,
+    ) -> anyhow::Result<()> {
+        let sent = std::mem::take(&mut self.gate.traffic().messages);
+        let mut model = BTreeSet::new();
+        for effect in effects {
+            let Effect::Send { to, message } = effect else {
+                continue;
+            };
+            let expected = (node, *to, message.clone());
+            let words = describe(&expected);
+            match sent.iter().rfind(|real| describe(real) == words) {
+                Some((.., real)) => drop(self.sent.insert(expected, real.clone())),
+                None if self.may_omit(&expected) => continue,
+                None => {}
+            }
+            model.insert(words);
+        }
+        let is_permitted = |real: &Sent| match real {
+            // A replica that has left asks every member that the layout names whether it is dismissed.
+            (.., Message::PreVote { .. }) => has_left && !model.contains(&describe(real)),
+            // When `node` restarts, its peers repeat their open questions on the new connections.
+            (from, _, message) => *from != node && message.is_question(),
+        };
+        let real = BTreeSet::from_iter(sent.iter().filter(|real| !is_permitted(real)).map(describe));
+        compare(&format!("{node} sends other messages"), model, real)?;
+        for (from, to, message) in sent {
+            if let Some(id) = transfer_of(&message) {
+                self.break_transfer(from, to, id)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A server may drop an acknowledgement that it has sent before, and continues a transfer instead of beginning another.
+    fn may_omit(&self, expected: &Sent) -> bool {
+        let ends = |(from, to, message): &Sent| (*from, *to, message.epoch());
+        match expected.2 {
+            Message::Appended { .. } => self.sent.contains_key(expected),
+            Message::Snapshot { .. } => {
+                let mut earlier = self.sent.iter();
+                earlier.any(|(model, real)| transfer_of(real).is_some() && ends(model) == ends(expected))
+            }
+            _ => false,
+        }
+    }
+}
+
+/// The gate names the data of a snapshot by the id of its transfer.
+fn transfer_of(message: &Message) -> Option<u64> {
+    match message {
+        Message::Snapshot { snapshot, .. } if let SnapshotData::Stored(id) = snapshot.state => Some(id),
+        _ => None,
+    }
+}
+
+/// A message names its entries and its snapshot by their ids. The validator and the reads check what is in them.
+fn describe((from, to, message): &Sent) -> String {
+    let mut message = message.clone();
+    match &mut message {
+        Message::Snapshot { epoch, snapshot } => {
+            return format!("{from} → {to}: Snapshot {epoch} of {}", snapshot.epoch_history);
+        }
+        // A server draws this number at random.
+        Message::LearnerAppended { rebuild_id, .. } | Message::LearnerRejected { rebuild_id, .. } => {
+            *rebuild_id = 0
+        }
+        _ => {}
+    }
+    format!("{from} → {to}: {message}")
+}
