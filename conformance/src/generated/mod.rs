@@ -3,8 +3,14 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `select` | searches a trace for each scenario, witness, mutant and branch. The results are kept in `conformance/generated` |
+//! | `mutant` | makes sure that a mutant's trace has a step with its bug |
+//! | `script` | what a stored test expects |
+//! | `once` | replays a trace once, however many names it has |
 //! | `walked` | tests from long walks: each server step with each fault, and each outage on whole servers |
 
+mod mutant;
+mod once;
+mod script;
 mod select;
 #[cfg(test)]
 mod tests;
@@ -68,12 +74,29 @@ pub fn of(guarantee: &Guarantee) -> Vec<Test> {
     tests
 }
 
+/// The names and scripts in the file of `guarantee`.
+fn scripts(guarantee: &Guarantee) -> Vec<(&'static str, &'static str)> {
+    let files = GUARANTEES
+        .iter()
+        .zip(FILES)
+        .filter(|(it, _)| it.name == guarantee.name);
+    let separator = format!("\n{HEADING}");
+    files
+        .flat_map(|(_, file)| file.split(&separator).skip(1))
+        .filter_map(|text| text.split_once('\n'))
+        .map(|(name, script)| (name.trim(), script))
+        .collect()
+}
+
+fn how_to_update(Guarantee { name, .. }: &Guarantee) -> String {
+    format!(
+        "If the protocol was meant to change, run \
+         `cargo run -- generate --guarantee {name} -o conformance/generated/{name}.trace`"
+    )
+}
+
 /// The names and traces in the file of `guarantee`.
 fn stored(guarantee: &Guarantee) -> Vec<(&'static str, anyhow::Result<Trace>)> {
-    let name = guarantee.name;
-    let files = GUARANTEES.iter().zip(FILES).filter(|(it, _)| it.name == name);
-    let separator = format!("\n{HEADING}");
-    let texts = files.flat_map(|(_, file)| file.split(&separator).skip(1));
     let parse = |text| {
         let trace = Trace::from_text(text).map_err(anyhow::Error::from);
         // The reader falls back on the rules of an earlier release, which it names as a mutant.
@@ -83,15 +106,25 @@ fn stored(guarantee: &Guarantee) -> Vec<(&'static str, anyhow::Result<Trace>)> {
         });
         current.with_context(|| {
             format!(
-                "the model no longer takes this trace. If the protocol was meant to change, run \
-                 `cargo run -- generate --guarantee {name} -o conformance/generated/{name}.trace`"
+                "the model no longer takes this trace. {}",
+                how_to_update(guarantee)
             )
         })
     };
-    texts
-        .filter_map(|text| text.split_once('\n'))
-        .map(|(name, text)| (name.trim(), parse(text)))
+    scripts(guarantee)
+        .into_iter()
+        .map(|(name, text)| (name, parse(text)))
         .collect()
+}
+
+/// Compares what the model does in `trace` with what the stored test `name` expects.
+fn check_script(name: &str, trace: &Trace) -> anyhow::Result<()> {
+    for guarantee in &GUARANTEES {
+        if let Some((_, stored)) = scripts(guarantee).into_iter().find(|(of, _)| *of == name) {
+            script::check(stored, trace).map_err(|error| anyhow!("{error}\n{}", how_to_update(guarantee)))?;
+        }
+    }
+    Ok(())
 }
 
 /// The ways in which `trace` is replayed, each with the end of its test's name.
@@ -122,8 +155,21 @@ fn name(parts: &[&str]) -> String {
 }
 
 impl Test {
-    /// Runs the test, with its nodes below `data_dir`.
+    /// Runs the test, with its nodes below `data_dir`. If this process has replayed the same trace in the same way, and it
+    /// has passed, the test passes without further coverage.
     pub fn run(&self, data_dir: &Path) -> anyhow::Result<Coverage> {
+        let description = match &self.case {
+            Case::Lockstep(trace, _) => {
+                check_script(&self.name, trace)?;
+                serde_json::to_string(trace)?
+            }
+            Case::Servers(trace) => serde_json::to_string(trace)?,
+            _ => return self.replay(data_dir),
+        };
+        once::unless_passed(description, || self.replay(data_dir))
+    }
+
+    fn replay(&self, data_dir: &Path) -> anyhow::Result<Coverage> {
         let with_server_steps = |schedule: &Schedule| {
             interleaved::replay(0, schedule, &data_dir.join("server-steps"))
                 .context("Lockstep with server steps diverges from the model")

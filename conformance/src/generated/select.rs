@@ -1,7 +1,6 @@
 //! Selects a guarantee's traces by what they cover. Each is a shortest path, if possible one that whole servers can take.
 
-use super::{HEADING, name, stored};
-use crate::replay::shrink::possible;
+use super::{HEADING, mutant, name, script, stored};
 use anyhow::Context;
 use katakv_core::{Branch, Coverage, Rules, Sound};
 use katakv_model_lib::process::terminal::Progress;
@@ -84,11 +83,13 @@ pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
         selected.push(Selected {
             name: name(&[guarantee.name, "mutant", mutant.name]),
             about: format!(
-                "The correct protocol takes what it can of the counterexample to this bug: {}.",
+                "The correct protocol takes the steps that show this bug: {}.",
                 mutant.description
             ),
             trace: counterexample(mutant)
-                .with_context(|| format!("{} has no counterexample", mutant.name))?,
+                .context("it has no counterexample")
+                .and_then(|found| mutant::trace(mutant, &found))
+                .with_context(|| format!("cannot make a test for the mutant {}", mutant.name))?,
         });
     }
     let own = FOR_BRANCHES.iter().filter(|(of, _)| *of == guarantee.name);
@@ -114,7 +115,7 @@ pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
         guarantee.name
     );
     for Selected { name, about, trace } in &selected {
-        text += &trace.to_text(&format!("\n\n{HEADING}{name}\n{about}"))?;
+        text += &format!("\n\n{HEADING}{name}\n{about}\n\n{}", script::of(trace)?);
     }
     Ok((text, selected.len()))
 }
@@ -142,16 +143,11 @@ pub(super) fn mutants_of(guarantee: &Guarantee) -> impl Iterator<Item = &'static
     with_trace.filter(|mutant| guarantees::assignments(mutant).any(|it| it.guarantee == guarantee.name))
 }
 
-/// The steps of a mutant's counterexample that the correct protocol takes, too.
 fn counterexample(mutant: &'static Mutant) -> Option<Trace> {
     let for_servers = path(for_servers(mutant_search::system(mutant)), Goal::Violation);
-    let trace = for_servers
+    for_servers
         .map(|steps| Trace::new(mutant.scope, None, steps))
-        .or_else(|| trace_source::of_mutant(mutant))?;
-    possible(&Trace {
-        mutant: None,
-        ..trace
-    })
+        .or_else(|| trace_source::of_mutant(mutant))
 }
 
 /// Adds a trace for each branch that `scope` takes, and that no `selected` trace does.

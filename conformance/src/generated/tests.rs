@@ -1,6 +1,10 @@
 use super::select::{branches_of, goals, mutants_of};
 use super::*;
-use katakv_core::Branch;
+use crate::replay::real::{Mismatch, RealCluster};
+use crate::replay::shrink::possible;
+use katakv_core::{Branch, Sound};
+use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_lib::{Action, DynRules};
 use katakv_model_search::find::Goal;
 use katakv_model_search::{scenarios, shortest};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +38,9 @@ fn each_scenario_witness_and_mutant_has_a_trace_that_shows_what_its_name_says() 
             assert!(shows_it, "{title}: {AGAIN}");
         }
         for mutant in mutants_of(guarantee) {
-            trace_of(&[guarantee.name, "mutant", mutant.name]);
+            let trace = trace_of(&[guarantee.name, "mutant", mutant.name]);
+            let contrast = mutant::Contrast::new(mutant, &trace.scope).unwrap();
+            assert!(contrast.is_shown_by(&trace.steps), "{}: {AGAIN}", mutant.name);
         }
     }
 }
@@ -64,4 +70,129 @@ fn names_are_unique_and_every_scenario_runs_on_whole_servers() {
         let name = name(&[scenario.guarantee, scenario.name, "on servers"]);
         assert!(names.contains(&*name), "{name}");
     }
+}
+
+/// These mistakes are in recovery, the store, the disk or the client, whose real code takes no mutant. So the sides change
+/// places: the model makes the mistake, and the real code must differ from it.
+const ONLY_IN_THE_MODEL: [&str; 12] = [
+    "forget-vote-on-restart",
+    "quarantine-forgotten-at-restart",
+    "quarantine-skipped-by-snapshot",
+    "quarantine-without-deletes",
+    "snapshot-before-sync",
+    "snapshot-without-client-table",
+    "snapshot-without-deadlines",
+    "deposed-write-untracked",
+    "fallback-drops-token",
+    "later-leader-is-trusted",
+    "lost-resets-session",
+    "write-hides-a-loss",
+];
+
+/// No replay tells the real router of elections. It calls the same function of the core, whose result is in the script.
+const ONLY_IN_THE_SCRIPT: &str = "last-publication-wins";
+
+/// Whether real nodes that get `rules` after the setup steps differ from the correct model.
+fn fails_on_nodes_with(rules: &'static DynRules, trace: &Trace, data_dir: &Path) -> bool {
+    let system = trace.system().unwrap();
+    let mut nodes = RealCluster::new(data_dir, system.scope).unwrap();
+    let mut state = system.empty();
+    let mut take = |nodes: &mut RealCluster, action: &Action| {
+        let next = system.perform(&state, action).unwrap();
+        state = next.state.clone();
+        guard_panic(|| nodes.perform(&system, action, &next)).unwrap_or(Err(Mismatch::Assertion))?;
+        let mut enabled = Vec::new();
+        system.enabled(&state, &mut enabled);
+        nodes.compare_enabled(&enabled)
+    };
+    for action in system.prelude() {
+        take(&mut nodes, &action).expect(&trace.scope);
+    }
+    nodes.build_in(rules);
+    trace.steps.iter().any(|action| take(&mut nodes, action).is_err())
+}
+
+#[test]
+fn the_test_of_each_mutant_fails_with_that_mutant() {
+    let mut blind = Vec::new();
+    for guarantee in &GUARANTEES {
+        let traces = traces(guarantee);
+        for mutant in mutants_of(guarantee) {
+            let name = name(&[guarantee.name, "mutant", mutant.name]);
+            let trace = &traces[&*name];
+            let wrong = Trace::new(&trace.scope, Some(mutant.name), trace.steps.clone());
+            let dir = crate::temporary_in_memory().unwrap();
+            let fails = if mutant.name == ONLY_IN_THE_SCRIPT {
+                check_script(&name, &wrong)
+                    .is_err_and(|error| error.to_string().contains("sends writes to n0"))
+            } else if ONLY_IN_THE_MODEL.contains(&mutant.name) {
+                harness::replay(&[possible(&wrong).unwrap()], dir.path(), 1, |_| {})
+                    .is_err_and(|it| it.step > 0)
+            } else {
+                assert!(!fails_on_nodes_with(&Sound, trace, dir.path()), "{name}");
+                fails_on_nodes_with(mutant.rules, trace, dir.path())
+            };
+            blind.extend((!fails).then_some(name));
+        }
+    }
+    assert!(blind.is_empty(), "these pass with their bugs: {blind:#?}");
+}
+
+#[test]
+fn every_trace_has_steps_and_whole_servers_follow_nine_in_ten() {
+    let mut is_followed = BTreeMap::new();
+    for (name, trace) in GUARANTEES.iter().flat_map(traces) {
+        assert!(!trace.steps.is_empty(), "{name}");
+        let obstacle = obstacle_of_trace(&trace.system().unwrap(), &trace.steps).unwrap();
+        let compacts = trace
+            .steps
+            .iter()
+            .any(|step| matches!(step, Action::Compact { .. }));
+        assert!(!compacts || obstacle.is_none(), "{name}: {obstacle:?}");
+        is_followed.insert(serde_json::to_string(&trace).unwrap(), obstacle.is_none());
+    }
+    let followed = is_followed.values().filter(|it| **it).count();
+    assert!(
+        10 * followed >= 9 * is_followed.len(),
+        "{followed} of {}",
+        is_followed.len()
+    );
+}
+
+#[test]
+fn a_script_with_another_reply_message_or_log_fails() {
+    let trace = &traces(&GUARANTEES[0])["replication::acknowledged_at_all"];
+    let stored = script::of(trace).unwrap();
+    script::check(&stored, trace).unwrap();
+    for (right, wrong) in [
+        ("durable on 3", "durable on 2"),
+        ("to n0: Appended", "to n0: Rejected"),
+        ("e1:1  e1:2\n", "e1:1\n"),
+    ] {
+        let error = script::check(&stored.replace(right, wrong), trace).unwrap_err();
+        assert!(error.to_string().contains(wrong), "{error}");
+    }
+    let (shorter, _) = stored.trim_end().rsplit_once('\n').unwrap();
+    assert!(script::check(shorter, trace).is_err());
+}
+
+#[test]
+fn two_names_of_one_trace_replay_it_once_unless_it_fails() {
+    let dir = crate::temporary_in_memory().unwrap();
+    let run = |name: &str, mutant| {
+        let text = format!(
+            "scope: restart\nmutant: {mutant}\na client writes at n0, to be acknowledged at level leader"
+        );
+        let case = Case::Lockstep(Trace::from_text(&text).unwrap(), None);
+        let test = Test {
+            name: name.to_owned(),
+            case,
+        };
+        test.run(dir.path()).ok().map(|coverage| coverage.traces)
+    };
+    assert_eq!(["a", "b"].map(|name| run(name, "none")), [Some(1), Some(0)]);
+    assert_eq!(
+        ["a", "b"].map(|name| run(name, "acknowledge-before-sync")),
+        [None; 2]
+    );
 }

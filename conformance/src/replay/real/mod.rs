@@ -36,4 +36,5 @@ pub use cluster::RealCluster;
 pub(crate) use cluster::server_steps::{Moment, ServerStep};
 pub(super) use cluster::{fork, is_at_client};
 pub use mismatch::Mismatch;
+pub(crate) use mistake::answer_as;
 pub(crate) use program::Process;

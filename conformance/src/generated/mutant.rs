@@ -1,0 +1,177 @@
+//! Turns a mutant's counterexample into a trace of the correct protocol, with a step in which the mutant does something else.
+
+use crate::replay::real::answer_as;
+use anyhow::ensure;
+use katakv_core::{Log, Sound, fate};
+use katakv_model_lib::{Action, Msg, State, System, Transition, scopes};
+use katakv_model_mutants::{Killer, Mutant};
+use katakv_model_trace::Trace;
+use katakv_simulation::replay::obstacle_of_step;
+use std::collections::{HashSet, VecDeque};
+use std::mem::discriminant;
+
+/// A search leaves out the deliveries that the correct protocol ignores. These bounds bring them back.
+const ALL_DELIVERIES: &str = "skip_no_op_deliveries=false,drop_dead_messages=false";
+
+/// With these bounds, a question that changes nothing is a step, such as a read with a token.
+const QUESTIONS: &str = "no_ops=true";
+
+/// Among so many states after the counterexample, a step with the bug is looked for.
+const STATES_MAX: usize = 20_000;
+
+/// The correct protocol and a mutant, in the same scope.
+pub(super) struct Contrast {
+    sound: System,
+    wrong: System,
+}
+
+/// The test for `mutant`, in the smallest scope that has its steps.
+pub(super) fn trace(mutant: &Mutant, counterexample: &Trace) -> anyhow::Result<Trace> {
+    let own = scopes::by_name(&counterexample.scope)?;
+    let scope = |bounds: &str| scopes::with(own, bounds).map(|it| it.name);
+    let mut bounds = format!("{ALL_DELIVERIES},{QUESTIONS}");
+    // A path to a stuck state may have used up the elections in which the bug shows.
+    if matches!(mutant.killed_by, Killer::Stuck) && own.pre_votes > 0 {
+        bounds += &format!(",epochs={},pre_votes={}", own.epochs + 1, own.pre_votes + 2);
+    }
+    let widest = scope(&bounds)?;
+    let contrast = Contrast::new(mutant, widest)?;
+    let (mut steps, end) = contrast.follow(&counterexample.steps);
+    if !contrast.differs_in(&steps) {
+        steps.extend(contrast.path_to_difference(end).into_iter().flatten());
+    }
+    ensure!(
+        contrast.is_shown_by(&steps),
+        "no step after its counterexample tells it from the correct protocol"
+    );
+    for name in [own.name, scope(ALL_DELIVERIES)?, scope(QUESTIONS)?] {
+        if Contrast::new(mutant, name)?.follow(&steps).0 == steps {
+            return Ok(Trace::new(name, None, steps));
+        }
+    }
+    Ok(Trace::new(widest, None, steps))
+}
+
+impl Contrast {
+    pub fn new(mutant: &Mutant, scope: &str) -> anyhow::Result<Contrast> {
+        let scope = scopes::by_name(scope)?;
+        Ok(Contrast {
+            sound: System::new(scope, &Sound),
+            wrong: System::new(scope, mutant.rules),
+        })
+    }
+
+    /// Whether a replay of `steps` tells the two apart. It also asks for the fate of each log's last entry, which is no step of
+    /// the model unless a client has written that entry.
+    pub fn is_shown_by(&self, steps: &[Action]) -> bool {
+        let (_, end) = self.follow(steps);
+        let nodes = || end.all().map(|replica| replica.node());
+        let has_other_fate = |at| {
+            nodes().any(|node| {
+                self.wrong.rules.fate(node.log(), node.applied(), at) != fate(node.log(), node.applied(), at)
+            })
+        };
+        self.differs_in(steps) || nodes().any(|node| has_other_fate(node.log().last()))
+    }
+
+    /// Whether the mutant would do something else in one of the correct protocol's `steps`.
+    fn differs_in(&self, steps: &[Action]) -> bool {
+        let mut state = self.sound.initial();
+        for action in steps {
+            match self.sound.perform(&state, action) {
+                Some(next) if self.differs(&state, action, &next) => return true,
+                Some(next) => state = next.state,
+                None => break,
+            }
+        }
+        false
+    }
+
+    fn differs(&self, before: &State, action: &Action, sound: &Transition) -> bool {
+        let Some(wrong) = self.wrong.perform(before, action) else {
+            return true;
+        };
+        let mut effects = wrong.effects.to_vec();
+        if let Action::NoOp { node, input } = action {
+            answer_as(
+                self.wrong.rules,
+                before.replica(*node).node(),
+                input,
+                &mut effects,
+            );
+        }
+        let requests = |state: &State| {
+            let in_flight = state.network.envelopes().map(|envelope| envelope.msg.clone());
+            Vec::from_iter(in_flight.filter(|msg| matches!(msg, Msg::Request(_))))
+        };
+        let (one, other) = (&sound.state, &wrong.state);
+        effects != sound.effects[..]
+            || one
+                .all()
+                .zip(other.all())
+                .any(|(one, other)| one.node() != other.node())
+            || one.clients().ne(other.clients())
+            || one.router != other.router
+            || requests(one) != requests(other)
+    }
+
+    /// What the correct protocol takes of `steps`, and where that leads. Where the bug has changed a message, the correct
+    /// one is delivered.
+    fn follow(&self, steps: &[Action]) -> (Vec<Action>, State) {
+        let mut state = self.sound.initial();
+        let mut taken = Vec::new();
+        for wanted in steps {
+            let enabled = self.enabled(&state);
+            let same = enabled.iter().find(|action| *action == wanted);
+            if let Some(action) = same.or_else(|| enabled.iter().find(|action| is_alike(action, wanted)))
+                && let Some(next) = self.sound.perform(&state, action)
+            {
+                state = next.state;
+                taken.push(action.clone());
+            }
+        }
+        (taken, state)
+    }
+
+    /// The shortest path from `start` that whole servers can take, and whose last step has the bug.
+    fn path_to_difference(&self, start: State) -> Option<Vec<Action>> {
+        let mut seen = HashSet::from([start.digest()]);
+        let mut open = VecDeque::from([(start, Vec::new())]);
+        while let Some((state, path)) = open.pop_front() {
+            for action in self.enabled(&state) {
+                if obstacle_of_step(&path, &state, &action).is_none()
+                    && let Some(next) = self.sound.perform(&state, &action)
+                {
+                    let longer = || path.iter().chain([&action]).cloned().collect();
+                    if self.differs(&state, &action, &next) {
+                        return Some(longer());
+                    }
+                    if seen.len() < STATES_MAX && seen.insert(next.state.digest()) {
+                        open.push_back((next.state, longer()));
+                    }
+                }
+            }
+        }
+        None
+    }
+
+    fn enabled(&self, state: &State) -> Vec<Action> {
+        let mut actions = Vec::new();
+        self.sound.enabled(state, &mut actions);
+        actions
+    }
+}
+
+/// Whether both steps deliver the same kind of message on the same way.
+fn is_alike(one: &Action, other: &Action) -> bool {
+    let outline = |action: &Action| match action {
+        Action::Deliver {
+            from,
+            to,
+            msg: Msg::Peer(message),
+        } => Some((*from, *to, Some((discriminant(message), message.epoch())))),
+        Action::Deliver { from, to, .. } => Some((*from, *to, None)),
+        _ => None,
+    };
+    outline(one).is_some() && outline(one) == outline(other)
+}

@@ -1,0 +1,53 @@
+//! A stored test as a golden script: its steps, and as comments what must come of each.
+//!
+//! Model and nodes share the protocol's code, so a change there changes both sides of a replay. The script does not change.
+
+use anyhow::bail;
+use katakv_core::Effect;
+use katakv_model_lib::words::records::record_text;
+use katakv_model_trace::{Claimed, Trace};
+use std::iter;
+
+/// The steps of `trace` with their results, records, messages and replies, and the logs before and after them.
+pub(super) fn of(trace: &Trace) -> anyhow::Result<String> {
+    let system = trace.system()?;
+    let mut effects = vec![Vec::new()];
+    for (before, action) in trace.replay(&system)?.iter().zip(&trace.steps) {
+        let transition = system.perform(before, action);
+        let all = transition.iter().flat_map(|it| it.effects.iter());
+        effects.push(all.filter_map(describe).collect());
+    }
+    Ok(Claimed::from(trace.clone()).printed(&effects, &[])?)
+}
+
+fn describe(effect: &Effect) -> Option<String> {
+    match effect {
+        Effect::Persist(record) => Some(format!("to disk: {}", record_text(record))),
+        Effect::Send { to, message } => Some(format!("to {to}: {message}")),
+        Effect::Reply { reply, .. } => Some(format!("reply: {reply}")),
+        Effect::Arm(_) => None,
+    }
+}
+
+/// Fails at the first line of the `stored` script that `trace` does not lead to.
+pub(super) fn check(stored: &str, trace: &Trace) -> anyhow::Result<()> {
+    let actual = of(trace)?;
+    let mut step = "the start";
+    for (expected, actual) in lines(stored).zip(lines(&actual)) {
+        if expected != actual {
+            bail!(
+                "the protocol differs from the stored script after “{step}”\n  expected: {expected}\n  actual:   {actual}"
+            );
+        }
+        if !expected.starts_with('#') {
+            step = expected;
+        }
+    }
+    Ok(())
+}
+
+/// The lines below the head of a script, which are indented.
+fn lines(script: &str) -> impl Iterator<Item = &str> {
+    let body = script.lines().filter(|line| line.starts_with(' '));
+    body.map(str::trim).chain(iter::once("the end of the script"))
+}
