@@ -83,6 +83,10 @@ pub fn story(run: &Run, left_out: &LeftOut) -> String {
     {
         let _ = writeln!(text, "{:>8.3} s  {event}", time.as_secs_f64());
     }
-    let _ = writeln!(text, "\nAgain: {}", run.plan.seed.command(left_out));
+    let command = seed.command(left_out);
+    let _ = writeln!(
+        text,
+        "\nTo draw it: {command} --picture seed.svg\nAgain: {command}"
+    );
     text
 }
