@@ -9,6 +9,27 @@ use serde::{Deserialize, Serialize};
 
 const REPLAYS_MAX: usize = 60;
 
+/// The outages that 0.7.0 has named in tests and files: the guarantee, that name, and the nearest generated outage.
+#[rustfmt::skip]
+pub(crate) const FORMER_OUTAGES: [(&str, &str, &str); 16] = [
+    ("replication", "a follower is killed twice", "kill during recovery with sessions"),
+    ("replication", "a follower loses power", "power-failure during flush with sessions"),
+    ("replication", "a follower loses its disk", "lost-disk during flush with sessions"),
+    ("replication", "two leaders lose power in turn", "power-failure during rollback with sessions"),
+    ("failover", "the leader is killed on a slow network", "kill during congestion with sessions"),
+    ("failover", "a leader whose links had stalled is killed", "kill during congestion with sessions"),
+    ("failover", "the leader is stopped", "stop during flush with sessions"),
+    ("failover", "the leader is paused", "pause during flush with sessions"),
+    ("failover", "the log of the leader hangs", "hung-disk during flush with sessions"),
+    ("failover", "an idle leader is unreachable", "isolation during idleness with sessions"),
+    ("read-your-writes", "two leaders are cut off in turn", "cut-from-peers during rollback with sessions"),
+    ("read-your-writes", "an idle leader is cut off from its peers", "cut-from-peers during idleness with sessions"),
+    ("read-your-writes", "a failover loses the writes of many sessions", "cut-from-peers during flush with many-sessions"),
+    ("read-your-writes", "the replies of the leader are lost", "cut-link during flush with sessions"),
+    ("read-your-writes", "a follower is cut off from its peers", "cut-from-peers during flush with sessions"),
+    ("read-your-writes", "a follower is unreachable", "isolation during flush with sessions"),
+];
+
 /// As JSON, this is a trace with one more key. So every command that reads traces opens it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ServerTrace {
@@ -30,7 +51,14 @@ impl ServerTrace {
     }
 
     pub fn replay(&self) -> anyhow::Result<Verdict> {
-        replay(&self.trace.system()?, &self.trace.steps, &self.servers)
+        let mut setup = self.servers.clone();
+        let former = FORMER_OUTAGES
+            .iter()
+            .find(|(_, name, _)| setup.outage.as_deref() == Some(name));
+        if let Some((.., present)) = former {
+            setup.outage = Some((*present).to_owned());
+        }
+        replay(&self.trace.system()?, &self.trace.steps, &setup)
     }
 
     /// Leaves out steps for as long as the servers still diverge.
@@ -86,6 +114,8 @@ mod tests {
             ("acknowledge-before-sync", "sends other replies"),
             ("count-older-epochs", "has another state"),
             ("no-owner-check", "has another reply to `get k, seen e1:2`"),
+            ("snapshot-epoch-unchecked", "has another state"),
+            ("learner-votes", "sends other messages"),
             ("fallback-drops-token", "does not send the model's request"),
         ] {
             let verdict = counterexample(mutant).replay().unwrap();
@@ -118,6 +148,15 @@ mod tests {
     }
 
     #[test]
+    fn only_the_steps_of_a_trace_can_be_obstacles() {
+        for scope in ["restored-late", "expiry", "move-leader"] {
+            let trace = Trace::from_text(&format!("scope: {scope}\nn2 hears no leader")).unwrap();
+            let verdict = ServerTrace::of(trace).replay().unwrap();
+            assert!(matches!(verdict, Verdict::Passed), "{scope}: {verdict:?}");
+        }
+    }
+
+    #[test]
     fn a_trace_with_an_obstacle_does_not_pass() {
         const WRITE: &str = "a client writes at n0, to be acknowledged at level quorum";
         const SYNC: &str = "n0 syncs its oldest unsynced record";
@@ -147,10 +186,7 @@ mod tests {
             (&[CAMPAIGN, CAMPAIGN], Some(Obstacle::StretchedTimer)),
             (&[KEEP, LOSE], Some(Obstacle::FlushedStore)),
             (&[KEEP, KEEP], None),
-            (
-                &["n0's store is synced, and its log compacted"],
-                Some(Obstacle::OwnDecision),
-            ),
+            (&["n0's store is synced, and its log compacted", SYNC, LOSE], None),
         ];
         for (steps, expected) in cases {
             let text = format!(
