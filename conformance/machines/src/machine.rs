@@ -259,6 +259,11 @@ impl Machine {
         self.0.state.lock().disk.has_refused_call
     }
 
+    /// Whether its last process has yet to report a damaged block that it was told of.
+    pub fn hides_damage(&self) -> bool {
+        self.0.state.lock().disk.hides_damage
+    }
+
     /// Whether its last process was told of a damaged block.
     pub fn has_met_damage(&self) -> bool {
         self.0.state.lock().disk.has_met_damage

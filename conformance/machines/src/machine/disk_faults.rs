@@ -2,6 +2,7 @@
 
 use crate::STEP;
 use katakv_platform::{DiskWork, Mechanism};
+use katakv_storage::disk::tree::UnreadableTable;
 use rand::Rng;
 use std::io;
 use std::time::Duration;
@@ -81,6 +82,8 @@ pub(crate) struct DiskFaults {
     pub(crate) power: Power,
     /// Whether the process that runs was told of a damaged block.
     pub(crate) has_met_damage: bool,
+    /// Whether it has reported no damage since.
+    pub(crate) hides_damage: bool,
     /// Whether the next read is one for a snapshot.
     reads_snapshot: bool,
     pub(crate) has_waited_for_output: bool,
@@ -93,6 +96,7 @@ impl DiskFaults {
         conditions: DiskConditions::SOUND,
         power: Power::Stays,
         has_met_damage: false,
+        hides_damage: false,
         reads_snapshot: false,
         has_waited_for_output: false,
     };
@@ -112,6 +116,7 @@ impl DiskFaults {
     }
 
     pub(crate) fn reached(&mut self, mechanism: Mechanism) {
+        self.hides_damage &= mechanism != Mechanism::DamageReported;
         self.reads_snapshot |= mechanism == Mechanism::SnapshotRead;
         if let Aim::Waiting(aim, strike) = self.aim
             && aim == mechanism
@@ -177,7 +182,12 @@ impl DiskFaults {
     pub(crate) fn check_block(&mut self, is_damaged: bool, rng: &mut impl Rng) -> io::Result<()> {
         if is_damaged || self.conditions.damage > 0.0 && rng.random_bool(self.conditions.damage) {
             self.has_met_damage = true;
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "a checksum is wrong"));
+            self.hides_damage = true;
+            let path = "store/tables".into();
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                UnreadableTable { id: 0, path },
+            ));
         }
         Ok(())
     }

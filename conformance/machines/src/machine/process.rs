@@ -34,6 +34,7 @@ impl<T: Send + 'static> Process<T> {
         let state = &mut *machine.0.state.lock();
         state.processes = state.processes.wrapping_add(1);
         state.disk.has_met_damage = false;
+        state.disk.hides_damage = false;
         state.disk.has_refused_call = false;
         let idle = Arc::new(Notify::new());
         let parked = Arc::clone(&idle);

@@ -19,7 +19,7 @@ const SLOW_DISK_MAX: Duration = Duration::from_millis(500);
 const AIMED_DISK_MAX: Duration = Duration::from_millis(150);
 /// How wrong a wrong clock is.
 const DAY: Duration = Duration::from_secs(86_400);
-/// For how long a node may run on after it has met damage.
+/// For how long a node may run on with damage that it has met, and has not reported.
 const DAMAGE_ENDS_IT: Duration = Duration::from_secs(1);
 /// How often a failing disk refuses.
 const DISK_FAILURES_MAX: f64 = 0.1;
@@ -324,11 +324,11 @@ impl Host {
         self.disk = disk;
     }
 
-    /// After its process has run for `time`: whether that has just gone on for too long with damage that it has met. A
+    /// After its process has run for `time`: whether that has just gone on for too long with damage that it has not reported. A
     /// slow disk holds up its end.
     pub fn ignores_damage(&mut self, time: Duration) -> bool {
         let is_fast = self.disk.latency_max == DiskConditions::SOUND.latency_max;
-        if !(is_fast && self.is_running() && self.machine.has_met_damage()) {
+        if !(is_fast && self.is_running() && self.machine.hides_damage()) {
             return false;
         }
         self.since_damage += time;

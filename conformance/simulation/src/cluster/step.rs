@@ -66,7 +66,7 @@ pub(super) fn run_host(host: &mut Host, time: Duration) -> Vec<Incident> {
         problems.push("it waits for output that blocks".into());
     }
     if host.ignores_damage(time) {
-        problems.push("it has met a damaged block, and goes on".into());
+        problems.push("it has met a damaged block, and neither reports it nor ends".into());
     }
     let problems = problems.into_iter().map(Incident::Problem);
     problems.chain(ended.map(Incident::Ended)).collect()

@@ -203,7 +203,7 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
         let from = begins + PHASE.mul_f64(rng.random::<f64>());
         let ratio = FAULT_MAX.as_secs_f64() / FAULT_MIN.as_secs_f64();
         let (lasts, severity) = (FAULT_MIN.mul_f64(ratio.powf(rng.random())), rng.random());
-        // Damage that any read may meet ends its node long before a snapshot is read.
+        // Damage that any read may meet costs its node the leadership long before a snapshot is read.
         let is_cold = kind == FaultKind::DamagedTable && severity < 0.5;
         let kind = if is_cold { FaultKind::ColdBlock } else { kind };
         let aiming = match kind {

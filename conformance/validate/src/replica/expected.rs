@@ -71,7 +71,7 @@ impl ExpectedEffects {
         let is_read = |effect: &Effect| {
             matches!(effect, Effect::Reply {
                 request,
-                reply: Reply::Value { .. } | Reply::StaleValue { .. } | Reply::Page { .. },
+                reply: Reply::Value { .. } | Reply::StaleValue { .. } | Reply::Page { .. } | Reply::Fate { .. },
             } if *request == id)
         };
         if sum == Some(Checksum::of(&busy, &mut self.scratch))

@@ -69,8 +69,10 @@ impl Worker {
             return Ok(());
         }
         self.balance.next = now + PAUSE.min(self.balance.after.unwrap_or(PAUSE));
+        let damage = self.driver.stores().damage();
+        let failed = Vec::from_iter(self.driver.partitions().filter(|of| damage.take_failed_read(*of)));
         if self.health.scrub.has_findings() {
-            return self.hand_over_for_damage();
+            return self.hand_over_for_damage(&failed);
         }
         let Some(after) = self.balance.after else {
             return Ok(());

@@ -2,18 +2,18 @@
 
 use super::Worker;
 use crate::error::ServeError;
-use katakv_core::Partition;
+use katakv_core::{Fate, Partition, Reply, RequestId};
 
 impl Worker {
     /// Gives each partition that this damaged node leads to an intact node, because a leader must be able to read
-    /// every key. Once a read has failed, another damaged node will do: its damage is probably somewhere else.
-    pub(super) fn hand_over_for_damage(&mut self) -> Result<(), ServeError> {
+    /// every key. Where a read has `failed`, another damaged node will do: its damage is probably somewhere else.
+    pub(super) fn hand_over_for_damage(&mut self, failed: &[Partition]) -> Result<(), ServeError> {
         self.health.peer_outlooks.poll();
         for partition in self.driver.partitions() {
             if self.withholds_values(partition) {
                 self.snapshots.cancel(partition);
             }
-            let has_failed_read = self.driver.stores().damage().take_failed_read(partition);
+            let has_failed_read = failed.contains(&partition);
             let node = self.driver.node(partition);
             if !node.serving() || node.transfer_target().is_some() {
                 continue;
@@ -32,6 +32,19 @@ impl Worker {
             }
         }
         Ok(())
+    }
+
+    /// Whether `reply` may lack a lost write because the quarantine could not be read.
+    pub(super) fn may_lack_lost_write(&self, request: RequestId, reply: &Reply) -> bool {
+        let has_failed_read = |partition| self.driver.stores().damage().has_failed_read(partition);
+        matches!(
+            reply,
+            Reply::Fate {
+                fate: Fate::Truncated,
+                lost: None,
+                ..
+            }
+        ) && self.requests.partition_of(request).is_some_and(has_failed_read)
     }
 
     /// Whether no value of `partition` may leave this node, because some may be outdated without any read noticing.

@@ -6,7 +6,7 @@ use crate::driver::Output;
 use crate::error::ServeError;
 use crate::metrics::Kind;
 use katakv_common::wire::PeerFrame;
-use katakv_core::{NodeId, Reply, RequestId};
+use katakv_core::{NodeId, Refusal, Reply, RequestId};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::mem;
@@ -36,6 +36,9 @@ impl Worker {
                 Output::SendSnapshot(outgoing) => {
                     self.recorder.snapshot_sent(&outgoing);
                     snapshots.push(outgoing);
+                }
+                Output::Reply { request, reply } if self.may_lack_lost_write(request, &reply) => {
+                    self.reply(request, Refusal::Busy.into());
                 }
                 Output::Reply { request, reply } => self.reply(request, reply),
                 Output::Page { request, at, view } => self.scans.read(request, at, view),

@@ -195,10 +195,9 @@ impl Worker {
                 return self.handle_transfer(partition, to, reply_slot);
             }
             ClientRequest::Quarantine { partition, from, .. } => {
-                self.driver.stores().damage().take_failed_read(partition);
                 let page = self.driver.quarantine(partition, from);
                 // The page may lack entries.
-                if self.driver.stores().damage().take_failed_read(partition) {
+                if self.driver.stores().damage().has_failed_read(partition) {
                     reply_slot.reply(Refusal::Busy);
                 } else {
                     reply_slot.send(ClientReply::Quarantine(page));

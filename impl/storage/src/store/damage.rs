@@ -49,7 +49,12 @@ impl Damage {
         self.0.lock().tables.remove(&Some(table));
     }
 
-    /// Whether a read of `partition` has failed since the last call.
+    /// Whether a read of `partition` has failed since [`Damage::take_failed_read`].
+    pub fn has_failed_read(&self, partition: Partition) -> bool {
+        self.0.lock().partitions.contains(&partition)
+    }
+
+    /// The same, and forgets that read.
     pub fn take_failed_read(&self, partition: Partition) -> bool {
         self.0.lock().partitions.remove(&partition)
     }

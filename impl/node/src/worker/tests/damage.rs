@@ -21,8 +21,9 @@ impl SingleWorker {
             .set(nodes.iter().map(outlook).collect());
     }
 
-    fn successor_for_damage(&mut self) -> Option<NodeId> {
-        self.worker.hand_over_for_damage().unwrap();
+    async fn successor_for_damage(&mut self) -> Option<NodeId> {
+        advance(Duration::from_secs(1)).await;
+        self.worker.balance_leaders().unwrap();
         self.worker.driver.node(P).transfer_target()
     }
 }
@@ -39,7 +40,7 @@ async fn a_read_that_meets_damage_is_refused_and_moves_the_partition_even_to_a_d
         assert!(single.is_read_refused(P, 0));
         assert!(single.worker.health.scrub.has_findings());
         single.hear_of_damage_at(damaged);
-        assert_eq!(single.successor_for_damage(), Some(successor));
+        assert_eq!(single.successor_for_damage().await, Some(successor));
     }
 }
 
@@ -74,5 +75,5 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_voter_may() 
     outlooks.suspicions.lock().insert(FOLLOWERS[1], true);
     single.hear_of_damage_at(&FOLLOWERS);
     assert!(!single.is_read_refused(P, 0) && single.is_read_refused(Partition(4), 0));
-    assert_eq!(single.successor_for_damage(), None);
+    assert_eq!(single.successor_for_damage().await, None);
 }
