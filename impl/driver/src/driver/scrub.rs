@@ -128,6 +128,7 @@ impl State {
         let is_listed = self.findings.iter().any(|finding| finding.id == id);
         if let Some(error) = damage.filter(|_| !is_listed && (can_spread || is_in_use(id))) {
             let what = match error.kind() {
+                _ if can_spread => "is damaged, and may hold outdated values".to_owned(),
                 ErrorKind::InvalidData => "is damaged".to_owned(),
                 _ => format!("cannot be read: {error}"),
             };

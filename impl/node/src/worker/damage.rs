@@ -48,14 +48,13 @@ impl Worker {
     }
 
     /// Whether no value of `partition` may leave this node, because some may be outdated without any read noticing.
-    /// If every voter has that kind of damage, there is no better copy to wait for, and the leader serves.
+    /// If every replica has that kind of damage, there is no better copy to wait for, and the leader serves.
     pub(super) fn withholds_values(&self, partition: Partition) -> bool {
         if !self.health.scrub.suspects_old_values() {
             return false;
         }
         let node = self.driver.node(partition);
-        let mut voters = node.peers().filter(|peer| self.is_voter(partition, *peer));
-        node.leader() != Some(node.id())
-            || voters.any(|peer| !self.health.peer_outlooks.suspects_old_values(peer))
+        let is_suspect = |peer| self.health.peer_outlooks.suspects_old_values(peer);
+        node.leader() != Some(node.id()) || !node.peers().all(is_suspect)
     }
 }

@@ -147,13 +147,6 @@ impl Worker {
         follower.obstacles()
     }
 
-    /// Whether the leader of `partition` counts the replica at `peer`.
-    pub(super) fn is_voter(&self, partition: Partition, peer: NodeId) -> bool {
-        !self
-            .obstacles_of_replica(partition, peer)
-            .any(|obstacle| matches!(obstacle, Obstacle::NoMember | Obstacle::Learner))
-    }
-
     /// All that keeps `peer` from leading `partition` in place of this node, the worst first.
     pub(super) fn obstacles(&mut self, partition: Partition, peer: NodeId) -> Vec<Obstacle> {
         self.note_lags_of_followers(partition);

@@ -45,7 +45,7 @@ async fn a_read_that_meets_damage_is_refused_and_moves_the_partition_even_to_a_d
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_voter_may() {
+async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may() {
     let mut single = SingleWorker::leading().await;
     let mut scrub = State::default();
     scrub.add_table(0);
