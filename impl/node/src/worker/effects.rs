@@ -58,7 +58,11 @@ impl Worker {
         }
         // Before any peer can react to a message of this iteration.
         self.recorder.effects_executed();
+        let log_hangs = self.health.log_hangs();
         for (&to, frames) in &mut frames {
+            if log_hangs {
+                frames.retain(|frame| !self.is_stuck_behind_log(frame.partition));
+            }
             frames.retain(|frame| self.repeated_acks.must_send(frame.partition, &frame.message, now));
             *frames = self.moves.held.hold_limited(&self.driver, to, mem::take(frames));
             // A member may be a node that was removed, or of which this one has yet to hear.

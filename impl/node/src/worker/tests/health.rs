@@ -59,6 +59,18 @@ async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_leader_whose_log_hangs_falls_silent_once_a_transfer_has_failed() {
+    let mut single = SingleWorker::leading().await;
+    single.worker.health.hang(0, Duration::from_secs(1)).await;
+    single.iterate([]);
+    assert!(single.worker.driver.node(P).transfer_target().is_some());
+    single.input(P, Input::Transfer { to: Some(NodeId(0)) });
+    single.sent();
+    single.input(P, Input::Timeout(Timer::Heartbeat));
+    assert!(single.sent().is_empty() && single.worker.driver.node(P).serving());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_leader_whose_log_hangs_steps_down_unless_nobody_else_is_fit() {
     for has_followers in [true, false] {
         let mut single = SingleWorker::leading().await;
