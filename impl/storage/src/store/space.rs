@@ -12,6 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const WASTE_DIVISOR: u64 = 16;
 /// The same while that part still grows. Under steady expiry, three bytes are then rewritten for each removed one.
 const GROWING_WASTE_DIVISOR: u64 = 4;
+/// The same together with overwritten values, such as those of keys that were removed and then set again.
+const OVERWRITTEN_WASTE_DIVISOR: u64 = 3;
 
 /// An estimate is hardly ever wrong by more than one part in so many of the tables.
 const ERROR_DIVISOR: u64 = 16;
@@ -69,6 +71,10 @@ impl Shared {
         let waste = self.estimate(RowState::Removed)?;
         let bytes = self.engine.tree.version().bytes();
         let has_grown = self.space.last_waste.swap(0, Ordering::Relaxed) < waste;
+        if waste + self.space.sample.lock().bytes(RowState::Overwritten) >= bytes / OVERWRITTEN_WASTE_DIVISOR
+        {
+            return Ok(true);
+        }
         let is_enough = waste >= bytes / WASTE_DIVISOR;
         if is_enough && has_grown && waste < bytes / GROWING_WASTE_DIVISOR {
             self.space.last_waste.store(waste, Ordering::Relaxed);
@@ -85,13 +91,13 @@ impl Shared {
         Ok(bytes <= bytes_max || self.estimate(RowState::Live)? <= bytes_max + bytes / ERROR_DIVISOR)
     }
 
-    /// The bytes of the rows in this state. Removals in the memtable count without a flush: each flush brings the next
+    /// The bytes of the rows in this state. Changes in the memtable count without a flush: each flush brings the next
     /// compaction closer, which rewrites cold data.
     fn estimate(&self, state: RowState) -> Result<u64, StoreError> {
         loop {
             for row in self.space.sample.lock().rows_mut() {
-                if self.is_removed_in_memtable(&row.key) {
-                    row.state = RowState::Removed;
+                if row.state != RowState::Removed {
+                    row.state = self.state_by_memtable(&row.key).unwrap_or(row.state);
                 }
             }
             // The tables come last, so a removal that is flushed meanwhile is found there.
@@ -101,18 +107,19 @@ impl Shared {
         }
     }
 
-    fn is_removed_in_memtable(&self, row_key: &[u8]) -> bool {
-        partition_of(row_key).is_some_and(|partition| {
-            let generation = self
-                .memtable
-                .read(partition, |changes| changes.waiting.position.generation);
-            match row_key
-                .strip_prefix(&generation_key(partition, generation)[..])
-                .map(ItemKind::of)
-            {
-                Some(ItemKind::OfKey(key)) => self.memtable.get(partition, key) == Some(None),
-                _ => false,
-            }
+    /// What a change that is not flushed yet makes of a row.
+    fn state_by_memtable(&self, row_key: &[u8]) -> Option<RowState> {
+        let partition = partition_of(row_key)?;
+        let generation = self
+            .memtable
+            .read(partition, |changes| changes.waiting.position.generation);
+        let item = row_key.strip_prefix(&generation_key(partition, generation)[..])?;
+        let ItemKind::OfKey(key) = ItemKind::of(item) else {
+            return None;
+        };
+        Some(match self.memtable.get(partition, key)? {
+            Some(_) => RowState::Overwritten,
+            None => RowState::Removed,
         })
     }
 }

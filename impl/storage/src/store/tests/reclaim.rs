@@ -134,15 +134,26 @@ fn a_tenth_comes_back_once_the_removals_have_stopped() {
 }
 
 #[test]
-fn overwritten_values_are_left_to_compactions_unless_the_disk_is_full() {
+fn a_few_overwritten_values_are_left_to_compactions_unless_the_disk_is_full() {
     let data_dir = tempfile::tempdir().unwrap();
     let mut store = Stepped::open(&data_dir);
-    for value_bytes in [40_000, 1000] {
-        store.put("key", 0..20, value_bytes);
+    for (keys, value_bytes) in [(20, 40_000), (4, 1000)] {
+        store.put("key", 0..keys, value_bytes);
         store.flush();
     }
     assert_eq!(store.collect(Garbage::KeysRemoved), 100);
-    assert!(store.collect(Garbage::DeletedKeys { bytes_max: 30_000 }) < 5);
+    assert!(store.collect(Garbage::DeletedKeys { bytes_max: 700_000 }) < 85);
+}
+
+#[test]
+fn removed_keys_give_their_space_back_although_they_are_set_again() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let mut store = Stepped::open(&data_dir);
+    store.put("key", 0..20, 40_000);
+    store.flush();
+    store.delete("key", 0..20);
+    store.put("key", 0..20, 10);
+    assert!(store.collect(Garbage::KeysRemoved) < 5);
 }
 
 #[test]
