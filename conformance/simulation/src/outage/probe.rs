@@ -11,6 +11,9 @@ use katakv_core::{
 };
 use katakv_machines::STEP;
 use katakv_platform::tcp::BoxFuture;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
@@ -28,6 +31,8 @@ pub(super) struct Probe {
     pub partition: Partition,
     jobs: mpsc::UnboundedSender<Job>,
     writes: u32,
+    /// The entry that has added each brief key, by its number, if that write was acknowledged.
+    added: Arc<Mutex<BTreeMap<u32, EntryId>>>,
 }
 
 /// Runs the cluster until a job of the probe has ended.
@@ -54,6 +59,7 @@ impl Probe {
             partition,
             jobs,
             writes: 0,
+            added: Arc::default(),
         }
     }
 
@@ -84,6 +90,7 @@ impl Probe {
         if self.writes == 0 {
             ops.extend((0..COLD_KEYS).map(|number| put(self.key("cold", number), 0)));
         }
+        let (added, number) = (Arc::clone(&self.added), self.writes + BRIEF_KEYS);
         self.writes += 1;
         let conditions = Vec::new();
         self.begin(move |client, _| async move {
@@ -91,11 +98,9 @@ impl Probe {
             let written = client
                 .transact(session, Transaction { conditions, ops }, level)
                 .await;
-            Ok(written
-                .with_context(|| format!("a write at level {level} must succeed"))?
-                .node
-                .0
-                .into())
+            let written = written.with_context(|| format!("a write at level {level} must succeed"))?;
+            added.lock().insert(number, written.at);
+            Ok(written.node.0.into())
         })
     }
 
@@ -167,6 +172,14 @@ impl Probe {
         }
         let cold = key_in(self.partition, "cold");
         for (one, at, items) in &pages {
+            for (number, added) in self.added.lock().range(self.writes..) {
+                let key = self.key("brief", *number);
+                let version = items.iter().find(|it| it.0 == key).map(|it| it.1.version);
+                ensure!(
+                    added > at || version == Some(*added),
+                    "n{one} lacks {key} as of {at}, although its write was acknowledged at {added}"
+                );
+            }
             for (other, other_at, others) in &pages {
                 // An item has existed from its version up to its page, and a cold one stays.
                 let mut due = items.iter().filter(|(key, found)| {
