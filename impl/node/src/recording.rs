@@ -5,6 +5,7 @@ use crate::error::ServeError;
 use crate::event_log::shared::SharedLog;
 use crate::event_log::{Event, EventLogConfig, EventLogError, EventLogWriter, Recorder, files};
 use katakv_core::{EntryId, Input, Log, MemStore, SnapshotData, Store};
+use katakv_storage::store::StoreError;
 use std::fs;
 use std::sync::Arc;
 
@@ -44,8 +45,9 @@ impl Recorder {
             };
             let quarantine = replica.store().quarantined(EntryId::ZERO, usize::MAX, usize::MAX);
             // A failed read looks like an empty quarantine.
-            if let Some(failure) = driver.stores().failure() {
-                return Err(ServeError::Store(failure));
+            if driver.stores().damage().has_failed_read(partition) {
+                let dir = "store".into();
+                return Err(ServeError::Store(StoreError::Damaged { dir, partition }.into()));
             }
             let replica = replica.to_mem(MemStore::new(applied, data, quarantine), SnapshotData::clone);
             recorder.put(&Event::<Input, _>::Recovered { partition, replica });
