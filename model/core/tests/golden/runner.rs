@@ -273,6 +273,11 @@ impl goldenscript::Runner for Runner {
             Command::Arrive(Name(at), now, asked) => {
                 for Asked(body) in asked {
                     let waits = self.cluster.replica(*at).node.awaits_expiry(body, *now);
+                    assert!(
+                        body.reads_keys() || !waits,
+                        "only a request that reads keys may wait"
+                    );
+                    assert!(*body != katakv_core::RequestBody::Register || !body.reads_keys());
                     self.print(&format!(
                         "{at} at {now}: {body} {}",
                         if waits { "waits" } else { "does not wait" }
