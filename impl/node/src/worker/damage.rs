@@ -22,7 +22,10 @@ impl Worker {
             let is_intact = |peer| self.health.peer_outlooks.is_intact(peer);
             // Damaged nodes take turns, so that the one that can read a key is reached.
             peers.sort_by_cached_key(|peer| (!is_intact(*peer), *peer < node.id(), *peer));
-            peers.retain(|peer| is_intact(*peer) || has_failed_read || self.withholds_values(partition));
+            let serves_more = |peer| {
+                self.withholds_values(partition) && !self.health.peer_outlooks.suspects_old_values(peer)
+            };
+            peers.retain(|peer| is_intact(*peer) || has_failed_read || serves_more(*peer));
             let successor = peers.into_iter().find(|peer| {
                 self.obstacles(partition, *peer).is_empty() && !self.has_just_failed(partition, *peer)
             });
@@ -50,10 +53,15 @@ impl Worker {
     /// Whether no value of `partition` may leave this node, because some may be outdated without any read noticing.
     /// If every replica has that kind of damage, there is no better copy to wait for, and the leader serves.
     pub(super) fn withholds_values(&self, partition: Partition) -> bool {
-        if !self.health.scrub.suspects_old_values() {
+        if !self.health.scrub.has_damaged_table() {
             return false;
         }
         let node = self.driver.node(partition);
+        if !self.health.scrub.suspects_old_values() {
+            // An invalid block may be the edge of stale sectors. That is unlikely, so it counts only if it costs no read.
+            let is_better = |leader| leader != node.id() && self.health.peer_outlooks.is_intact(leader);
+            return node.leader().is_some_and(is_better);
+        }
         let is_suspect = |peer| self.health.peer_outlooks.suspects_old_values(peer);
         node.leader() != Some(node.id()) || !node.peers().all(is_suspect)
     }

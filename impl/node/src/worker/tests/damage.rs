@@ -77,3 +77,16 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     assert!(!single.is_read_refused(P, 0) && single.is_read_refused(Partition(4), 0));
     assert_eq!(single.successor_for_damage().await, None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_with_an_invalid_block_leaves_reads_to_an_intact_leader() {
+    let (mut single, followed) = (SingleWorker::leading().await, Partition(4));
+    single.append(followed, vec![put(followed, 1)]).await;
+    let mut scrub = State::default();
+    scrub.add_table(0);
+    single.worker.health.scrub.publish(&mut scrub);
+    for (damaged, is_refused) in [(FOLLOWERS[0], false), (FOLLOWERS[1], true)] {
+        single.hear_of_damage_at(&[damaged]);
+        assert_eq!(single.is_read_refused(followed, 0), is_refused);
+    }
+}

@@ -104,8 +104,8 @@ fn scrubs(outlooks: &[Outlook]) -> String {
     if findings.lines().count() > 1 {
         findings += "Several nodes are damaged. Leave them running, and check with `katakv backup` that each partition has an \
                      intact replica. Only then rebuild one at a time: stop the next one only when \
-                     this status no longer says `rebuilding`. Begin with the nodes whose logs say `outdated values`. If all do, \
-                     first restart one with --scrub-rate 0, and rebuild that one last. Keep their old data for `katakv recover`\n";
+                     this status no longer says `rebuilding`. Begin with the nodes whose logs say `outdated values`. If no other node has \
+                     its data, restart one of them with --scrub-rate 0: the cluster then keeps its values, right or wrong. Keep their old data for `katakv recover`\n";
     }
     if ages.is_empty() {
         return String::new();
