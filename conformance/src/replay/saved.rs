@@ -4,7 +4,7 @@ use super::interleaved::Schedule;
 use super::servers::ServerTrace;
 use super::traces::load_with_claims;
 use katakv_model_trace::Claimed;
-use serde::de::DeserializeOwned;
+use serde::de::{Deserialize, DeserializeOwned, Deserializer, Error};
 use serde_json::Value;
 use std::path::Path;
 
@@ -26,6 +26,11 @@ pub fn read(path: &Path) -> anyhow::Result<(Vec<Claimed>, Saved)> {
     Ok((traces, saved))
 }
 
+/// Reads a flattened field by way of JSON. Serde alone cannot read numbers as map keys there, which snapshots have.
+pub(super) fn flattened<'de, D: Deserializer<'de>, T: DeserializeOwned>(fields: D) -> Result<T, D::Error> {
+    T::deserialize(Value::deserialize(fields)?).map_err(D::Error::custom)
+}
+
 fn with_key<T: DeserializeOwned>(json: &Value, key: &str) -> Result<Option<T>, String> {
     let trace = json.get(key).map(|_| T::deserialize(json));
     trace
@@ -38,6 +43,16 @@ mod tests {
     use super::*;
     use katakv_model_trace::Trace;
     use serde_json::json;
+
+    #[test]
+    fn a_walk_whose_snapshot_has_a_client_table_is_read_as_it_was_saved() {
+        let mut walks = (0..100).map(crate::replay::interleaved::walk);
+        let has_table = |walk: &Trace| json!(walk).to_string().contains(r#""executed":{""#);
+        let trace = walks.find(has_table).unwrap();
+        let (schedule, on_servers) = (Schedule::of(trace.clone()).unwrap(), ServerTrace::of(trace));
+        assert_eq!(with_key(&json!(schedule), "server_steps"), Ok(Some(schedule)));
+        assert_eq!(with_key(&json!(on_servers), "servers"), Ok(Some(on_servers)));
+    }
 
     #[test]
     fn a_key_is_found_behind_a_trace_without_it() {

@@ -33,7 +33,7 @@ pub(crate) const FORMER_OUTAGES: [(&str, &str, &str); 16] = [
 /// As JSON, this is a trace with one more key. So every command that reads traces opens it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ServerTrace {
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "crate::replay::saved::flattened")]
     pub trace: Trace,
     pub servers: Setup,
 }
