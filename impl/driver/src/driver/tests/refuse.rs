@@ -1,5 +1,5 @@
 use super::*;
-use katakv_core::{Entry, Payload};
+use katakv_core::{Entry, Payload, Refusal};
 use katakv_storage::store;
 
 #[test]
@@ -85,16 +85,28 @@ fn a_node_without_partitions_and_one_of_another_placement_are_refused() {
     open(spread(5)).unwrap();
 }
 
-/// To the protocol it looks like a missing key.
+/// To an entry it looks like a missing key.
 #[test]
-fn a_failed_read_is_not_answered() {
+fn a_failed_read_is_refused_and_an_entry_that_needs_it_is_not_answered() {
     let data_dir = tempfile::tempdir().unwrap();
     let mut single = SingleNode::open(data_dir.path());
     single.lead();
     single.outputs.clear();
     store::test_support::damage(single.driver.stores(), P, "k");
-    let (key, seen) = ("k".into(), EntryId::ZERO);
-    let error = single.submit(1, RequestBody::Read { key, seen }).unwrap_err();
+    assert_eq!(single.read("k", EntryId::ZERO), Refusal::Busy.into());
+
+    let (op, level) = (
+        Op::Increment {
+            key: "k".into(),
+            by: 1,
+        },
+        AckLevel::Quorum,
+    );
+    single.submit(1, RequestBody::Write { op, level }).unwrap();
+    single.sync();
+    single.outputs.clear();
+    let (epoch, matched) = (single.node().epoch(), single.last().index);
+    let error = single.receive(Message::Appended { epoch, matched }).unwrap_err();
     assert!(matches!(error, HandleError::Store(_)), "{error}");
     assert!(single.outputs.is_empty(), "{:?}", single.outputs);
 }
