@@ -15,6 +15,11 @@ const GROWING_WASTE_DIVISOR: u64 = 4;
 /// The same together with overwritten values, such as those of keys that were removed and then set again.
 const OVERWRITTEN_WASTE_DIVISOR: u64 = 3;
 
+/// Tables below this size have too few sampled rows for an estimate.
+const SMALL_BYTES: u64 = 1 << 20;
+/// They are rewritten if that costs at most one page for each removed key.
+const BYTES_PER_REMOVAL: u64 = 4 << 10;
+
 /// An estimate is hardly ever wrong by more than one part in so many of the tables.
 const ERROR_DIVISOR: u64 = 16;
 
@@ -26,6 +31,8 @@ pub(super) struct Space {
     sizes: Mutex<Sizes>,
     /// The bytes of removed keys at the last decision, if that has put a rewrite off.
     last_waste: AtomicU64,
+    /// How many keys were removed since the last decision.
+    pub(super) removals: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -71,6 +78,10 @@ impl Shared {
         let waste = self.estimate(RowState::Removed)?;
         let bytes = self.engine.tree.version().bytes();
         let has_grown = self.space.last_waste.swap(0, Ordering::Relaxed) < waste;
+        let removals = self.space.removals.swap(0, Ordering::Relaxed);
+        if bytes < SMALL_BYTES.min(removals.saturating_mul(BYTES_PER_REMOVAL)) {
+            return Ok(true);
+        }
         if waste + self.space.sample.lock().bytes(RowState::Overwritten) >= bytes / OVERWRITTEN_WASTE_DIVISOR
         {
             return Ok(true);

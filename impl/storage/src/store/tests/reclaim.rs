@@ -118,6 +118,18 @@ fn half_of_the_bytes_come_back_whatever_the_sizes_of_the_values_and_after_a_rest
 }
 
 #[test]
+fn a_store_that_is_too_small_to_sample_is_rewritten_after_many_removals() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let mut store = Stepped::open(&data_dir);
+    store.put("cold", 0..10, 50_000);
+    store.flush();
+    for (removals, is_rewritten) in [(20, false), (200, true)] {
+        store.delete("small", 0..removals);
+        assert_eq!(store.stores.shared.is_worth_reclaiming().unwrap(), is_rewritten);
+    }
+}
+
+#[test]
 fn a_tenth_comes_back_once_the_removals_have_stopped() {
     let data_dir = tempfile::tempdir().unwrap();
     let mut store = Stepped::open(&data_dir);
