@@ -5,8 +5,8 @@
 
 use katakv_client::client::Cluster;
 use katakv_common::wire::Outlook;
-use katakv_core::NodeId;
 use katakv_core::takeover::Obstacle;
+use katakv_core::{NodeId, Partition};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const VALID_FOR: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
 pub struct PeerOutlooks {
-    latest: Mutex<Option<(Instant, Vec<Outlook>)>>,
+    latest: Mutex<Option<(Instant, Arc<[Outlook]>)>>,
     /// Whether each node suspected old values in its store when it last answered.
     pub(crate) suspicions: Mutex<BTreeMap<NodeId, bool>>,
     wanted: Notify,
@@ -33,7 +33,7 @@ impl PeerOutlooks {
     /// block only one direction, and releases before 0.5.0 report nothing.
     pub(crate) fn links_of(&self, node: NodeId) -> Option<BTreeMap<NodeId, Obstacle>> {
         let mut links = BTreeMap::new();
-        for outlook in self.recent()? {
+        for outlook in self.recent()?.iter() {
             for &(peer, obstacle) in &outlook.peers {
                 if [outlook.node, peer].contains(&node) && !matches!(obstacle, Obstacle::Sick(_)) {
                     let other_end = if peer == node { outlook.node } else { peer };
@@ -57,18 +57,31 @@ impl PeerOutlooks {
         self.suspicions.lock().get(&node) == Some(&true)
     }
 
+    /// Whether, at the last poll, `partition` had a serving leader for which no running learner waited.
+    pub(crate) fn is_served_without_learner(&self, partition: Partition) -> bool {
+        let latest = self.latest.lock();
+        let mut outlooks = latest.iter().flat_map(|(_, outlooks)| outlooks.iter());
+        outlooks.any(|leader| {
+            let waits = |&(node, obstacle): &(NodeId, Obstacle)| {
+                obstacle == Obstacle::Learner && !leader.peers.contains(&(node, Obstacle::Silent))
+            };
+            let mut served = leader.followers.iter();
+            served.any(|(of, followers)| *of == partition && !followers.iter().any(waits))
+        })
+    }
+
     pub(crate) fn poll(&self) {
         self.wanted.notify_one();
     }
 
-    fn recent(&self) -> Option<Vec<Outlook>> {
+    fn recent(&self) -> Option<Arc<[Outlook]>> {
         self.poll();
         let (at, outlooks) = self.latest.lock().clone()?;
         (at.elapsed() < VALID_FOR).then_some(outlooks)
     }
 
     pub(crate) fn set(&self, outlooks: Vec<Outlook>) {
-        *self.latest.lock() = Some((Instant::now(), outlooks));
+        *self.latest.lock() = Some((Instant::now(), outlooks.into()));
     }
 
     /// Polls the nodes whenever a worker has asked for their reports. Never returns.

@@ -17,6 +17,12 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let after = self.node.log.last().index;
         let (mut entries, mut retries) = (Vec::new(), false);
         for Request { id, body } in requests {
+            // The client table of a halted store is outdated, so its leader could execute a retried write twice.
+            // A follower still sends clients to its leader.
+            if self.node.store.has_halted() && (self.node.leads() || !body.needs_leader()) {
+                self.reply(id, Refusal::Busy);
+                continue;
+            }
             match body {
                 RequestBody::Read { key, seen } => {
                     let found = |store: &S, at| Reply::value(store, &key, at);

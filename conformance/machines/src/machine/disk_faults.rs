@@ -58,11 +58,11 @@ pub enum Power {
 /// What a disk does once its process has reached the mechanism that it is aimed at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strike {
-    /// Its operations outlast the step, so a fault that begins with the next step finds them unfinished.
+    /// The disk's operations outlast the step, so a fault that begins with the next step finds them unfinished.
     Stall,
-    /// It takes so many more calls, refuses one, and then works again.
+    /// The disk takes so many more calls, refuses one, and then works again.
     Error(u32),
-    /// It takes so many more calls, and then loses power.
+    /// The disk takes so many more calls, and then loses power.
     PowerFailure(u32),
 }
 
@@ -82,7 +82,7 @@ pub(crate) struct DiskFaults {
     pub(crate) power: Power,
     /// Whether the process that runs was told of a damaged block.
     pub(crate) has_met_damage: bool,
-    /// Whether it has reported no damage since.
+    /// Whether that process has reported no damage since.
     pub(crate) hides_damage: bool,
     /// Whether the next read is one for a snapshot.
     reads_snapshot: bool,

@@ -324,7 +324,7 @@ impl Host {
         self.disk = disk;
     }
 
-    /// After its process has run for `time`: whether that has just gone on for too long with damage that it has not reported. A
+    /// After the process has run for `time`: whether it has just gone on for too long with damage that it has not reported. A
     /// slow disk holds up its end.
     pub fn ignores_damage(&mut self, time: Duration) -> bool {
         let is_fast = self.disk.latency_max == DiskConditions::SOUND.latency_max;

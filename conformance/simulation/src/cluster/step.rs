@@ -13,7 +13,7 @@ use std::time::Duration;
 pub enum Incident {
     /// The process has ended. `None` means that it has panicked.
     Ended(Option<Result<(), ServeError>>),
-    /// It has done what no process may do.
+    /// The process has done what no process may do.
     Problem(String),
 }
 

@@ -59,7 +59,7 @@ fn strike_all_rounds(cluster: &mut Cluster<'_>, outage: Outage) -> anyhow::Resul
     striker.end(cluster)
 }
 
-/// They run until the history is closed.
+/// The clients run until the history is closed.
 fn start_clients(cluster: &mut Cluster<'_>, load: Load) {
     let numbers = match load {
         Load::Pipelines => REDIS_CLIENTS,

@@ -149,7 +149,7 @@ impl FaultKind {
             )
     }
 
-    /// Whether it hits single disk calls or packets, so that its effect depends on the very moment.
+    /// Whether the fault hits single disk calls or packets, so that its effect depends on the very moment.
     pub fn is_momentary(self) -> bool {
         matches!(
             self,

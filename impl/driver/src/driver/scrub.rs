@@ -68,6 +68,13 @@ impl State {
             .find(|table| !directory::exists(table))
     }
 
+    /// Whether any finding is about a table.
+    pub fn has_damaged_table(&self) -> bool {
+        self.findings
+            .iter()
+            .any(|finding| matches!(finding.id, FileId::Table(_)))
+    }
+
     /// Adds a table that other work has found damaged. The next pass verifies that finding like any other.
     pub fn add_table(&mut self, table: u64) {
         let id = FileId::Table(table);

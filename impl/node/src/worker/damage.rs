@@ -1,8 +1,10 @@
-//! What a node with a damaged file leaves to other replicas. It goes on voting, logging and applying.
+//! What a node with a damaged file leaves to other replicas. The node goes on voting and logging.
 
 use super::Worker;
 use crate::error::ServeError;
-use katakv_core::{Fate, Partition, Reply, RequestId};
+use katakv_common::wire::PeerFrame;
+use katakv_core::takeover::Obstacle;
+use katakv_core::{Fate, Message, Partition, Reply, RequestId, Store};
 
 impl Worker {
     /// Gives each partition that this damaged node leads to an intact node, because a leader must be able to read
@@ -13,7 +15,8 @@ impl Worker {
             if self.withholds_values(partition) {
                 self.snapshots.cancel(partition);
             }
-            let has_failed_read = failed.contains(&partition);
+            let has_halted = self.has_halted(partition);
+            let has_failed_read = has_halted || failed.contains(&partition);
             let node = self.driver.node(partition);
             if !node.serving() || node.transfer_target().is_some() {
                 continue;
@@ -26,8 +29,11 @@ impl Worker {
                 self.withholds_values(partition) && !self.health.peer_outlooks.suspects_old_values(peer)
             };
             peers.retain(|peer| is_intact(*peer) || has_failed_read || serves_more(*peer));
+            // A halted leader serves nobody, so even a slow successor is better.
+            let is_bearable = |obstacle: Obstacle| has_halted && !obstacle.rules_out();
             let successor = peers.into_iter().find(|peer| {
-                self.obstacles(partition, *peer).is_empty() && !self.has_just_failed(partition, *peer)
+                self.obstacles(partition, *peer).into_iter().all(is_bearable)
+                    && !self.has_just_failed(partition, *peer)
             });
             if let Some(to) = successor {
                 tracing::info!(%partition, %to, "transferring leadership, because this node has a damaged file");
@@ -35,6 +41,22 @@ impl Worker {
             }
         }
         Ok(())
+    }
+
+    fn has_halted(&self, partition: Partition) -> bool {
+        self.driver.node(partition).store().has_halted()
+    }
+
+    /// Whether to drop `frame`, because a halted replica cannot compact its log. The replica falls behind until it gets
+    /// a snapshot, which also ends the halt. The bound must not hold up an election or the rebuild of a peer.
+    pub(super) fn overfills_halted_log(&self, frame: &PeerFrame) -> bool {
+        self.has_halted(frame.partition)
+            && matches!(&frame.message, Message::Append { entries, .. } if !entries.is_empty())
+            && !self.compaction.has_room(&self.driver)
+            && self
+                .health
+                .peer_outlooks
+                .is_served_without_learner(frame.partition)
     }
 
     /// Whether `reply` may lack a lost write because the quarantine could not be read.
@@ -53,6 +75,9 @@ impl Worker {
     /// Whether no value of `partition` may leave this node, because some may be outdated without any read noticing.
     /// If every replica has that kind of damage, there is no better copy to wait for, and the leader serves.
     pub(super) fn withholds_values(&self, partition: Partition) -> bool {
+        if self.has_halted(partition) {
+            return true;
+        }
         if !self.health.scrub.has_damaged_table() {
             return false;
         }

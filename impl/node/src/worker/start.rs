@@ -185,7 +185,11 @@ pub(super) fn open(
     let usage = Arc::new(WalUsage::new(count, config.checkpoint_bytes, wal.bytes()));
     let mut recorder = match &config.record {
         Some(record) => Recorder::start(record, &config.driver(), &driver)?,
-        None => Recorder::default(),
+        None => {
+            // An event log cannot say that a replica has halted, so a node that records exits instead.
+            driver.stores().damage().allow_halts();
+            Recorder::default()
+        }
     };
     // The timers that recovery has armed. They are recorded before there are several recorders.
     let now = Instant::now();

@@ -17,7 +17,7 @@ const OVERWRITTEN_WASTE_DIVISOR: u64 = 3;
 
 /// Tables below this size have too few sampled rows for an estimate.
 const SMALL_BYTES: u64 = 1 << 20;
-/// They are rewritten if that costs at most one page for each removed key.
+/// Such tables are rewritten if that costs at most one page for each removed key.
 const BYTES_PER_REMOVAL: u64 = 4 << 10;
 
 /// An estimate is hardly ever wrong by more than one part in so many of the tables.

@@ -94,8 +94,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             && let Some(transfer) = leadership.transfer.as_mut().filter(|transfer| !transfer.timeout_now_sent)
             // A pending write that is not applied would end with an unknown outcome, so the transfer waits
             // for it. An applied write waits only for more copies, perhaps on a node that is down. Its client
-            // can ask the next leader.
-            && leadership.pending.iter().all(|write| write.index <= applied)
+            // can ask the next leader. A halted store would never end the wait.
+            && (leadership.pending.iter().all(|write| write.index <= applied) || self.node.store.has_halted())
             && has_all
         {
             self.rules.reached(Branch::TransferTargetReady);

@@ -38,14 +38,16 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.node.install_staged();
         let to = self.node.commit.min(self.node.durable());
         let mut decided = false;
-        while self.node.applied().index < to {
+        while self.node.applied().index < to && !self.node.store.has_halted() {
             let next = self.node.applied().index.next();
             let entry = self
                 .node
                 .log
                 .entry(next)
                 .expect("a committed entry is in the log");
-            let outcome = apply(self.rules, &mut self.node.store, entry);
+            let Some(outcome) = apply(self.rules, &mut self.node.store, entry) else {
+                break;
+            };
             if let Role::Leader(leadership) = &mut self.node.role {
                 leadership.unapplied.applied(entry);
                 leadership.expiry.applied(entry);
@@ -88,8 +90,9 @@ impl<L, S> Node<L, S> {
     }
 }
 
-/// Applies the entry that follows what `store` has applied. Every replica does the same.
-fn apply<R: Rules + ?Sized, S: Store>(rules: &R, store: &mut S, entry: &Entry) -> Outcome {
+/// Applies the entry that follows what `store` has applied. Every replica does the same. Returns `None`, and changes
+/// nothing, if the store cannot read a key that the entry depends on.
+fn apply<R: Rules + ?Sized, S: Store>(rules: &R, store: &mut S, entry: &Entry) -> Option<Outcome> {
     let mut client = None;
     let (outcome, changes) = match &entry.payload {
         Payload::Barrier | Payload::Promote { .. } | Payload::Group(_) => (Outcome::Done, Vec::new()),
@@ -115,9 +118,12 @@ fn apply<R: Rules + ?Sized, S: Store>(rules: &R, store: &mut S, entry: &Entry) -
             (Outcome::Done, due.into_iter().map(Change::remove).collect())
         }
     };
+    if store.has_halted() {
+        return None;
+    }
     let clock_ms = store.clock_ms().max(entry.payload.time_ms());
     store.apply(entry.id, &changes, client, clock_ms);
-    outcome
+    Some(outcome)
 }
 
 /// What `ops` change in the state of `store`, if `conditions` hold there.

@@ -22,10 +22,17 @@ pub trait Store {
     fn get(&self, key: &Bytes) -> Option<Versioned>;
 
     /// As [`Store::get`], for a client's read. A store that cannot read the key refuses, and the client asks another
-    /// replica. Applying an entry has no such way out.
+    /// replica.
     #[doc(hidden)]
     fn try_get(&self, key: &Bytes) -> Result<Option<Versioned>, Refusal> {
         Ok(self.get(key))
+    }
+
+    /// Whether the store has *halted*, because [`Store::get`] or [`Store::version`] could not read a key. The replica
+    /// then applies no entry and answers no client until it installs a snapshot, but it still logs and votes.
+    #[doc(hidden)]
+    fn has_halted(&self) -> bool {
+        false
     }
 
     /// The keys that `scan` includes, with their values and versions.

@@ -53,7 +53,7 @@ pub enum Obstacle {
     Congested,
     /// The link to the node stalls again and again.
     Lossy,
-    /// The node's scrub has found a damaged file, so any read may end the node. This is never sent: older programs
+    /// The node's scrub has found a damaged file, so any read may fail. This is never sent: older programs
     /// do not know it.
     Damaged,
 }

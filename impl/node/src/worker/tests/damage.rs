@@ -3,8 +3,17 @@
 use super::*;
 use crate::driver::scrub::State;
 use katakv_common::wire::Outlook;
+use katakv_core::Store;
+use katakv_core::takeover::Obstacle;
 
 impl SingleWorker {
+    fn damage_tables(&self) {
+        self.worker.driver.stores().flush().unwrap();
+        for table in std::fs::read_dir(self.data_dir.path().join("store/tables")).unwrap() {
+            std::fs::write(table.unwrap().path(), "damaged").unwrap();
+        }
+    }
+
     fn hear_of_damage_at(&self, nodes: &[NodeId]) {
         let outlook = |node: &NodeId| {
             let mut outlook = Outlook::of_silent(*node);
@@ -33,10 +42,7 @@ async fn a_read_that_meets_damage_is_refused_and_moves_the_partition_even_to_a_d
     for (damaged, successor) in [(&FOLLOWERS[..1], FOLLOWERS[1]), (&FOLLOWERS, FOLLOWERS[0])] {
         let mut single = SingleWorker::leading().await;
         single.write(put(P, 10)).await;
-        single.worker.driver.stores().flush().unwrap();
-        for table in std::fs::read_dir(single.data_dir.path().join("store/tables")).unwrap() {
-            std::fs::write(table.unwrap().path(), "damaged").unwrap();
-        }
+        single.damage_tables();
         assert!(single.is_read_refused(P, 0));
         assert!(single.worker.health.scrub.has_findings());
         single.hear_of_damage_at(damaged);
@@ -88,5 +94,69 @@ async fn a_follower_with_an_invalid_block_leaves_reads_to_an_intact_leader() {
     for (damaged, is_refused) in [(FOLLOWERS[0], false), (FOLLOWERS[1], true)] {
         single.hear_of_damage_at(&[damaged]);
         assert_eq!(single.is_read_refused(followed, 0), is_refused);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_cannot_apply_an_entry_invents_no_outcome_and_hands_over() {
+    let mut single = SingleWorker::leading().await;
+    single.write(put(P, 10)).await;
+    single.damage_tables();
+    let applied = single.worker.driver.node(P).applied();
+    let (event, mut incremented) = request(P, write(Op::Increment { key: key(P), by: 1 }));
+    single.iterate([event]);
+    single.acknowledge(P, &FOLLOWERS).await;
+    assert_eq!(reply(&mut incremented), None);
+    assert_eq!(single.worker.driver.node(P).applied(), applied);
+
+    let (event, mut written) = request(P, write(put(P, 1)));
+    single.iterate([event]);
+    assert_eq!(reply(&mut written), Some(Refusal::Busy.into()));
+
+    single.hear_of_damage_at(&FOLLOWERS);
+    assert_eq!(single.successor_for_damage().await, Some(FOLLOWERS[0]));
+    single.iterate([]);
+    let hands_over = |frame: &PeerFrame| matches!(frame.message, Message::TimeoutNow { .. });
+    assert!(single.sent().iter().any(hands_over));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_halted_follower_logs_up_to_a_bound_and_beyond_it_only_for_a_rebuild_or_an_election() {
+    let mut single = SingleWorker::leading_with(|config| config.checkpoint_bytes = 10_000).await;
+    let halted = Partition(4);
+    single.append(halted, vec![put(halted, 1)]).await;
+    single.damage_tables();
+    single
+        .append(
+            halted,
+            vec![Op::Increment {
+                key: key(halted),
+                by: 1,
+            }],
+        )
+        .await;
+    assert!(single.worker.driver.node(halted).store().has_halted());
+    assert!(single.is_read_refused(halted, 0));
+
+    let [leader, other] = FOLLOWERS;
+    let (learner, silent) = ((other, Obstacle::Learner), (other, Obstacle::Silent));
+    for (followers, peers, is_logged) in [
+        (vec![(halted, vec![])], vec![], true),
+        (vec![(halted, vec![])], vec![], false),
+        (vec![(halted, vec![learner])], vec![], true),
+        (vec![(halted, vec![learner])], vec![silent], false),
+        (vec![], vec![], true),
+    ] {
+        let outlook = Outlook {
+            followers,
+            peers,
+            ..Outlook::of_silent(leader)
+        };
+        single.worker.health.peer_outlooks.set(vec![outlook.clone()]);
+        let durable = single.worker.driver.node(halted).durable();
+        single.append(halted, vec![put(halted, 200_000)]).await;
+        let node = single.worker.driver.node(halted);
+        assert_eq!(node.durable() > durable, is_logged, "{outlook:?}");
+        assert_eq!(node.applied().index, Index(1));
     }
 }

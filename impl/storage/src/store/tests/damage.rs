@@ -72,3 +72,22 @@ fn damage_that_an_entry_depends_on_is_a_failure() {
         assert!(stores.failure().unwrap().needs_rebuild());
     }
 }
+
+#[test]
+fn where_halts_are_allowed_that_damage_halts_the_partition_until_it_installs_a_snapshot() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let (stores, mut partitions) = open(&data_dir);
+    stores.damage().allow_halts();
+    crate::store::test_support::damage(&stores, P, "k");
+    let mut store = partitions.remove(P.0.into());
+    store.get(&"k".into());
+    assert!(store.has_halted() && !stores.damage().tables().is_empty());
+    assert!(!partitions.iter().any(Store::has_halted));
+
+    store.install(
+        id(5),
+        &katakv_core::SnapshotData::Stored(stores.staging().begin()),
+    );
+    assert_eq!(store.get(&"k".into()), None);
+    assert!(!store.has_halted() && stores.failure().is_none());
+}
