@@ -57,17 +57,15 @@ impl PeerOutlooks {
         self.suspicions.lock().get(&node) == Some(&true)
     }
 
-    /// Whether, at the last poll, `partition` had a serving leader for which no running learner waited.
-    pub(crate) fn is_served_without_learner(&self, partition: Partition) -> bool {
+    /// Whether, at the last poll, `leader` served `partition` and held nothing against its follower `peer`.
+    pub(crate) fn is_fit_follower(&self, partition: Partition, leader: NodeId, peer: NodeId) -> bool {
+        let spares = |obstacles: &[(NodeId, Obstacle)]| obstacles.iter().all(|(node, _)| *node != peer);
         let latest = self.latest.lock();
-        let mut outlooks = latest.iter().flat_map(|(_, outlooks)| outlooks.iter());
-        outlooks.any(|leader| {
-            let waits = |&(node, obstacle): &(NodeId, Obstacle)| {
-                obstacle == Obstacle::Learner && !leader.peers.contains(&(node, Obstacle::Silent))
-            };
-            let mut served = leader.followers.iter();
-            served.any(|(of, followers)| *of == partition && !followers.iter().any(waits))
-        })
+        let outlooks = latest.iter().flat_map(|(_, outlooks)| outlooks.iter());
+        outlooks
+            .filter(|outlook| outlook.node == leader && spares(&outlook.peers))
+            .flat_map(|outlook| &outlook.followers)
+            .any(|(of, followers)| *of == partition && spares(followers))
     }
 
     pub(crate) fn poll(&self) {

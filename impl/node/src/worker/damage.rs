@@ -4,7 +4,7 @@ use super::Worker;
 use crate::error::ServeError;
 use katakv_common::wire::PeerFrame;
 use katakv_core::takeover::Obstacle;
-use katakv_core::{Fate, Message, Partition, Reply, RequestId, Store};
+use katakv_core::{Fate, Log, Message, Partition, REPLICAS, Reply, RequestId, Store};
 
 impl Worker {
     /// Gives each partition that this damaged node leads to an intact node, because a leader must be able to read
@@ -48,15 +48,28 @@ impl Worker {
     }
 
     /// Whether to drop `frame`, because a halted replica cannot compact its log. The replica falls behind until it gets
-    /// a snapshot, which also ends the halt. The bound must not hold up an election or the rebuild of a peer.
+    /// a snapshot, which also ends the halt. It drops nothing that the leader needs for a majority.
     pub(super) fn overfills_halted_log(&self, frame: &PeerFrame) -> bool {
-        self.has_halted(frame.partition)
-            && matches!(&frame.message, Message::Append { entries, .. } if !entries.is_empty())
-            && !self.compaction.has_room(&self.driver)
-            && self
-                .health
-                .peer_outlooks
-                .is_served_without_learner(frame.partition)
+        let Message::Append { entries, commit, .. } = &frame.message else {
+            return false;
+        };
+        if !self.has_halted(frame.partition) || entries.is_empty() || self.compaction.has_room(&self.driver) {
+            return false;
+        }
+        let node = self.driver.node(frame.partition);
+        let members = node.members();
+        // If two halted followers began to drop together, nothing would commit, and neither would look behind. So each
+        // commit index lets only one member begin.
+        let may_begin = members.all().nth((commit.0 % REPLICAS as u64) as usize) == Some(node.id());
+        let is_spare = node.leader().is_some_and(|leader| {
+            let is_fit = |peer| {
+                self.health
+                    .peer_outlooks
+                    .is_fit_follower(frame.partition, leader, peer)
+            };
+            members.moving.is_none() && node.peers().filter(|peer| *peer != leader).all(is_fit)
+        });
+        is_spare && (may_begin || *commit > node.log().last().index)
     }
 
     /// Whether `reply` may lack a lost write because the quarantine could not be read.

@@ -121,7 +121,7 @@ async fn a_leader_that_cannot_apply_an_entry_invents_no_outcome_and_hands_over()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_halted_follower_logs_up_to_a_bound_and_beyond_it_only_for_a_rebuild_or_an_election() {
+async fn a_halted_follower_logs_up_to_a_bound_and_beyond_it_only_for_a_majority() {
     let mut single = SingleWorker::leading_with(|config| config.checkpoint_bytes = 10_000).await;
     let halted = Partition(4);
     single.append(halted, vec![put(halted, 1)]).await;
@@ -144,8 +144,9 @@ async fn a_halted_follower_logs_up_to_a_bound_and_beyond_it_only_for_a_rebuild_o
         (vec![(halted, vec![])], vec![], true),
         (vec![(halted, vec![])], vec![], false),
         (vec![(halted, vec![learner])], vec![], true),
-        (vec![(halted, vec![learner])], vec![silent], false),
+        (vec![(halted, vec![])], vec![silent], true),
         (vec![], vec![], true),
+        (vec![(halted, vec![])], vec![], false),
     ] {
         let outlook = Outlook {
             followers,
@@ -159,4 +160,24 @@ async fn a_halted_follower_logs_up_to_a_bound_and_beyond_it_only_for_a_rebuild_o
         assert_eq!(node.durable() > durable, is_logged, "{outlook:?}");
         assert_eq!(node.applied().index, Index(1));
     }
+
+    // While nothing is committed without this replica, it drops at one commit index of three.
+    let prev = single.worker.driver.node(halted).log().last();
+    let drops = |commit: &u64| {
+        let entry = Entry {
+            id: EntryId::new(prev.epoch, prev.index.next()),
+            payload: Payload::Barrier,
+        };
+        let append = Message::Append {
+            epoch: prev.epoch,
+            prev,
+            commit: Index(*commit),
+            entries: vec![entry].into(),
+            durable: Index::ZERO,
+        };
+        single
+            .worker
+            .overfills_halted_log(&PeerFrame::new(halted, append))
+    };
+    assert_eq!((1..=3).filter(drops).count(), 1);
 }
