@@ -3,9 +3,20 @@
 
 use crate::SIDEWAYS;
 use crate::asking::Page;
+use crate::driver::ARROW_LEFT;
+use serde_json::json;
 
 const TAB: char = '\u{e004}';
 const ENTER: char = '\u{e007}';
+const ARROW_RIGHT: char = '\u{e014}';
+
+/// The parts that a lesson's sentence points at, and that are outside the window or behind a phone's buttons.
+const OUT_OF_SIGHT: &str = "[...document.querySelectorAll('#sentence, .pointed, .pointed .note')]
+.filter((it) => {
+    const box = it.getBoundingClientRect();
+    const bottom = innerWidth > 760 ? innerHeight : element('.paging').getBoundingClientRect().top;
+    return !box.height || box.top < 0 || box.bottom > bottom || box.right > innerWidth;
+}).map((it) => it.outerHTML)";
 
 impl Page<'_> {
     pub fn plays(&self) {
@@ -14,8 +25,9 @@ impl Page<'_> {
             self.browser.reduce_motion();
             self.four_clicks_read_a_value_from_the_next_leader(width);
             self.a_counterexample_runs_on_to_its_harm(width);
+            self.each_lesson_ends_in_harm_and_in_the_sandbox(width);
         }
-        self.each_lesson_ends_in_harm_and_in_the_sandbox();
+        self.keys_turn_the_sentences_of_a_lesson();
         self.a_bug_is_switched_on_and_found();
         self.a_long_game_opens_among_staterights_steps();
         self.the_slider_shows_decisions_and_a_click_goes_on_from_there();
@@ -68,23 +80,42 @@ impl Page<'_> {
         self.after("#futures", ".client", "LOST");
     }
 
-    fn each_lesson_ends_in_harm_and_in_the_sandbox(&self) {
-        self.open("");
-        self.browser.click(".questions a");
+    fn each_lesson_ends_in_harm_and_in_the_sandbox(&self, width: u32) {
+        self.open("#/play?lesson=1");
         for lesson in 1..=7 {
             self.shows(".lesson.correct h2", &format!("{lesson}. "));
-            while self.count(".lesson.wrong") == 0 {
-                self.shows(".verdict .holds", "No step");
-                let link = self.browser.value("element('#onward').href");
-                self.browser.click("#onward");
-                self.browser
-                    .wait_for(&format!("element('#onward').href !== {link}"));
+            let count = self.count(".progress a").as_u64().expect("it is a number");
+            for sentence in 1..=count {
+                self.shows(".lesson:has(.pointed) .paging", &format!("{sentence} of {count}"));
+                assert_eq!(
+                    self.browser.value(OUT_OF_SIGHT),
+                    json!([]),
+                    "{lesson}.{sentence} at {width}"
+                );
+                if sentence == count {
+                    self.shows(".lesson.wrong .harm", "");
+                    self.fits(&format!("lesson-{lesson}"), width);
+                }
+                self.browser.press(ARROW_RIGHT);
             }
-            self.shows(".verdict .harm", "");
-            self.fits(&format!("lesson-{lesson}"), 1366);
-            self.after("#put-all", ".turns", "Put (all)");
-            self.browser.click("#onward");
         }
+        self.shows(".caption", "n0 leads");
+    }
+
+    fn keys_turn_the_sentences_of_a_lesson(&self) {
+        self.open("#/play?lesson=3&scene=1");
+        self.shows(".pointed[data-name=n2-timer]", "has fired");
+        assert_eq!(self.count("#sandbox button"), 0);
+        self.browser.press(ARROW_LEFT);
+        self.shows(".pointed[data-name=n2-timer]", "is running");
+        self.after("#backward", ".pointed[data-name=n1-timer]", "has fired");
+        self.browser.press(ENTER);
+        self.shows(".pointed[data-name=n0]", "down");
+        self.after("#onward", ".pointed[data-name=n1-n2]", "PreVote");
+        self.after("#to-sandbox", "#n1", "pre-candidate");
+        self.after("#wait", ".caption", "leads.");
+        self.open("#/play?lesson=3&sentence=99");
+        self.shows("#problem", "no such sentence");
     }
 
     fn a_bug_is_switched_on_and_found(&self) {

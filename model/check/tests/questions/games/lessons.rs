@@ -6,50 +6,54 @@ use katakv_core::NodeId;
 use katakv_model::Action;
 use katakv_model_search::play::Game;
 use katakv_model_search::scenarios;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::HashMap;
 
-/// The game of each scene, played from the address that the page gets. Also returns the last link.
-fn scenes(lesson: usize) -> (Vec<Game>, String) {
-    let mut games = Vec::new();
-    loop {
-        let answer = &explorer(json!({"ask": "lesson", "lesson": lesson, "scene": games.len()}))["answer"];
-        let text = |key: &str| answer[key].as_str().expect("the scene exists");
-        let query = text("address").trim_start_matches("#/play/0?");
-        let query: HashMap<_, _> = url::form_urlencoded::parse(query.as_bytes()).collect();
-        let mutant = query.get("mutant").map(|name| &**name);
-        // The animation begins with the first command of the scene.
-        let earlier = games
-            .last()
-            .filter(|_| mutant.is_none())
-            .map_or(0, |it: &Game| it.turns.len());
-        assert_eq!(
-            answer["frames"][0]["commands"].to_string().matches('_').count(),
-            earlier
-        );
-        games.push(game(&query["scope"], mutant, &query["do"]));
-        let link = text("markup")
-            .split("id=\"onward\" href=\"")
-            .nth(1)
-            .expect("each scene has a link");
-        let link = link.split('<').next().unwrap_or_default();
-        if mutant.is_some() {
-            return (games, link.to_owned());
-        }
-        assert!(link.starts_with(&format!("#/play?lesson={lesson}&amp;scene={}\"", games.len())));
-        let next = explorer(json!({"ask": "lesson", "lesson": lesson, "scene": games.len()}));
-        assert_eq!(
-            link.ends_with("wrong design"),
-            next["answer"]["address"].to_string().contains("mutant")
-        );
-    }
+/// What the page gets for each scene of a lesson.
+fn scenes(lesson: usize) -> Vec<Value> {
+    let ask = |scene| explorer(json!({"ask": "lesson", "lesson": lesson, "scene": scene}));
+    Vec::from_iter((0..).map_while(|scene: usize| ask(scene).get("answer").cloned()))
+}
+
+/// The keys and values in the address of a scene's game.
+fn query(scene: &Value) -> HashMap<String, String> {
+    let address = scene["address"].as_str().expect("it is text");
+    let query = address.trim_start_matches("#/play/0?");
+    url::form_urlencoded::parse(query.as_bytes())
+        .into_owned()
+        .collect()
+}
+
+fn played(scene: &Value) -> Game {
+    let query = query(scene);
+    game(
+        &query["scope"],
+        query.get("mutant").map(String::as_str),
+        &query["do"],
+    )
+}
+
+/// The sandbox after `commands`, with all its frames.
+fn board(scope: &str, commands: &str) -> Value {
+    let request = json!({
+        "ask": "play", "want": "board", "setting": {"scope": scope}, "path": [0], "commands": commands,
+        "shown": {"turns": 0, "steps": 0},
+    });
+    explorer(request)["answer"].take()
+}
+
+/// The words in the part of a picture that has this name.
+fn words_in(markup: &str, name: &str) -> Option<String> {
+    let (_, rest) = markup.split_once(&format!("data-name=\"{name}\""))?;
+    let (part, _) = rest.split_once("</div>")?;
+    let texts = part.split('<').filter_map(|tag| Some(tag.split_once('>')?.1));
+    Some(Vec::from_iter(texts.flat_map(str::split_whitespace)).join(" "))
 }
 
 /// Checks that the correct game has these `events` in order, and that the wrong one does this `harm`.
 /// Returns the correct game.
 fn lesson(number: usize, events: &[&str], harm: &str) -> Game {
-    let (games, link) = scenes(number);
-    assert_eq!(link.contains(&format!("lesson={}", number + 1)), number < 7);
+    let games = Vec::from_iter(scenes(number).iter().map(played));
     let [.., correct, wrong] = &games[..] else {
         panic!("the correct protocol comes first")
     };
@@ -193,6 +197,24 @@ fn the_replica_is_down_and_another_answers() {
 }
 
 #[test]
+fn each_picture_shows_what_its_sentence_says() {
+    let mut wrong = Vec::new();
+    for scene in (1..=7).flat_map(scenes) {
+        for slide in scene["slides"].as_array().unwrap() {
+            let shows = slide["shows"].as_object().unwrap();
+            assert!(!shows.is_empty(), "a sentence points at nothing: {slide}");
+            for (name, expected) in shows {
+                let words = words_in(slide["markup"].as_str().unwrap(), name).unwrap_or_default();
+                if !words.ends_with(expected.as_str().unwrap()) {
+                    wrong.push(format!("{name} is “{words}” in {}", slide["shows"]));
+                }
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
 fn the_board_shows_what_a_caption_points_at() {
     for (lesson, scene, shown) in [
         (1, 1, "n0 leads."),
@@ -204,8 +226,22 @@ fn the_board_shows_what_a_caption_points_at() {
         (6, 0, "The router knows:</b> “n0 leads”"),
         (6, 1, "The router knows:</b> no leader"),
     ] {
-        let answer = explorer(json!({"ask": "lesson", "lesson": lesson, "scene": scene}));
-        assert!(answer["answer"]["markup"].to_string().contains(shown), "{shown}");
+        let query = query(&scenes(lesson)[scene]);
+        let board = board(&query["scope"], &query["do"]);
+        assert!(board["markup"].to_string().contains(shown), "{shown}");
+    }
+}
+
+#[test]
+fn a_packet_is_named_after_its_request() {
+    for (commands, label) in [
+        ("put-all.0", "put"),
+        ("get-n0", "get"),
+        ("put-all_fate-n0", "request"),
+    ] {
+        let board = board("sandbox", commands);
+        let network = board["frames"].as_array().unwrap().last().unwrap()["parts"][0].to_string();
+        assert!(network.contains(&format!(">{label}</i>")), "{network}");
     }
 }
 

@@ -1,4 +1,4 @@
-// The sandbox. Rust plays the game and draws it: this script only edits the address, and times the frames.
+// The sandbox and the lessons. Rust plays the game and draws it: this script only edits the address, and times the frames.
 
 /** An animation takes about this long, within the bounds for one frame. */
 const ANIMATION_MS = 9000;
@@ -20,8 +20,11 @@ let onBoard;
 let frame;
 let frameTimer = 0;
 
-/** The address of the lesson whose caption is shown. */
-let lessonHash = "";
+/**
+ * The slides of each scene that was opened. The keys of `shows` name parts of the picture.
+ * @type {Record<string, {slides: {markup: string, shows: object}[]}>}
+ */
+const scenes = {};
 
 /** Whether the user has paused. An action then takes only its own step. */
 let isHeld = false;
@@ -71,37 +74,57 @@ function stopAnimation() {
 function leaveGame() {
   stopAnimation();
   frame = onBoard = undefined;
+  parts = { end: [], shown: [] };
   element("#sandbox").replaceChildren();
 }
 
 /** @param {Address} address */
-async function showGame(address) {
+async function showLesson(address) {
   const sandbox = element("#sandbox");
   const asked = location.hash;
-  const { lesson, scene = 0, futures } = address.setting;
+  const { lesson, scene = 0, sentence = 0 } = address.setting;
+  const { slides } = (scenes[`${lesson}/${scene}`] ??= await ask({ ask: "lesson", lesson, scene }));
+  if (location.hash !== asked) return;
+  const slide = slides[Number(sentence)];
+  if (!slide) throw new Error("this scene has no such sentence");
+  const goesBack = document.activeElement?.id === "backward";
+  leaveGame();
+  showFrame(undefined);
+  sandbox.innerHTML = slide.markup;
+  for (const name of Object.keys(slide.shows)) element(`[data-name=${name}]`).classList.add("pointed");
+  element(goesBack ? "#backward[href], #onward" : "#onward").focus({ preventScroll: true });
+  scrollTo(0, 0);
+}
+
+/** @param {KeyboardEvent} event */
+function takeLessonKey(event) {
+  const id = { ArrowLeft: "backward", ArrowRight: "onward" }[event.key];
+  if (id && !(event.ctrlKey || event.metaKey || event.altKey || event.shiftKey)) document.getElementById(id)?.click();
+}
+
+addEventListener("keydown", takeLessonKey, { capture: true });
+
+/** @param {Address} address */
+async function showGame(address) {
+  if (address.query.has("lesson")) return showLesson(address);
+  const sandbox = element("#sandbox");
+  const asked = location.hash;
+  const { futures } = address.setting;
   if (!address.query.has("scope")) address.query.set("scope", "sandbox");
   if (address.path.length === 0) address.path = [0];
   const start = String(address.playing(""));
   const shown = onBoard?.start === start ? onBoard.board.extent : undefined;
   const width = Math.floor(sandbox.clientWidth / (innerWidth > 760 ? 2 : 1)) - 16;
   /** @type {Board} */
-  const board = await (lesson === undefined
-    ? askGame(futures ? { want: "futures", width } : { want: "board", shown }, address)
-    : ask({ ask: "lesson", lesson, scene }));
+  const board = await askGame(futures ? { want: "futures", width } : { want: "board", shown }, address);
   if (location.hash !== asked) return;
-  game = board.address ? new Address(board.address) : address;
+  game = address;
   isHeld &&= Boolean(shown && commandsOf(address));
-  if (lesson) lessonHash = asked;
-  // A link from outside opens on the page's first lines.
-  if (lesson && onBoard) sandbox.scrollIntoView();
-  else if (futures) scrollTo(0, 0);
-  // The caption of a lesson stays while the reader pauses, or plays on.
-  const caption = shown && commandsOf(address) ? sandbox.querySelector(".lesson") : null;
+  if (futures) scrollTo(0, 0);
   onBoard = { start: String(game.playing("")), board };
-  const focused = sandbox.querySelector(":focus")?.id ?? (lesson ? "onward" : "");
+  const focused = sandbox.querySelector(":focus")?.id ?? "";
   stopAnimation();
   sandbox.innerHTML = board.markup;
-  if (caption) sandbox.prepend(caption);
   document.getElementById(focused)?.focus({ preventScroll: true });
   const end = [...sandbox.querySelectorAll("[data-part]")].map((part) => part.innerHTML);
   parts = { end, shown: end };
@@ -230,7 +253,6 @@ const GAME_BUTTONS = {
     if (isHeld && Number(limit) > 0) commands.push(`${last}.${Number(limit) - 1}`);
     play(commands.join("_"), shownGame());
   },
-  replay: () => (location.hash === lessonHash ? route() : go(lessonHash)),
   break: () => findHarm(shownGame(), sayInGame),
   "stop-harm": () => searching.abort("stopped"),
   futures: () => go(game.with("futures", !game.query.has("futures"))),

@@ -18,19 +18,19 @@ use std::sync::LazyLock;
 /// How long a game is.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Extent {
-    pub(super) turns: usize,
-    pub(super) steps: usize,
+    turns: usize,
+    steps: usize,
 }
 
 /// Builds the JSON for `page/sandbox.js`: the game's markup, and the animation frames after those already
-/// `shown`. `lesson` is markup to put above the controls.
-pub(super) fn answer(game: &Game, shown: Option<Extent>, lesson: &str) -> Value {
+/// `shown`. `note` is markup to put above the controls.
+pub(super) fn answer(game: &Game, shown: Option<Extent>, note: &str) -> Value {
     let is_new =
         |frame: &&Frame| shown.is_some_and(|shown| frame.turns > shown.turns || frame.steps > shown.steps);
     let frames = game.frames.iter().filter(is_new).map(|it| frame(game, it));
     let paused_at = game.turns.last().and_then(|turn| turn.paused_at);
     json!({
-        "markup": markup(game, paused_at, lesson),
+        "markup": markup(game, paused_at, note),
         "frames": Vec::from_iter(frames),
         "extent": Extent { turns: game.turns.len(), steps: game.trace.steps.len() },
         "isPaused": paused_at.is_some(),
@@ -93,7 +93,7 @@ fn with_limit(commands: &[Command], limit: Option<u16>) -> String {
     Command::join(&commands)
 }
 
-fn markup(game: &Game, paused_at: Option<u16>, lesson: &str) -> String {
+fn markup(game: &Game, paused_at: Option<u16>, note: &str) -> String {
     let commands = game.commands();
     let parts = stage::parts(game, &game.cluster, None, &caption(game, paused_at.is_some()));
     let [network, nodes @ .., client, puts, internals] = &parts[..] else {
@@ -128,7 +128,7 @@ fn markup(game: &Game, paused_at: Option<u16>, lesson: &str) -> String {
     );
     format!(
         include_str!("board.html"),
-        lesson = lesson,
+        note = note,
         resumed = with_limit(&commands, None),
         stepped = stepped,
         bugs = bug_menu(mutant),

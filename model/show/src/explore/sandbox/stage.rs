@@ -3,7 +3,9 @@
 //! `page/sandbox.css` places the nodes, and moves a message from its sender to its receiver.
 
 use crate::diagram::{Grid, escape, message_label};
-use katakv_core::{AckLevel, EntryId, NodeId, Progress, Reply, RequestId, Role, Store, Timer};
+use katakv_core::{
+    AckLevel, EntryId, Input, NodeId, Op, Progress, Reply, RequestBody, RequestId, Role, Store, Timer,
+};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::words::records::node_name;
 use katakv_model_lib::{Action, CLIENT, Disks, MemNode, Msg};
@@ -40,7 +42,7 @@ pub(super) fn counted(count: usize, noun: &str) -> String {
 }
 
 /// The CSS classes of a node: one for its role or for being down, and one for the colour of its epoch.
-fn class(cluster: &Cluster, id: NodeId) -> String {
+pub(super) fn class(cluster: &Cluster, id: NodeId) -> String {
     let node = cluster.state.replica(id).node();
     let role = match node.role() {
         _ if cluster.is_down(id) => "down",
@@ -115,8 +117,11 @@ fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
     let node = step.node();
     markup += &match step {
         Action::Deliver { from, msg, .. } => mark("arrives", *from, node, &kind(msg)),
-        Action::Write { .. } | Action::Idempotent { .. } => mark("travels", CLIENT, node, "put"),
-        Action::NoOp { .. } | Action::Read { .. } => mark("travels", CLIENT, node, "get"),
+        Action::Write { .. } | Action::Idempotent { .. } | Action::NoOp { .. } | Action::Read { .. } => {
+            let input = game.system.perform(before, step).and_then(|it| it.input);
+            let kind = input.as_deref().and_then(request_kind);
+            String::from_iter(kind.map(|kind| mark("travels", CLIENT, node, kind)))
+        }
         Action::Sync { .. } => mark("local", node, node, "sync"),
         Action::Timeout { .. } => mark("local", node, node, "timer"),
         _ => String::new(),
@@ -138,6 +143,23 @@ fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
         markup += &mark("travels", node, CLIENT, "ok");
     }
     markup
+}
+
+/// A word for the request in `input`, if a client has sent one.
+fn request_kind(input: &Input) -> Option<&'static str> {
+    let Input::Requests(requests) = input else {
+        return None;
+    };
+    Some(match &requests.first()?.body {
+        RequestBody::Write {
+            op: Op::Put { .. }, ..
+        } => "put",
+        RequestBody::Write { .. } | RequestBody::Transact { .. } | RequestBody::Idempotent { .. } => "write",
+        RequestBody::Read { .. } | RequestBody::LinearizableRead { .. } | RequestBody::StaleRead { .. } => {
+            "get"
+        }
+        _ => "request",
+    })
 }
 
 fn node(game: &Game, cluster: &Cluster, id: NodeId) -> String {
@@ -293,11 +315,16 @@ fn put_buttons(game: &Game, cluster: &Cluster) -> String {
     }))
 }
 
-fn client(client: &Client) -> String {
-    let token = match client.token.newest {
+/// The client's session token as text.
+pub(super) fn token(client: &Client) -> String {
+    match client.token.newest {
         EntryId::ZERO => "empty".to_owned(),
         _ => joined(client.token.positions(), " and "),
-    };
+    }
+}
+
+fn client(client: &Client) -> String {
+    let token = token(client);
     let latest = &client.exchanges[client.exchanges.len().saturating_sub(EXCHANGES_SHOWN)..];
     let lines = latest.iter().map(|exchange| {
         let class = match exchange.answer {
