@@ -147,7 +147,7 @@ fn window(leader: &MemNode, follower: NodeId, progress: &Progress) -> String {
         ..
     } = progress;
     let slots = whole(leader.log()).map(|it| match it.id.index {
-        index if index <= *matched => "<i class=\"slot matched\">acked</i>",
+        index if index <= *matched => "<i class=\"slot matched\">ack</i>",
         // A leader that probes has sent nothing before `next`.
         index if progress.probing && index < *next => "<i class=\"slot\">?</i>",
         index if Some(&index) <= in_flight.back() => "<i class=\"slot sent\">sent</i>",
