@@ -105,6 +105,8 @@ json_types! {
         PreVoted { epoch: u64 },
         RequestVote { epoch: u64, last: EntryId },
         Vote { epoch: u64 },
+        /// A node may answer with this in place of `vote`. `last` is that of the request. The suite never sends it.
+        VoteFor { epoch: u64, last: EntryId },
     }
 
     #[serde(tag = "type")]
@@ -187,7 +189,7 @@ impl Output {
                 Message::PreVote { .. } => "pre_vote",
                 Message::PreVoted { .. } => "pre_voted",
                 Message::RequestVote { .. } => "request_vote",
-                Message::Vote { .. } => "vote",
+                Message::Vote { .. } | Message::VoteFor { .. } => "vote",
             },
             Output::Reply(_) => "reply",
             Output::Timer { .. } => "timer",

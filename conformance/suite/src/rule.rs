@@ -123,7 +123,7 @@ impl Rule {
             Message::Confirm { .. } | Message::Confirmed { .. } => CONFIRM,
             Message::PreVote { .. } | Message::PreVoted { .. } => PRE_VOTE,
             Message::RequestVote { .. } => CAMPAIGN,
-            Message::Vote { .. } => VOTE,
+            Message::Vote { .. } | Message::VoteFor { .. } => VOTE,
         }
     }
 

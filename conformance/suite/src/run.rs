@@ -2,7 +2,7 @@
 
 use crate::case::{Case, Context, Step};
 use crate::expected::Difference;
-use crate::lines::{Answer, Event, Input, Output, json};
+use crate::lines::{Answer, Envelope, Event, Input, Message, Output, json};
 use crate::printed;
 use crate::process::{Broken, Process};
 
@@ -36,6 +36,7 @@ pub fn run(process: &mut Process, case: &Case) -> Result<(), Box<Stop>> {
         process,
         records: Vec::new(),
         synced: 0,
+        vote_requests: Vec::new(),
         exchanges: Vec::new(),
     };
     for (position, step) in case.steps.iter().enumerate() {
@@ -71,6 +72,8 @@ struct Run<'a> {
     records: Vec<(usize, String)>,
     /// How many of them are on the disk.
     synced: usize,
+    /// Each `request_vote` so far, with its sender.
+    vote_requests: Vec<(u8, Message)>,
     exchanges: Vec<Exchange>,
 }
 
@@ -103,6 +106,11 @@ impl Run<'_> {
     }
 
     fn ask(&mut self, position: usize, event: Event) -> Result<Vec<Output>, Broken> {
+        if let Event::Message { from, message } = &event
+            && matches!(message, Message::RequestVote { .. })
+        {
+            self.vote_requests.push((*from, message.clone()));
+        }
         let seq = self.exchanges.len();
         let mut input = json(&Input { seq, event });
         if let Some(start) = input.strip_suffix(r#""records":[]}"#) {
@@ -122,7 +130,29 @@ impl Run<'_> {
         let (answer, records) = parse(&line?, seq).map_err(Broken::Garbles)?;
         self.records
             .extend(records.into_iter().map(|record| (position, record)));
-        Ok(answer.outputs().collect())
+        answer
+            .outputs()
+            .map(|output| self.with_plain_vote(output))
+            .collect()
+    }
+
+    /// The cases expect `vote`. Without rebuilds, a `vote_for` means the same if it repeats the `last` of the request.
+    fn with_plain_vote(&self, mut output: Output) -> Result<Output, Broken> {
+        if let Output::Message(Envelope { to, message }) = &mut output
+            && let Message::VoteFor { epoch, last } = *message
+        {
+            if !self
+                .vote_requests
+                .contains(&(*to, Message::RequestVote { epoch, last }))
+            {
+                return Err(Broken::Garbles(format!(
+                    "a `vote_for` must repeat the `last` of the request, but n{to} has sent no `request_vote` \
+                     for {last} in epoch {epoch}"
+                )));
+            }
+            *message = Message::Vote { epoch };
+        }
+        Ok(output)
     }
 }
 

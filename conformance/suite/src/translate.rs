@@ -153,6 +153,10 @@ impl From<Message> for protocol::Message {
                 last: last.into(),
             },
             Message::Vote { epoch } => Vote { epoch: Epoch(epoch) },
+            Message::VoteFor { epoch, last } => VoteFor {
+                epoch: Epoch(epoch),
+                last: last.into(),
+            },
         }
     }
 }

@@ -32,6 +32,23 @@ fn a_node_may_write_a_record_in_every_answer() {
 }
 
 #[test]
+fn a_vote_may_name_the_last_entry_of_the_request_and_no_other() {
+    let voting = |vote| example(&[[r#"self.send_synced(candidate, "vote")"#, vote]]);
+    let right = voting("self.send_synced(candidate, 'vote_for', last=last.json())");
+    assert_passes("it", Stage::Election, &right);
+    for (vote, said) in [
+        (
+            "self.send_synced(candidate, 'vote_for', last={**last.json(), 'index': 99})",
+            "must repeat the `last` of the request",
+        ),
+        ("self.send(candidate, 'vote_for', last=last.json())", "held"),
+    ] {
+        let failure = failure(Stage::Election, &voting(vote));
+        assert!(failure.to_string().contains(said), "{failure}");
+    }
+}
+
+#[test]
 fn a_whole_number_may_have_a_point() {
     let program = example(&[
         [
