@@ -3,7 +3,6 @@
 
 mod cli;
 
-use clap::Parser;
 use std::process::ExitCode;
 
 /// Faster than the allocator of the system.
@@ -12,5 +11,5 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     katakv_model_search::watchdog::release_memory_with(|| mimalloc::collect(true));
-    cli::run(cli::Args::parse())
+    cli::run()
 }

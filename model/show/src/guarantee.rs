@@ -26,7 +26,7 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
         "scope", "states", "result", "start", "leaders", "commits", "bounds"
     );
     let mut scopes = Table::new("{:<}  {:>}  {:<}  {:<}  {:>}  {:>}  {:<}").with_row(titles);
-    for it in &report.scopes {
+    for it in report.scopes.iter().filter(|it| !is_skipped(it)) {
         let reached = report
             .reached
             .iter()
@@ -40,6 +40,12 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
             count(|it| it.leaders),
             count(|it| it.committed_writes),
             bounds(&it.scope, reached.filter(|_| it.exhausted))
+        ));
+    }
+    if let skipped @ 1.. = report.scopes.iter().filter(|it| is_skipped(it)).count() {
+        scopes.add_heading(format!(
+            "Not searched: {skipped} of {} scopes.",
+            report.scopes.len()
         ));
     }
     let mut claims = Table::new("{:<}  {:<}  {:<}");
@@ -113,10 +119,14 @@ pub fn conclusion(report: &GuaranteeReport<'_>) -> String {
     }
 }
 
+/// Whether the search of a scope has ended before its first state, as it does after a violation in another scope.
+fn is_skipped(report: &ScopeReport) -> bool {
+    report.verdict() == Verdict::NotExhausted && report.left == report.unique
+}
+
 fn result(report: &ScopeReport) -> &'static str {
     match report.verdict() {
         Verdict::Holds => "exhausted",
-        Verdict::NotExhausted if report.left == report.unique => "skipped",
         Verdict::NotExhausted => "stopped",
         Verdict::Fails if report.exhausted && report.counterexample.is_none() => "no witness",
         Verdict::Fails => "VIOLATED",

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `table.rs`, `json.rs`, `junit.rs` | the results of `check`: as tables, as JSON, and for CI systems |
 //! | `guarantee.rs` | the verdict on a guarantee, on one screen |
+//! | `help.rs` | the guarantees and the groups of commands in `--help` |
 //! | `reached.rs` | what a search has reached of its bounds |
 //! | `mix.rs`, `outcomes.rs` | the results of `mix`; those of liveness, and of a user's own properties |
 //! | [`diagram`], [`report`] | pictures of traces, and the page of a run |
@@ -16,6 +17,8 @@ pub mod diagram;
 pub mod explore;
 pub mod golden;
 pub mod guarantee;
+#[cfg(not(target_family = "wasm"))]
+pub mod help;
 pub mod json;
 pub mod junit;
 pub mod live_check;

@@ -74,6 +74,26 @@ fn scope_line(
 /// What follows the lines of the scopes: what the columns mean, and the verdict on each property over all
 /// scopes.
 pub fn scopes_summary(reports: &[ScopeReport]) -> String {
+    summary_with(reports, &properties_table(PropertyVerdict::all(reports)))
+}
+
+/// As [`scopes_summary`], but only counts the properties that were not exercised.
+pub fn short_summary(reports: &[ScopeReport]) -> String {
+    let (idle, others): (Vec<_>, _) =
+        PropertyVerdict::all(reports).partition(|(_, verdict)| *verdict == PropertyVerdict::NotExercised);
+    if idle.len() < 2 {
+        return scopes_summary(reports);
+    }
+    let mut properties = String::from_iter((!others.is_empty()).then(|| properties_table(others) + "\n"));
+    properties += &format!(
+        "{} properties were not exercised, so this search says nothing about them.\n\
+         With --verbose, `katakv-model check` lists them.\n",
+        idle.len()
+    );
+    summary_with(reports, &properties)
+}
+
+fn summary_with(reports: &[ScopeReport], properties: &str) -> String {
     let exhausted = reports.iter().filter(|report| report.exhausted).count();
     let unique = grouped(reports.iter().map(|report| report.unique).sum());
     let edges = grouped(reports.iter().map(ScopeReport::refined_edges).sum());
@@ -84,9 +104,8 @@ pub fn scopes_summary(reports: &[ScopeReport]) -> String {
          collision: the probability that two unique states had the same fingerprint; one was skipped then.\n\
          recovers: the replicas recover from every state if messages arrive and so many timers fire.\n\
          {exhausted} of {} scopes exhausted, {unique} unique states, collision {collision:.0e}.\n\
-         {edges} edges refine the proved protocol; {others} are of scopes with a step outside it.\n\n{}",
-        reports.len(),
-        properties_table(reports)
+         {edges} edges refine the proved protocol; {others} are of scopes with a step outside it.\n\n{properties}",
+        reports.len()
     );
     for report in reports.iter().filter(|report| !report.missing.is_empty()) {
         let lacks = if report.exhausted {
@@ -153,9 +172,9 @@ pub fn verdict(report: &ScopeReport) -> String {
     }
 }
 
-fn properties_table(reports: &[ScopeReport]) -> String {
+fn properties_table(verdicts: impl IntoIterator<Item = (&'static str, PropertyVerdict)>) -> String {
     let mut table = Table::new("{:<}  {:<}").with_row(row!("property", "verdict"));
-    for (name, verdict) in PropertyVerdict::all(reports) {
+    for (name, verdict) in verdicts {
         table.add_row(row!(name, verdict));
     }
     table.to_string()

@@ -110,8 +110,8 @@ pub(crate) struct Args {
     /// fail if something is never covered and has no documented reason.
     #[arg(long)]
     coverage: bool,
-    /// For a guarantee: also print the statistics and all bounds of each scope, and every property. Search
-    /// the remaining scopes after a violation, too.
+    /// List every property, also those that were not exercised. For a guarantee, also print the statistics and all
+    /// bounds of each scope, and search the remaining scopes after a violation.
     #[arg(long)]
     verbose: bool,
     /// Print the result as JSON.
@@ -289,7 +289,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     if args.json {
         say(format_args!("{:#}", results.json(&args.own.only)));
     } else {
-        say(results.text(args.is_brief(&selection)).trim_end());
+        say(results.text(args.is_brief(&selection), args.verbose).trim_end());
     }
     junit::write(args.junit.as_deref(), "check", &results.cases())
         .map_err(|problem| error(FAILURE, problem))?;

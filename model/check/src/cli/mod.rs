@@ -21,11 +21,12 @@ mod prove;
 mod report;
 mod scope_args;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use katakv_model::mutants::Mutant;
 use katakv_model::process::terminal::note;
 use katakv_model::search::check::Verdict;
 use katakv_model::show::suggest;
+use katakv_model_show::help;
 use std::fmt::Display;
 use std::process::ExitCode;
 
@@ -34,22 +35,38 @@ const USAGE: u8 = 2;
 /// Nothing was found, but not every state was seen.
 const NOT_EXHAUSTED: u8 = 3;
 
-/// Model checker of KataKV's replication protocol.
-///
-/// It runs the same protocol code as the server, in *scopes*: small worlds with a few epochs, writes and
-/// faults. In each scope it visits every reachable state and evaluates every property there.
+/// The headings in `--help`, each with its commands.
+const GROUPS: [(&str, &[&str]); 4] = [
+    ("Checking commands", &["check", "liveness", "mix", "prove"]),
+    (
+        "Counterexample commands",
+        &["explore", "mutants", "find", "diagram"],
+    ),
+    ("Listing commands", &["scopes", "properties"]),
+    ("Other commands", &["report", "golden", "completions"]),
+];
+
+/// Checks KataKV's three guarantees in a model of its protocol.
 #[derive(Parser)]
 #[command(
     name = "katakv-model",
     version,
     max_term_width = 100,
     after_help = "\
-Examples:
+The model runs the server's own protocol code in scopes: small clusters with a few elections, writes and faults. \
+In each scope it visits every reachable state, and evaluates every property there.
+
+Check a guarantee:
+  katakv-model check replication                      its safety, in every state of its scopes
+  katakv-model check --guarantee failover             plain `failover` is one scope
+  katakv-model check read-your-writes
+  katakv-model liveness                               what must happen once the faults stop
+
+More examples:
   katakv-model check                                  check the quick scopes
   katakv-model check full                             check all scopes that can be exhausted
   katakv-model check deep --seconds 60 --seed 7       random walks: they find bugs, prove nothing
   katakv-model check tiny --with writes=2,crashes=1   a scope with your own bounds
-  katakv-model liveness                               what must happen in the end, as a failover
   katakv-model mix                                    every two and three features together
   katakv-model find tiny 'n0.commit < n1.commit'      the shortest path to where this is true
   katakv-model prove                                  the proof for every size, with z3
@@ -59,14 +76,14 @@ Examples:
   katakv-model explore votes --mutant vote-not-persisted
                                                       a wrong protocol in Stateright's Explorer"
 )]
-pub(crate) struct Args {
+struct Args {
     #[command(subcommand)]
     command: Command,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Search scopes, and print which properties hold.
+    /// Check the safety of a guarantee, or search any scopes and print which properties hold.
     Check(check::Args),
     /// Check that failovers, replication, reads and moves finish in every fair run.
     Liveness(liveness::Args),
@@ -98,7 +115,10 @@ enum Command {
     Completions(completions::Args),
 }
 
-pub(crate) fn run(args: Args) -> ExitCode {
+/// Runs the command that the process was started with.
+pub(crate) fn run() -> ExitCode {
+    let matches = help::with_groups(Args::command(), &GROUPS).get_matches();
+    let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let ended = match args.command {
         Command::Check(args) => check::run(&args),
         Command::Liveness(args) => liveness::run(&args),

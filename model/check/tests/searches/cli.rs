@@ -36,6 +36,20 @@ fn check_prints_a_table() {
 }
 
 #[test]
+fn check_counts_what_was_not_exercised_and_ends_with_its_verdict() {
+    let rows = |text: &str| text.matches("  not exercised\n").count();
+    let idle = rows(&run(&["check", "base", "--verbose"], 0));
+    let text = run(&["check", "base"], 0);
+    assert_eq!(rows(&text), 0, "{text}");
+    assert!(
+        text.contains(&format!("\n{idle} properties were not exercised")),
+        "{text}"
+    );
+    let last = text.lines().last().unwrap();
+    assert!(last.starts_with("No property is violated"), "{text}");
+}
+
+#[test]
 fn check_prints_json() {
     let found: serde_json::Value =
         serde_json::from_str(&run(&["check", "tiny", "--json"], 0)).expect("it is JSON");

@@ -256,13 +256,8 @@ fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
     );
     let first = "The guarantee replication is VIOLATED: “log matching” does not hold in figure-8.";
     assert_eq!(text.lines().next(), Some(first));
-    assert_says(
-        &text,
-        &[
-            "VIOLATED n0 leads",
-            "window 0 skipped n0 leads 1 0 1 epoch, 3 writes, window 2,",
-        ],
-    );
+    assert!(!text.contains("\nwindow "), "{text}");
+    assert_says(&text, &["VIOLATED n0 leads", "Not searched: 1 of 2 scopes."]);
     assert_eq!(katakv_model::Trace::from_text(&text).unwrap().scope, "figure-8");
 }
 

@@ -61,7 +61,7 @@ fn parts(parts: &[PartResult]) -> String {
         format!(
             "{}{}{}",
             cell(part.name),
-            classed(class, part.verdict()),
+            classed(class, if part.holds { "passes" } else { part.verdict() }),
             cell(&summary)
         )
     });

@@ -3,6 +3,7 @@
 use crate::cli::output::Path;
 use katakv_model::mutants::Mutant;
 use katakv_model::search::check::{ScopeReport, Verdict};
+use katakv_model_lib::process::text::grouped;
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::own::Outcome;
 use katakv_model_search::reached::Reached;
@@ -48,8 +49,13 @@ impl Results<'_> {
     }
 
     /// The paths come last, so that the text is a file of traces. A brief text has one path for each guarantee at most.
-    pub(super) fn text(&self, is_brief: bool) -> String {
-        let mut blocks = Vec::from_iter((!is_brief).then(|| table::scopes_summary(self.reports)));
+    pub(super) fn text(&self, is_brief: bool, is_verbose: bool) -> String {
+        let summary = if is_verbose {
+            table::scopes_summary
+        } else {
+            table::short_summary
+        };
+        let mut blocks = Vec::from_iter((!is_brief).then(|| summary(self.reports)));
         if !is_brief && !self.guarantees.is_empty() {
             let bounds = |it: &ScopeReport| format!("{} has {}\n", it.scope.name, it.scope.bounds());
             blocks.push(self.reports.iter().map(bounds).collect());
@@ -65,6 +71,11 @@ impl Results<'_> {
             .chain(&self.hint)
             .chain(&self.never_triggered);
         blocks.extend(remarks.map(|remark| format!("{remark}.\n")));
+        // A guarantee and the user's own properties end with verdicts of their own.
+        if self.verdict() == Verdict::Holds && self.guarantees.is_empty() && self.outcomes.is_empty() {
+            let states = grouped(self.reports.iter().map(|report| report.unique).sum());
+            blocks.push(format!("No property is violated in any of {states} states.\n"));
+        }
         if let Some(Mutant {
             name,
             scope,
