@@ -74,6 +74,10 @@ pub fn ensure_no_trouble(divergence: &Divergence, data_dir: &Path) -> anyhow::Re
     }
 }
 
+/// What [`check_syncs`] says where it cannot tell.
+pub const SYNCS_NOT_CHECKED: &str =
+    "Left out on this system: whether the log's syncs reach the operating system.";
+
 /// Checks that each kind of sync of the server reaches the operating system, and says so in a sentence.
 ///
 /// No crash of a process shows a missing sync. But Linux refuses to sync `/dev/null`, so a sync that succeeds
@@ -82,7 +86,7 @@ pub fn check_syncs() -> Result<&'static str, String> {
     let path = Path::new("/dev/null");
     let is_refused = fs::File::open(path).is_ok_and(|file| file.sync_data().is_err());
     let (true, Ok(file)) = (is_refused, disk().open(path, Mode::Write)) else {
-        return Ok("Left out on this system: whether the log's syncs reach the operating system.");
+        return Ok(SYNCS_NOT_CHECKED);
     };
     let calls = [
         ("File::sync_data", file.sync_data()),

@@ -55,6 +55,7 @@ fn run(command: Option<Command>) -> anyhow::Result<(&'static str, Part, bool)> {
                 summary: mutation.summary(),
                 holds: mutation.holds(),
                 json: json!(mutation),
+                ..Part::default()
             };
             Ok(("mutate", part, json))
         }

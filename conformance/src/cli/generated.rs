@@ -50,9 +50,20 @@ pub fn named(guarantee: Option<&Guarantee>, filter: &str, has_all_pairs: bool) -
     if tests.is_empty() {
         tests.extend(outages::on_request(&part).into_iter().filter(is_meant));
     }
+    let (kind, advice) = if has_all_pairs {
+        (
+            "outage",
+            "--all-pairs runs only outages: leave it out to run the other generated tests",
+        )
+    } else {
+        (
+            "generated test",
+            "`cargo test --test traces -- --list` prints all names",
+        )
+    };
     ensure!(
         !tests.is_empty(),
-        "no generated test has {filter:?} in its name{}. `cargo test --test traces -- --list` prints all names",
+        "no {kind} has {filter:?} in its name{}. {advice}",
         guarantee.map_or(String::new(), |it| format!(" and belongs to `{}`", it.name))
     );
     Ok(tests)
@@ -121,6 +132,7 @@ pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
     Ok(Part {
         text: format!("{names}\n{summary}\n{}", servers::lines(&not_followed)),
         summary,
+        brief: format!("{} tests", number(tests.len())),
         holds: syncs.is_ok(),
         json: json!({
             "traces": tests.len(),
@@ -167,6 +179,7 @@ fn failed(test: &Test, error: &anyhow::Error, data_dir: &Path) -> anyhow::Result
         summary,
         holds: false,
         json,
+        ..Part::default()
     })
 }
 

@@ -9,25 +9,57 @@ use katakv_model_search::check::Verdict;
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::watchdog;
 use katakv_model_show::report::Report;
-use katakv_model_show::{guarantee as show, json, outcomes};
+use katakv_model_show::{guarantee as show, json, outcomes, table};
 use serde_json::json;
 
 /// What the main job leaves out of each guarantee.
 pub const LEFT_OUT: &str = "the replay of all other transitions";
+/// The same for the last screen, where no sentence about the generated tests precedes it.
+pub const LEFT_OUT_EXPLAINED: &str = "on the real code, the model's transitions that no generated test takes";
+
+/// A guarantee's row on the last screen of the main job.
+pub struct Verdicts {
+    pub name: &'static str,
+    pub safety: String,
+    pub liveness: String,
+    pub tests: String,
+}
+
+impl Verdicts {
+    /// An error has ended the guarantee's part.
+    pub fn unknown(name: &'static str) -> Verdicts {
+        let [safety, liveness, tests] = ["NOT CHECKED"; 3].map(str::to_owned);
+        Verdicts {
+            name,
+            safety,
+            liveness,
+            tests,
+        }
+    }
+}
+
+/// The result of a search in a few words. A search can fail without a violation, if a scenario never occurs.
+fn cell(verdict: Verdict, is_violated: bool, states: &str) -> String {
+    match verdict {
+        Verdict::Holds => format!("holds in {states} states"),
+        _ if is_violated => "VIOLATED".to_owned(),
+        _ => "NOT SHOWN".to_owned(),
+    }
+}
 
 /// Checks safety and liveness exhaustively, and reports them together with the `replayed` tests.
 ///
 /// `--long` searches every scope as Stateright actors. The short run does so only for the scope with a server's
 /// settings, and otherwise uses the plain model, which has the same states and is twice as fast.
-pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part, report: &mut Report) -> Part {
+pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part, report: &mut Report) -> (Part, Verdicts) {
     let scopes = guarantee.all_scopes();
     model::search(&scopes[..1], true, report, false);
     model::search(&scopes[1..], is_long, report, false);
     let safety = GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Sound);
+    let states = number(safety.scopes.iter().map(|report| report.unique).sum());
     let summary = if safety.verdict() == Verdict::Holds {
         format!(
-            "In the model, safety holds in all {} states of {} scopes, and its {} scenarios occur.",
-            number(safety.scopes.iter().map(|report| report.unique).sum()),
+            "In the model, safety holds in all {states} states of {} scopes, and its {} scenarios occur.",
             safety.scopes.len(),
             safety.scenarios.len()
         )
@@ -36,6 +68,20 @@ pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part, report: &mut 
     };
     let live = liveness(guarantee.liveness);
     let worst = safety.verdict().max(worst_of(&live));
+    let verdicts = Verdicts {
+        name: guarantee.name,
+        safety: cell(safety.verdict(), safety.violated().is_some(), &states),
+        liveness: cell(
+            worst_of(&live),
+            worst_of(&live) == Verdict::Fails,
+            &model::states(&live),
+        ),
+        tests: if replayed.holds {
+            format!("{} pass", replayed.brief)
+        } else {
+            "FAIL".to_owned()
+        },
+    };
     let mut json = json::check_report_of(&safety.scopes);
     json["guarantees"] = json!([show::json(&safety)]);
     json["eventually"] = outcomes::json(&live);
@@ -44,20 +90,30 @@ pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part, report: &mut 
     let part = Part {
         text: show::text(&safety) + &path + &outcomes::text(&live) + &replayed.text,
         summary: format!("{summary}\n{}\n{}", liveness_summary(&live), replayed.summary),
+        brief: format!(
+            "every state of {} scopes, liveness, and {} on the real code",
+            safety.scopes.len(),
+            replayed.brief
+        ),
         holds: worst == Verdict::Holds && replayed.holds,
         json,
     };
-    unless_cut_off(
-        part,
-        replayed.holds.then_some(worst),
-        watchdog::has_lacked_memory(),
+    let worst = replayed.holds.then_some(worst);
+    (
+        unless_cut_off(part, worst, watchdog::has_lacked_memory()),
+        verdicts,
     )
 }
 
 /// The command `check`: the safety of the chosen scopes, and the verdict on each guarantee among them.
 pub fn check_selection(selection: &Selection, report: &mut Report, verbose: bool) -> Part {
     let is_brief = selection.has_only_guarantees();
-    let mut part = model::check(&selection.scopes, report, verbose && !is_brief);
+    let mut part = model::check(
+        &selection.scopes,
+        report,
+        verbose && !is_brief,
+        table::short_summary,
+    );
     if is_brief {
         part.text = report.checked.iter().find_map(model::path).unwrap_or_default();
     }
@@ -95,7 +151,9 @@ mod tests {
         let tests = generated::named(Some(&guarantee), "a read passes a stale follower", false).unwrap();
         let replayed = || generated::replay(&tests, data_dir.path()).unwrap();
         let report = &mut Report::default();
-        let mut part = check(&guarantee, false, replayed(), report);
+        let (mut part, verdicts) = check(&guarantee, false, replayed(), report);
+        assert!(verdicts.safety.starts_with("holds in ") && verdicts.liveness.starts_with("holds in "));
+        assert_eq!(verdicts.tests, format!("{} tests pass", tests.len()));
         assert!(part.holds, "{}", part.text);
         for said in ["\nLiveness holds ", "\nThe real code matches "] {
             assert!(part.summary.contains(said), "{}", part.summary);
@@ -104,13 +162,19 @@ mod tests {
             holds: false,
             ..replayed()
         };
-        assert!(!check(&guarantee, false, diverged, report).holds);
+        let (diverged, of_diverged) = check(&guarantee, false, diverged, report);
+        assert!(!diverged.holds);
+        assert_eq!(
+            [&of_diverged.safety, &of_diverged.tests],
+            [&verdicts.safety, "FAIL"]
+        );
         assert_eq!(report.checked.len(), 1, "no scope is searched twice");
         let unexercised = Guarantee {
             properties: &["linearizable"],
             ..guarantee
         };
-        let unexercised = check(&unexercised, false, replayed(), report);
+        let (unexercised, verdicts) = check(&unexercised, false, replayed(), report);
+        assert_eq!(verdicts.safety, "NOT SHOWN");
         assert!(!unexercised.holds);
         assert!(
             unexercised

@@ -10,6 +10,7 @@
 mod verdict;
 
 use super::args::{COMPARED, JobFlags, REPLAYED, TraceSelection};
+use super::guarantee::Verdicts;
 use super::part::{Part, number};
 use super::{generated, guarantee, mix, model, recorded, replay, simulate};
 use crate::data_dir::DataDir;
@@ -17,12 +18,13 @@ use crate::machine::{self, Failure, Trouble};
 use crate::seeded_bugs::matrix::Matrix;
 use anyhow::Context;
 use katakv_model_lib::process::terminal::{Progress, note, say};
-use katakv_model_lib::scopes::GUARANTEES;
+use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
 use katakv_model_lib::{Scope, ScopeSet, scopes};
 use katakv_model_proof as proof;
 use katakv_model_search::check::Verdict;
 use katakv_model_show::junit::{self, Case};
 use katakv_model_show::report::{PartResult, Report};
+use katakv_model_show::table;
 use serde_json::{Value, json};
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -52,6 +54,8 @@ struct Task {
     checks: &'static str,
     /// What belongs to the part, and will not run.
     left_out: Option<String>,
+    /// Whether the part visits every state within its bounds, or is a proof. Only such a part is said to hold.
+    is_exhaustive: bool,
 }
 
 impl Task {
@@ -60,6 +64,14 @@ impl Task {
             name,
             checks,
             left_out: None,
+            is_exhaustive: false,
+        }
+    }
+
+    fn exhaustive(name: &'static str, checks: &'static str) -> Task {
+        Task {
+            is_exhaustive: true,
+            ..Task::whole(name, checks)
         }
     }
 }
@@ -67,6 +79,8 @@ impl Task {
 /// A part that has run.
 struct Finished {
     result: PartResult,
+    brief: String,
+    text: String,
     took: Duration,
     /// All that the part has found, for programs.
     details: Value,
@@ -78,6 +92,7 @@ struct Runner {
     flags: JobFlags,
     report: Report,
     finished: Vec<Finished>,
+    guarantees: Vec<Verdicts>,
 }
 
 impl Runner {
@@ -86,6 +101,7 @@ impl Runner {
             flags,
             report: Report::default(),
             finished: Vec::new(),
+            guarantees: Vec::new(),
         }
     }
 
@@ -99,7 +115,7 @@ impl Runner {
     /// A part that cannot run does not hold.
     fn run(&mut self, task: Task, run: impl FnOnce(&mut Report) -> anyhow::Result<Part>) {
         if self.flags.verbose {
-            self.print(&format!("== {}\n", task.name));
+            self.print(&verdict::title(&task));
         }
         let started = Instant::now();
         let part = run(&mut self.report).unwrap_or_else(|error| Part {
@@ -110,7 +126,7 @@ impl Runner {
                 None => format!("could not run: {error}"),
             },
             holds: false,
-            json: Value::Null,
+            ..Part::default()
         });
         let took = started.elapsed();
         let cases = part.cases(task.name);
@@ -118,21 +134,19 @@ impl Runner {
             name: task.name,
             holds: part.holds,
             summary: part.summary,
-            left_out: task.left_out,
+            left_out: task.left_out.clone(),
         };
-        let row = verdict::row(&result, task.checks, took);
-        // One call, so that the other thread prints nothing in between.
-        if self.flags.verbose || !part.holds {
-            self.print(&format!("{}\n\n{row}", part.text.trim_end()));
-        } else {
-            self.print(&row);
-        }
-        self.finished.push(Finished {
+        let finished = Finished {
             result,
+            brief: part.brief,
+            text: part.text,
             took,
             details: part.json,
             cases,
-        });
+        };
+        // One call, so that the other thread prints nothing in between.
+        self.print(&verdict::of_part(&task, &finished, self.flags.verbose));
+        self.finished.push(finished);
     }
 
     /// A task for a part of which the short run takes a sample, and leaves out `rest`.
@@ -146,24 +160,29 @@ impl Runner {
         self.run(Task { left_out, ..task }, run);
     }
 
+    /// Runs the generated tests of `guarantee`, and checks it in the model.
+    fn guarantee(&mut self, guarantee: &Guarantee, data_dir: &Path) {
+        let is_long = self.flags.all;
+        let task = Task {
+            left_out: Some(guarantee::LEFT_OUT.to_owned()),
+            ..Task::exhaustive(guarantee.name, guarantee.says)
+        };
+        let mut row = Verdicts::unknown(guarantee.name);
+        self.run(task, |report| {
+            let replayed = generated::replay(&crate::generated::of(guarantee), data_dir)?;
+            let (part, verdicts) = guarantee::check(guarantee, is_long, replayed, report);
+            row = verdicts;
+            Ok(part)
+        });
+        self.guarantees.push(row);
+    }
+
     /// The parts that only compute. They open no file and start no program, so they can run beside
     /// [`Runner::processes`]: a child process would share their file locks until it has started.
-    ///
-    /// `replays` are the results of the guarantees' generated tests, which have run before for that reason.
-    fn searches(&mut self, replays: [anyhow::Result<Part>; 3]) {
-        let is_long = self.flags.all;
-        for (guarantee, replayed) in GUARANTEES.iter().zip(replays) {
-            let task = Task {
-                left_out: Some(guarantee::LEFT_OUT.to_owned()),
-                ..Task::whole(guarantee.name, guarantee.says)
-            };
-            self.run(task, |report| {
-                Ok(guarantee::check(guarantee, is_long, replayed?, report))
-            });
-        }
+    fn searches(&mut self) {
         let checks = "Membership changes end: once the faults stop, the replacement of a replica is finished \
                       or undone. Their safety is checked by `check`, `mix` and `prove`.";
-        self.run(Task::whole("moves", checks), |_| Ok(model::moves_end()));
+        self.run(Task::exhaustive("moves", checks), |_| Ok(model::moves_end()));
 
         let JobFlags { all, verbose, .. } = self.flags;
         let set = if all { ScopeSet::Standard } else { ScopeSet::Quick };
@@ -172,8 +191,16 @@ impl Runner {
             checks: "All safety properties, such as Raft's log matching, in scopes with crashes, lost disks, \
                      snapshots, retries and more.",
             left_out: Some(larger_scopes(set)),
+            is_exhaustive: true,
         };
-        self.run(task, |report| Ok(model::check(&scopes::of(set), report, verbose)));
+        self.run(task, |report| {
+            Ok(model::check(
+                &scopes::of(set),
+                report,
+                verbose,
+                table::scopes_summary,
+            ))
+        });
 
         // Some mutants need scopes that are searched only for them.
         let scopes = if all { scopes::all() } else { scopes::of(set) };
@@ -212,20 +239,23 @@ impl Runner {
     }
 
     /// Runs the searches, and returns the processes that have run meanwhile.
-    fn searches_beside_processes(&mut self, replays: [anyhow::Result<Part>; 3], data_dir: &Path) -> Runner {
+    fn searches_beside_processes(&mut self, data_dir: &Path) -> Runner {
         let mut processes = Runner::new(self.flags);
         // Tables and steps are printed line by line, and must not mix.
         if self.flags.verbose {
-            self.searches(replays);
+            self.searches();
             processes.processes(data_dir);
             return processes;
         }
         thread::scope(|threads| {
             let waiting = threads.spawn(|| processes.processes(data_dir));
-            self.searches(replays);
-            if !waiting.is_finished() {
-                note("Waiting for the real processes.\n");
+            self.searches();
+            let mut progress = Progress::new();
+            while !waiting.is_finished() {
+                progress.show(|| "waiting for the real processes".to_owned());
+                thread::sleep(Duration::from_millis(50));
             }
+            progress.clear();
             waiting.join().unwrap_or_else(|cause| panic::resume_unwind(cause));
         });
         processes
@@ -246,7 +276,7 @@ impl Runner {
         let checks = "An inductive proof that an abstract version of the protocol is safe for any number of \
                       nodes, epochs and writes. Each of its actions must be possible, or the proof would be \
                       vacuous.";
-        self.run(Task::whole("prove", checks), model::prove);
+        self.run(Task::exhaustive("prove", checks), model::prove);
     }
 
     fn replay(&mut self, data_dir: &Path) {
@@ -289,6 +319,7 @@ impl Runner {
             name: MATRIX,
             checks: "The tests themselves: they must find each of many bugs that are put into the real code.",
             left_out: matrix.left_out(),
+            is_exhaustive: false,
         };
         self.run(task, |report| {
             report.seeded_bugs = Some(matrix.for_report());
@@ -327,7 +358,12 @@ impl Runner {
         if self.flags.json {
             say(format_args!("{json:#}"));
         } else {
-            say(verdict::conclusion(&self.report.parts, self.flags.all, has_proof));
+            say(verdict::conclusion(
+                &self.guarantees,
+                &self.report.parts,
+                self.flags.all,
+                has_proof,
+            ));
         }
         junit::write(junit, "katakv-conformance", &cases).map_err(anyhow::Error::msg)?;
         if let Some(dir) = page_dir {
@@ -371,10 +407,13 @@ pub fn run(
 
     let mut job = Runner::new(flags);
     job.print(verdict::INTRODUCTION);
-    let replays = GUARANTEES
-        .each_ref()
-        .map(|it| generated::replay(&crate::generated::of(it), memory.path()));
-    let processes = job.searches_beside_processes(replays, disk.path());
+    if flags.verbose {
+        job.print(verdict::BACKGROUND);
+    }
+    for guarantee in &GUARANTEES {
+        job.guarantee(guarantee, memory.path());
+    }
+    let processes = job.searches_beside_processes(disk.path());
     job.mix(memory.path());
     if has_proof {
         job.prove();

@@ -59,6 +59,7 @@ pub fn mix(is_long: bool, data_dir: &Path, report: &mut Report) -> anyhow::Resul
     Ok(Part {
         text,
         summary: summary(&mixed, replayed),
+        brief: brief(&mixed),
         holds: mixed.verdict() != Verdict::Fails && replayed > 0 && (is_whole || !is_long),
         json: show::json_with(&mixed, &paths),
     })
@@ -119,16 +120,31 @@ fn failure(mixed: &Mixed) -> Option<String> {
     ))
 }
 
+fn exhausted_pairs(mixed: &Mixed) -> usize {
+    mixed
+        .pairs
+        .iter()
+        .filter(|pair| pair.verdict == Verdict::Holds)
+        .count()
+}
+
+fn brief(mixed: &Mixed) -> String {
+    format!(
+        "features combined: {} of {} pairs exhausted, and random paths",
+        exhausted_pairs(mixed),
+        Features::combinations(2).len()
+    )
+}
+
 fn summary(mixed: &Mixed, replayed: usize) -> String {
     let found = failure(mixed).map_or("No violation.".to_owned(), |why| {
         format!("A combination FAILS: {why}.")
     });
-    let exhausted = mixed.pairs.iter().filter(|pair| pair.verdict == Verdict::Holds);
     let [pairs, triples] = [2, 3].map(|count| Features::combinations(count).len());
     format!(
         "{found} {} of {pairs} pairs were searched completely, and {} of {triples} triples occurred on a \
          path. Real nodes followed {replayed} of those paths.",
-        exhausted.count(),
+        exhausted_pairs(mixed),
         triples - mixed.missing_triples().len()
     )
 }

@@ -50,6 +50,7 @@ use clap::{CommandFactory, FromArgMatches};
 use katakv_model_lib::process::terminal::{note, say};
 use katakv_model_lib::scopes;
 use katakv_model_search::check::Verdict;
+use katakv_model_show::help;
 use katakv_model_show::junit::{self, Case};
 use katakv_model_show::report::Report;
 use recorded::print_step;
@@ -59,7 +60,7 @@ use std::process::ExitCode;
 
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
-    let matches = Args::command().get_matches();
+    let matches = help::with_groups(Args::command(), &args::GROUPS).get_matches();
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     former::hint();
     let junit = args.junit.as_deref();
@@ -67,8 +68,11 @@ pub fn main() -> ExitCode {
     // Whatever ends a check early, the reader of the file must not find an earlier success there.
     let failed = |error: &anyhow::Error| {
         let (name, verdict, text) = (name.to_owned(), Verdict::Fails, format!("{error:#}"));
-        if let Err(error) = junit::write(junit, &name.clone(), &[Case { name, verdict, text }]) {
-            note(error);
+        // The error may be that this very file cannot be written.
+        if let Err(problem) = junit::write(junit, &name.clone(), &[Case { name, verdict, text }])
+            && problem != error.to_string()
+        {
+            note(problem);
         }
     };
     let result = match args.command {

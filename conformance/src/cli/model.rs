@@ -10,7 +10,7 @@ use katakv_model_search::check::{ScopeReport, SearchOptions, Verdict};
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::matrix::Matrix;
 use katakv_model_search::own::Outcome;
-use katakv_model_search::verdicts::PropertyVerdict;
+use katakv_model_search::verdicts::{self, PropertyVerdict};
 use katakv_model_search::{mutant_search, watchdog};
 use katakv_model_show::report::{PartResult, Report};
 use katakv_model_show::{json, live_check, outcomes, table};
@@ -38,7 +38,13 @@ pub fn search(scopes: &[Scope], actors: bool, report: &mut Report, verbose: bool
 }
 
 /// Checks `scopes` exhaustively. The result also covers the scopes that earlier parts have searched.
-pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
+/// `tables` makes the text that follows the lines of the scopes.
+pub fn check(
+    scopes: &[Scope],
+    report: &mut Report,
+    verbose: bool,
+    tables: fn(&[ScopeReport]) -> String,
+) -> Part {
     if verbose {
         say(table::scope_titles());
         report.checked.iter().map(table::scope).for_each(say);
@@ -46,13 +52,26 @@ pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
     search(scopes, false, report, verbose);
     let reports = &report.checked;
     let part = Part {
-        text: format!("{}\n{}", refinement(reports), text(reports, verbose)),
+        text: format!(
+            "{}\n{}",
+            refinement(reports),
+            text(reports, verbose, &tables(reports))
+        ),
         summary: summary(reports),
+        brief: brief(reports),
         holds: reports.iter().all(ScopeReport::passes),
         json: json::check_report(reports),
     };
     let worst = reports.iter().map(ScopeReport::verdict).max();
     unless_cut_off(part, worst, watchdog::has_lacked_memory())
+}
+
+fn brief(reports: &[ScopeReport]) -> String {
+    format!(
+        "every state of {} scopes: {}",
+        reports.len(),
+        verdicts::counted(reports)
+    )
 }
 
 /// How far the search got, the verdicts on the properties, and how much of the search the proof covers.
@@ -105,10 +124,10 @@ fn refinement(reports: &[ScopeReport]) -> String {
 }
 
 /// The scopes that fail, unless they are printed already; the verdict on each property; and the counterexamples.
-fn text(reports: &[ScopeReport], are_printed: bool) -> String {
+fn text(reports: &[ScopeReport], are_printed: bool, tables: &str) -> String {
     let failed = reports.iter().filter(|report| !are_printed && !report.passes());
     let failed: String = failed.map(|report| table::scope(report) + "\n").collect();
-    failed + &table::scopes_summary(reports) + &String::from_iter(reports.iter().filter_map(path))
+    failed + tables + &String::from_iter(reports.iter().filter_map(path))
 }
 
 /// The counterexample of a scope, below a title.
@@ -124,6 +143,10 @@ pub fn moves_end() -> Part {
     let part = Part {
         text: outcomes::text(&live),
         summary: liveness_summary(&live),
+        brief: format!(
+            "membership changes end in every fair run ({} states)",
+            states(&live)
+        ),
         holds: worst_of(&live) == Verdict::Holds,
         json: json!({"eventually": outcomes::json(&live)}),
     };
@@ -150,8 +173,13 @@ pub fn worst_of(outcomes: &[Outcome]) -> Verdict {
         .fold(Verdict::Holds, Ord::max)
 }
 
+/// How many states the searches have visited.
+pub fn states(outcomes: &[Outcome]) -> String {
+    number(outcomes.iter().map(|outcome| outcome.unique).sum())
+}
+
 pub fn liveness_summary(outcomes: &[Outcome]) -> String {
-    let states = number(outcomes.iter().map(|outcome| outcome.unique).sum());
+    let states = states(outcomes);
     match worst_of(outcomes) {
         Verdict::Holds => format!(
             "Liveness holds in every fair run of the model, where messages arrive and timers fire \
@@ -173,6 +201,7 @@ pub fn prove(report: &mut Report) -> anyhow::Result<Part> {
     Ok(Part {
         text: proof.to_string(),
         summary: trouble + &proof.summary(),
+        brief: "z3 proves an abstract protocol safe for any number of nodes".to_owned(),
         holds: proof.holds(),
         json: json!(proof),
     })
@@ -193,6 +222,10 @@ pub fn mutants(scopes: &[Scope], report: &mut Report) -> Part {
     let part = Part {
         text: matrix.render(),
         summary: format!("{} of {} bugs were found.", matrix.killed(), chosen.len()),
+        brief: format!(
+            "the model checker finds {} bugs that were put into the protocol",
+            matrix.killed()
+        ),
         holds: matrix.holds(),
         json: json!(matrix),
     };

@@ -37,6 +37,8 @@ pub struct Part {
     pub text: String,
     /// What came out, for the verdict of the main job. Its reader knows Raft, and has not read the manual.
     pub summary: String,
+    /// What was checked, in half a line. The main job prints it if the check holds.
+    pub brief: String,
     pub holds: bool,
     /// All of it as an object, for programs.
     pub json: Value,
@@ -49,7 +51,7 @@ impl Part {
             summary: text.clone(),
             text,
             holds: true,
-            json: Value::Null,
+            ..Part::default()
         }
     }
 
@@ -104,6 +106,10 @@ impl Part {
         Ok(Part {
             text: matrix.to_string(),
             summary: matrix.summary(),
+            brief: format!(
+                "the tests catch {} bugs that were put into the real code",
+                matrix.rows.len()
+            ),
             holds: matrix.holds(),
             json: json!(matrix),
         })

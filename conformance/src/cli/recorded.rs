@@ -30,6 +30,10 @@ pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Res
     Ok(Part {
         text: format!("{summary}\n\nThe recording is valid: {report}"),
         summary: format!("{summary}.\n{}", validated(&report)),
+        brief: format!(
+            "writes resume within {worst} ms after kill -9 of a real leader{}",
+            unchecked(&report)
+        ),
         holds: report.has_checked() && report.refined() > 0,
         json,
     })
@@ -121,6 +125,23 @@ fn validated(report: &Report) -> String {
     text
 }
 
+/// The end of a sentence that counts the events that could not be validated, if there are any.
+fn unchecked(report: &Report) -> String {
+    match report.skipped {
+        0 => String::new(),
+        skipped => format!("; {} events could not be checked", number(skipped)),
+    }
+}
+
+/// The last line of `validate` and `lifecycle`.
+fn verdict(report: &Report) -> String {
+    if report.has_checked() {
+        format!("The recording is valid: {}", validated(report))
+    } else {
+        "NOTHING CHECKED: no replica takes a step in this recording. Record a running cluster.".to_owned()
+    }
+}
+
 /// The report, and which edges of the replayed and of other `scopes` the recorded steps have visited.
 fn with_coverage(report: &Report, scopes: &[Scope]) -> Part {
     let visited = VisitedEdges::new(&report.transitions, scopes);
@@ -128,8 +149,13 @@ fn with_coverage(report: &Report, scopes: &[Scope]) -> Part {
     json["validated"] = json!(report);
     former::add_keys(&mut json, report);
     Part {
-        text: format!("{report}\n{}", visited.text),
+        text: format!("{report}\n{}\n\n{}", visited.text.trim_end(), verdict(report)),
         summary: validated(report),
+        brief: format!(
+            "real processes with faults: {} events agree with the model{}",
+            number(report.events - report.skipped),
+            unchecked(report)
+        ),
         holds: report.has_checked(),
         json,
     }
@@ -150,5 +176,7 @@ mod tests {
             validated(&report),
             "NOTHING CHECKED: 7 recorded events agree with the model. 3 more could not be checked."
         );
+        assert_eq!(unchecked(&report), "; 3 events could not be checked");
+        assert!(verdict(&report).starts_with("NOTHING CHECKED"));
     }
 }

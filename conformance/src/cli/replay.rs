@@ -228,6 +228,7 @@ pub fn diverged(
         summary: format!("DIVERGED in trace {}, step {}", divergence.trace, divergence.step),
         holds: false,
         json: json!({"diverged": found, "step": divergence.step, "file": file}),
+        ..Part::default()
     })
 }
 
@@ -341,6 +342,10 @@ fn result(
             number(replayed),
             number(in_model),
             suites.len()
+        ),
+        brief: format!(
+            "real nodes take {} transitions exactly as the model does",
+            number(replayed)
         ),
         holds: *traces > 0 && (replayed == in_model || !is_whole),
         json: json!({

@@ -183,10 +183,9 @@ mod tests {
         let file = dir.path().join("divergence.json");
         let run = |schedules: &[Schedule]| {
             let mut part = Part {
-                text: String::new(),
-                summary: String::new(),
                 holds: true,
                 json: json!({}),
+                ..Part::default()
             };
             replay(schedules, dir.path(), 2, &file, &mut part).unwrap();
             part

@@ -60,6 +60,7 @@ pub fn replay(traces: &[ServerTrace], file: &Path) -> anyhow::Result<Part> {
         summary,
         holds: passed > 0,
         json: json!({"engine": "servers", "traces": passed, "steps": steps, "not_followed": reasons, "seconds": seconds}),
+        ..Part::default()
     })
 }
 
@@ -112,12 +113,16 @@ fn diverged(trace: &ServerTrace, divergence: &Divergence, file: &Path) -> anyhow
         text += &shortest.trace.to_text("The shrunk trace.")?;
     }
     text += &server_page::faults(shown);
-    text += &format!("\nModel and whole servers diverge at {shown}\n");
+    text += &format!("\nModel and whole servers diverge: {shown}\n");
     Ok(Part {
         text: text + &next_steps(file, "", Some(&page)),
-        summary: format!("DIVERGED on whole servers at step {}", divergence.step),
+        summary: match divergence.step {
+            0 => "DIVERGED on whole servers".to_owned(),
+            step => format!("DIVERGED on whole servers at step {step}"),
+        },
         holds: false,
         json: json!({"engine": "servers", "diverged": found, "step": divergence.step, "file": file}),
+        ..Part::default()
     })
 }
 
@@ -161,5 +166,13 @@ mod tests {
             ["n0 is killed", "get &lt;k>"].map(|it| page.matches(it).count()),
             [2, 1]
         );
+
+        // Most outages follow no trace, so they have no step to name.
+        assert!(part.text.contains("diverge: step 1, "), "{}", part.text);
+        divergence.step = 0;
+        let empty = ServerTrace::of(Trace::new("server", None, Vec::new()));
+        let part = diverged(&empty, &divergence, &file).unwrap();
+        let said = part.summary + &part.text;
+        assert!(!said.contains("step 0"), "{said}");
     }
 }

@@ -56,6 +56,7 @@ pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
             "skipped": run.skipped,
             "violations": run.violations,
         }),
+        ..Part::default()
     })
 }
 
@@ -88,9 +89,15 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         grouped(findings.refined as usize),
         grouped(findings.unchecked as usize)
     );
+    let mut brief = format!(
+        "{} simulated clusters with random faults, {} client operations",
+        number(findings.runs),
+        number(findings.operations)
+    );
     let mut warn = |warning: &str| {
         summary += &format!(" {warning}.");
         headline += &format!("; {warning}");
+        brief += &format!("; {warning}");
     };
     // Each run begins with an election among the founders, whose steps refine the proved protocol.
     let has_checked = findings.refined > 0 && findings.operations > 0;
@@ -183,6 +190,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
     Ok(Part {
         text,
         summary,
+        brief,
         holds,
         json,
     })

@@ -74,7 +74,7 @@ fn the_recording_of_a_lifecycle_is_valid() {
     let data_dir = tempfile::tempdir().unwrap();
     let (code, out, err) = run(&["lifecycle", "--data", path(data_dir.path())]);
     assert_eq!(code, 0, "{out}{err}");
-    assert!(out.contains(" 0 events skipped"), "{out}");
+    assert!(out.ends_with(" recorded events agree with the model.\n"), "{out}");
 }
 
 #[test]
@@ -150,11 +150,23 @@ fn what_does_not_exist_is_an_error_before_the_work_begins() {
             &["validate", "no-such-directory"],
             "no-such-directory is no directory",
         ),
+        (
+            &["replay", "--generated", "vote_late", "--all-pairs"],
+            "--all-pairs runs only outages",
+        ),
         (&["report", "/dev/null/page"], "cannot create /dev/null/page"),
     ] {
         let (code, out, err) = run(command);
         assert_eq!(code, 1, "{out}{err}");
         assert!(err.contains(hint), "{err}");
+    }
+}
+
+#[test]
+fn a_junit_file_that_cannot_be_written_is_reported_once() {
+    for command in [["check", "base"], ["validate", "no-such-directory"]] {
+        let (code, _, err) = run(&[command, ["--junit", "/dev/null/junit.xml"]].concat());
+        assert_eq!((code, err.matches("cannot write").count()), (1, 1), "{err}");
     }
 }
 

@@ -74,11 +74,10 @@ impl fmt::Display for Report {
             "{cut_off} event logs cut off; {} messages can only be from there",
             self.unrecorded
         )?;
-        writeln!(
-            f,
-            "{} snapshots installed, {} events skipped",
-            self.snapshots, self.skipped
-        )?;
+        writeln!(f, "{} snapshots installed", self.snapshots)?;
+        if self.skipped > 0 {
+            writeln!(f, "{} events skipped", self.skipped)?;
+        }
         writeln!(
             f,
             "{} steps refined, {} unchecked",

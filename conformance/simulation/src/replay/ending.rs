@@ -23,7 +23,7 @@ impl Servers<'_> {
     /// Ends a trace whose last state is `last`.
     pub(super) fn end(&mut self, last: &State, seed: u32, outage: Option<&Outage>) -> anyhow::Result<()> {
         let workload = &mut Workload::new(seed, outage.is_none());
-        self.during = "after which all faults heal".to_owned();
+        self.during = "when all faults have healed at the end".to_owned();
         self.heal(workload)?;
         if let Some(outage) = outage {
             self.run_outage(outage, workload)?;

@@ -109,7 +109,7 @@ pub enum Verdict {
 
 /// The first thing that the servers or their clients have done wrong.
 #[derive(Debug, thiserror::Error)]
-#[error("step {step}, {during}: {difference}")]
+#[error("{}{during}: {difference}", self.numbered_step())]
 pub struct Divergence {
     /// How many steps of the trace have begun.
     pub step: usize,
@@ -123,6 +123,14 @@ pub struct Divergence {
 }
 
 impl Divergence {
+    /// Empty if no step has begun, as in an outage that follows no trace.
+    fn numbered_step(&self) -> String {
+        match self.step {
+            0 => String::new(),
+            step => format!("step {step}, "),
+        }
+    }
+
     /// The replicas' last steps before the event that the validator rejects, or else before the end.
     pub fn last_steps(&self, count: usize) -> Option<TraceSteps> {
         let (record, partition) = self.record.as_ref()?;

@@ -29,7 +29,7 @@ pub struct JobFlags {
     /// The long form: the standard scopes, every mutant, every trace, more seeds. Not the scopes of `check full`.
     #[arg(long = "long", visible_alias = "all")]
     pub all: bool,
-    /// Print the tables of every part, and not only of one that fails.
+    /// Explain every part and print its tables, and not only those of a part that fails.
     #[arg(long, short)]
     pub verbose: bool,
     /// Print only the verdict, as JSON.

@@ -15,18 +15,28 @@ use katakv_model_lib::scopes::{self, Guarantee, ScopeError};
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+/// The headings in `--help`, each with its commands.
+pub(super) const GROUPS: [(&str, &[&str]); 6] = [
+    ("Model and replay commands", &["check", "generate", "replay"]),
+    ("Cluster commands", &["simulate", "failover", "lifecycle"]),
+    ("Recording commands", &["validate", "show"]),
+    ("Custom node commands", &["test", "replica"]),
+    ("Mutation testing commands", &["mutants", "matrix", "mutate"]),
+    ("Other commands", &["report", "completions"]),
+];
+
 const EXAMPLES: &str = "\
-Without a command, this program runs the main job: it checks the model, then real nodes against the model, \
-and prints each result when it is known. The main job takes a sample, and says what it has left out. \
+Without a command, this program runs the main job. It checks each guarantee in the model and on the real code, \
+then takes a sample of the other checks, and says what it has left out. \
 --long takes several times as long, and still leaves out `check full`, `replay --guarantee` and `matrix`. \
 The proof needs z3.
 
 Examples:
   katakv-conformance                      the main job
-  katakv-conformance --verbose            the same, with the tables of every part
+  katakv-conformance --verbose            the same, with explanations and tables
   katakv-conformance --long               the long form, as in CI
   katakv-conformance report page          the main job, and its results as page/index.html
-  katakv-conformance replay --generated   the named tests of the three guarantees, also on whole servers
+  katakv-conformance replay --generated   the named tests of the three guarantees
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
   katakv-conformance replay --guarantee failover
                                           every edge of the graphs in which a guarantee is checked
@@ -46,7 +56,7 @@ Exit codes:
   1  something does not hold, or a check could not run
   2  wrong usage";
 
-/// Checks that real KataKV nodes do what the model says.
+/// Checks that KataKV's real code follows its model, and keeps three guarantees.
 #[derive(Debug, Parser)]
 #[command(name = "katakv-conformance", version, after_help = EXAMPLES, max_term_width = 100)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -87,7 +97,7 @@ Examples:
     /// The former name of `--long`.
     #[command(hide = true)]
     All,
-    /// Check scopes of the model exhaustively. `katakv-model check` has more options.
+    /// Check a guarantee or scopes in the model. `katakv-model check` has more options.
     Check {
         /// A set (quick, standard, full, deep) or scopes by name.
         #[arg(value_name = "SET|SCOPE", value_parser = set_or_scope, default_value = "quick")]
@@ -190,7 +200,6 @@ JSON:
         args: Vec<OsString>,
     },
     /// Print a script that completes this command in a shell.
-    #[command(display_order = 100)]
     Completions { shell: Shell },
     /// Test the suite: show which layer catches each bug that we have seeded in the server.
     ///

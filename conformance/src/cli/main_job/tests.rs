@@ -1,4 +1,4 @@
-use super::verdict::{conclusion, row};
+use super::verdict::{conclusion, of_part};
 use super::*;
 use crate::seeded_bugs::catalog::ALL;
 use crate::seeded_bugs::layers::Layer;
@@ -12,17 +12,19 @@ fn runner(is_long: bool) -> Runner {
     })
 }
 
-/// The rows and the conclusion of what `job` has run.
+/// The lines and the conclusion of what `job` has run.
 fn text(job: Runner, has_proof: bool) -> String {
+    let line = |part: &Finished| of_part(&Task::whole(part.result.name, "Something."), part, false) + "\n";
+    let lines = String::from_iter(job.finished.iter().map(line));
     let parts = Vec::from_iter(job.finished.into_iter().map(|part| part.result));
-    let rows = parts.iter().map(|part| row(part, "Something.", Duration::ZERO));
-    String::from_iter(rows) + &conclusion(&parts, job.flags.all, has_proof)
+    lines + &conclusion(&job.guarantees, &parts, job.flags.all, has_proof)
 }
 
 fn part(holds: bool) -> anyhow::Result<Part> {
     Ok(Part {
-        text: String::new(),
+        text: "All of it.".to_owned(),
         summary: "So it went.".to_owned(),
+        brief: "one run".to_owned(),
         holds,
         json: json!({"runs": 1}),
     })
@@ -36,22 +38,86 @@ fn with_sample(is_long: bool) -> Runner {
 }
 
 #[test]
-fn a_sample_says_what_it_has_left_out_and_how_to_run_that() {
-    let short = text(with_sample(false), true);
-    let row = "simulate: sample holds (0.0 s)\n  checked   Something.\n  result    So it went.\n  \
-               left out  9 of 10 clusters\n";
-    assert!(short.starts_with(row), "{short}");
-    for said in ["\nEverything that was run holds.", "-- --long ", "-- check full "] {
-        assert!(short.contains(said), "{said}: {short}");
-    }
-    let long = text(with_sample(true), true);
-    assert!(long.starts_with("simulate: holds "), "{long}");
-    assert!(long.contains("\nEverything holds.\n"), "{long}");
-    assert!(!long.contains("left out"), "{long}");
+fn a_part_has_one_line_unless_it_fails_or_is_to_be_explained() {
+    let mut part = with_sample(false).finished.remove(0);
+    part.took = Duration::from_secs(7);
+    let [sample, search] = [Task::whole, Task::exhaustive].map(|task| task("simulate", "Something."));
+    assert_eq!(
+        of_part(&sample, &part, false),
+        "simulate          passes    7 s  one run"
+    );
+    assert_eq!(
+        of_part(&search, &part, false),
+        "simulate          holds     7 s  one run"
+    );
+    let explained = "  checked   Something.\n  result    So it went.\n  left out  9 of 10 clusters\n";
+    assert_eq!(
+        of_part(&sample, &part, true),
+        format!("All of it.\n\nsimulate          passes    7 s\n{explained}")
+    );
+    part.result.holds = false;
+    assert_eq!(
+        of_part(&search, &part, false),
+        format!("\n== simulate\n\nAll of it.\n\nsimulate          DOES NOT HOLD    7 s\n{explained}")
+    );
 }
 
 #[test]
-fn without_z3_or_the_largest_scopes_not_everything_holds() {
+fn the_conclusion_begins_with_the_guarantees_and_fits_on_one_screen() {
+    let guarantees = GUARANTEES.each_ref().map(|it| Verdicts {
+        name: it.name,
+        safety: "safe".to_owned(),
+        liveness: "live".to_owned(),
+        tests: "tested".to_owned(),
+    });
+    let others = ["check", "mutants", "mix", "replay", "simulate"];
+    let names = GUARANTEES.iter().map(|it| it.name).chain(others);
+    let parts = Vec::from_iter(names.map(|name| PartResult {
+        left_out: Some("the rest".to_owned()),
+        ..PartResult::whole(name, true, String::new())
+    }));
+    let text = conclusion(&guarantees, &parts, false, false);
+    let lines = Vec::from_iter(text.trim().lines());
+    assert!(
+        lines.len() < 24 && lines.iter().all(|line| line.len() <= 100),
+        "{text}"
+    );
+    assert!(
+        lines[2]
+            .split_whitespace()
+            .eq(["failover", "safe", "live", "tested"]),
+        "{text}"
+    );
+    for said in [
+        guarantee::LEFT_OUT_EXPLAINED,
+        "-- replay --guarantee ",
+        "-- check full ",
+    ] {
+        assert_eq!(text.matches(said).count(), 1, "{said}: {text}");
+    }
+}
+
+#[test]
+fn a_sample_says_what_it_has_left_out_and_how_to_run_that() {
+    let short = text(with_sample(false), true);
+    for said in [
+        "\nNo part has failed.",
+        "Left out:\n  simulate    9 of 10 clusters\n",
+        "-- --long ",
+    ] {
+        assert!(short.contains(said), "{said}: {short}");
+    }
+    let long = text(with_sample(true), true);
+    assert!(long.contains("\nNo part has failed."), "{long}");
+    assert!(!long.contains("Left out"), "{long}");
+}
+
+#[test]
+fn the_long_run_may_still_leave_out_the_proof_the_syncs_and_the_largest_scopes() {
+    let mut job = with_sample(true);
+    job.finished[0].result.summary += machine::SYNCS_NOT_CHECKED;
+    assert!(text(job, true).contains(machine::SYNCS_NOT_CHECKED));
+
     let without_z3 = text(with_sample(true), false);
     assert!(without_z3.contains("z3 is not installed"), "{without_z3}");
 
@@ -69,7 +135,7 @@ fn without_z3_or_the_largest_scopes_not_everything_holds() {
         "{long}"
     );
     for text in [without_z3, long] {
-        assert!(text.contains("\nEverything that was run holds."), "{text}");
+        assert!(text.contains("\nLeft out:\n"), "{text}");
     }
 }
 
@@ -84,8 +150,8 @@ fn the_conclusion_names_the_parts_that_fail_or_cannot_run() {
     assert_eq!(job.finished.last().unwrap().result.summary, "wrong answer");
     let text = text(job, true);
     for said in [
-        "mutants: DOES NOT HOLD",
-        "replay: DOES NOT HOLD",
+        "mutants           DOES NOT HOLD",
+        "replay            DOES NOT HOLD",
         "could not run: no such trace",
         "NOT everything holds. See above for: mutants, replay, kills.",
     ] {
@@ -102,7 +168,8 @@ fn the_commands_to_try_next_are_those_of_the_readme() {
     assert_eq!(commands.len(), 3, "{next}");
     let readme = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md")).unwrap();
     for command in commands {
-        assert!(readme.contains(&format!("`{command}`")), "{command}");
+        let (command, _) = command.split_once("  ").unwrap();
+        assert!(readme.contains(command), "{command}");
     }
 }
 
@@ -130,18 +197,18 @@ fn a_matrix_of_one_seeded_bug_is_not_whole() {
         shortest: None,
         seeds: None,
     };
-    let mut job = runner(false);
+    let mut job = runner(true);
     job.add_matrix(&Matrix {
         seconds: 1.0,
         layers: Layer::ALL.into(),
         rows: vec![row],
     });
     let text = text(job, true);
-    assert!(text.starts_with("matrix: sample holds "), "{text}");
+    assert!(text.starts_with("matrix            passes "), "{text}");
     assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
     assert!(text.contains(&ALL[1].name), "{text}");
     assert!(text.contains("-- matrix ") && !text.contains("--long"), "{text}");
-    assert!(text.contains("\nEverything that was run holds."), "{text}");
+    assert!(text.contains("\nLeft out:\n"), "{text}");
 }
 
 #[test]

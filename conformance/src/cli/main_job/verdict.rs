@@ -1,82 +1,148 @@
 //! The text of the main job. Its reader knows Raft, and has not read the manual.
 
-use super::{MATRIX, NO_PROOF};
+use super::{Finished, MATRIX, NO_PROOF, Task};
+use crate::cli::guarantee::{self, Verdicts};
+use crate::machine::SYNCS_NOT_CHECKED;
 use katakv_model_lib::scopes::Guarantee;
 use katakv_model_show::diagram::wrap;
 use katakv_model_show::report::PartResult;
-use std::time::Duration;
+use tabular::{Table, row};
 
 const COLUMNS: usize = 100;
 
-/// The words that the rows need.
+/// The words that the lines of the parts need.
 pub const INTRODUCTION: &str = "\
+KataKV's three guarantees come first. The model checks them in scopes: small clusters with bounds on
+elections, writes and faults. A part \"holds\" if it is exhaustive or proved, and \"passes\" otherwise.
+";
+
+/// The further words that `--verbose` needs.
+pub const BACKGROUND: &str = "\
 KataKV replicates by a variant of Raft, and calls a term an epoch. The model runs the servers' own
-protocol code in scopes: small clusters with bounds on epochs, writes and faults. Below, each part
-says what it has checked and what came out. \"Sample holds\" means that a part has found nothing
-wrong, but has left something out.
+protocol code. Below its tables, each part says what it has checked and what came out.
 ";
 
 const NEXT: &str = "\
 Try next:
-  See how a forgotten vote elects two leaders, step by step in the browser:
-    cargo run --bin katakv-model -- explore --mutant vote-not-persisted
-  Ask the model for the shortest path to a state of your choice:
-    cargo run --bin katakv-model -- find failover 'n0.commit < n1.commit'
-  Test another implementation against the model, here one in Python:
-    cargo run -- test -- python3 conformance/examples/node/node.py";
+  cargo run --bin katakv-model -- explore --mutant vote-not-persisted     # watch a bug happen
+  cargo run --bin katakv-model -- find failover 'n0.commit < n1.commit'   # ask your own question
+  cargo run -- test -- python3 conformance/examples/node/node.py          # test your own node
+";
 
-/// What one part `checks`, what came out, and what it has left out.
-pub fn row(part: &PartResult, checks: &str, took: Duration) -> String {
-    let seconds = took.as_secs_f64();
-    let mut text = format!("{}: {} ({seconds:.1} s)\n", part.name, part.verdict());
-    text += &hanging("  checked   ", checks);
-    text += &hanging("  result    ", &part.summary);
-    if let Some(left_out) = &part.left_out {
-        text += &hanging("  left out  ", left_out);
+/// One line for a part that has passed. A failure, or any part if `is_verbose`, gets its whole text and an explanation.
+pub fn of_part(task: &Task, part: &Finished, is_verbose: bool) -> String {
+    let result = &part.result;
+    let word = match (result.holds, task.is_exhaustive) {
+        (true, true) => "holds",
+        (true, false) => "passes",
+        (false, _) => result.verdict(),
+    };
+    let head = format!(
+        "{:<16}  {word:<6} {:>4.0} s",
+        result.name,
+        part.took.as_secs_f64()
+    );
+    if result.holds && !is_verbose {
+        return format!("{head}  {}", part.brief);
     }
+    // With `--verbose`, the title was printed before the part began.
+    let mut text = String::from_iter((!is_verbose).then(|| format!("\n{}\n", title(task))));
+    text += &format!("{}\n\n{head}\n", part.text.trim_end());
+    text += &hanging("  checked   ", task.checks);
+    text += &hanging("  result    ", &result.summary);
+    text.extend(result.left_out.iter().map(|rest| hanging("  left out  ", rest)));
     text
 }
 
-/// Whether everything holds, how to run what was left out, and what to try next.
-pub fn conclusion(parts: &[PartResult], is_long: bool, has_proof: bool) -> String {
-    let mut text = format!("== verdict\n\n{}", hanging("", &outcome(parts, has_proof)));
-    if !has_proof {
-        text += &format!("Not run: {NO_PROOF}.\n");
-    }
-    let sampled = || parts.iter().filter(|part| part.left_out.is_some());
-    let mut rest = String::new();
-    if sampled().any(|part| part.name != MATRIX) {
-        if !is_long {
-            rest += "  cargo run --release -- --long       all of it but the following\n";
-        }
-        rest += "  cargo run --release -- check full   the largest scopes\n";
-    }
-    if sampled().any(|part| Guarantee::named(part.name).is_ok()) {
-        rest += "  cargo run --release -- replay --guarantee NAME   every transition of one guarantee\n";
-    }
-    if sampled().any(|part| part.name == MATRIX) {
-        rest += "  cargo run --release -- matrix       all bugs in the real code\n";
-    }
-    if !rest.is_empty() {
-        text += &format!("\nTo run what was left out:\n{rest}");
-    }
-    format!("{text}\n{NEXT}")
+pub fn title(task: &Task) -> String {
+    format!("== {}\n", task.name)
 }
 
-fn outcome(parts: &[PartResult], has_proof: bool) -> String {
+/// The last screen: the guarantees, and then either what has failed, or what was left out and what to try next.
+pub fn conclusion(guarantees: &[Verdicts], parts: &[PartResult], is_long: bool, has_proof: bool) -> String {
     let failed = Vec::from_iter(parts.iter().filter(|part| !part.holds));
-    let names = Vec::from_iter(failed.iter().map(|part| part.name)).join(", ");
-    let is_trouble = |part: &&PartResult| part.summary.starts_with(PartResult::TROUBLE);
-    let is_whole = has_proof && parts.iter().all(|part| part.left_out.is_none());
-    if !failed.iter().all(is_trouble) {
-        format!("NOT everything holds. See above for: {names}.")
-    } else if !failed.is_empty() {
-        format!("NOT everything could run on this machine. See above for: {names}.")
-    } else if is_whole {
-        "Everything holds.".to_owned()
+    let mut blocks = vec![table(guarantees)];
+    if failed.is_empty() {
+        blocks.push("No part has failed. `cargo run -- --verbose` explains each one.\n".to_owned());
+        blocks.extend(left_out(parts, has_proof).map(|list| list + &how_to_run_the_rest(parts, is_long)));
+        blocks.push(NEXT.to_owned());
     } else {
-        "Everything that was run holds. `cargo run -- --verbose` prints the details.".to_owned()
+        blocks.extend(left_out(parts, has_proof));
+        blocks.push(failures(&failed));
     }
+    format!("\n{}", blocks.join("\n").trim_end())
+}
+
+fn table(guarantees: &[Verdicts]) -> String {
+    let mut table = Table::new("{:<}  {:<}  {:<}  {:<}").with_row(row!(
+        "guarantee",
+        "safety in the model",
+        "liveness in the model",
+        "tests on the real code"
+    ));
+    for it in guarantees {
+        table.add_row(row!(it.name, &it.safety, &it.liveness, &it.tests));
+    }
+    table.to_string()
+}
+
+fn failures(failed: &[&PartResult]) -> String {
+    let is_trouble = |part: &&PartResult| part.summary.starts_with(PartResult::TROUBLE);
+    let outcome = if failed.iter().all(is_trouble) {
+        "NOT everything could run on this machine"
+    } else {
+        "NOT everything holds"
+    };
+    let names = Vec::from_iter(failed.iter().map(|part| part.name)).join(", ");
+    hanging("", &format!("{outcome}. See above for: {names}."))
+}
+
+fn is_guarantee(part: &PartResult) -> bool {
+    Guarantee::named(part.name).is_ok()
+}
+
+fn left_out(parts: &[PartResult], has_proof: bool) -> Option<String> {
+    let mut rests = Vec::new();
+    if parts.iter().any(is_guarantee) {
+        rests.push(("guarantees", guarantee::LEFT_OUT_EXPLAINED));
+    }
+    for part in parts.iter().filter(|part| !is_guarantee(part)) {
+        rests.extend(part.left_out.as_deref().map(|rest| (part.name, rest)));
+        if part.summary.contains(SYNCS_NOT_CHECKED) {
+            rests.push((part.name, SYNCS_NOT_CHECKED));
+        }
+    }
+    if !has_proof {
+        rests.push(("prove", NO_PROOF));
+    }
+    let lines = rests
+        .iter()
+        .map(|(name, rest)| hanging(&format!("  {name:<12}"), rest));
+    (!rests.is_empty()).then(|| format!("Left out:\n{}", String::from_iter(lines)))
+}
+
+fn how_to_run_the_rest(parts: &[PartResult], is_long: bool) -> String {
+    let has_rest = |name| {
+        parts
+            .iter()
+            .any(|part| part.name == name && part.left_out.is_some())
+    };
+    let commands = [
+        (!is_long, "--long", "more of most parts"),
+        (has_rest("check"), "check full", "the largest scopes"),
+        (
+            parts.iter().any(is_guarantee),
+            "replay --guarantee NAME",
+            "every transition of one guarantee",
+        ),
+        (has_rest(MATRIX), MATRIX, "all seeded bugs"),
+    ];
+    let mut text = String::new();
+    for (_, command, runs) in commands.iter().filter(|(is_useful, ..)| *is_useful) {
+        let head = if text.is_empty() { "To run it:" } else { "" };
+        text += &format!("{head:<14}cargo run --release -- {command:<23}   # {runs}\n");
+    }
+    text
 }
 
 /// `text` after `head`, in lines of at most [`COLUMNS`] that begin below each other.

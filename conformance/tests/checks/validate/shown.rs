@@ -22,6 +22,14 @@ fn run(event_logs: &EventLogs, command: &str, args: &[&str]) -> (bool, String, S
 }
 
 #[test]
+fn validate_ends_with_its_verdict() {
+    let (holds, printed, _) = run(&event_logs(), "validate", &["--scope", "tiny"]);
+    let last = printed.lines().last().unwrap();
+    assert!(holds && last.starts_with("The recording is valid: "), "{printed}");
+    assert!(!printed.contains("events skipped"), "{printed}");
+}
+
+#[test]
 fn validate_names_the_command_that_shows_what_is_wrong() {
     let mut event_logs = event_logs();
     let position = find(&event_logs, |event| matches!(event, Event::Replied { .. })).unwrap();
