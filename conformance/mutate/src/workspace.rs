@@ -34,7 +34,7 @@ pub struct Build {
 #[derive(Debug)]
 pub struct TestProgram {
     pub path: PathBuf,
-    /// That of its package.
+    /// That of the package which has its source, even if `katakv-unit-tests` builds it.
     pub folder: PathBuf,
 }
 
@@ -145,11 +145,16 @@ impl Workspace {
             build
                 .programs
                 .extend(message["executable"].as_str().map(PathBuf::from));
-            if let (Some(path), Some(manifest)) =
-                (message["executable"].as_str(), message["manifest_path"].as_str())
-                && message["profile"]["test"] == true
+            if let (Some(path), Some(source)) = (
+                message["executable"].as_str(),
+                message["target"]["src_path"].as_str(),
+            ) && message["profile"]["test"] == true
             {
-                let (path, folder) = (path.into(), Path::new(manifest).with_file_name(""));
+                let source = fs::canonicalize(source)?;
+                let folder = source
+                    .ancestors()
+                    .find(|folder| folder.join("Cargo.toml").exists());
+                let (path, folder) = (path.into(), folder.context("a test is in a package")?.into());
                 build.tests.push(TestProgram { path, folder });
             }
             if message["message"]["level"] == "error" {

@@ -19,7 +19,6 @@
 //! | `search` | many seeds: those that reach something new are continued |
 //! | `shrink` | leaves out of a failing run what it does not need |
 //! | `story`, `picture` | what happened in a failing run, as text and drawn |
-//! | `directories` | a test that searches every short life of one data directory |
 //! | `saved` | a backup to start from |
 //! | `data_dir` | temporary directories for recordings, which the other checks use, too |
 #![allow(
@@ -29,8 +28,6 @@
 
 mod cluster;
 pub mod data_dir;
-#[cfg(test)]
-mod directories;
 pub mod history;
 pub mod outage;
 pub mod picture;
@@ -38,10 +35,15 @@ pub mod plan;
 mod promises;
 pub mod replay;
 pub mod run;
-mod saved;
+#[doc(hidden)]
+pub mod saved;
 pub mod search;
 pub mod shrink;
 pub mod story;
 mod watchdog;
 mod workload;
-mod years;
+#[doc(hidden)]
+pub mod years;
+
+#[doc(hidden)]
+pub use cluster::process::CLUSTER;

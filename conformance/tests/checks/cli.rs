@@ -1,62 +1,11 @@
 //! The command line: exit codes, the checks on three real processes, and simulated clusters.
 
+pub(super) use crate::programs::{output, program, run};
 use std::path::Path;
 use std::process::Command;
 
-/// Runs the program. Returns its exit code, and what it prints to stdout and stderr.
-pub(super) fn run(args: &[&str]) -> (i32, String, String) {
-    output(program().args(args))
-}
-
-pub(super) fn program() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_katakv-conformance"))
-}
-
-pub(super) fn output(command: &mut Command) -> (i32, String, String) {
-    let output = command.output().expect("it starts");
-    let [out, err] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-    (output.status.code().expect("it was not killed"), out, err)
-}
-
 fn path(dir: &Path) -> &str {
     dir.to_str().expect("a temporary path is text")
-}
-
-#[test]
-fn the_replay_of_a_guarantee_takes_every_edge_of_its_scopes_and_runs_the_client() {
-    for name in ["replication", "--guarantee=replication"] {
-        let (code, out, err) = run(&[
-            "replay",
-            name,
-            "--with",
-            "epochs=1,crashes=0,heartbeats=0,network=ordered",
-            "--json",
-        ]);
-        assert_eq!(code, 0, "{out}{err}");
-        let found: serde_json::Value = serde_json::from_str(&out).unwrap();
-        let scopes = found["scopes"].as_array().unwrap();
-        assert_eq!(
-            scopes.len(),
-            katakv_model_lib::scopes::GUARANTEES[0].scopes.len(),
-            "{out}"
-        );
-        assert!(
-            scopes.iter().all(|scope| scope["replayed"] == scope["in_model"]),
-            "{out}"
-        );
-        assert!(found["client_requests"].as_u64() > Some(0), "{out}");
-    }
-}
-
-#[test]
-fn the_real_client_overwrites_a_key_on_every_edge() {
-    let (code, out, err) = run(&["replay", "overwrite", "--with", "crashes=0", "--json"]);
-    assert_eq!(code, 0, "{out}{err}");
-    let found: serde_json::Value = serde_json::from_str(&out).unwrap();
-    assert!(
-        found["client_requests"].as_u64() > found["traces"].as_u64(),
-        "{out}"
-    );
 }
 
 #[test]
@@ -94,18 +43,6 @@ fn simulated_clusters_keep_every_promise() {
     let found: serde_json::Value = serde_json::from_str(&out).unwrap();
     assert_eq!(found["runs"], 8, "{out}");
     assert!(found["operations"].as_u64() > Some(1000), "{out}");
-}
-
-#[test]
-fn another_process_gets_the_same_bytes_from_a_seed() {
-    let checksum = || {
-        let (code, out, err) = run(&["simulate", "--seed", "7", "--json"]);
-        assert_eq!(code, 0, "{out}{err}");
-        serde_json::from_str::<serde_json::Value>(&out).unwrap()["checksum"].clone()
-    };
-    let first = checksum();
-    assert!(first.is_string(), "{first}");
-    assert_eq!(first, checksum());
 }
 
 #[test]

@@ -16,6 +16,9 @@ mod tour;
 mod validate;
 mod your_node;
 
+#[path = "../support/programs.rs"]
+mod programs;
+
 /// As in the program: searches are faster than with the allocator of the system.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

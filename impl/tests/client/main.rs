@@ -5,7 +5,6 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod attacks;
 mod cli;
 mod corpora;
 mod dev;

@@ -4,7 +4,6 @@
 #![allow(clippy::unwrap_used)]
 
 mod addresses;
-mod damage;
 mod files;
 mod kubernetes;
 mod layout;

@@ -265,6 +265,23 @@ fn selected(package: Option<&str>) -> Vec<&str> {
     package.map_or(vec!["--workspace"], |package| vec!["--package", package])
 }
 
+/// The options of Cargo that select the targets with `test = false`, of one package or of the workspace.
+fn further_tests(package: Option<&str>) -> anyhow::Result<Vec<&'static str>> {
+    let Some(name) = package else {
+        return Ok(vec!["--test=sweeps"]);
+    };
+    let packages = packages::bottom_up(&root())?;
+    let has = |path| {
+        packages
+            .iter()
+            .any(|it| it.name == name && it.folder.join(path).exists())
+    };
+    let mut options = Vec::new();
+    options.extend(has("src/lib.rs").then_some("--lib"));
+    options.extend(has("tests").then_some("--test=*"));
+    Ok(options)
+}
+
 /// Builds the tests with all mistakes, and leaves out those that do not compile.
 fn build(
     package: Option<&str>,
@@ -272,6 +289,11 @@ fn build(
     mistakes: &mut Vec<Mistake>,
 ) -> anyhow::Result<(Workspace, Vec<TestProgram>)> {
     let mut cargo = [vec!["test", "--no-run"], selected(package)].concat();
+    // No one command of Cargo selects both the default targets and further ones.
+    let further = match tests {
+        [] => [cargo.clone(), further_tests(package)?].concat(),
+        _ => Vec::new(),
+    };
     for name in tests {
         match name.as_str() {
             "lib" => cargo.push("--lib"),
@@ -286,7 +308,18 @@ fn build(
                 .then(|| insert(&changes, source))
                 .transpose()
         })?;
-        let Build { tests, errors, .. } = workspace.build(&cargo)?;
+        let Build {
+            mut tests,
+            mut errors,
+            ..
+        } = workspace.build(&cargo)?;
+        if errors.is_empty() && !further.is_empty() {
+            let mut more = workspace.build(&further)?;
+            more.tests
+                .retain(|new| tests.iter().all(|old| old.path != new.path));
+            tests.extend(more.tests);
+            errors = more.errors;
+        }
         if errors.is_empty() {
             return Ok((workspace, tests));
         }

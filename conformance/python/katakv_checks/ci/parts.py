@@ -39,7 +39,12 @@ REPORT_MISSING_Z3 = "z3 --version || echo 'NOT CHECKED: the proof. It needs z3'"
 
 PARTS = (
     Part("install", "programs and packages that are missing", "fetching", (".ci/install",)),
-    Part("build", "the tests and their programs", "waiting", ("cargo test --workspace --locked --no-run",)),
+    Part(
+        "build",
+        "the tests, the sweeps and their programs",
+        "waiting",
+        ("cargo test --workspace --locked --no-run", "cargo sweeps --locked --no-run"),
+    ),
     Part(
         "tests",
         "README's test command, and Porcupine's check of linearizability",
@@ -49,6 +54,14 @@ PARTS = (
             "KATAKV_BROWSER=required KATAKV_Z3=required KATAKV_ZOOKEEPER=required cargo test --workspace --locked",
             "cargo test --workspace --locked --test porcupine",
         ),
+        needs=("install", "build"),
+        is_always_run=True,
+    ),
+    Part(
+        "sweeps",
+        "the long tests: every mutant and scope in turn, damaged files, overload",
+        "waiting",
+        ("KATAKV_Z3=required cargo sweeps --locked",),
         needs=("install", "build"),
         is_always_run=True,
     ),
@@ -69,7 +82,7 @@ PARTS = (
             "bash .ci/links",
             "bash .ci/purity",
             "cargo clippy --workspace --all-targets --locked -- -D warnings",
-            "cargo clippy --workspace --test porcupine --locked -- -D warnings",
+            "cargo clippy --workspace --test sweeps --test porcupine --locked -- -D warnings",
             "cargo clippy -p katakv --no-default-features --locked -- -D warnings",
             "bash .ci/audit",
             ".ci/scripts",

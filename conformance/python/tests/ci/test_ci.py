@@ -9,7 +9,7 @@ from katakv_checks.ci import plan
 from katakv_checks.ci.lanes import Run
 from katakv_checks.ci.parts import BUILD_SECONDS, PARTS, Part
 
-ALWAYS = {"tests", "pages", "lints", "promises", "main"}
+ALWAYS = {"tests", "sweeps", "pages", "lints", "promises", "main"}
 OTHERS = {
     "upgrades",
     "commands",

@@ -202,7 +202,7 @@ fn long_sleep(world: &mut World<'_>) -> Lived {
 }
 
 /// Gives `node` the next port of its machine, and returns the command that says so.
-pub(super) fn next_address(world: &mut World<'_>, node: NodeId, is_told: bool) -> Command {
+pub fn next_address(world: &mut World<'_>, node: NodeId, is_told: bool) -> Command {
     let changed = world.nodes.get_mut(&node).expect("it is a member");
     changed.address.set_port(changed.address.port() - 1);
     changed.is_told_address = is_told;
@@ -216,7 +216,7 @@ pub(super) fn next_address(world: &mut World<'_>, node: NodeId, is_told: bool) -
 }
 
 /// The command comes while the node still runs, or when it is down already.
-pub(super) fn one_address_changes(world: &mut World<'_>) -> Lived {
+pub fn one_address_changes(world: &mut World<'_>) -> Lived {
     let (node, is_down) = (world.any_member(), world.rng.random());
     let command = next_address(world, node, is_down);
     if !is_down {
@@ -227,7 +227,7 @@ pub(super) fn one_address_changes(world: &mut World<'_>) -> Lived {
 }
 
 /// If `nodes` names all of them, it is enough to correct that. Otherwise they find each other by `join`, and are then listed.
-pub(super) fn all_addresses_change(world: &mut World<'_>) -> Lived {
+pub fn all_addresses_change(world: &mut World<'_>) -> Lived {
     world.tell("all nodes get new addresses".into());
     let members = world.members();
     let are_named = members.iter().all(|node| usize::from(node.0) < REPLICAS);

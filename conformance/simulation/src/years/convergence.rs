@@ -235,7 +235,7 @@ async fn probe(node: SocketAddr, serving: BTreeSet<String>) -> anyhow::Result<()
 }
 
 /// The body, if the status is 200.
-pub(super) async fn get(server: SocketAddr, path: &str) -> anyhow::Result<String> {
+pub async fn get(server: SocketAddr, path: &str) -> anyhow::Result<String> {
     let (mut stream, mut answer) = (TcpStream::connect(server).await?, String::new());
     stream
         .write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())

@@ -15,7 +15,7 @@ const WRITERS: u32 = 8;
 
 /// Clients cannot reach a leader, so another replica forwards their increments. Then the leader dies before it
 /// has answered some of them. The increments have no write id, so one that is sent again counts twice.
-pub(super) fn a_leader_dies_behind_a_detour(world: &mut World<'_>) -> Lived {
+pub fn a_leader_dies_behind_a_detour(world: &mut World<'_>) -> Lived {
     let (partition, [other, ..]) = world.any_group()?;
     let leader = world.leaders()?[usize::from(partition.0)].unwrap_or(other);
     let mut keys = (0..).map(|number| Bytes::from(format!("forwarded-{number}").as_str()));

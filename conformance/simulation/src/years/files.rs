@@ -23,7 +23,7 @@ enum Harm {
 }
 
 /// A small file of a stopped node is harmed. The node must refuse to start, and is rebuilt.
-pub(super) fn a_small_file_is_harmed(world: &mut World<'_>) -> Lived {
+pub fn a_small_file_is_harmed(world: &mut World<'_>) -> Lived {
     world.grow_to(REPLICAS + 1)?;
     world.converge()?;
     let (node, name) = (world.any_member(), world.one_of(&SMALL_FILES));
@@ -57,7 +57,7 @@ pub(super) fn a_small_file_is_harmed(world: &mut World<'_>) -> Lived {
 
 /// A node starts with a wrong number in its file `layout`, as an older program could have taken it in without a checksum.
 /// Operators must still be able to add a node, to move a replica and to remove a node.
-pub(super) fn a_wrong_layout_spreads(world: &mut World<'_>) -> Lived {
+pub fn a_wrong_layout_spreads(world: &mut World<'_>) -> Lived {
     world.grow_to(REPLICAS + 1)?;
     world.converge()?;
     let (node, planned) = (world.any_member(), any_move(world, &world.members())?);

@@ -16,7 +16,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(40);
 
 impl World<'_> {
     /// From now on, a connection from a machine to its own address hangs, as behind a NAT without hairpinning.
-    pub(super) fn disable_hairpin(&mut self) {
+    pub fn disable_hairpin(&mut self) {
         self.tell("no node reaches its own address".into());
         for host in &self.hosts {
             host.machine.set_reaches_itself(false);
@@ -53,7 +53,7 @@ impl World<'_> {
 }
 
 /// The machines of a partition are drained in turn. No pod can connect to its own published address.
-pub(super) fn pods_without_hairpin_are_evicted(world: &mut World<'_>) -> Lived {
+pub fn pods_without_hairpin_are_evicted(world: &mut World<'_>) -> Lived {
     let (partition, replicas) = world.any_group()?;
     world.disable_hairpin();
     for node in replicas {
@@ -67,7 +67,7 @@ pub(super) fn pods_without_hairpin_are_evicted(world: &mut World<'_>) -> Lived {
 
 /// A pod is deleted while another replica is down, as when a whole cluster is stopped. The hook waits in
 /// vain, and must still end.
-pub(super) fn a_needed_pod_is_deleted(world: &mut World<'_>) -> Lived {
+pub fn a_needed_pod_is_deleted(world: &mut World<'_>) -> Lived {
     let (_, [first, second, _]) = world.any_group()?;
     world.without(first, FaultKind::Stop, |world| {
         if world.run_pre_stop_hook(second)? {

@@ -23,12 +23,12 @@ const VALUE_TAKES: Duration = Duration::from_millis(1200);
 const VALUE_BYTES: usize = 12 << 10;
 
 /// The partitions in which the applications have no keys.
-pub(super) fn unused_partitions() -> impl Iterator<Item = Partition> {
+pub fn unused_partitions() -> impl Iterator<Item = Partition> {
     (2..PARTITIONS).map(Partition)
 }
 
 /// Sets one key of `partition`, and returns the index of that entry.
-pub(super) async fn put(client: &Client, partition: Partition, bytes: usize) -> Result<u64, Error> {
+pub async fn put(client: &Client, partition: Partition, bytes: usize) -> Result<u64, Error> {
     let (mut session, key) = (Session::default(), any_key_in(partition));
     let written = client.put(&mut session, key, vec![0; bytes], AckLevel::Quorum);
     Ok(written.await?.at.index.0)
@@ -89,7 +89,7 @@ impl World<'_> {
 
 /// A firewall forgets all connections, perhaps after it has dropped all packets for a while. Two clients write meanwhile, on
 /// connections that they have opened before.
-pub(super) fn connections_die(world: &mut World<'_>) -> Lived {
+pub fn connections_die(world: &mut World<'_>) -> Lived {
     let (clients, cut_for) = (world.both_clients(), world.one_of(&[0, 0, 2, 12]) * SECOND);
     let warmed_up = Slot::default();
     let report = Arc::clone(&warmed_up);
@@ -125,7 +125,7 @@ pub(super) fn connections_die(world: &mut World<'_>) -> Lived {
 
 /// Every connection carries a large value in about a second. One client writes such a value, and then a small one. No leader may
 /// change, and nothing may be written twice.
-pub(super) fn large_values_trickle(world: &mut World<'_>) -> Lived {
+pub fn large_values_trickle(world: &mut World<'_>) -> Lived {
     // The links would be too narrow for the applications.
     for machine in APPLICATIONS {
         world.hosts[machine].kill();

@@ -24,9 +24,9 @@ const NARROW_BYTES_PER_SECOND: u32 = 20 << 10;
 /// The share of its packets that a bad cable loses.
 const LOSS: f64 = 0.15;
 /// Nodes have so long to notice a fault.
-pub(super) const NOTICED_WITHIN: Duration = Duration::from_secs(8);
+pub const NOTICED_WITHIN: Duration = Duration::from_secs(8);
 /// The ways in which a node comes to miss writes.
-pub(super) const ABSENCES: [FaultKind; 3] = [FaultKind::Stop, FaultKind::Pause, FaultKind::Isolation];
+pub const ABSENCES: [FaultKind; 3] = [FaultKind::Stop, FaultKind::Pause, FaultKind::Isolation];
 
 /// What is wrong with the links of one machine.
 #[derive(Clone, Copy, Debug)]
@@ -75,7 +75,7 @@ impl World<'_> {
     }
 
     /// Transfers the leadership of `partition` to `node`, in as many attempts as that takes.
-    pub(super) fn make_leader(&mut self, node: NodeId, partition: Partition) -> Lived {
+    pub fn make_leader(&mut self, node: NodeId, partition: Partition) -> Lived {
         let end = self.now + 30 * SECOND;
         while let Err(error) =
             self.ask(async move |client| client.transfer_leadership(partition, node).await)?
@@ -89,7 +89,7 @@ impl World<'_> {
 
     /// Makes `node` lag: it misses many writes to `partition` during the fault `absence`, and then returns on
     /// a link with little bandwidth.
-    pub(super) fn fall_behind(&mut self, node: NodeId, partition: Partition, absence: FaultKind) -> Lived {
+    pub fn fall_behind(&mut self, node: NodeId, partition: Partition, absence: FaultKind) -> Lived {
         // The link would be too narrow for the applications.
         for machine in APPLICATIONS {
             self.hosts[machine].kill();
@@ -117,7 +117,7 @@ impl World<'_> {
     }
 
     /// Whether a probe of `node` says yes within `time`.
-    pub(super) fn agrees(&mut self, node: NodeId, probe: &'static str, time: Duration) -> Lived<bool> {
+    pub fn agrees(&mut self, node: NodeId, probe: &'static str, time: Duration) -> Lived<bool> {
         let end = self.now + time;
         let server = self.address(self.nodes[&node].machine, HTTP_PORT);
         while self.now < end {
@@ -165,7 +165,7 @@ impl World<'_> {
     }
 
     /// The operator restarts `node`. That may cost `partition` a failover at most.
-    pub(super) fn restart_under_load(&mut self, node: NodeId, partition: Partition) -> Lived {
+    pub fn restart_under_load(&mut self, node: NodeId, partition: Partition) -> Lived {
         self.writing(partition, FAILOVER, |world| {
             world.without(node, FaultKind::Stop, |world| world.wait(2 * FAILOVER))
         })
@@ -183,7 +183,7 @@ impl World<'_> {
 
 /// One node returns far behind, and then another one is restarted. The operator waits for the first one's
 /// `/readyz`, or for the second one's `/stopz`, or leaves the stop to Kubernetes.
-pub(super) fn a_restart_follows_a_long_absence(world: &mut World<'_>) -> Lived {
+pub fn a_restart_follows_a_long_absence(world: &mut World<'_>) -> Lived {
     let (partition, [first, second, _]) = world.any_group()?;
     let absence = world.one_of(&ABSENCES);
     world.fall_behind(first, partition, absence)?;
@@ -203,7 +203,7 @@ pub(super) fn a_restart_follows_a_long_absence(world: &mut World<'_>) -> Lived {
 }
 
 /// The operator wants to restart each replica of a partition while one of them has a fault.
-pub(super) fn restarts_meet_another_fault(world: &mut World<'_>) -> Lived {
+pub fn restarts_meet_another_fault(world: &mut World<'_>) -> Lived {
     let (partition, replicas @ [faulty, other, _]) = world.any_group()?;
     let [machine, other] = [faulty, other].map(|node| world.nodes[&node].machine);
     let (kind, bad_link) = world.one_of(&[
@@ -223,7 +223,7 @@ pub(super) fn restarts_meet_another_fault(world: &mut World<'_>) -> Lived {
 }
 
 /// The operator asks that a node lead which is far behind. Writes go on, and the node leads in the end.
-pub(super) fn leadership_goes_to_a_node_far_behind(world: &mut World<'_>) -> Lived {
+pub fn leadership_goes_to_a_node_far_behind(world: &mut World<'_>) -> Lived {
     let (partition, [node, ..]) = world.any_group()?;
     world.fall_behind(node, partition, FaultKind::Stop)?;
     world.tell(format!("transfer-leadership {partition} --to {node}"));
@@ -234,7 +234,7 @@ pub(super) fn leadership_goes_to_a_node_far_behind(world: &mut World<'_>) -> Liv
 }
 
 /// A node loses some of its packets. Once the others have noticed, it gets no leadership.
-pub(super) fn a_cable_is_bad(world: &mut World<'_>) -> Lived {
+pub fn a_cable_is_bad(world: &mut World<'_>) -> Lived {
     let (_, [node, ..]) = world.any_group()?;
     world.tell(format!("{node} loses some of its packets"));
     world.bad_link = Some(BadLink::Lossy(world.nodes[&node].machine));
@@ -267,7 +267,7 @@ pub(super) fn a_cable_is_bad(world: &mut World<'_>) -> Lived {
 
 /// The link between the preferred leader of a partition and another replica is cut, while the third replica
 /// leads. The balancer must leave the leadership there, or the partition would lose one of its copies.
-pub(super) fn the_balancer_meets_a_cut_link(world: &mut World<'_>) -> Lived {
+pub fn the_balancer_meets_a_cut_link(world: &mut World<'_>) -> Lived {
     let (partition, mut replicas) = world.any_group()?;
     let place = usize::from(partition.0);
     let preferred = world.layout()?.placement().leaders()[place];
@@ -294,7 +294,7 @@ pub(super) fn the_balancer_meets_a_cut_link(world: &mut World<'_>) -> Lived {
 }
 
 /// A node needs a snapshot, but the time between two network outages is too short to send all of it.
-pub(super) fn outages_interrupt_a_snapshot(world: &mut World<'_>) -> Lived {
+pub fn outages_interrupt_a_snapshot(world: &mut World<'_>) -> Lived {
     let (partition, [node, ..]) = world.any_group()?;
     for host in &world.hosts {
         host.machine.set_real_transfer_timeout(true);
@@ -317,7 +317,7 @@ pub(super) fn outages_interrupt_a_snapshot(world: &mut World<'_>) -> Lived {
 }
 
 /// Only its peers reach a leader. The applications go on, so their retries are forwarded, too.
-pub(super) fn clients_cannot_reach_a_leader(world: &mut World<'_>) -> Lived {
+pub fn clients_cannot_reach_a_leader(world: &mut World<'_>) -> Lived {
     let (partition, [other, ..]) = world.any_group()?;
     let node = world.leaders()?[usize::from(partition.0)].unwrap_or(other);
     world.tell(format!("neither the router nor a client reaches {node}"));

@@ -7,24 +7,9 @@ mod former_names;
 mod newer_data;
 mod stored_data;
 
+use crate::programs::run_in;
 use katakv_test_support::samples::{self, RELEASES};
-use std::path::Path;
 use std::process::Command;
-
-/// Runs `program` in `dir`, and expects its exit code. Returns what it has printed to stdout, and to stderr.
-#[track_caller]
-fn run_in(dir: &Path, program: &str, arguments: &str, code: i32) -> (String, String) {
-    let program = Path::new(env!("CARGO_BIN_EXE_katakv-conformance")).with_file_name(program);
-    let mut command = Command::new(program);
-    let output = command
-        .args(arguments.split(' '))
-        .current_dir(dir)
-        .output()
-        .unwrap();
-    let [stdout, stderr] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
-    assert_eq!(output.status.code(), Some(code), "{arguments}\n{stdout}{stderr}");
-    (stdout, stderr)
-}
 
 /// Whoever has to change a sample to make a test pass has broken a promise.
 #[test]

@@ -11,7 +11,6 @@ use katakv::{session, wal::Wal};
 use katakv_conformance::replay::traces;
 use katakv_conformance::validate::validate;
 use katakv_core::{NodeId, Store};
-use katakv_model::Trace;
 use std::fs;
 
 /// The releases whose formats today's nodes open as they are.
@@ -248,53 +247,6 @@ fn a_finding_breaks_the_same_promise_in_the_node_that_it_is_of() {
         let replay = "test --replay finding/finding.json -- python3 finding/node.py";
         let (printed, _) = run_in(samples.dir.path(), "katakv-conformance", replay, 1);
         assert!(printed.contains("BROKEN"), "{printed}");
-    }
-}
-
-#[test]
-fn traces_are_replayed() {
-    for samples in RELEASES.map(Samples::of) {
-        let file = samples.path("traces.jsonl");
-        let written = fs::read_to_string(&file).unwrap();
-        let steps = |line| {
-            serde_json::from_str::<serde_json::Value>(line).unwrap()["steps"]
-                .as_array()
-                .unwrap()
-                .len()
-        };
-        let read: Vec<usize> = traces::load(&file)
-            .unwrap()
-            .iter()
-            .map(|trace| trace.steps.len())
-            .collect();
-        assert_eq!(read, written.lines().map(steps).collect::<Vec<_>>());
-        run_in(
-            samples.dir.path(),
-            "katakv-conformance",
-            "replay --traces traces.jsonl",
-            0,
-        );
-        run_in(
-            samples.dir.path(),
-            "katakv-model",
-            "diagram traces.jsonl --trace 5 -o trace.svg",
-            0,
-        );
-    }
-    for samples in since_0_1_0() {
-        let texts = super::samples::files(&samples.path("traces"));
-        assert!(texts.len() > 100);
-        for (file, text) in texts {
-            let text = String::from_utf8(text).unwrap();
-            let is_step =
-                |line: &&str| line.trim_start().starts_with(char::is_numeric) && line.starts_with(' ');
-            let (trace, steps) = (Trace::from_text(&text), text.lines().filter(is_step).count());
-            assert!(
-                trace.as_ref().is_ok_and(|trace| trace.steps.len() == steps),
-                "{}: {trace:?}",
-                file.display()
-            );
-        }
     }
 }
 

@@ -8,8 +8,6 @@ mod limits;
 mod liveness;
 mod one_graph;
 mod onward;
-mod phrases;
-mod reference;
 mod rollbacks;
 mod sentences;
 mod steps;
@@ -17,6 +15,14 @@ mod suggested;
 mod two_clients;
 mod verdicts;
 mod why;
+
+#[allow(dead_code, reason = "the questions and the sweeps each use a part")]
+#[path = "../support/phrases/mod.rs"]
+mod phrases;
+#[path = "../support/playing.rs"]
+mod playing;
+#[path = "../support/explorer.rs"]
+mod reference;
 
 use katakv_core::Sound;
 use katakv_model::actors::Actors;
@@ -102,35 +108,6 @@ fn a_file_and_flags_give_the_same_scope_and_its_name_gives_it_again() {
         let error = scopes::chosen("tiny", bounds).unwrap_err().to_string();
         assert!(error.contains(hint), "{bounds}: {error}");
     }
-}
-
-/// Whatever a user switches on, the model refuses it in words, or runs and raises no false alarm.
-#[test]
-fn every_bound_can_be_changed() {
-    let mut wrong = Vec::new();
-    for name in ["tiny", "takeover", "retries", "reader"] {
-        for (key, before) in scope(name).fields() {
-            let values = match before {
-                Value::Bool(is) => vec![json!(!is)],
-                Value::String(_) => ["ordered", "duplicating", "immediate", "fresh", "registered"]
-                    .map(Value::from)
-                    .into(),
-                _ => vec![json!(0), json!(1), json!(8), json!(255)],
-            };
-            for mut scope in values
-                .iter()
-                .filter_map(|value| scopes::chosen(name, &format!("{key}={value}").replace('"', "")).ok())
-            {
-                scope.stop.states_max = 1_000;
-                let violated = std::panic::catch_unwind(|| checked(scope).violated);
-                wrong.extend(
-                    (!violated.as_ref().is_ok_and(Vec::is_empty))
-                        .then(|| format!("{}: {violated:?}", scope.name)),
-                );
-            }
-        }
-    }
-    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]

@@ -1,18 +1,9 @@
 //! The command line: exit codes, output and errors.
 
+pub(crate) use crate::program::output;
 use std::fs::File;
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
-
-/// Runs `katakv-model`. Returns its exit code, stdout and stderr.
-pub(crate) fn output(args: &[&str]) -> (Option<i32>, String, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_katakv-model"))
-        .args(args)
-        .output()
-        .expect("the binary runs");
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    (output.status.code(), text(&output.stdout), text(&output.stderr))
-}
 
 /// Runs `katakv-model`, and checks the exit code. Returns the result, or else the error.
 pub(crate) fn run(args: &[&str], code: i32) -> String {

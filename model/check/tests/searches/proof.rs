@@ -3,7 +3,7 @@
 use katakv_core::{Rules, Sound};
 use katakv_model::proof::{self, refinement};
 use katakv_model::search::check::{self, SearchOptions, Verdict};
-use katakv_model::search::{mutant_search, shortest};
+use katakv_model::search::shortest;
 use katakv_model::{State, System, mutants, scopes};
 use katakv_model_proof::is_there_for_tests;
 use std::collections::BTreeSet;
@@ -23,41 +23,6 @@ fn the_protocol_is_proved() {
         }
         assert!(proof.obligations.iter().all(|each| each.proved > 0), "{proof}");
     }
-}
-
-/// The folder of a `z3` that solves each script only once. Without it, the list at the end would repeat all the solving.
-const CACHING_Z3: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/searches/caching");
-
-#[test]
-fn each_wrong_protocol_has_a_counterexample_that_is_drawn_and_listed() {
-    let all = proof::wrong_protocols();
-    assert!(all.len() >= 10);
-    if !is_there_for_tests() {
-        return;
-    }
-    let cache = tempfile::tempdir().unwrap();
-    let path = format!("{CACHING_Z3}:{}", std::env::var("PATH").unwrap());
-    let refute = |arguments: &[&str]| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_katakv-model"));
-        program.args(["prove", "--wrong"]).args(arguments);
-        let output = program.env("PATH", &path).current_dir(&cache).output().unwrap();
-        assert!(output.status.success(), "{arguments:?}: {output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    };
-    for wrong in &all {
-        let file = format!("{}.svg", wrong.name);
-        let found = refute(&[wrong.name, "-o", &file]);
-        assert!(found.contains(&format!(" 1. {}(a = n0", wrong.action)), "{found}");
-        let picture = std::fs::read_to_string(cache.path().join(file)).unwrap();
-        assert!(
-            picture.starts_with("<svg") && picture.contains("is violated") && !picture.contains("the_"),
-            "{found}"
-        );
-    }
-    assert!(refute(&["count-older-epochs"]).contains("commit(a = n0"));
-    let listed = refute(&[]);
-    let names = Vec::from_iter(listed.lines().filter_map(|line| line.split(' ').next()));
-    assert_eq!(names, Vec::from_iter(all.iter().map(|wrong| wrong.name)));
 }
 
 #[test]
@@ -110,50 +75,6 @@ fn moves_and_lost_disks_are_refined_and_a_disk_that_goes_back_is_not() {
             if is_refined { (edges, 0) } else { (0, edges) },
             "{scope}"
         );
-    }
-}
-
-#[test]
-fn mutants_leave_the_protocol_where_they_make_their_mistake() {
-    for (name, says) in [
-        (
-            "early-vote-request",
-            "only if n0 knows that its synced epoch (e0) is its epoch (e1)",
-        ),
-        (
-            "vote-without-freshness",
-            "its last entry (e1:2) is no later than e1:1",
-        ),
-        (
-            "vote-sent-before-sync",
-            "(`vote`) only if n1 knows that its synced epoch (e0)",
-        ),
-        ("forget-vote-on-restart", "its synced vote (n1) is nobody"),
-        ("epoch-not-persisted", "persists another epoch"),
-        ("append-without-prev-check", "has offered this log up to"),
-        ("stale-append-truncates", "is not in the log up to its last entry"),
-        ("commit-beyond-match", "commits, and does not know that"),
-        ("commit-on-one-copy", "a quorum has acknowledged"),
-        ("count-older-epochs", "the epoch of e1:1 is its epoch"),
-        ("own-copy-unsynced", "answers “written"),
-        (
-            "reads-before-barrier",
-            "committed as the leader (e0:0) is its epoch",
-        ),
-        ("no-joint-stage", "meets each quorum"),
-        (
-            "two-stages-at-once",
-            "the change of the members before e1:5 (e1:4) is in",
-        ),
-        ("new-group-commits", "a quorum has acknowledged"),
-        ("learner-acknowledges", "it is not a learner on its synced disk"),
-        ("life-id-from-logs", "begins no life with a new id"),
-        ("reads-join-a-round", "is later than its last round"),
-    ] {
-        let caught = crate::mutants::searched(name);
-        let (_, how) =
-            mutant_search::departure(&caught).unwrap_or_else(|| panic!("{name} refines the protocol"));
-        assert!(how.contains(says), "{name}: {how}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! The scopes: the pinned counts of small ones, where they begin, and what each must show.
+//! The scopes: where they begin, and what each must show.
 
 use katakv_core::{AckLevel, Limits, NodeId, Sound};
 use katakv_model::properties::witnesses;
@@ -12,31 +12,6 @@ use katakv_model_lib::scopes::GUARANTEES;
 
 fn find(name: &str) -> Scope {
     scopes::find(name).expect("it is a scope")
-}
-
-/// A count that changes means that the protocol or the model has changed: find out why, then pin the new one.
-#[test]
-fn small_scopes_have_the_states_that_they_had() {
-    let figure_8 = Scope {
-        epochs: 4,
-        ..find("epochs")
-    };
-    for (scope, unique) in [
-        (find("tiny"), 13_607),
-        (find("takeover"), 14_782),
-        (figure_8, 92_720),
-        (find("quorum-disks"), 32_781),
-        (find("reader"), 85_336),
-        (find("rebuild-damage"), 10_715),
-        (find("rebuild-snapshot"), 24_194),
-        (find("restored"), 26_980),
-        (find("retried-rebuild"), 49_303),
-    ] {
-        let report = check::exhaust(System::new(scope, &Sound), 2, |_| {});
-        let (violated, missing) = (&report.violated, &report.missing);
-        assert!(report.passes(), "{}: {violated:?} {missing:?}", scope.name);
-        assert_eq!(report.unique, unique, "{}", scope.name);
-    }
 }
 
 #[test]
@@ -62,21 +37,6 @@ fn a_leader_is_elected_before_the_start_on_every_network() {
         };
         let state = System::new(scope, &Sound).initial();
         assert!(state.replica(NodeId(0)).node().serving());
-    }
-}
-
-/// Every property and witness can handle the states and steps of every scope.
-#[test]
-fn no_scope_violates_a_property_in_its_first_states() {
-    for mut scope in scopes::all() {
-        scope.stop.states_max = 5_000;
-        let report = check::exhaust(System::new(scope, &Sound), 2, |_| {});
-        assert!(
-            report.violated.is_empty(),
-            "{}: {:?}",
-            scope.name,
-            report.violated
-        );
     }
 }
 

@@ -14,7 +14,7 @@
 //!
 //! [`System`] is the same model with a network and timers of its own, and searches about twice as fast. Both
 //! call the same code for what a process does, which actions a scope allows, and what the *ledger* records:
-//! the history of a run, such as its acknowledged writes. `model/check/tests/searches/actors.rs` checks that
+//! the history of a run, such as its acknowledged writes. `model/check/tests/sweeps/actors.rs` checks that
 //! both models reach the same set of states.
 //!
 //! | file | what it holds |

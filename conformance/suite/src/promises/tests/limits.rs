@@ -5,21 +5,6 @@ use crate::promises::budget::Budget;
 use crate::promises::{alarm::Kind, nodes::Nodes, offers::Offers, path::Path, shrink::shrink};
 
 #[test]
-fn a_livelock_is_undecided_within_the_steps_and_its_replay_decides() {
-    let echoes = answering("{'offers': {'links': 'unordered'}, 'messages': [{'to': 0, 'message': 0}] * 2}");
-    let (verdict, dir) = (
-        plan(0, 500).search(&echoes).unwrap(),
-        tempfile::tempdir().unwrap(),
-    );
-    let (text, json) = verdict.tell(dir.path());
-    assert!(!verdict.passes() && verdict.findings.is_empty(), "{text}");
-    assert!(json["result"] == "undecided" && json["steps"] == 7500, "{json}");
-    assert!(text.contains("progress    not tested: undecided"), "{text}");
-    let replayed = plan(0, 500).replay(&echoes, &dir.path().join("undecided.json"));
-    assert_eq!(told(&replayed.unwrap()).1["finding"]["kind"], "progress");
-}
-
-#[test]
 fn a_step_after_the_grace_period_is_refused() {
     let mut budget = Budget::new(None, 10, Duration::MAX);
     assert_eq!((0..10_000).find(|_| budget.step().is_err()), Some(7010));

@@ -1,21 +1,7 @@
 //! Nodes that answer the same inputs in several ways. Counters stand in for chance, so the tests do not vary.
 
-use super::designs::{assert_nothing_found, offering};
 use super::*;
 use crate::promises::{Guarantee, nodes::Nodes, path::Path};
-
-/// Edits to the example node that stamp its messages with a count of starts, so that the same inputs give
-/// different messages after each start.
-const STAMPS: [[&str; 2]; 2] = [
-    [
-        "        self.epoch = 0\n",
-        "        self.epoch = 0\n        sys.lives = getattr(sys, 'lives', 0) + 1\n",
-    ],
-    [
-        r#""epoch": self.epoch, **fields"#,
-        r#""epoch": self.epoch, "by": [sys.lives, {"life": sys.lives}], **fields"#,
-    ],
-];
 
 /// A node that sometimes has two leaders. n0 always claims to lead epoch 1 when it starts. n1 does so only if
 /// the number of its start matches `pattern`. A file in `dir` counts the starts.
@@ -108,19 +94,6 @@ fn a_process_gets_no_input_after_it_has_diverged() {
         assert_eq!(alarm.kind.name(), "not-deterministic");
     }
     assert_eq!(nodes.ask(0, None, input).unwrap().answer.leads, Some(6));
-}
-
-#[test]
-fn a_finding_is_shrunk_and_replayed_although_no_message_is_sent_twice() {
-    let forgets = [r#"record["epoch"], record["vote"]"#, r#"record["epoch"], None"#];
-    let program = offering("{'deterministic': False}", &[STAMPS[0], STAMPS[1], forgets]);
-    let (text, json) = search(&program, 1000);
-    let finding = &json["finding"];
-    assert_eq!(finding["replays"], json!({"tried": 10, "repeated": 10}), "{text}");
-    assert!(
-        finding["steps"].as_u64() < finding["steps_before_shrinking"].as_u64(),
-        "{text}"
-    );
 }
 
 #[test]

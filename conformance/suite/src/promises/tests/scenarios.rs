@@ -1,20 +1,7 @@
 //! The guided scenarios, on a node with blocking storage. `benchmark.py` measures them over more seeds.
 
-use super::designs::assert_nothing_found;
 use super::*;
 use crate::promises::{alarm::Kind, recovery::TIME_LIMIT, search::Search, world::ask_for_offers};
-
-#[test]
-fn scenarios_reach_their_goals_with_three_syncs_for_a_vote() {
-    for traits in ["", "no-leads ticks"] {
-        let (text, json) = assert_nothing_found(&blocking(traits), 5000);
-        let scenarios = json["scenarios"].as_array().unwrap();
-        let reached = scenarios
-            .iter()
-            .filter(|scenario| scenario["reached"].as_u64() > Some(0));
-        assert!(reached.count() == 3 && !text.contains("goal"), "{traits}: {text}");
-    }
-}
 
 #[test]
 fn the_verdict_names_the_scenarios_that_never_reach_their_goals() {

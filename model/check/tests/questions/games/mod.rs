@@ -2,35 +2,16 @@
 
 mod golden;
 mod lessons;
-mod truth;
 
+pub(crate) use crate::playing::{futures, game, request};
 use crate::reference::{address, explorer};
 use crate::{COUNTEREXAMPLE, read, run, scope};
+use katakv_model::Trace;
 use katakv_model::search::expression::Cel;
-use katakv_model::{Scope, Trace};
 use katakv_model_lib::scopes::{self, playable};
-use katakv_model_search::play::harm::Futures;
-use katakv_model_search::play::{Command, Game};
-use katakv_model_search::watchdog::Deadline;
+use katakv_model_search::play::Command;
 use katakv_model_show::explore::Explorer;
-use serde_json::{Value, json};
-
-fn futures(path: &Trace, commands: &str) -> Futures {
-    let deadline = &mut Deadline::new(Scope::BASE.stop);
-    let commands = Command::parse_all(commands).expect("they are commands");
-    let futures = Futures::new(path, deadline).and_then(|start| start.after(&commands, deadline));
-    futures.expect("the game is within the limits")
-}
-
-fn game(scope: &str, mutant: Option<&str>, commands: &str) -> Game {
-    futures(&Trace::new(scope, mutant, Vec::new()), commands).wrong
-}
-
-/// A request about a game in the sandbox.
-pub fn request(want: &str, mutant: Option<&str>, commands: &str) -> Value {
-    let setting = json!({"scope": "sandbox", "mutant": mutant});
-    json!({"ask": "play", "want": want, "commands": commands, "setting": setting, "path": [0], "width": 500})
-}
+use serde_json::json;
 
 #[test]
 fn every_scope_has_a_playable_one_that_its_name_describes() {
@@ -51,32 +32,6 @@ fn every_scope_has_a_playable_one_that_its_name_describes() {
     );
     for bound in ["writes=201", "increments=true", "reads=1", "start=Registered"] {
         assert!(scopes::with(scope("sandbox"), bound).is_err(), "{bound}");
-    }
-}
-
-/// Guards against false alarms. If the client reported harm under the correct protocol, its reports about
-/// mutants would mean nothing.
-#[test]
-fn the_sound_protocol_harms_no_client() {
-    for scope in [
-        "sandbox",
-        "sandbox with client={reads=2,writes=[Leader]},network=Unordered,writes=0",
-        "votes",
-        "retries",
-        "expiry",
-        "quarantine",
-        "transactions",
-        "rebuild",
-        "move",
-    ] {
-        let requests = if scope.contains("client") {
-            "request-n0_request-n1.0"
-        } else {
-            ""
-        };
-        let start = futures(&Trace::new(scope, None, Vec::new()), requests);
-        let found = start.search(400, &mut |_| Ok(())).unwrap();
-        assert_eq!(found.map(|commands| Command::join(&commands)), None, "{scope}");
     }
 }
 

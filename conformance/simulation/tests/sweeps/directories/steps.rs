@@ -1,12 +1,12 @@
 //! What can happen to a data directory, and the states that each step can end in.
 
 use super::node::{self, ADDED, Cluster, FOUNDER, Node, Replica, Replicas};
-use crate::saved::Saved;
 use katakv_core::{NodeId, Partition};
 use katakv_machines::branching::{BirthTimes, Files, Subtree};
 use katakv_machines::{DATA, Machine, Network};
 use katakv_node::driver::{Driver, data_dir};
 use katakv_server::ops::backup;
+use katakv_simulation::saved::Saved;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

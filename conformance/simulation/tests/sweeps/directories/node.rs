@@ -1,7 +1,6 @@
 //! The node under test. It starts by the server's own code, on a real driver. Its two peers are scripted: they have restarted, so
 //! they remember no promise, and nothing but the directory can keep the node from voting.
 
-use crate::cluster::process::CLUSTER;
 use katakv_common::placement::{Layout, Placement};
 use katakv_common::wire::greeting::BOOTSTRAPS;
 use katakv_core::{
@@ -11,6 +10,7 @@ use katakv_core::{
 use katakv_machines::DATA;
 use katakv_node::driver::{Driver, DriverConfig, Output, founding_file, version_file};
 use katakv_server::server::{ServeError, ServerConfig};
+use katakv_simulation::CLUSTER;
 use katakv_storage::wal::Wal;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -1,12 +1,12 @@
 //! Tests the check of whether a node's peers could take over from it. Asks `/readyz` and `/stopz` of three
 //! running nodes, for each kind of fault and with each node as the leader. The fault is always at n0.
 
-use super::convergence::get;
-use super::links::put;
-use super::takeovers::{ABSENCES, BadLink, NOTICED_WITHIN};
-use super::world::{APPLICATIONS, HTTP_PORT, Lived, SECOND, World};
-use crate::plan::{FaultKind, LeftOut, Plan, Seed};
 use katakv_core::{NodeId, Partition, REPLICAS};
+use katakv_simulation::plan::{FaultKind, LeftOut, Plan, Seed};
+use katakv_simulation::years::convergence::get;
+use katakv_simulation::years::links::put;
+use katakv_simulation::years::takeovers::{ABSENCES, BadLink, NOTICED_WITHIN};
+use katakv_simulation::years::world::{APPLICATIONS, HTTP_PORT, Lived, SECOND, World};
 
 const FAULTY: NodeId = NodeId(0);
 

@@ -3,6 +3,7 @@
 
 use super::naive::{Graph, LeadsTo};
 use super::predicates::{At, Predicate};
+use super::{address, explorer};
 use katakv_model::mutants::Mutant;
 use katakv_model::search::check::{SearchOptions, Verdict};
 use katakv_model::search::expression::Cel;
@@ -13,9 +14,8 @@ use katakv_model_search::explain::Explainer;
 use katakv_model_search::liveness::Liveness;
 use katakv_model_search::mix::dice::Dice;
 use katakv_model_search::own::{Language, Own};
-use katakv_model_show::explore::Explorer;
 use katakv_model_trace::Claimed;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeSet;
 
 /// Invariants that always hold. Each makes the search switch off different state-space reductions.
@@ -284,30 +284,4 @@ impl Case<'_> {
             Some(&Trace::new(&scope, self.from.mutant.as_deref(), steps.collect())),
         ))
     }
-}
-
-/// The last line of the Explorer's answer.
-pub fn explorer(request: Value) -> Value {
-    let explorer = Explorer {
-        language: &Cel(&[]),
-        saved: |_| None,
-    };
-    let mut last = Value::Null;
-    explorer.answer(&request.to_string(), &mut |line| {
-        last = serde_json::from_str(line).expect("each line is JSON");
-        true
-    });
-    last
-}
-
-/// Parses an Explorer URL into its scope and its path.
-pub fn address(address: &Value) -> (String, Vec<usize>) {
-    let (path, query) = address
-        .as_str()
-        .and_then(|it| it.split_once('?'))
-        .expect("it is an address");
-    let (_, scope) = url::form_urlencoded::parse(query.as_bytes())
-        .next()
-        .expect("the scope comes first");
-    (scope.into(), path.split('/').flat_map(str::parse).collect())
 }

@@ -1,7 +1,7 @@
 //! Searches every short life of one data directory. The real `init`, `rebuild` and `restore`, and the real start of a node, run in
 //! every order with the loss of the disk or of a file, and with the return of an earlier directory. Each command is also killed at
 //! each operation of the disk, with and without what it has not synced. After every step a node tries to start, and reads
-//! every key back. One file stands for the store here; the damage matrix in `impl/tests/promises/damage` has the real one.
+//! every key back. One file stands for the store here; the damage matrix in `impl/tests/sweeps/damage` has the real one.
 //!
 //! - `steps.rs`: what can happen; `node.rs`: the node, and its scripted peers
 //!

@@ -6,6 +6,7 @@ mod naive;
 mod predicates;
 mod queries;
 
+pub use crate::explorer::{address, explorer};
 use katakv_core::Sound;
 use katakv_model::show::trace_source;
 use katakv_model::{Scope, ScopeSet, Trace, mutants, scopes};
@@ -16,7 +17,6 @@ use katakv_model_search::random_walks;
 use naive::Graph;
 use predicates::Predicate;
 use queries::Case;
-pub use queries::{address, explorer};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 

@@ -1,11 +1,15 @@
 //! Tests that each code branch of the protocol that simulated servers take is also taken in a scope that the
 //! model checks exhaustively. Otherwise servers would run code that the model has never checked.
 
-use super::*;
 use katakv_core::{Branch, Coverage, Rules};
 use katakv_model_lib::{ScopeSet, System, scopes};
 use katakv_model_search::{random_walks, unseen};
+use katakv_simulation::data_dir::DataDir;
+use katakv_simulation::plan::{LeftOut, Seed};
+use katakv_simulation::run::{restored, simulate};
+use katakv_validate::{KnownFaults, validate_with};
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 
 /// How many random paths through each scope may look for a branch.
 const PATHS_MAX: u64 = 2_000;
