@@ -1,8 +1,8 @@
 //! No test is left out of both `cargo test --workspace` and `cargo sweeps`.
 //!
 //! Cargo compiles a library a second time for its unit tests, and has one level of optimisation for a whole package.
-//! Unit tests are too short to repay it. So the optimised crates set `test = false`, and this unoptimised package
-//! compiles the same source files as its own test targets.
+//! Where the unit tests are too short to repay that, a crate sets `test = false`, and this unoptimised package compiles
+//! the same source files as its own test targets. The tests of `model/lib`, `model/search` and `impl/node` do repay it.
 
 use serde::Deserialize;
 use std::fs;

@@ -80,10 +80,7 @@ mod tests {
         let budgets = budgets.split(' ').map(|budget| format!("ledger.{budget}"));
         let left_out = Vec::from_iter(budgets.chain([".network".into(), ".router".into()]));
         for module in MODULES.iter().chain(&["queries"]) {
-            let file = format!(
-                "{}/../../model/lib/src/properties/{module}.rs",
-                env!("CARGO_MANIFEST_DIR")
-            );
+            let file = format!("{}/src/properties/{module}.rs", env!("CARGO_MANIFEST_DIR"));
             let code = String::from_iter(std::fs::read_to_string(file).unwrap().split_whitespace());
             for field in &left_out {
                 assert!(
