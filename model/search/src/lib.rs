@@ -21,8 +21,8 @@
 //! | `recoverability` | from which states the replicas can recover |
 //! | `liveness` | what happens in every fair run |
 //! | `own`, `check_own` | a user's own properties and constraints; a check with them |
-//! | `explain` | whether a trace shows what it claims, and why |
-//! | `play` | high-level commands, and a search over them for what a client suffers |
+//! | `decisions` | which call of `Rules` a mutant answers wrongly |
+//! | `play` | high-level commands, a client that notices harm, and random walks over the commands |
 //! | `watchdog` | limits for work that cannot be asked to stop |
 //! | `advice` | which limit has stopped a search, and which bounds to lower |
 //! | `mutant_search`, `matrix` | which property catches which mutant |
@@ -32,11 +32,11 @@ pub mod advice;
 pub mod check;
 pub mod check_own;
 pub mod coverage;
+pub mod decisions;
 pub mod distinct;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod edge_class;
 mod exhaustive;
-pub mod explain;
 pub mod find;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod graph;
@@ -46,7 +46,7 @@ pub mod matrix;
 pub mod mix;
 pub mod mutant_search;
 mod options;
-mod outline;
+pub mod outline;
 pub mod own;
 pub mod play;
 mod progress;

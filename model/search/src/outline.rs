@@ -6,7 +6,7 @@ use katakv_model_lib::{Action, Msg};
 use std::mem::discriminant;
 
 /// An action's kind, its sender and its receiver. A local action has its node as both.
-pub(crate) fn outline(action: &Action) -> (u64, NodeId, NodeId) {
+pub fn outline(action: &Action) -> (u64, NodeId, NodeId) {
     match action {
         Action::Deliver { from, to, .. } => (kind(action), *from, *to),
         _ => (kind(action), action.node(), action.node()),

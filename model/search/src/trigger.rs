@@ -60,7 +60,7 @@ impl Trigger {
     }
 }
 
-/// Compares calls of the two protocols. `explain/decisions.rs`, which lists the methods of `Rules`, implements
+/// Compares calls of the two protocols. `decisions.rs`, which lists the methods of `Rules`, implements
 /// that trait for this type.
 pub(crate) struct Comparison {
     mutant: &'static DynRules,

@@ -8,13 +8,13 @@
 //! | `pictures` | the most instructive counterexamples, drawn |
 
 use crate::diagram::{self, TraceSteps};
+use crate::explain::{Explained, Explainer};
 use crate::trace_source;
 pub use crate::trace_source::golden_file as of_mutant;
 use katakv_core::Sound;
 use katakv_model_lib::properties::witnesses::{self, Witness};
 use katakv_model_lib::{ScopeSet, System, scopes};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
-use katakv_model_search::explain::{Explained, Explainer};
 use katakv_model_search::shortest;
 use katakv_model_trace::{ReplayError, Trace};
 use std::collections::{BTreeMap, BTreeSet};

@@ -9,13 +9,16 @@
 //! | [`diagram`], [`report`] | pictures of traces, and the page of a run |
 //! | `live_check.rs` | a check that shows its progress, and each result as soon as there is one |
 //! | `trace_source.rs` | the trace that a name, a scope or a file stands for |
+//! | [`explain`], [`harm`] | why a path is a counterexample; how it goes on until a client is harmed |
 //! | `golden.rs` | the traces and pictures beside the specification |
 //! | [`explore`] | Stateright's Explorer, and how it shows a state |
 
 pub mod diagram;
+pub mod explain;
 pub mod explore;
 pub mod golden;
 pub mod guarantee;
+pub mod harm;
 pub mod json;
 pub mod junit;
 pub mod live_check;

@@ -1,11 +1,11 @@
 //! The trace that a mutant's name, a scope or a file stands for.
 
+use crate::explain::Explainer;
 use katakv_core::Sound;
 use katakv_model_lib::process::suggest;
 use katakv_model_lib::properties::witnesses;
 use katakv_model_lib::{Scope, System, scopes};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
-use katakv_model_search::explain::Explainer;
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::{mutant_search, random_walks, shortest};
 use katakv_model_trace::file::ReadError;

@@ -3,7 +3,7 @@
 use crate::{in_file, run};
 use katakv_model::Trace;
 use katakv_model::search::expression::Cel;
-use katakv_model_search::explain::{Explained, Explainer};
+use katakv_model_show::explain::{Explained, Explainer};
 use katakv_model_trace::{Claimed, Question};
 use serde_json::{Value, json};
 

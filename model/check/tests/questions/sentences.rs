@@ -6,7 +6,7 @@ use crate::phrases::{Run, phrases};
 use katakv_core::{Log, Sound};
 use katakv_model::show::golden;
 use katakv_model::{Action, State, System, Trace, diagram, mutants};
-use katakv_model_search::explain::{Explained, Explainer};
+use katakv_model_show::explain::{Explained, Explainer};
 use std::path::Path;
 
 fn counterexamples() -> impl Iterator<Item = (System, Explained)> {

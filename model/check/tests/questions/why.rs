@@ -6,7 +6,7 @@ use crate::{COUNTEREXAMPLE, run};
 use katakv_core::Sound;
 use katakv_model::show::golden;
 use katakv_model::{State, Trace, mutants, properties};
-use katakv_model_search::explain::Explainer;
+use katakv_model_show::explain::Explainer;
 use std::path::Path;
 
 /// Whether `trace` still violates a property if only the steps `wrong` are the mutant's. `None` if its steps are not possible then.

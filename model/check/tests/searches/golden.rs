@@ -8,8 +8,8 @@ use katakv_model::properties::witnesses;
 use katakv_model::search::shortest;
 use katakv_model::show::golden;
 use katakv_model::{System, Trace, mutants, properties};
-use katakv_model_search::explain::Explainer;
 use katakv_model_search::liveness::BuiltIn;
+use katakv_model_show::explain::Explainer;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

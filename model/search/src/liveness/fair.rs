@@ -28,7 +28,7 @@ pub struct Point {
     /// The state.
     pub state: State,
     /// The last step of the run. The end of the faults is not a step, so it does not change this field.
-    pub(crate) last: Option<Action>,
+    pub last: Option<Action>,
     /// The state before that step, if a condition can see it.
     before: Option<Box<State>>,
     /// Whether `last` has led directly to this point.
@@ -62,7 +62,7 @@ impl Point {
     }
 
     /// The points along a path before the faults end. `states` are the first one, and one after each step.
-    pub(crate) fn along(states: &[State], steps: &[Action]) -> Vec<Point> {
+    pub fn along(states: &[State], steps: &[Action]) -> Vec<Point> {
         let arrivals = iter::once(None).chain(states.iter().zip(steps).map(Some));
         let points = states.iter().zip(arrivals);
         points
@@ -71,7 +71,7 @@ impl Point {
     }
 
     /// What a condition sees here.
-    pub(crate) fn moment<'a>(&'a self, system: &'a System) -> Moment<'a> {
+    pub fn moment<'a>(&'a self, system: &'a System) -> Moment<'a> {
         Moment {
             last: self.last.as_ref(),
             before: self.before.as_deref().unwrap_or(&self.state),
@@ -99,7 +99,7 @@ impl Point {
     }
 
     /// Why the running voters are no majority, if a lost disk is the reason. No protocol is live then.
-    pub(crate) fn without_majority(&self) -> Option<String> {
+    pub fn without_majority(&self) -> Option<String> {
         let Point { state, .. } = self;
         (self.is_fair() && state.ledger.lost != 0).then_some(())?;
         let cannot_vote = |id: NodeId| {
@@ -136,7 +136,7 @@ impl Point {
 /// Generates the steps of a run for liveness checking: first a phase with faults, then a fair phase without.
 pub struct Runs {
     /// The system until the faults end.
-    pub(crate) faulty: System,
+    pub faulty: System,
     fair: System,
     one_stays_away: bool,
     /// What these see of the last step still counts when the faults end, so it tells points apart until then.

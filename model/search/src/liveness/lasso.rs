@@ -21,7 +21,7 @@ pub(super) fn closes(points: &[Point]) -> Option<usize> {
 }
 
 /// The points of a run so far, and whether the goal is owed at each.
-pub(crate) struct Followed<'a> {
+pub struct Followed<'a> {
     property: &'a Liveness,
     system: &'a System,
     points: Vec<Point>,
@@ -31,7 +31,7 @@ pub(crate) struct Followed<'a> {
 
 impl<'a> Followed<'a> {
     /// Before the first point.
-    pub(crate) fn new(property: &'a Liveness, system: &'a System) -> Followed<'a> {
+    pub fn new(property: &'a Liveness, system: &'a System) -> Followed<'a> {
         Followed {
             property,
             system,
@@ -40,7 +40,8 @@ impl<'a> Followed<'a> {
         }
     }
 
-    pub(crate) fn push(&mut self, point: Point) -> Result<(), Trouble> {
+    /// Extends the run by `point`.
+    pub fn push(&mut self, point: Point) -> Result<(), Trouble> {
         let [_, is_owed] =
             self.property
                 .debt(self.owed_since.is_some(), self.system, &point, EVALUATION_TIMEOUT)?;
@@ -49,12 +50,13 @@ impl<'a> Followed<'a> {
         Ok(())
     }
 
-    pub(crate) fn end(&self) -> &Point {
+    /// The last point.
+    pub fn end(&self) -> &Point {
         self.points.last().expect("a run has a first point")
     }
 
     /// The number of the first step of a fair cycle in which the run ends, if the goal is owed all around it.
-    pub(crate) fn cycle_from(&self) -> Option<usize> {
+    pub fn cycle_from(&self) -> Option<usize> {
         let since = self.owed_since?;
         let start = since + closes(&self.points[since..])?;
         let is_excused = self.points[start..]
@@ -70,7 +72,7 @@ fn steps(points: &[Point]) -> impl Iterator<Item = &Action> {
 
 impl Liveness {
     /// Follows `faulty`, which are the points until the faults end, and then the `fair` steps. `None` if these are no fair run.
-    pub(crate) fn follow<'a>(
+    pub fn follow<'a>(
         &'a self,
         runs: &'a Runs,
         faulty: impl Iterator<Item = Point>,

@@ -4,7 +4,6 @@
 //! each state once for every step that leads there, and knows no debt. It then evaluates "leads to" as a fixed point.
 
 use super::*;
-use crate::explain::Explainer;
 use crate::mix::dice::Dice;
 use crate::own::Shown;
 use katakv_core::{Log, NodeId, Role};
@@ -228,12 +227,14 @@ fn the_search_agrees_with_a_naive_one_and_its_counterexamples_are_fair_cycles() 
                 "{said}"
             );
             if let Some(path) = outcome.path {
-                let explained = Explainer::new(path.clone(), &Drawings)
-                    .unwrap()
-                    .explain()
-                    .unwrap();
-                assert!(explained.failure().is_some(), "{said}");
-                assert_eq!(explained.claimed, path, "{said}");
+                let (system, run) = (path.trace.system().unwrap(), path.claim.run.unwrap());
+                let named = system.alike(system.scope.without_symmetry(), &Sound);
+                let (faulty, fair) = path.trace.steps.split_at(run.faulty_steps);
+                let points = Point::along(&path.trace.replay(&named).unwrap(), faulty);
+                let runs = Runs::new(named, false, property.conditions());
+                let followed = property.follow(&runs, points.into_iter(), run, fair).unwrap();
+                let cycle_from = followed.and_then(|it| it.cycle_from());
+                assert!(cycle_from.is_some() && cycle_from == run.cycle_from, "{said}");
             }
             verdicts[usize::from(is_violated)] += 1;
         }

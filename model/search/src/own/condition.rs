@@ -30,7 +30,7 @@ pub struct Moment<'a> {
 
 impl<'a> Moment<'a> {
     /// A moment at which no node stays away.
-    pub(crate) fn new(system: &'a System, state: &'a State, arrival: Arrival<'a>) -> Moment<'a> {
+    pub fn new(system: &'a System, state: &'a State, arrival: Arrival<'a>) -> Moment<'a> {
         let (before, last) = arrival.unzip();
         Moment {
             system,

@@ -108,7 +108,7 @@ impl Client {
     }
 
     /// Each request with its answer, as text.
-    pub(super) fn answers(&self) -> Vec<String> {
+    pub fn answers(&self) -> Vec<String> {
         self.exchanges.iter().map(Exchange::to_string).collect()
     }
 

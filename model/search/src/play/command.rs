@@ -85,7 +85,7 @@ impl Verb {
     }
 
     /// Whether the verb acts on one node.
-    pub(super) fn has_node(self) -> bool {
+    pub fn has_node(self) -> bool {
         self.row().2.contains('@')
     }
 

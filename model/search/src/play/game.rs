@@ -50,7 +50,7 @@ pub struct Turn {
     /// The command.
     pub command: Command,
     /// The node that the command has acted on.
-    pub(super) target: Option<NodeId>,
+    pub target: Option<NodeId>,
     /// The numbers of the command's steps in the game's trace, counted from 1.
     pub steps: Range<usize>,
     /// The requests that were sent or answered.

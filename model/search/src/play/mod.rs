@@ -10,15 +10,14 @@
 //! | `run` | the steps of each command |
 //! | `client` | the client's session and answers, and the harm that it notices |
 //! | `game` | a path, and the commands that follow it |
-//! | `harm`, `walk` | the search for commands that harm the client, and its random walks |
+//! | `walk` | the random walks of the search for harm |
 
 mod client;
 mod cluster;
 mod command;
 mod game;
-pub mod harm;
 mod run;
-mod walk;
+pub mod walk;
 
 pub use client::{Answer, Client, Exchange, Harm};
 pub use cluster::Cluster;

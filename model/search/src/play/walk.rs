@@ -1,5 +1,5 @@
 //! Generates and shrinks random sequences of commands. A bug here cannot cause a false report, because
-//! `harm.rs` replays each finding.
+//! the search for harm replays each finding.
 
 use super::cluster::Cluster;
 use super::command::{Command, Verb};
@@ -17,7 +17,7 @@ const WEIGHTS: [f64; 9] = [5.0, 4.0, 1.0, 3.0, 2.0, 1.5, 1.0, 2.0, 2.0];
 const PUT: Verb = Verb::Put(AckLevel::Quorum);
 
 /// The commands of a walk from the end of `game`, and the cluster after them. A walk ends at the first harm.
-pub(super) fn walk(game: &Game, seed: u64) -> (Vec<Command>, Cluster) {
+pub fn walk(game: &Game, seed: u64) -> (Vec<Command>, Cluster) {
     let run = |cluster: &mut Cluster, command| _ = cluster.run(&game.system, command, &mut |_, _, _| {});
     let mut dice = Dice::new([seed]);
     // Swarm testing: each walk leaves out some kinds, and favours others.
@@ -87,7 +87,7 @@ fn draw(kind: usize, system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec
 }
 
 /// Removes and simplifies commands for as long as `shows` confirms that they still reproduce the finding.
-pub(super) fn shrunk(mut commands: Vec<Command>, shows: impl Fn(&[Command]) -> bool) -> Vec<Command> {
+pub fn shrunk(mut commands: Vec<Command>, shows: impl Fn(&[Command]) -> bool) -> Vec<Command> {
     while let Some(simpler) = simpler(&commands).into_iter().find(|simpler| shows(simpler)) {
         commands = simpler;
     }
@@ -126,4 +126,14 @@ fn simpler(commands: &[Command]) -> Vec<Vec<Command>> {
         all.extend(others.map(|other| replaced(place, &[other])));
     }
     all
+}
+
+/// The cluster after `commands`, without the cost of recording them, and how many of them were refused.
+pub fn end_of(game: &Game, commands: &[Command]) -> (Cluster, usize) {
+    let mut cluster = game.cluster.clone();
+    let ends = commands
+        .iter()
+        .map(|command| cluster.run(&game.system, *command, &mut |_, _, _| {}));
+    let refused = ends.filter_map(|ended| ended.refusal).count();
+    (cluster, refused)
 }

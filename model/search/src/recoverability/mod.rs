@@ -125,8 +125,8 @@ pub(crate) fn steps_until_stuck(system: &System, state: &State) -> Option<Vec<Ac
     without_repair(system, state)
 }
 
-/// The same in any scope.
-pub(crate) fn without_repair(system: &System, state: &State) -> Option<Vec<Action>> {
+/// Deliveries and syncs from `state` after which no repair is found, in any scope.
+pub fn without_repair(system: &System, state: &State) -> Option<Vec<Action>> {
     let (steps, state) = match state.network.kind() {
         NetworkKind::Duplicating => (Vec::new(), state.clone()),
         _ => drained(system, state.clone()),
@@ -135,7 +135,7 @@ pub(crate) fn without_repair(system: &System, state: &State) -> Option<Vec<Actio
 }
 
 /// Where an attempt to recover from `state` leaves each replica, in a sentence.
-pub(crate) fn attempt_text(system: &System, state: &State) -> Option<String> {
+pub fn attempt_text(system: &System, state: &State) -> Option<String> {
     let end = Repair::new(system).after_each_timer(state)?;
     let nodes = end
         .all()

@@ -4,8 +4,8 @@ use super::changes::{Change, Kind};
 use super::sent_messages::SentMessage;
 use super::text::escape;
 use super::trace_steps::{TraceSteps, by_receivers};
+use crate::explain::SoundFuture;
 use katakv_model_lib::words::records::without_ids;
-use katakv_model_search::explain::SoundFuture;
 
 /// The description of a step, and then all that it changes and sends.
 fn phrases(run: &TraceSteps, number: usize) -> Vec<String> {

@@ -4,13 +4,13 @@
 use super::changes::{self, Change, Kind};
 use super::grid::Grid;
 use super::sent_messages::{SentMessage, SentMessages};
+use crate::explain::{Explained, Explainer};
 use katakv_core::{NodeId, Role, SessionRead, Store};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::words::state_table::{ROWS, StateTable};
 use katakv_model_lib::world::nodes::NODES;
 use katakv_model_lib::{Ack, CLIENT, MemNode, State, System, properties};
 use katakv_model_mutants as mutants;
-use katakv_model_search::explain::{Explained, Explainer};
 use katakv_model_search::liveness;
 use katakv_model_trace::{Claimed, Description, FairRun, ReplayError, Trace};
 use serde::Serialize;

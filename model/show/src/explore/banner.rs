@@ -8,9 +8,9 @@
 use super::address::{Setting, World, percent_encoded};
 use super::{listed, state_panel, terms};
 use crate::diagram::{self, Grid, Sight, TraceSteps, escape};
+use crate::explain::{Explained, Explainer, Mistake};
 use katakv_model_lib::{Action, System, properties};
 use katakv_model_mutants as mutants;
-use katakv_model_search::explain::{Explained, Explainer, Mistake};
 use katakv_model_search::mutant_search;
 use katakv_model_search::own::{Language, Own};
 use katakv_model_trace::{Claimed, Question, short_text};

@@ -11,8 +11,8 @@ use crate::read;
 use crate::reference::explorer;
 use goldenscript::Argument;
 use katakv_model::show::trace_source;
-use katakv_model_search::play::harm::WALKS_MAX;
 use katakv_model_search::play::{Command, Game};
+use katakv_model_show::harm::WALKS_MAX;
 use serde_json::{Value, json};
 use std::error::Error;
 

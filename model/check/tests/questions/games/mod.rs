@@ -9,10 +9,10 @@ use crate::{COUNTEREXAMPLE, read, run, scope};
 use katakv_model::search::expression::Cel;
 use katakv_model::{Scope, Trace};
 use katakv_model_lib::scopes::{self, playable};
-use katakv_model_search::play::harm::Futures;
 use katakv_model_search::play::{Command, Game};
 use katakv_model_search::watchdog::Deadline;
 use katakv_model_show::explore::Explorer;
+use katakv_model_show::harm::Futures;
 use serde_json::{Value, json};
 
 fn futures(path: &Trace, commands: &str) -> Futures {

@@ -3,11 +3,11 @@
 
 use super::{board, stage};
 use crate::diagram::{self, Sight, TraceSteps, escape};
+use crate::explain::{Explained, Explainer, Mistake};
 use crate::explore::banner::{paragraphs, told};
+use crate::harm::Futures;
 use katakv_model_mutants as mutants;
-use katakv_model_search::explain::{Explained, Explainer, Mistake};
 use katakv_model_search::play::Game;
-use katakv_model_search::play::harm::Futures;
 use katakv_model_trace::Trace;
 use std::ops::Range;
 

@@ -16,8 +16,8 @@ pub(super) mod lessons;
 mod stage;
 
 use super::address::{Setting, World};
+use crate::harm::{Futures, WALKS_MAX};
 use katakv_model_lib::System;
-use katakv_model_search::play::harm::{Futures, WALKS_MAX};
 use katakv_model_search::play::{self, Command, Game};
 use katakv_model_search::watchdog::Deadline;
 use katakv_model_trace::Trace;

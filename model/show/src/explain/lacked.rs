@@ -2,11 +2,11 @@
 
 use super::Explainer;
 use super::mistakes::{Harm, Trial};
-use crate::shortest;
 use katakv_core::Sound;
 use katakv_model_lib::properties::witnesses;
 use katakv_model_lib::{System, scopes};
 use katakv_model_mutants::{Killer, Mutant};
+use katakv_model_search::shortest;
 use katakv_model_trace::Trace;
 
 /// The sound protocol's shortest path to the witness of `mutant`, and the first step that the mutant takes

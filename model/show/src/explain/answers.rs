@@ -1,8 +1,8 @@
 //! A mistake that is in no step. Properties ask every replica in every state what it would answer or decide.
 
-use super::decisions;
 use katakv_core::{AckLevel, EntryId, Epoch, Index, Log, Reply, SessionRead, Store};
 use katakv_model_lib::{MemNode, State, System};
+use katakv_model_search::decisions;
 
 /// What a replica would say if it were asked.
 #[derive(PartialEq)]

@@ -7,7 +7,6 @@
 //! | `claim` | whether the claim is violated, and by which values |
 //! | `mistakes` | which of a mutant's departures from the sound protocol the violation needs |
 //! | `telling` | what such a step does, what it should have done, and where that shows |
-//! | `decisions` | which call of `Rules` went otherwise in it |
 //! | `answers` | a mistake that is in no step: a wrong answer to a question |
 //! | `lacked` | for a mutant without a counterexample: the path to the witness that it lacks |
 //! | `future` | the steps of a counterexample under the sound rules |
@@ -16,7 +15,6 @@
 mod answers;
 mod claim;
 mod contrast;
-mod decisions;
 mod future;
 mod lacked;
 mod mistakes;
@@ -25,15 +23,15 @@ mod telling;
 pub use future::SoundFuture;
 pub use lacked::lacked_path;
 
-use crate::find::Goal;
-use crate::liveness::{BuiltIn, Liveness, Runs};
-use crate::own::{Condition, Language, Moment, Shown, Trouble};
-use crate::recoverability;
-use crate::scenarios::Scenario;
 use katakv_core::{NodeId, Sound};
 use katakv_model_lib::properties::Property;
 use katakv_model_lib::{Action, State, System};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
+use katakv_model_search::find::Goal;
+use katakv_model_search::liveness::{BuiltIn, Liveness, Runs};
+use katakv_model_search::own::{Condition, Language, Moment, Shown, Trouble};
+use katakv_model_search::recoverability;
+use katakv_model_search::scenarios::Scenario;
 use katakv_model_trace::{Claim, Claimed, Question, ReplayError, Trace};
 use std::sync::Arc;
 

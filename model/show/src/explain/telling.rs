@@ -3,15 +3,16 @@
 
 use super::contrast::{self, Subjects};
 use super::mistakes::{Harm, Taken, Trial, Wrong, attempt, delivery, enabled};
-use super::{Mistake, answers, decisions};
-use crate::liveness::Point;
-use crate::outline::outline;
-use crate::own::Moment;
+use super::{Mistake, answers};
 use katakv_core::{Effect, Input};
 use katakv_model_lib::process::text::listed;
 use katakv_model_lib::words::records::without_ids;
 use katakv_model_lib::words::subject;
 use katakv_model_lib::{Action, Envelope, Msg, State, System, Transition};
+use katakv_model_search::decisions;
+use katakv_model_search::liveness::Point;
+use katakv_model_search::outline::outline;
+use katakv_model_search::own::Moment;
 use katakv_model_trace::difference::{Difference, Phrases};
 use katakv_model_trace::short_text;
 use std::collections::BTreeSet;

@@ -1,12 +1,12 @@
 //! Whether the claim of a trace is violated, and by which values.
 
 use super::{Explained, Explainer, Test};
-use crate::find::Goal;
-use crate::liveness::{Followed, Liveness, Point};
-use crate::own::{Condition, Moment, Trouble};
-use crate::recoverability::{self, TIMERS_MAX};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::{Action, State};
+use katakv_model_search::find::Goal;
+use katakv_model_search::liveness::{Followed, Liveness, Point};
+use katakv_model_search::own::{Condition, Moment, Trouble};
+use katakv_model_search::recoverability::{self, TIMERS_MAX};
 use katakv_model_trace::FairRun;
 use std::iter;
 

@@ -8,12 +8,12 @@
 //! path: the answers that replicas would give in its last state, and their attempts to recover.
 
 use super::{Explained, Explainer, Test};
-use crate::liveness::{Followed, Liveness, Point, Runs};
-use crate::outline::outline;
-use crate::own::Condition;
-use crate::recoverability;
 use katakv_model_lib::properties::{self, Property};
 use katakv_model_lib::{Action, Envelope, State, System, Transition};
+use katakv_model_search::liveness::{Followed, Liveness, Point, Runs};
+use katakv_model_search::outline::outline;
+use katakv_model_search::own::Condition;
+use katakv_model_search::recoverability;
 use katakv_model_trace::FairRun;
 use std::collections::{BTreeSet, HashSet};
 

@@ -5,14 +5,10 @@
 //! random walks over commands, and shrinks those that do harm. The walks have fixed seeds, so the result
 //! depends only on the game. The search is not exhaustive: if it finds nothing, harm may still be possible.
 
-use super::client::Harm;
-use super::cluster::Cluster;
-use super::command::{Command, Verb};
-use super::game::{Game, system_for};
-use super::walk;
 use crate::explain::Explainer;
-use crate::watchdog::Deadline;
 use katakv_model_lib::{Action, Msg, properties};
+use katakv_model_search::play::{Cluster, Command, Game, Harm, Verb, system_for, walk};
+use katakv_model_search::watchdog::Deadline;
 use katakv_model_trace::{Trace, short_text};
 
 /// A user's search gives up after this many walks.
@@ -151,7 +147,7 @@ impl Futures {
         // The comparison says most if the correct protocol carries out every command.
         let best = found
             .into_iter()
-            .min_by_key(|(kind, commands)| (*kind, end_of(&self.sound, commands).1, commands.len()));
+            .min_by_key(|(kind, commands)| (*kind, walk::end_of(&self.sound, commands).1, commands.len()));
         Ok(best.map(|(_, commands)| commands))
     }
 
@@ -168,22 +164,12 @@ impl Futures {
     /// Whether `commands` lead to a finding of this `kind` that is the mutant's fault: under the correct
     /// protocol, the client gets other answers, and no harm.
     fn shows(&self, kind: Finding, commands: &[Command]) -> bool {
-        let (wrong, _) = end_of(&self.wrong, commands);
+        let (wrong, _) = walk::end_of(&self.wrong, commands);
         if self.finding(&wrong) != Some(kind) {
             return false;
         }
-        let (sound, _) = end_of(&self.sound, commands);
+        let (sound, _) = walk::end_of(&self.sound, commands);
         let is_noticed = kind == Finding::Violation || wrong.client.answers() != sound.client.answers();
         self.wrong.trace.mutant.is_none() || (is_noticed && sound.client.harm.is_none())
     }
-}
-
-/// The cluster after `commands`, without the cost of recording them, and how many of them were refused.
-fn end_of(game: &Game, commands: &[Command]) -> (Cluster, usize) {
-    let mut cluster = game.cluster.clone();
-    let ends = commands
-        .iter()
-        .map(|command| cluster.run(&game.system, *command, &mut |_, _, _| {}));
-    let refused = ends.filter_map(|ended| ended.refusal).count();
-    (cluster, refused)
 }

@@ -1,7 +1,7 @@
 //! Which call of [`Rules`] a mutant answers otherwise than the sound protocol, as a question with both
 //! answers.
 //!
-//! [`Watched`] stands in for the mutant's rules. It passes each call on, and notes those whose answer is not
+//! `Watched` stands in for the mutant's rules. It passes each call on, and notes those whose answer is not
 //! the sound one.
 
 use crate::trigger::Comparison;
@@ -15,7 +15,7 @@ use std::cell::RefCell;
 
 /// A call whose answer is wrong.
 #[derive(Clone, PartialEq)]
-pub(super) struct Decision {
+pub struct Decision {
     method: &'static str,
     /// Words that follow “decides”.
     question: String,
@@ -25,7 +25,7 @@ pub(super) struct Decision {
 
 impl Decision {
     /// Three sentences, of which the first begins with `subject`.
-    pub(super) fn told(&self, subject: &str) -> String {
+    pub fn told(&self, subject: &str) -> String {
         let Decision {
             method,
             question,
@@ -41,7 +41,7 @@ impl Decision {
 /// The first wrong decision in `run` whose correction changes the result of `run`. `run` gets a system like
 /// `mutant`.
 /// There is none if the mutant changes something around the core.
-pub(super) fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T) -> Option<Decision> {
+pub fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T) -> Option<Decision> {
     let watched = |corrected: Vec<Decision>| {
         let rules = mutant.rules;
         WATCH.set(Watch {
