@@ -24,17 +24,18 @@ pub struct Decision {
 }
 
 impl Decision {
-    /// Three sentences, of which the first begins with `subject`.
-    pub fn told(&self, subject: &str) -> String {
+    /// The wrong decision, which begins with `subject`, and the correct one.
+    pub fn told(&self, subject: &str) -> [String; 2] {
         let Decision {
             method,
             question,
             wrong,
             right,
         } = self;
-        without_ids(&format!(
-            "{subject} decides {question}. It says {wrong}. The correct answer is {right} (`{method}`)."
-        ))
+        [
+            without_ids(&format!("{subject} decides {question}. It says {wrong}.")),
+            format!("The correct answer is {right} (`{method}`)."),
+        ]
     }
 }
 
@@ -203,7 +204,7 @@ questions! {
             Some(vote) => format!("a vote for {vote}, which keeps it from voting for anybody else"),
             None => "none".to_owned(),
         },
-        ("which vote it records in an epoch in which its lost disk may have voted already");
+        ("which vote it records in an epoch in which it may have voted before its disk was empty");
     promotes(index: Index, commit: Index) -> bool = yes,
         ("whether the promotion entry at index {index} makes it a voter, when the commit index is {commit}");
     waits_for_sync(message: &Message) -> bool = yes,

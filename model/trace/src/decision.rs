@@ -1,7 +1,8 @@
 //! Whether a replica grants what a peer asks for, and why not. A denial often sends nothing and changes
 //! nothing, so without these words a reader would miss it.
 
-use katakv_core::{Effect, EntryId, Epoch, Log, Message, NodeId, Timer};
+use crate::denial;
+use katakv_core::{Effect, Message, NodeId, Timer};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::{Action, MemNode, System};
 
@@ -19,55 +20,20 @@ pub(crate) fn of(system: &System, step: &Step<'_>) -> Option<String> {
         let mut all = sent(step).chain(held(before.node(), node));
         all.any(|(to, answer)| to == from && is_it(answer))
     };
-    let rules = system.rules.rules();
+    let reason = || String::from_iter(denial::reason(system, step).map(|why| format!(": {why}")));
     match *message {
         Message::RequestVote { .. }
             if answers(|it| matches!(it, Message::Vote { .. } | Message::VoteFor { .. })) =>
         {
             Some(format!("votes for {from}"))
         }
-        Message::RequestVote { epoch, last } => {
-            let rival = node.hard().vote.filter(|vote| !rules.may_vote(Some(*vote), from));
-            let rival = rival.map(|vote| format!(": it has already voted for {vote} in this epoch"));
-            Some(format!(
-                "does not vote for {from}{}",
-                reason(node, epoch, last, rival)
-            ))
-        }
+        Message::RequestVote { .. } => Some(format!("does not vote for {from}{}", reason())),
         Message::PreVote { .. } if answers(|it| matches!(it, Message::PreVoted { .. })) => {
             Some(format!("grants {from} a pre-vote"))
         }
-        Message::PreVote { epoch, last } => {
-            let rival = node
-                .leader()
-                .filter(|leader| !rules.may_pre_vote(Some(*leader), from));
-            let rival = rival.map(|leader| format!(": it still takes {leader} for the leader"));
-            Some(format!(
-                "does not grant {from} a pre-vote{}",
-                reason(node, epoch, last, rival)
-            ))
-        }
+        Message::PreVote { .. } => Some(format!("does not grant {from} a pre-vote{}", reason())),
         _ => answers(|it| matches!(it, Message::Rejected { .. } | Message::LearnerRejected { .. }))
             .then(|| "rejects the append".to_owned()),
-    }
-}
-
-/// Why `node` denies a candidate whose log ends with `last`. Empty if no rule of elections is the reason, as
-/// under some mutants. `rival` is the reason if the node is bound to another one.
-fn reason(node: &MemNode, epoch: Epoch, last: EntryId, rival: Option<String>) -> String {
-    let own = node.log().last();
-    if epoch < node.epoch() {
-        ": the request is from an earlier epoch".to_owned()
-    } else if !node.membership().is_voter() {
-        ": a learner has no vote".to_owned()
-    } else if node.is_recalling() {
-        ": it still waits to hear what it had promised before its restart".to_owned()
-    } else {
-        let fresher = (own > last).then(|| format!(": its log is fresher ({own} against {last})"));
-        rival
-            .filter(|_| epoch == node.epoch())
-            .or(fresher)
-            .unwrap_or_default()
     }
 }
 

@@ -58,7 +58,7 @@ impl Description {
     }
 
     /// The important results and the decision.
-    pub(crate) fn outcome(&self) -> Option<String> {
+    pub fn outcome(&self) -> Option<String> {
         self.sentence(self.results.iter().chain(&self.decision))
     }
 

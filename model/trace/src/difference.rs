@@ -316,12 +316,6 @@ impl Difference {
         self.0.is_empty()
     }
 
-    /// Only the topics in which the sides did not differ in the same way `before`.
-    pub fn since(mut self, before: &Difference) -> Difference {
-        self.0.retain(|topic| !before.0.contains(topic));
-        self
-    }
-
     /// Each topic with the phrases of both sides, the most telling first.
     pub fn topics(&self) -> &[(&'static str, [Vec<String>; 2])] {
         &self.0

@@ -8,7 +8,7 @@
 //! | `facts.rs` | a state as plain values, for questions and other tools |
 //! | `itf.rs` | a trace for the tools of Quint and Apalache |
 //! | `text.rs` | a trace as text that can be replayed |
-//! | `description.rs` | a step in words, made of `wording.rs`, `outcome.rs` and `decision.rs` |
+//! | `description.rs` | a step in words, made of `wording.rs`, `outcome.rs`, `decision.rs` and `denial.rs` |
 //! | `earlier.rs`, `grid.rs` | further comments: a step's causes, and the logs |
 //! | `json.rs` | a trace as JSON, also of an older release |
 //!
@@ -17,6 +17,7 @@
 mod claim;
 mod claim_text;
 mod decision;
+mod denial;
 mod description;
 pub mod difference;
 pub mod divergence;

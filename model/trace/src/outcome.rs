@@ -237,7 +237,7 @@ fn log(state: &State, old: &MemNode, new: &MemNode) -> Vec<String> {
         };
         phrases.push(format!("{verb} up to {compacted}"));
         if !had_it && !old.membership().is_voter() && !new.membership().is_voter() {
-            phrases.push("stays a learner (a snapshot has no promotion entry)".to_owned());
+            phrases.push("stays a learner".to_owned());
         }
     }
     if let Some(epoch) = new

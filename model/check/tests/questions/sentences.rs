@@ -6,7 +6,7 @@ use crate::phrases::{Run, phrases};
 use katakv_core::{Log, Sound};
 use katakv_model::show::golden;
 use katakv_model::{Action, State, System, Trace, diagram, mutants};
-use katakv_model_show::explain::{Explained, Explainer};
+use katakv_model_show::explain::{Explained, Explainer, Mistake};
 use std::path::Path;
 
 fn counterexamples() -> impl Iterator<Item = (System, Explained)> {
@@ -127,7 +127,7 @@ fn what_is_said_of_earlier_steps_has_happened_in_them() {
 #[test]
 fn a_store_that_is_ahead_of_its_disk_is_blamed_for_a_failed_restart() {
     let failed = counterexamples().filter(|(_, found)| found.text().contains("cannot restart"));
-    let blamed = Vec::from_iter(failed.map(|(_, found)| found.mistakes[0].text.clone()));
+    let blamed = Vec::from_iter(failed.map(|(_, found)| found.mistakes[0].text()));
     assert!(
         !blamed.is_empty() && blamed.iter().all(|text| text.contains("its store before")),
         "{blamed:#?}"
@@ -141,9 +141,8 @@ fn a_picture_does_not_give_up_on_a_message_that_can_still_arrive() {
     assert!(picture.contains("not delivered") && !picture.contains("never delivered"));
 }
 
-/// Checks the line on what comes of a mistake, and returns how many of its phrases are of a known kind.
-fn check_contrast(line: &str, wrong: &Run<'_>, right: &Run<'_>) -> usize {
-    let (own, sound) = line.split_once(". The sound protocol ").expect(line);
+/// Checks what each protocol is said to do, and returns how many phrases are of a known kind.
+fn check_contrast(own: &str, sound: &str, wrong: &Run<'_>, right: &Run<'_>) -> usize {
     let mut claims = Vec::new();
     for phrase in phrases(own) {
         match phrase
@@ -161,25 +160,8 @@ fn check_contrast(line: &str, wrong: &Run<'_>, right: &Run<'_>) -> usize {
         .iter()
         .filter_map(|(phrase, one, other)| Some((phrase, one.does(phrase)?, other.does(phrase)?)));
     known
-        .inspect(|(phrase, one, other)| assert!(*one && !other, "{phrase} in: {line}"))
+        .inspect(|(phrase, one, other)| assert!(*one && !other, "{phrase} in: {own} {sound}"))
         .count()
-}
-
-/// The state before step `number`, if step `corrected` is the sound protocol's and no
-/// step has to be repaired for that.
-fn without_mistake(
-    found: &Explained,
-    systems: [&System; 2],
-    corrected: usize,
-    number: usize,
-) -> Option<State> {
-    let is_mistake =
-        |step| step != corrected && found.mistakes.iter().any(|it| it.step == step && it.is_in_step);
-    let mut steps = (1..number).zip(&found.claimed.trace.steps);
-    steps.try_fold(found.states[0].clone(), |state, (step, action)| {
-        let system = systems[usize::from(!is_mistake(step))];
-        is_enabled(system, &state, action).then(|| Run::new(system, &state, action).after)
-    })
 }
 
 fn is_enabled(system: &System, state: &State, action: &Action) -> bool {
@@ -194,7 +176,7 @@ fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
     for (mutant, found) in counterexamples() {
         let (sound, steps) = (mutant.alike(mutant.scope, &Sound), &found.claimed.trace.steps);
         for mistake in &found.mistakes {
-            let text = &mistake.text;
+            let text = mistake.text();
             for internal in [
                 "ends with `",
                 "read 50",
@@ -212,44 +194,28 @@ fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
             }
             let (before, action) = (&found.states[mistake.step - 1], &steps[mistake.step - 1]);
             let [wrong, right] = [&mutant, &sound].map(|system| Run::new(system, before, action));
-            for line in text.lines() {
-                let line = line.trim_start_matches(&format!("The mistake is in step {}: ", mistake.step));
-                let number = line
-                    .split("step ")
-                    .nth(1)
-                    .and_then(|rest| rest.split(['.', ':', ' ']).next()?.parse().ok());
-                if line.contains(" accepts this ") {
-                    assert!(!is_enabled(&sound, before, action), "{line}");
-                } else if line.contains(". The sound protocol ") {
-                    phrases_checked += check_contrast(line.trim_start_matches("So "), &wrong, &right);
-                } else if let Some(number) = number {
-                    let Some(state) = without_mistake(&found, [&mutant, &sound], mistake.step, number) else {
-                        continue;
-                    };
-                    let later: &Action = &steps[number - 1];
-                    let is_missing = [
-                        "has not sent",
-                        "no longer accepts",
-                        "not possible",
-                        "not in flight",
-                        "is behind",
-                    ];
-                    if is_missing.iter().any(|words| line.contains(words)) {
-                        assert!(!is_enabled(&sound, &state, later), "{text}");
-                    } else if line.contains("arrives all the same") {
-                        assert!(
-                            is_enabled(&sound, &state, later) && sound.perform(&state, later).is_none(),
-                            "{text}"
-                        );
-                    } else if is_enabled(&sound, &state, later) && !line.contains("must sync") {
-                        let told = line.split_once(": ").unwrap().1;
-                        let (own, other) = told.split_once(". Without the mistake, ").unwrap();
-                        let told = format!("{own}. The sound protocol {}", other.split_once(' ').unwrap().1);
-                        let wrong = Run::new(&mutant, &found.states[number - 1], later);
-                        check_contrast(&told, &wrong, &Run::new(&sound, &state, later));
-                    }
-                    later_checked += 1;
+            let (effect, sequel) = mistake
+                .consequence
+                .split_once("Then, in step ")
+                .unwrap_or((&mistake.consequence, ""));
+            let own = mistake.wrong.split_once(": ").unwrap().1;
+            if text.contains(" accepts this ") {
+                assert!(!is_enabled(&sound, before, action), "{text}");
+            } else if let Some(effect) = effect.trim().strip_prefix("So ") {
+                let quoted = own.split(['“', '”']).nth(1).unwrap_or_default();
+                let effect = effect.replace("sends it ", &format!("sends “{quoted}” "));
+                phrases_checked += check_contrast(&effect, "", &wrong, &right);
+            } else if let Some(correct) = mistake.correct.strip_prefix("The sound protocol ") {
+                phrases_checked += check_contrast(own, correct, &wrong, &right);
+            }
+            if let Some((number, outcome)) = sequel.split_once(", ") {
+                let index = number.parse::<usize>().unwrap() - 1;
+                let later = Run::new(&mutant, &found.states[index], &steps[index]);
+                assert!(index >= mistake.step, "{text}");
+                for phrase in phrases(outcome) {
+                    assert_eq!(later.does(&phrase), Some(true), "{phrase}: {text}");
                 }
+                later_checked += 1;
             }
         }
     }
@@ -257,6 +223,49 @@ fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
         phrases_checked > 100 && later_checked > 20 && decisions > 50,
         "{phrases_checked} {later_checked} {decisions}"
     );
+}
+
+#[test]
+fn a_step_after_the_violation_does_not_change_its_explanation() {
+    let mut compared = 0;
+    for (system, found) in counterexamples().step_by(3) {
+        let (trace, end) = (&found.claimed.trace, found.states.last().unwrap());
+        let explainer = Explainer::of(trace).unwrap();
+        let texts = |path: &Explained| Vec::from_iter(path.mistakes.iter().map(Mistake::text));
+        let violated = |state: &State| katakv_model_lib::properties::violated(&system, state);
+        let mut next = Vec::new();
+        system.enabled(end, &mut next);
+        next.retain(|step| {
+            violated(end) != 0
+                && system
+                    .perform(end, step)
+                    .is_some_and(|it| violated(&it.state) == violated(end))
+        });
+        for step in next.into_iter().take(4) {
+            let longer = explainer
+                .along(&[trace.steps.clone(), vec![step]].concat())
+                .unwrap();
+            assert_eq!(texts(&longer), texts(&found), "{}", longer.text());
+            compared += 1;
+        }
+    }
+    assert!(compared > 80, "{compared}");
+}
+
+#[test]
+fn no_node_is_said_to_have_lost_a_disk_that_is_intact() {
+    let mut learners = 0;
+    for (_, found) in counterexamples() {
+        for state in found.states.iter().filter(|state| state.ledger.losses == 0) {
+            let table = state.to_string();
+            assert!(
+                !table.contains("lost its disk") && !table.contains("disk was lost"),
+                "{table}"
+            );
+            learners += table.matches("membership: learner").count();
+        }
+    }
+    assert!(learners > 0);
 }
 
 #[test]
@@ -279,16 +288,16 @@ fn the_decision_that_is_named_is_one_that_the_mutant_overrides() {
         let source = files.iter().find(|source| source.contains(&name)).unwrap();
         for mistake in &found.mistakes {
             match mistake
-                .text
+                .correct
                 .split_once("(`")
                 .and_then(|(_, rest)| rest.split_once("`)"))
             {
                 Some((method, _)) => assert!(
                     source.contains(&format!("fn {method}(")),
                     "{name}: {}",
-                    mistake.text
+                    mistake.text()
                 ),
-                None => assert!(source.contains("impl Protocol for"), "{name}: {}", mistake.text),
+                None => assert!(source.contains("impl Protocol for"), "{name}: {}", mistake.text()),
             }
         }
     }

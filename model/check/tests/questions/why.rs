@@ -48,7 +48,7 @@ fn every_counterexample_of_a_mutant_is_explained_by_steps_that_it_needs() {
             assert!(
                 names_the_right_way
                     .iter()
-                    .any(|words| mistake.text.contains(words)),
+                    .any(|words| mistake.text().contains(words)),
                 "{text}"
             );
         }
@@ -81,10 +81,9 @@ fn the_harmless_departures_of_a_mutant_are_not_marked() {
     for words in [
         "n1 records “epoch 1”",
         "records “vote n0 in e1”",
-        "That shows in step 6",
-        "n1 remembers no vote",
+        "Then, in step 6, n1 restarts in epoch 1 with no vote",
     ] {
-        assert!(mistake.text.contains(words), "{}", mistake.text);
+        assert!(mistake.text().contains(words), "{}", mistake.text());
     }
     let innocent = [
         "check",

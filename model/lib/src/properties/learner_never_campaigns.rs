@@ -23,8 +23,8 @@ fn why(_: &System, state: &State) -> Option<String> {
         _ => "campaigns",
     };
     Some(format!(
-        "{id} {act} in epoch {}, although it has lost data with its disk and has not yet committed the \
-         entry that makes it a voter again",
+        "{id} {act} in epoch {}, although it must stay a learner until it has committed its \
+         promotion entry",
         node.epoch().0
     ))
 }

@@ -16,8 +16,8 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
 fn why(_: &System, step: &Step<'_>) -> Option<String> {
     let (to, message) = step.sent(is_of_a_voter)?;
     Some(format!(
-        "{} sends “{message}” to {to}, although it has lost its data and has not yet committed the entry \
-         that makes it a voter again",
+        "{} sends “{message}” to {to}, although it must stay a learner until it has committed its \
+         promotion entry",
         step.action.node()
     ))
 }

@@ -45,7 +45,7 @@ pub fn record_text(record: &Record) -> String {
     joined(parts, ", ")
 }
 
-/// `learner of rebuild 1`; nothing for a replica that has never lost its disk.
+/// `learner of rebuild 1`; nothing for a replica that has never been a learner.
 pub fn membership_text(membership: Membership) -> Option<String> {
     match membership {
         Membership::Original => None,
@@ -54,7 +54,8 @@ pub fn membership_text(membership: Membership) -> Option<String> {
     }
 }
 
-/// `text` without the ids of rebuilds, which are arbitrary numbers.
+/// `text` without the ids of rebuilds, which are arbitrary numbers. "Voter again" becomes "voter", because a
+/// replica that has joined was none before.
 pub fn without_ids(text: &str) -> String {
     let mut pieces = text.split(" rebuild ");
     let mut plain = pieces.next().unwrap_or_default().to_owned();
@@ -62,7 +63,7 @@ pub fn without_ids(text: &str) -> String {
         let rest = piece.trim_start_matches(|letter: char| letter.is_ascii_digit());
         if rest.len() == piece.len() {
             plain += " rebuild ";
-        } else if let Some(shorter) = plain.strip_suffix(" of").or(plain.strip_suffix(" since")) {
+        } else if let Some(shorter) = plain.strip_suffix(" of").or(plain.strip_suffix(" again since")) {
             plain.truncate(shorter.len());
         }
         plain += rest;

@@ -2,7 +2,7 @@
 //! clients.
 
 use super::leadership;
-use super::records::{log_text, membership_text, record_text};
+use super::records::{log_text, record_text};
 use crate::process::text::joined;
 use crate::world::client::Client;
 use crate::world::ledger::Ack;
@@ -10,7 +10,9 @@ use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
 use crate::world::state::State;
-use katakv_core::{ClientRecord, Elected, EntryId, HardState, Log, Promise, Role, Store, Timer, WriteResult};
+use katakv_core::{
+    ClientRecord, Elected, EntryId, HardState, Log, Membership, Promise, Role, Store, Timer, WriteResult,
+};
 use serde::Serialize;
 use std::fmt;
 
@@ -21,9 +23,7 @@ type Row = (&'static str, fn(&Replica) -> String);
 pub const ROWS: [Row; 20] = [
     ("role", |replica| role(replica.node())),
     ("epoch, vote", |replica| epoch_and_vote(replica.node().hard())),
-    ("lost its disk", |replica| {
-        membership_text(replica.node().membership()).unwrap_or_default()
-    }),
+    ("membership", |replica| membership(replica.node())),
     ("log in memory", |replica| log_text(replica.node().log())),
     ("durable to", |replica| replica.node().durable().to_string()),
     ("committed to", |replica| replica.node().commit().to_string()),
@@ -100,9 +100,7 @@ type NodeRow = (&'static str, fn(&MemNode) -> String);
 pub const NODE_ROWS: [NodeRow; 7] = [
     ("role", role),
     ("epoch, vote", |node| epoch_and_vote(node.hard())),
-    ("lost its disk", |node| {
-        membership_text(node.membership()).unwrap_or_default()
-    }),
+    ("membership", membership),
     ("log ends with", |node| node.log().last().to_string()),
     ("durable to", |node| node.durable().to_string()),
     ("committed to", |node| node.commit().to_string()),
@@ -205,7 +203,7 @@ impl fmt::Display for Ack {
         } = self;
         write!(f, "v{write} is acknowledged as {at} by {node}, level {level}")?;
         f.write_str(if *is_disk_lost {
-            ", before its disk was lost"
+            ", before that node lost or removed data"
         } else {
             ""
         })
@@ -221,6 +219,16 @@ fn facts<const N: usize>(facts: [(bool, &str); N]) -> impl Iterator<Item = Strin
 fn epoch_and_vote(hard: HardState) -> String {
     let vote = hard.vote.map_or("none".into(), |vote| vote.to_string());
     format!("{}, {vote}", hard.epoch.0)
+}
+
+/// Nothing for an original voter. A replica does not record why it became a learner: it may have joined, lost
+/// its disk, or only doubted it.
+fn membership(node: &MemNode) -> String {
+    match node.membership() {
+        Membership::Original => String::new(),
+        Membership::Learner { rebuild_id } => format!("learner (id {rebuild_id})"),
+        Membership::Rebuilt { rebuild_id } => format!("promoted to voter (id {rebuild_id})"),
+    }
 }
 
 fn role(node: &MemNode) -> String {

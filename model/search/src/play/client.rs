@@ -4,6 +4,7 @@
 //! A reply counts when it reaches the client. The requests of a scope's client actor, and their replies,
 //! cross the model's network. Any other request is a step at a replica, and its reply arrives at once.
 
+use super::exchange::{Answer, Exchange, Purpose};
 use katakv_core::session::{Next, Read, Token};
 use katakv_core::{
     AckLevel, Effect, EntryId, Fate, Input, Log, NodeId, Reply, Request, RequestBody, RequestId,
@@ -32,47 +33,6 @@ impl fmt::Display for Harm {
     }
 }
 
-/// What has become of a request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
-    /// No reply has arrived yet.
-    Awaited(RequestId),
-    /// The node was down, or has crashed before it replied.
-    Down,
-    /// The node's reply.
-    Reply(Reply),
-}
-
-/// A request and its answer.
-#[derive(Clone, Debug)]
-pub struct Exchange {
-    /// The node that was asked.
-    pub node: NodeId,
-    /// The request.
-    pub request: RequestBody,
-    /// What has become of the request.
-    pub answer: Answer,
-    /// Whether the request was sent or answered during the latest command.
-    pub is_new: bool,
-}
-
-impl fmt::Display for Exchange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Exchange { node, request, .. } = self;
-        match &self.answer {
-            Answer::Awaited(_) => write!(f, "{request} → no answer from {node} yet"),
-            Answer::Down => write!(f, "{request} → {node} is down"),
-            Answer::Reply(Reply::Written { at, outcome, .. }) if outcome.is_done() => {
-                write!(f, "{request} → {node}: acknowledged as {at}")
-            }
-            Answer::Reply(Reply::Lost(_)) => {
-                write!(f, "{request} → {node}: LOST, that entry was rolled back")
-            }
-            Answer::Reply(reply) => write!(f, "{request} → {node}: {reply}"),
-        }
-    }
-}
-
 /// The game's client. If the game continues a trace, the client treats the trace's requests as its own.
 #[derive(Clone, Default)]
 pub struct Client {
@@ -95,15 +55,22 @@ pub struct Client {
     /// Acknowledged entries that a crash has removed from their leader's log. Each one is a violation: even a
     /// write at level `leader` must be on the leader's disk before it is acknowledged.
     unsynced: Vec<EntryId>,
+    /// Whether a write was acknowledged that no client actor has sent.
+    has_direct_write: bool,
+    /// How many steps the client has observed.
+    steps: usize,
+    /// The numbers of the steps that send a `Purpose::Check`.
+    pub(super) checks: Vec<usize>,
 }
 
 impl Client {
-    pub(super) fn send(&mut self, node: NodeId, request: RequestBody, answer: Answer) {
+    pub(super) fn send(&mut self, node: NodeId, request: RequestBody, purpose: Purpose, answer: Answer) {
         self.exchanges.push(Exchange {
             node,
             request,
             answer,
             is_new: true,
+            purpose,
         });
     }
 
@@ -129,12 +96,20 @@ impl Client {
     pub(super) fn observe(&mut self, system: &System, step: &Action, transition: &Transition) {
         let node = step.node();
         let state = &transition.state;
-        for request in sent_requests(step, transition) {
-            self.send(node, request.body.clone(), Answer::Awaited(request.id));
+        self.steps += 1;
+        let sent = sent_requests(step, transition);
+        for request in sent {
+            let purpose = self.purpose(system, state, request);
+            self.checks
+                .extend(matches!(purpose, Purpose::Check(_)).then_some(self.steps));
+            self.send(node, request.body.clone(), purpose, Answer::Awaited(request.id));
         }
         if let Action::Crash { .. } | Action::Lose { .. } = step {
-            while let Some(request) = self.take_awaited(node, |id| in_flight(state, id).is_none()) {
-                self.send(node, request, Answer::Down);
+            let is_lost = |it: &mut Exchange| {
+                it.node == node && matches!(it.answer, Answer::Awaited(id) if in_flight(state, id).is_none())
+            };
+            for lost in Vec::from_iter(self.exchanges.extract_if(.., is_lost)) {
+                self.send(node, lost.request, lost.purpose, Answer::Down);
             }
         }
         if let Action::Crash { .. } = step {
@@ -146,16 +121,31 @@ impl Client {
                 .iter()
                 .any(|it| matches!(it, Effect::Persist(_)));
         for (node, id, reply) in delivered_replies(system, step, transition) {
-            let Some(request) = self.take_awaited(node, |awaited| awaited == id) else {
+            let is_immediate = sent.iter().any(|request| request.id == id);
+            let Some(Exchange {
+                request, mut purpose, ..
+            }) = self.take_answered(node, id, reply, is_immediate)
+            else {
                 continue;
             };
+            let sender = system.sender_of(id);
+            self.has_direct_write |= sender.is_none() && matches!(reply, Reply::Written { .. });
+            if let (RequestBody::LinearizableRead { .. }, Some(CLIENT), Some(actor)) =
+                (&request, sender, &state.client)
+                && system
+                    .rules
+                    .receive(&mut Read::leader_first(), &mut actor.token(), reply)
+                    == Next::Request
+            {
+                purpose = Purpose::Unconfirmed;
+            }
             self.receive(system, state, node, &request, reply);
             if let (Action::NoOp { .. }, Reply::Value { .. } | Reply::Lost(_)) = (step, reply)
-                && [self.read(system), system.rules.fall_back(self.read(system))].contains(&request)
+                && self.is_own_read(system, &request)
             {
                 self.finish_read(system, state, node, reply);
             }
-            self.send(node, request, Answer::Reply(reply.clone()));
+            self.send(node, request, purpose, Answer::Reply(reply.clone()));
             if matches!(reply, Reply::Value { .. }) && !matches!(step, Action::NoOp { .. }) {
                 self.check_model_read(system, state);
             }
@@ -174,6 +164,38 @@ impl Client {
     /// The request of the session's next read.
     pub(super) fn read(&self, system: &System) -> RequestBody {
         Read::session().request(&self.token, system.key().clone())
+    }
+
+    fn is_own_read(&self, system: &System, request: &RequestBody) -> bool {
+        [self.read(system), system.rules.fall_back(self.read(system))].contains(request)
+    }
+
+    /// The purpose of a request that no client actor sends.
+    pub(super) fn own_purpose(&self, system: &System, request: &RequestBody) -> Purpose {
+        match request {
+            RequestBody::Read { .. } if self.is_own_read(system, request) => {
+                self.token.in_doubt.map_or(Purpose::Operation, Purpose::Check)
+            }
+            RequestBody::Read { .. } | RequestBody::LinearizableRead { .. } => Purpose::OtherSession,
+            _ => Purpose::Operation,
+        }
+    }
+
+    fn purpose(&self, system: &System, state: &State, request: &Request) -> Purpose {
+        let Some(sender) = system.sender_of(request.id) else {
+            return self.own_purpose(system, &request.body);
+        };
+        let actor = state.clients().nth(usize::from(sender != CLIENT));
+        let is_checking = actor.is_some_and(|it| it.in_doubt.is_some() || it.is_merging());
+        match request.body {
+            RequestBody::Read { seen, .. } if is_checking => Purpose::Check(seen),
+            RequestBody::Read { .. } | RequestBody::LinearizableRead { .. }
+                if sender != CLIENT || self.has_direct_write =>
+            {
+                Purpose::OtherSession
+            }
+            _ => Purpose::Operation,
+        }
     }
 
     /// Handles the reply to a session read, with the code of the real client. After LOST, the session
@@ -203,12 +225,27 @@ impl Client {
         }
     }
 
-    /// Removes a request that `node` has not answered, and whose id `is_it` accepts.
-    fn take_awaited(&mut self, node: NodeId, is_it: impl Fn(RequestId) -> bool) -> Option<RequestBody> {
-        let place = self.exchanges.iter().position(|exchange| {
-            exchange.node == node && matches!(exchange.answer, Answer::Awaited(id) if is_it(id))
-        })?;
-        Some(self.exchanges.remove(place).request)
+    /// Removes the request that `reply` answers. Retries share an id, and so do all requests that must change
+    /// nothing. An immediate reply is for the latest of them. Otherwise a leader answers its waiting reads in
+    /// order, and likewise its waiting writes, which it never refuses.
+    fn take_answered(
+        &mut self,
+        node: NodeId,
+        id: RequestId,
+        reply: &Reply,
+        is_immediate: bool,
+    ) -> Option<Exchange> {
+        let all = self.exchanges.iter().enumerate();
+        let mut awaited = all.filter(|(_, it)| it.node == node && it.answer == Answer::Awaited(id));
+        let is_for_read = matches!(reply, Reply::Value { .. } | Reply::Refused(_));
+        let (index, _) = if is_immediate {
+            awaited.next_back()?
+        } else {
+            awaited.min_by_key(|(_, it)| {
+                matches!(it.request, RequestBody::LinearizableRead { .. }) != is_for_read
+            })?
+        };
+        Some(self.exchanges.remove(index))
     }
 
     fn receive(

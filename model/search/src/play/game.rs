@@ -1,8 +1,9 @@
 //! A game: an initial path through the model, continued by high-level commands such as "put" and "kill n0".
 
-use super::client::{Answer, Exchange, delivered_replies};
+use super::client::delivered_replies;
 use super::cluster::Cluster;
 use super::command::{Command, Verb};
+use super::exchange::{Answer, Exchange};
 use crate::own::onward;
 use crate::watchdog::Deadline;
 use katakv_core::{NodeId, Reply};
@@ -18,6 +19,8 @@ const FRAMES_MAX: usize = 100;
 
 /// How many answers to the client's requests the summary of a game (`Game::ending`) shows at most.
 const ENDING_MAX: usize = 6;
+
+const CHECK: &str = "This only checks that the entry has survived: the client discards the value.";
 
 /// Builds the system for a game that continues `path`: the path's rules and features, with the sandbox's
 /// budgets.
@@ -215,11 +218,14 @@ impl Game {
 
     /// Describes the step with this number, counted from 1.
     pub fn description(&self, number: usize) -> Description {
-        let description = Description::of(
+        let mut description = Description::of(
             &self.system,
             &self.states[number - 1],
             &self.trace.steps[number - 1],
         );
+        if self.cluster.client.checks.contains(&number) {
+            description.event += &format!(". {CHECK}");
+        }
         if self.killed_in(number).is_some() {
             description.without_restart()
         } else {
@@ -238,7 +244,15 @@ impl Game {
     /// For the first state and each step: what a reader of the model's steps must know about the game.
     pub fn notes(&self) -> Vec<Vec<String>> {
         let note = |node| format!("The model restarts a node at once, but the game keeps {node} down.");
-        Vec::from_iter((0..self.states.len()).map(|number| Vec::from_iter(self.killed_in(number).map(note))))
+        Vec::from_iter((0..self.states.len()).map(|number| {
+            let check = self
+                .cluster
+                .client
+                .checks
+                .contains(&number)
+                .then(|| CHECK.to_owned());
+            Vec::from_iter(self.killed_in(number).map(note).or(check))
+        }))
     }
 
     /// The commands so far.

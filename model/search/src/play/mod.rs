@@ -9,17 +9,20 @@
 //! | `cluster` | a state of the model, with the faults that last |
 //! | `run` | the steps of each command |
 //! | `client` | the client's session and answers, and the harm that it notices |
+//! | `exchange` | a request with its answer, and their text |
 //! | `game` | a path, and the commands that follow it |
 //! | `walk` | the random walks of the search for harm |
 
 mod client;
 mod cluster;
 mod command;
+mod exchange;
 mod game;
 mod run;
 pub mod walk;
 
-pub use client::{Answer, Client, Exchange, Harm};
+pub use client::{Client, Harm};
 pub use cluster::Cluster;
 pub use command::{Command, Verb};
+pub use exchange::{Answer, Exchange};
 pub use game::{Frame, Game, Turn, system_for};

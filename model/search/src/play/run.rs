@@ -1,8 +1,9 @@
 //! Runs a sandbox command by expanding it into steps of the model.
 
-use super::client::{Answer, Harm};
+use super::client::Harm;
 use super::cluster::{Cluster, leads};
 use super::command::{Command, Verb};
+use super::exchange::Answer;
 use katakv_core::session;
 use katakv_core::{AckLevel, NodeId, Reply, RequestBody};
 use katakv_model_lib::process::text::joined;
@@ -324,7 +325,9 @@ impl Run<'_> {
     /// Sends a request that changes no replica, and is answered at once.
     fn ask(&mut self, node: NodeId, request: RequestBody) -> Option<Reply> {
         if self.cluster.is_down(node) {
-            self.cluster.client.send(node, request, Answer::Down);
+            let client = &mut self.cluster.client;
+            let purpose = client.own_purpose(self.system, &request);
+            client.send(node, request, purpose, Answer::Down);
             return None;
         }
         let input = no_op_request(request);

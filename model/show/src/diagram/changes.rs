@@ -144,9 +144,8 @@ fn faults(changes: &mut Changes, action: &Action, before: &Replica, after: &Repl
             }
         }
         Action::Lose { loss, .. } => match loss {
-            Loss::Disk => fault("disk lost", ": it has to rebuild as a learner"),
-            Loss::Record => fault("disk damaged", ": it has to rebuild as a learner"),
-            &Loss::ALL_RECORDS => fault("disk lost", ": it starts as a new replica"),
+            Loss::Disk | &Loss::ALL_RECORDS => fault("disk lost", ""),
+            Loss::Record => fault("disk damaged", ""),
             Loss::Latest(_) => fault("disk went back", " to an earlier state, and restart"),
         },
         _ => {}
@@ -160,14 +159,18 @@ fn memory(changes: &mut Changes, old: &Node<MemLog, MemStore>, new: &Node<MemLog
     if old.epoch() != new.epoch() {
         changes.add(Kind::Memory, format!("epoch {}", new.epoch().0), "");
     }
-    if let Some(vote) = new.hard().vote.filter(|_| old.hard() != new.hard()) {
+    if let Some(vote) = new
+        .hard()
+        .vote
+        .filter(|vote| (old.epoch(), old.hard().vote) != (new.epoch(), Some(*vote)))
+    {
         changes.add(Kind::Memory, format!("vote {vote}"), "");
     }
     if let Some(role) = new_role(old, new) {
         changes.add(Kind::Role, role, "");
     }
     if new.serving() && !old.serving() {
-        changes.add(Kind::Role, "serves", ": its barrier is committed");
+        changes.add(Kind::Role, "serves", "");
     }
     for Entry { id, payload } in missing(old.log(), new.log()) {
         changes.add(Kind::Memory, format!("-{id}"), format!(" {payload}"));

@@ -4,6 +4,7 @@ use super::text::escape;
 use katakv_core::{Entry, EntryId, Epoch, Index, Log, NodeId, Op, Payload, Progress, Role};
 use katakv_model_lib::words::records::without_ids;
 use katakv_model_lib::{MemNode, Replica, State};
+use std::collections::BTreeSet;
 
 pub(crate) const STYLE: &str = include_str!("grid.css");
 
@@ -42,8 +43,25 @@ impl Grid<'_> {
         let rows = String::from_iter(self.state.all().map(|replica| self.row(replica, length)));
         format!(
             "<div class=\"grid\"><table><tr><th>node</th><th>role</th><th>epoch</th><th>vote</th>\
-             {indexes}<th>{window}</th></tr>{rows}</table>{LEGEND}</div>"
+             {indexes}<th>{window}</th></tr>{rows}</table>{LEGEND}{}</div>",
+            self.notation()
         )
+    }
+
+    /// Explains the entries in the logs whose text is easily misread.
+    fn notation(&self) -> String {
+        let entries = self.state.all().flat_map(|replica| replica.node().log().all());
+        let notes = BTreeSet::from_iter(entries.filter_map(|entry| match &entry.payload {
+            Payload::Group(group) if group.members.is_joint() => Some(format!(
+                "“{}” is joint consensus: a decision needs a majority of each group.",
+                group.members
+            )),
+            Payload::Expire { keys_max, .. } => {
+                Some(format!("“Expire {keys_max} keys” removes at most that many."))
+            }
+            _ => None,
+        }));
+        String::from_iter(notes.iter().map(|note| format!("<p class=\"legend\">{note}</p>")))
     }
 
     /// Renders the tail of a replica's log as HTML. All replicas show the same indexes: the last of the

@@ -251,7 +251,7 @@ fn state_after(system: &System, explained: &Explained, number: usize, has_grid: 
     });
     let mistakes = explained.mistakes.iter().filter(|mistake| mistake.step == number);
     let is_mistaken = mistakes.clone().any(|mistake| mistake.is_in_step);
-    let mistakes = Vec::from_iter(mistakes.map(|mistake| mistake.text.clone()));
+    let mistakes = Vec::from_iter(mistakes.map(|mistake| mistake.text()));
     let mut state_table = StateTable::of(state);
     if let Some(run) = run.filter(|run| run.faulty_steps < number) {
         mark_lost(&mut state_table.network, state, &states[run.faulty_steps], run);

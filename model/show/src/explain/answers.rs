@@ -16,7 +16,12 @@ struct Answer {
 }
 
 /// An answer in `state` that differs from the sound one. One about what the `violation` names comes first.
-pub(super) fn wrong_one(mutant: &System, sound: &System, state: &State, violation: &str) -> Option<String> {
+pub(super) fn wrong_one(
+    mutant: &System,
+    sound: &System,
+    state: &State,
+    violation: &str,
+) -> Option<[String; 2]> {
     let mut told = Vec::new();
     for node in state.all().map(|replica| replica.node()) {
         let id = node.id().to_string();
@@ -33,11 +38,10 @@ pub(super) fn wrong_one(mutant: &System, sound: &System, state: &State, violatio
                     answer,
                 } = wrong;
                 let is_named = about.is_none_or(|entry| violation.contains(&entry.to_string()));
-                let text = format!(
-                    "if {id} were asked {question}, it would say “{answer}”. The correct answer is “{}” \
-                     (`{method}`).",
-                    right.answer
-                );
+                let text = [
+                    format!("if {id} were asked {question}, it would say “{answer}”."),
+                    format!("The correct answer is “{}” (`{method}`).", right.answer),
+                ];
                 told.push(((!is_named, place), text));
             }
         }

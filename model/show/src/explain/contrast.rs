@@ -16,35 +16,34 @@ const MINOR: [&str; 9] = [
 /// Of two phrases that have so many words in common, the second is told by the words that differ.
 const COMMON_WORDS_MIN: usize = 6;
 
-/// Who does the one, and who the other.
-pub(super) struct Subjects<'a> {
-    pub(super) wrong: &'a str,
-    pub(super) right: &'a str,
-}
-
-/// Two sentences, or none if no phrase tells the sides apart. The first begins with `subjects.wrong`.
-pub(super) fn sentences(subjects: &Subjects<'_>, difference: &Difference) -> Option<String> {
-    let Subjects {
-        wrong: who,
-        right: other,
-    } = subjects;
+/// A sentence on what `who` does, and one on the sound protocol. `None` if no phrase tells the sides apart.
+pub(super) fn sentences(who: &str, difference: &Difference) -> Option<[String; 2]> {
     let topics = telling_topics(difference);
     if let [wrong, right] = &topics.first()?
         && let ([wrong], [right]) = (&wrong[..], &right[..])
         && let Some(words) = other_words(wrong, right)
     {
-        return Some(format!("{who} {wrong}. {other} does the same, but {words}."));
+        return Some(pair(who, wrong, &format!("does the same, but {words}")));
     }
-    let phrases = |side: usize| topics.iter().flat_map(move |sides| &sides[side]);
-    let (wrong, right) = (clauses(phrases(0)), clauses(phrases(1)));
-    Some(match (wrong.is_empty(), right.is_empty()) {
-        (_, true) => format!("{who} {wrong}. {other} does not."),
-        (true, _) => format!(
-            "{who} {}. {other} does.",
-            clauses(phrases(1).map(|it| negated(it)))
-        ),
-        _ => format!("{who} {wrong}. {other} instead {right}."),
-    })
+    let wrong = clauses(topics.iter().flat_map(|[wrong, right]| match wrong[..] {
+        [] => Vec::from_iter(right.iter().map(|it| negated(it))),
+        _ => wrong.clone(),
+    }));
+    let lacks = |side: usize| topics.iter().all(|sides| sides[side].is_empty());
+    let right = match (lacks(0), lacks(1)) {
+        (_, true) => "does not".to_owned(),
+        (true, _) => "does".to_owned(),
+        _ => format!("instead {}", clauses(topics.iter().flat_map(|[_, right]| right))),
+    };
+    Some(pair(who, &wrong, &right))
+}
+
+/// Makes a sentence of each phrase.
+pub(super) fn pair(who: &str, wrong: &str, right: &str) -> [String; 2] {
+    [
+        without_ids(&format!("{who} {wrong}.")),
+        format!("The sound protocol {right}."),
+    ]
 }
 
 /// `does not send …` for `sends …`.
@@ -53,6 +52,7 @@ fn negated(phrase: &str) -> String {
     let verb = match verb {
         "has" => "have",
         "goes" => "go",
+        "applies" => "apply",
         other => other.strip_suffix('s').unwrap_or(other),
     };
     format!("does not {verb}{rest}")

@@ -1,10 +1,10 @@
 //! The other future of a counterexample: its steps under the sound rules.
 
-use super::mistakes::{Harm, Taken, Trial, Wrong};
-use super::telling::ignores;
+use super::mistakes::{Harm, Taken, Trial, Wrong, attempt, enabled};
 use super::{Explained, Explainer};
 use katakv_model_lib::process::text::{clauses, listed};
 use katakv_model_lib::{Action, State};
+use katakv_model_search::outline::outline;
 use katakv_model_trace::{Claimed, Trace};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -25,12 +25,14 @@ fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
     let sound = &trial.sound.faulty;
     let first = sound.initial();
     let state = so_far.last().map_or(&first, |last| &last.transition.state);
+    let is_ignored =
+        |it: &Action| outline(it) == outline(&taken.action) && attempt(sound, state, it).is_none();
     match taken.action {
         Action::Sync { node } => format!("{node} has nothing to sync."),
-        Action::Deliver { .. } if ignores(sound, state, &taken.action) => {
+        Action::Deliver { .. } if enabled(sound, state).iter().any(is_ignored) => {
             "The message arrives, and changes nothing.".to_owned()
         }
-        _ => trial.left_out(taken, so_far, &Wrong::new()).unwrap_or_default(),
+        _ => "This step is not possible in this run.".to_owned(),
     }
 }
 

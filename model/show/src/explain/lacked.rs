@@ -33,10 +33,9 @@ pub fn lacked_path(mutant: &Mutant) -> Option<String> {
     if let Some((number, (before, action))) =
         steps.find(|(_, (before, action))| trial.departs(before, action))
     {
-        text += &format!(
-            "The mutant first goes otherwise in step {number}: {}",
-            trial.in_step(before, action)
-        );
+        let ([wrong, correct], effect) = trial.in_step(before, action);
+        text += &format!("The mutant first goes otherwise in step {number}: {wrong} {correct}\n");
+        text.extend(effect);
     }
     Some(text.trim_end().to_owned())
 }

@@ -67,6 +67,7 @@ impl Explainer {
             states: &explained.states,
             harm,
         };
+        trial.end_at_violation();
         if trial.steps.len() > STEPS_MAX {
             explained.remarks.push(format!(
                 "In more than {STEPS_MAX} steps the mistake is not looked for."
@@ -80,6 +81,7 @@ impl Explainer {
             && let Some(property) = self.violated(explained)
         {
             trial.harm = Harm::Violates(property);
+            trial.end_at_violation();
             needed = trial.needed();
             explained.remarks.extend((!needed.is_empty()).then(|| {
                 format!(
@@ -88,7 +90,7 @@ impl Explainer {
                 )
             }));
         }
-        explained.mistakes = needed.iter().map(|place| trial.tell(*place, &needed)).collect();
+        explained.mistakes = needed.iter().map(|place| trial.tell(*place)).collect();
         if needed.is_empty() {
             let remark = "This needs no mistake of the mutant: the sound protocol can do the same.";
             explained.remarks.push(remark.to_owned());
@@ -126,7 +128,7 @@ impl Explainer {
     }
 }
 
-pub(super) fn delivery(envelope: &Envelope) -> Action {
+fn delivery(envelope: &Envelope) -> Action {
     let Envelope { from, to, msg, .. } = envelope.clone();
     Action::Deliver { from, to, msg }
 }
@@ -150,6 +152,15 @@ fn are_alike(one: &State, other: &State) -> bool {
 }
 
 impl Trial<'_> {
+    /// Drops the steps that were taken when the property was violated already. They cannot be its cause.
+    fn end_at_violation(&mut self) {
+        if let Harm::Violates(property) = self.harm {
+            let holds = |state| property.holds(&self.mutant.faulty, state);
+            let end = self.states.iter().rposition(holds).map_or(0, |last| last + 1);
+            (self.steps, self.states) = (&self.steps[..end], &self.states[..=end]);
+        }
+    }
+
     /// The place after the last step.
     pub(super) fn afterwards(&self) -> usize {
         self.steps.len() + 1
@@ -194,7 +205,7 @@ impl Trial<'_> {
         }
     }
 
-    pub(super) fn system(&self, place: usize, wrong: &Wrong) -> &System {
+    fn system(&self, place: usize, wrong: &Wrong) -> &System {
         let runs = if wrong.contains(&place) {
             self.mutant
         } else {
@@ -258,7 +269,7 @@ impl Trial<'_> {
 
     /// Whether `action` in `state` would deliver a message that the mutant's path leaves in flight at
     /// `place`. That delay or loss is one of the path's faults, so the message must not stand in for another.
-    pub(super) fn withholds(&self, place: usize, state: &State, action: &Action) -> bool {
+    fn withholds(&self, place: usize, state: &State, action: &Action) -> bool {
         let copies = |state: &State| {
             state
                 .network

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `claim` | whether the claim is violated, and by which values |
 //! | `mistakes` | which of a mutant's departures from the sound protocol the violation needs |
-//! | `telling` | what such a step does, what it should have done, and where that shows |
+//! | `telling` | what such a step does, what it should have done, and what follows on the path |
 //! | `answers` | a mistake that is in no step: a wrong answer to a question |
 //! | `lacked` | for a mutant without a counterexample: the path to the witness that it lacks |
 //! | `future` | the steps of a counterexample under the sound rules |
@@ -83,12 +83,23 @@ pub struct Explained {
 /// A step in which a mutant departs from the sound protocol, and without which the violation does not happen.
 #[derive(Clone, Debug)]
 pub struct Mistake {
-    /// Its number. A mistake in an answer, or in what would come next, has that of the last step.
+    /// Its number. A mistake in an answer, or in what would come next, has that of the step before it.
     pub step: usize,
     /// Whether the mistake is in that step itself.
     pub is_in_step: bool,
-    /// Where it is, what is decided, what happens, and where that shows: a line for each.
-    pub text: String,
+    /// Where the mistake is, and what the mutant decides or does there.
+    pub wrong: String,
+    /// What the sound protocol decides or does in the same state.
+    pub correct: String,
+    /// What follows on the mutant's path.
+    pub consequence: String,
+}
+
+impl Mistake {
+    /// A line for both decisions, and one for the consequence.
+    pub fn text(&self) -> String {
+        format!("{} {}\n{}", self.wrong, self.correct, self.consequence)
+    }
 }
 
 impl Explainer {
@@ -276,7 +287,8 @@ impl Explained {
     pub fn text(&self) -> String {
         let mut remarks = Vec::from_iter(self.failure());
         remarks.extend(self.remarks.iter().map(String::as_str));
-        remarks.extend(self.mistakes.iter().map(|mistake| mistake.text.as_str()));
+        let mistakes = Vec::from_iter(self.mistakes.iter().map(Mistake::text));
+        remarks.extend(mistakes.iter().map(String::as_str));
         let text = self.claimed.printed(&self.values, &remarks);
         text.expect("the steps have been replayed")
     }

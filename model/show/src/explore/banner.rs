@@ -43,12 +43,16 @@ pub(super) fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a st
         .collect()
 }
 
-/// Renders each of a mutant's wrong decisions as a paragraph, without the name of its `Rules` method.
+/// Renders each mistake as a paragraph with a line for each part, without the name of its `Rules` method.
 pub(super) fn told(mistakes: &[Mistake]) -> String {
-    String::from_iter(mistakes.iter().map(|Mistake { text, .. }| {
-        let around = text.split_once(" (`").zip(text.split_once("`)"));
-        let plain = around.map(|((before, _), (_, after))| [before, after].concat());
-        paragraphs("mistake", [plain.as_deref().unwrap_or(text)])
+    String::from_iter(mistakes.iter().map(|mistake| {
+        let plain = mistake
+            .correct
+            .split_once(" (`")
+            .map(|(answer, _)| format!("{answer}."));
+        let correct = plain.as_ref().unwrap_or(&mistake.correct);
+        let lines = [&mistake.wrong, correct, &mistake.consequence].map(|part| escape(part));
+        format!("<p class=\"mistake\">{}</p>", lines.join("<br>\n"))
     }))
 }
 

@@ -134,6 +134,88 @@ fn the_sandbox_says_what_each_step_has_done() {
     }
 }
 
+/// The first line of the displayed history in which a get misses an acknowledged put. Like the model's oracle
+/// for sessions, this judges by the results alone, and excuses a write only after LOST.
+fn stale_get(board: &str) -> Option<&str> {
+    let lines = board.split(r#"<p class=\"answer\">"#).skip(1);
+    let mut written: Vec<(u8, &str)> = Vec::new();
+    let number = |text: &str| text.split(',').next()?.parse::<u8>().ok();
+    lines.map(|rest| between(rest, "", "</p>")).find(|line| {
+        let (request, answer) = line.split_once(" → ").unwrap_or_default();
+        if let Some((_, at)) = answer.split_once("acknowledged as ") {
+            written.push((number(between(request, "=v", " ")).expect(line), at));
+        } else if answer.contains("LOST") {
+            // The session gives up its writes of that epoch.
+            let epoch = between(request, " e", ":");
+            written.retain(|(_, at)| between(at, "e", ":") != epoch);
+        }
+        let value = answer.split_once(": v").and_then(|(_, rest)| number(rest));
+        answer.contains(", as of ") && written.iter().any(|(put, _)| value < Some(*put))
+    })
+}
+
+#[test]
+fn the_displayed_history_reads_its_writes() {
+    let moves = [
+        "put-quorum",
+        "put-leader",
+        "get-N",
+        "get-N",
+        "isolate_wait_put-quorum",
+        "isolate_put-leader_wait",
+        "kill-N_wait_restart-N",
+        "reconnect-n0_reconnect-n1_reconnect-n2_wait",
+    ];
+    let board = |seed, mutant| {
+        let commands = String::from_iter((0..8).map(|turn| {
+            let node = format!("n{}", mix([seed, turn, 1]) % 3);
+            moves[mix([seed, turn]) as usize % moves.len()].replace('N', &node) + "_"
+        }));
+        explorer(request("board", mutant, &format!("put-quorum_{commands}")))["answer"]["markup"].to_string()
+    };
+    let boards = Vec::from_iter((0..40).map(|seed| board(seed, None)));
+    for (seed, board) in boards.iter().enumerate() {
+        assert_eq!(stale_get(board), None, "seed {seed}");
+    }
+    for words in ["survived the failover?", "discards the value", "LOST, that"] {
+        assert!(boards.iter().any(|board| board.contains(words)), "{words}");
+    }
+    assert!((0..40).any(|seed| stale_get(&board(seed, Some("no-token-check"))).is_some()));
+}
+
+#[test]
+fn requests_that_share_an_id_keep_their_own_answers() {
+    let client = continued("queue-bound-off-by-one", "isolate-n0.0_get-n0_wait_get-n0")
+        .wrong
+        .cluster
+        .client;
+    let answers = client.answers().join("\n");
+    for words in [
+        "get k → n0: no value",
+        "delete k, level leader → n0: acknowledged",
+    ] {
+        assert!(answers.contains(words), "{answers}");
+    }
+    assert_eq!(client.harm, None);
+}
+
+#[test]
+fn a_denial_names_the_rule_that_has_stopped_the_core() {
+    // This mutant lets a learner vote, so being one is not the reason.
+    let scope = "sandbox with losses=1,pre_vote=false";
+    let commands = "isolate-n0_wipe-n1.0_timeout-n1.0_timeout-n2";
+    for (mutant, reason) in [
+        (None, "a learner has no vote"),
+        (Some("learner-campaigns"), "it "),
+    ] {
+        let said = checked_outcomes(&game(scope, mutant, commands));
+        assert!(
+            said.contains(&format!("does not vote for n2: {reason}")),
+            "{said}"
+        );
+    }
+}
+
 /// Checks every step of `game`, and returns what is said of them.
 fn checked_outcomes(game: &Game) -> String {
     String::from_iter((1..).zip(runs(game)).map(|(number, run)| {

@@ -104,6 +104,7 @@ impl Run<'_> {
             ("restart", old.is_recalling()),
             ("already voted", names(old.hard().vote)),
             ("for the leader", names(old.leader())),
+            ("its log counts as fresher", old.log().last() <= *last),
             ("its log is fresher", old.log().last() > *last),
         ];
         Some(reasons.into_iter().find(|(words, _)| reason.contains(words))?.1)

@@ -6,8 +6,9 @@ use crate::diagram::{self, Sight, TraceSteps, escape};
 use crate::explain::{Explained, Explainer, Mistake};
 use crate::explore::banner::{paragraphs, told};
 use crate::harm::Futures;
+use katakv_core::{AckLevel, Reply};
 use katakv_model_mutants as mutants;
-use katakv_model_search::play::Game;
+use katakv_model_search::play::{Answer, Game};
 use katakv_model_trace::Trace;
 use std::ops::Range;
 
@@ -102,7 +103,7 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
     let ending = |game: &Game, other| {
         let class = game.cluster.client.harm.as_ref().map_or("holds", |_| "broken");
         let mut text = game.ending(other).join("\n");
-        if game.cluster.client.harm.is_none() && text.contains("LOST") {
+        if game.cluster.client.harm.is_none() && text.contains("LOST") && loses_leader_write(game) {
             text += "\nThat write had only level leader: it may be lost, as long as the client is told.";
         }
         paragraphs(class, [&*text])
@@ -128,6 +129,17 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
         wrong = ending(wrong, sound),
         sound = ending(sound, wrong),
     ))
+}
+
+/// Whether the latest LOST that the client has got is for a write at level `leader`.
+fn loses_leader_write(game: &Game) -> bool {
+    let mut latest_first = game.cluster.client.exchanges.iter().rev();
+    let lost = latest_first.find_map(|exchange| match exchange.answer {
+        Answer::Reply(Reply::Lost(range)) => Some(range),
+        _ => None,
+    });
+    let mut acks = game.cluster.state.ledger.acks.iter();
+    lost.is_some_and(|range| acks.any(|ack| ack.level == AckLevel::Leader && range.contains(ack.at)))
 }
 
 /// Renders two columns: `markup(0)` for the mutant, and `markup(1)` for the correct protocol.

@@ -1,0 +1,83 @@
+//! Why a replica denies a vote or a pre-vote. The core takes the step again, and reports the rule that stops it.
+
+use katakv_core::{Branch, EntryId, Epoch, Membership, Message, NodeId, Rules};
+use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_lib::system::step::Step;
+use katakv_model_lib::{DynRules, Protocol, System};
+use std::sync::{Mutex, OnceLock};
+
+/// `None` if the core returns before it considers the request, as it does for a dismissed sender.
+pub(crate) fn reason(system: &System, step: &Step<'_>) -> Option<String> {
+    let mut node = step.replica()?.0.node().clone();
+    let mut input = step.transition.input.as_deref()?.clone();
+    system.rules.edit_input(&node, &mut input);
+    let watched = Watched {
+        protocol: system.rules,
+        objection: Mutex::default(),
+        reason: OnceLock::new(),
+    };
+    guard_panic(|| watched.step(&mut node, input, &mut Vec::new()))?;
+    watched.reason.into_inner()?
+}
+
+/// Passes the rules of elections on to `protocol`.
+struct Watched {
+    protocol: &'static DynRules,
+    /// What the latest rule has against the request.
+    objection: Mutex<Option<String>>,
+    /// The objection at the moment when the core has taken a branch that denies.
+    reason: OnceLock<Option<String>>,
+}
+
+impl Watched {
+    fn allows(&self, rule: impl Fn(&dyn Rules) -> bool, objection: &str) -> bool {
+        let is_allowed = rule(self.protocol.rules());
+        if let Ok(mut latest) = self.objection.lock() {
+            *latest = (!is_allowed).then(|| objection.to_owned());
+        }
+        is_allowed
+    }
+}
+
+impl Rules for Watched {
+    fn ignores_stale_epoch(&self, message: &Message, own: Epoch) -> bool {
+        let objection = "the request is from an earlier epoch";
+        !self.allows(|it| !it.ignores_stale_epoch(message, own), objection)
+    }
+
+    fn is_voter(&self, membership: Membership) -> bool {
+        self.allows(|it| it.is_voter(membership), "a learner has no vote")
+    }
+
+    fn has_recalled(&self, unanswered: usize) -> bool {
+        let objection = "it still waits to hear what it had promised before its restart";
+        self.allows(|it| it.has_recalled(unanswered), objection)
+    }
+
+    fn may_vote(&self, vote: Option<NodeId>, candidate: NodeId) -> bool {
+        let objection = format!("it has already voted for {} in this epoch", name(vote));
+        self.allows(|it| it.may_vote(vote, candidate), &objection)
+    }
+
+    fn may_pre_vote(&self, leader: Option<NodeId>, candidate: NodeId) -> bool {
+        let objection = format!("it still takes {} for the leader", name(leader));
+        self.allows(|it| it.may_pre_vote(leader, candidate), &objection)
+    }
+
+    fn fresh_enough(&self, candidate: EntryId, own: EntryId) -> bool {
+        let verb = if own > candidate { "is" } else { "counts as" };
+        let objection = format!("its log {verb} fresher ({own} against {candidate})");
+        self.allows(|it| it.fresh_enough(candidate, own), &objection)
+    }
+
+    fn reached(&self, branch: Branch) {
+        use Branch::{NonVoterAsked, PreVoteDenied, StaleEpochIgnored, VoteDenied};
+        if let NonVoterAsked | PreVoteDenied | StaleEpochIgnored | VoteDenied = branch {
+            self.reason.get_or_init(|| self.objection.lock().ok()?.take());
+        }
+    }
+}
+
+fn name(node: Option<NodeId>) -> String {
+    node.map_or("nobody".to_owned(), |node| node.to_string())
+}
