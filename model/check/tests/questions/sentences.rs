@@ -196,12 +196,15 @@ fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
             let [wrong, right] = [&mutant, &sound].map(|system| Run::new(system, before, action));
             let (effect, sequel) = mistake
                 .consequence
-                .split_once("Then, in step ")
+                .split_once(", in step ")
                 .unwrap_or((&mistake.consequence, ""));
             let own = mistake.wrong.split_once(": ").unwrap().1;
             if text.contains(" accepts this ") {
                 assert!(!is_enabled(&sound, before, action), "{text}");
-            } else if let Some(effect) = effect.trim().strip_prefix("So ") {
+            } else if let Some(effect) = effect
+                .trim_end_matches(" Then")
+                .strip_prefix("With the mistake, ")
+            {
                 let quoted = own.split(['“', '”']).nth(1).unwrap_or_default();
                 let effect = effect.replace("sends it ", &format!("sends “{quoted}” "));
                 phrases_checked += check_contrast(&effect, "", &wrong, &right);

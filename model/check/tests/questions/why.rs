@@ -81,7 +81,7 @@ fn the_harmless_departures_of_a_mutant_are_not_marked() {
     for words in [
         "n1 records “epoch 1”",
         "records “vote n0 in e1”",
-        "Then, in step 6, n1 restarts in epoch 1 with no vote",
+        "With the mistake, in step 6, n1 restarts in epoch 1 with no vote",
     ] {
         assert!(mistake.text().contains(words), "{}", mistake.text());
     }

@@ -232,7 +232,10 @@ fn the_search_agrees_with_a_naive_one_and_its_counterexamples_are_fair_cycles() 
                 let (faulty, fair) = path.trace.steps.split_at(run.faulty_steps);
                 let points = Point::along(&path.trace.replay(&named).unwrap(), faulty);
                 let runs = Runs::new(named, false, property.conditions());
-                let followed = property.follow(&runs, points.into_iter(), run, fair).unwrap();
+                let followed = property
+                    .follow(&runs, points.into_iter(), run, fair)
+                    .ok()
+                    .flatten();
                 let cycle_from = followed.and_then(|it| it.cycle_from());
                 assert!(cycle_from.is_some() && cycle_from == run.cycle_from, "{said}");
             }

@@ -25,10 +25,10 @@ pub(super) fn sentences(who: &str, difference: &Difference) -> Option<[String; 2
     {
         return Some(pair(who, wrong, &format!("does the same, but {words}")));
     }
-    let wrong = clauses(topics.iter().flat_map(|[wrong, right]| match wrong[..] {
-        [] => Vec::from_iter(right.iter().map(|it| negated(it))),
-        _ => wrong.clone(),
-    }));
+    // An omission is told only if it matters more than what the mutant does.
+    let omitted = topics.iter().take_while(|[wrong, _]| wrong.is_empty());
+    let omitted = omitted.flat_map(|[_, right]| right).map(|it| negated(it));
+    let wrong = clauses(omitted.chain(topics.iter().flat_map(|[wrong, _]| wrong.clone())));
     let lacks = |side: usize| topics.iter().all(|sides| sides[side].is_empty());
     let right = match (lacks(0), lacks(1)) {
         (_, true) => "does not".to_owned(),

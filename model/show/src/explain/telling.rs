@@ -44,16 +44,18 @@ impl Trial<'_> {
             let decisions = pair("the mutant", "fails in the state that they lead to", "does not");
             ("is in none of these steps".to_owned(), (decisions, None))
         });
-        let mut consequence = Vec::from_iter(effect.into_iter().chain(self.sequel(place)));
-        if consequence.is_empty() {
-            consequence.push(self.ending());
-        }
+        let consequence = match (effect, self.sequel(place)) {
+            (Some(effect), Some(sequel)) => format!("{effect} Then, {sequel}"),
+            (Some(effect), None) => effect,
+            (None, Some(sequel)) => format!("With the mistake, {sequel}"),
+            (None, None) => self.ending(),
+        };
         Mistake {
             step: place.min(self.steps.len()),
             is_in_step: (1..=self.steps.len()).contains(&place),
             wrong: format!("The mistake {location}: {wrong}"),
             correct,
-            consequence: consequence.join(" "),
+            consequence,
         }
     }
 
@@ -72,15 +74,17 @@ impl Trial<'_> {
             .find(|index| is_crash(&self.steps[*index]))
             .or(later.next_back())?;
         let step = Description::of(&self.mutant.faulty, &self.states[index], &self.steps[index]);
-        Some(format!("Then, in step {}, {}", index + 1, step.outcome()?))
+        Some(format!("in step {}, {}", index + 1, step.outcome()?))
     }
 
     fn ending(&self) -> String {
         match self.harm {
-            Harm::Violates(property) => format!("That leads to the violation of “{}”.", property.name),
-            Harm::Misses(property, _) => format!("That leads to the violation of “{}”.", property.name),
-            Harm::Is(condition, value) => format!("That makes `{}` {value}.", condition.text()),
-            Harm::Stuck => "That keeps the replicas from recovering.".to_owned(),
+            Harm::Violates(property) => format!("The mistake leads to the violation of “{}”.", property.name),
+            Harm::Misses(property, _) => {
+                format!("The mistake leads to the violation of “{}”.", property.name)
+            }
+            Harm::Is(condition, value) => format!("The mistake makes `{}` {value}.", condition.text()),
+            Harm::Stuck => "The mistake keeps the replicas from recovering.".to_owned(),
         }
     }
 
@@ -107,7 +111,7 @@ impl Trial<'_> {
             (Some(told), Some([effect, _])) => {
                 let quoted = told[0].split(['“', '”']).nth(1).unwrap_or_default();
                 let effect = effect.replace(&format!("sends “{quoted}”"), "sends it");
-                (told, Some(format!("So {effect}")))
+                (told, Some(format!("With the mistake, {effect}")))
             }
             (Some(told), None) | (None, Some(told)) => (told, None),
             (None, None) => (
