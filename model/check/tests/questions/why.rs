@@ -6,7 +6,7 @@ use crate::{COUNTEREXAMPLE, run};
 use katakv_core::Sound;
 use katakv_model::show::golden;
 use katakv_model::{State, Trace, mutants, properties};
-use katakv_model_search::explain::Explainer;
+use katakv_model_show::explain::Explainer;
 use std::path::Path;
 
 /// Whether `trace` still violates a property if only the steps `wrong` are the mutant's. `None` if its steps are not possible then.
@@ -48,7 +48,7 @@ fn every_counterexample_of_a_mutant_is_explained_by_steps_that_it_needs() {
             assert!(
                 names_the_right_way
                     .iter()
-                    .any(|words| mistake.text.contains(words)),
+                    .any(|words| mistake.text().contains(words)),
                 "{text}"
             );
         }
@@ -81,10 +81,9 @@ fn the_harmless_departures_of_a_mutant_are_not_marked() {
     for words in [
         "n1 records “epoch 1”",
         "records “vote n0 in e1”",
-        "That shows in step 6",
-        "n1 remembers no vote",
+        "With the mistake, in step 6, n1 restarts in epoch 1 with no vote",
     ] {
-        assert!(mistake.text.contains(words), "{}", mistake.text);
+        assert!(mistake.text().contains(words), "{}", mistake.text());
     }
     let innocent = [
         "check",

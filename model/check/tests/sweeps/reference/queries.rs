@@ -10,7 +10,6 @@ use katakv_model::search::expression::Cel;
 use katakv_model::search::question::{Answer, Question};
 use katakv_model::{Action, DynRules, NetworkKind, Scope, System, Trace, properties};
 use katakv_model_search::check_own;
-use katakv_model_search::explain::Explainer;
 use katakv_model_search::liveness::Liveness;
 use katakv_model_search::mix::dice::Dice;
 use katakv_model_search::own::{Language, Own};

@@ -2,11 +2,11 @@
 
 use super::Explainer;
 use super::mistakes::{Harm, Trial};
-use crate::shortest;
 use katakv_core::Sound;
 use katakv_model_lib::properties::witnesses;
 use katakv_model_lib::{System, scopes};
 use katakv_model_mutants::{Killer, Mutant};
+use katakv_model_search::shortest;
 use katakv_model_trace::Trace;
 
 /// The sound protocol's shortest path to the witness of `mutant`, and the first step that the mutant takes
@@ -33,10 +33,9 @@ pub fn lacked_path(mutant: &Mutant) -> Option<String> {
     if let Some((number, (before, action))) =
         steps.find(|(_, (before, action))| trial.departs(before, action))
     {
-        text += &format!(
-            "The mutant first goes otherwise in step {number}: {}",
-            trial.in_step(before, action)
-        );
+        let ([wrong, correct], effect) = trial.in_step(before, action);
+        text += &format!("The mutant first goes otherwise in step {number}: {wrong} {correct}\n");
+        text.extend(effect);
     }
     Some(text.trim_end().to_owned())
 }

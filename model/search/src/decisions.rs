@@ -1,7 +1,7 @@
 //! Which call of [`Rules`] a mutant answers otherwise than the sound protocol, as a question with both
 //! answers.
 //!
-//! [`Watched`] stands in for the mutant's rules. It passes each call on, and notes those whose answer is not
+//! `Watched` stands in for the mutant's rules. It passes each call on, and notes those whose answer is not
 //! the sound one.
 
 use crate::trigger::Comparison;
@@ -15,7 +15,7 @@ use std::cell::RefCell;
 
 /// A call whose answer is wrong.
 #[derive(Clone, PartialEq)]
-pub(super) struct Decision {
+pub struct Decision {
     method: &'static str,
     /// Words that follow “decides”.
     question: String,
@@ -24,24 +24,25 @@ pub(super) struct Decision {
 }
 
 impl Decision {
-    /// Three sentences, of which the first begins with `subject`.
-    pub(super) fn told(&self, subject: &str) -> String {
+    /// The wrong decision, which begins with `subject`, and the correct one.
+    pub fn told(&self, subject: &str) -> [String; 2] {
         let Decision {
             method,
             question,
             wrong,
             right,
         } = self;
-        without_ids(&format!(
-            "{subject} decides {question}. It says {wrong}. The correct answer is {right} (`{method}`)."
-        ))
+        [
+            without_ids(&format!("{subject} decides {question}. It says {wrong}.")),
+            format!("The correct answer is {right} (`{method}`)."),
+        ]
     }
 }
 
 /// The first wrong decision in `run` whose correction changes the result of `run`. `run` gets a system like
 /// `mutant`.
 /// There is none if the mutant changes something around the core.
-pub(super) fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T) -> Option<Decision> {
+pub fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T) -> Option<Decision> {
     let watched = |corrected: Vec<Decision>| {
         let rules = mutant.rules;
         WATCH.set(Watch {
@@ -203,7 +204,7 @@ questions! {
             Some(vote) => format!("a vote for {vote}, which keeps it from voting for anybody else"),
             None => "none".to_owned(),
         },
-        ("which vote it records in an epoch in which its lost disk may have voted already");
+        ("which vote it records in an epoch in which it may have voted before its disk was empty");
     promotes(index: Index, commit: Index) -> bool = yes,
         ("whether the promotion entry at index {index} makes it a voter, when the commit index is {commit}");
     waits_for_sync(message: &Message) -> bool = yes,
