@@ -5,10 +5,10 @@
 
 use crate::replay::divergence_page;
 use crate::replay::harness::{Divergence, replay_on};
-use crate::replay::traces::save;
 use anyhow::Context;
 use katakv_model_search::shrink::fewer_steps;
 use katakv_model_trace::Trace;
+use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::{fmt, fs, slice};
 
@@ -57,12 +57,15 @@ impl ShrunkTrace {
     /// Beside it goes a page that shows where model and node diverge, and its path is returned. A trace that
     /// is no path of the model has none.
     pub fn save_with_page(&self, file: &Path) -> anyhow::Result<Option<PathBuf>> {
-        save(slice::from_ref(&self.trace), file)?;
-        self.save_page(file)
+        self.save_as(json!(self.trace), file)
     }
 
-    /// Writes only the page that goes beside `file`.
-    pub(super) fn save_page(&self, file: &Path) -> anyhow::Result<Option<PathBuf>> {
+    /// The same for `saved`, which is the trace as JSON, and may have further keys.
+    pub(super) fn save_as(&self, mut saved: Value, file: &Path) -> anyhow::Result<Option<PathBuf>> {
+        if let Some(divergence) = &self.divergence {
+            saved["failure"] = json!(divergence.mismatch.to_string());
+        }
+        fs::write(file, format!("{saved}\n")).with_context(|| format!("cannot write {}", file.display()))?;
         let Ok(drawn) = divergence_page::page(self) else {
             return Ok(None);
         };

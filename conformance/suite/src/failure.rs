@@ -15,7 +15,7 @@ use katakv_model_lib::process::terminal::Progress;
 use katakv_model_lib::process::text::joined;
 use katakv_model_search::shrink::fewer_steps;
 use katakv_model_show::diagram::{self, Divergence, TraceSteps};
-use katakv_model_trace::Trace;
+use katakv_model_trace::{Trace, comment};
 use serde_json::{Value, json};
 use std::mem::discriminant;
 use std::path::{Path, PathBuf};
@@ -184,6 +184,11 @@ impl Failure {
         let sides = self
             .rule()
             .map(|_| self.sides_as_text("\n").map(|side| side.replace(",\"", ", \"")));
+        // The Explorer reads this comment.
+        let mut difference = format!("here they diverge: {}", self.summary());
+        if let Some([model, node]) = &sides {
+            difference += &format!("\n  model: {model}\n  node:  {node}");
+        }
         drawn.divergence = Some(Divergence {
             words,
             sides: Vec::from_iter(sides),
@@ -195,7 +200,7 @@ impl Failure {
             .flat_map(|exchange| [&exchange.input, "\n"]);
         let texts = [
             diagram::page(&drawn),
-            self.trace.to_text(&title)?,
+            self.trace.to_text(&title)? + &comment(&difference),
             inputs.collect(),
         ];
         let files = ["failure.html", "failure.trace", "failure.stdin"].map(|name| dir.join(name));

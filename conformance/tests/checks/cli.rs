@@ -192,6 +192,11 @@ fn a_divergence_is_a_failure_and_is_drawn() {
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("model and real nodes diverge"), "{text}");
     assert!(dir.path().join("divergence.html").exists(), "{text}");
+    let saved = std::fs::read_to_string(dir.path().join("divergence.json")).unwrap();
+    assert!(
+        saved.contains(r#""failure":"n0 has other effects\n  model: "#),
+        "{saved}"
+    );
 }
 
 /// Before the checks begin, since these take minutes.

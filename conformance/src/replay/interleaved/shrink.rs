@@ -4,10 +4,8 @@ use super::{Schedule, replay};
 use crate::replay::harness::Divergence;
 use crate::replay::real::Mismatch;
 use crate::replay::shrink::{ShrunkTrace, possible};
-use anyhow::Context;
 use katakv_model_lib::process::terminal::ParallelProgress;
 use katakv_model_search::shrink::fewer_steps;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 const REPLAYS_MAX: usize = 400;
@@ -101,12 +99,11 @@ impl Shrunk {
 
     /// Writes the schedule to `file`. Returns the path of a page that draws its model steps.
     pub fn save_with_page(self, file: &Path) -> anyhow::Result<Option<PathBuf>> {
-        let json = serde_json::to_string(&self.schedule)? + "\n";
-        fs::write(file, json).with_context(|| format!("cannot write {}", file.display()))?;
+        let saved = serde_json::to_value(&self.schedule)?;
         let drawn = ShrunkTrace {
             trace: self.schedule.trace,
             divergence: Some(self.divergence),
         };
-        drawn.save_page(file)
+        drawn.save_as(saved, file)
     }
 }
