@@ -23,7 +23,7 @@ BUILD = ROOT / "target/page"
 SHARED = ROOT / "model/show/src/explore/page"
 #: In the order of `server.rs`.
 SCRIPTS = ("address.js", "view.js", "search.js", "sandbox.js", "main.js")
-STYLES = ("../../diagram/picture.css", "../../diagram/grid.css", "page.css", "sandbox.css")
+STYLES = ("../../diagram/picture.css", "../../diagram/grid.css", "page.css", "guarantees.css", "sandbox.css")
 #: As in `main.js`. The preview of a link runs no script.
 TITLE = "KataKV: a Raft-based key-value store to play with"
 TARGET = "wasm32-unknown-unknown"
@@ -75,8 +75,6 @@ def foreign_crates() -> dict[Path, dict[str, Any]]:
 
 def build_module(registry: Path) -> None:
     flags = (
-        # Stateright links `getrandom`, but nothing in the page asks for a random number.
-        '--cfg=getrandom_backend="unsupported"',
         # The parser of expressions takes much stack.
         f"-Clink-arg=-zstack-size={16 << 20}",
         # The message of a panic names its source file, but should not name this machine.

@@ -9,6 +9,8 @@
 //! | `walked` | tests from long walks: each server step with each fault |
 //! | `outages` | selects combinations of a fault, the work that it interrupts, and a workload |
 
+#[cfg(test)]
+mod explorer_list;
 mod mutant;
 mod once;
 pub mod outages;

@@ -132,7 +132,7 @@ fn word(occurrence: Occurrence) -> &'static str {
 }
 
 /// The budgets and the main settings of a scope, in a line. [`Scope::bounds`] has every key.
-fn bounds(scope: &Scope, reached: Option<&Reached>) -> String {
+pub(crate) fn bounds(scope: &Scope, reached: Option<&Reached>) -> String {
     let reads = scope.reads + scope.client.map_or(0, |script| script.reads);
     let budgets: [(u8, &str, &[&str]); 8] = [
         (scope.epochs as u8, "epoch", &["epochs"]),

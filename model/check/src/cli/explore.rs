@@ -1,6 +1,6 @@
 //! `explore`.
 
-use super::output::{Path, Show};
+use super::output::{Path, Show, is_rereadable};
 use super::own_args::OwnArgs;
 use super::scope_args::{Limits, With};
 use super::{FAILURE, USAGE, error, interrupt};
@@ -8,12 +8,13 @@ use clap::ArgGroup;
 use katakv_model::process::terminal::{ParallelProgress, note, say};
 use katakv_model::search::{expression::Cel, shortest};
 use katakv_model::{ScopeSet, System, Trace};
+use katakv_model_lib::process::text_file;
 use katakv_model_lib::scopes::Guarantee;
 use katakv_model_mutants::guarantees::assignments;
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::mutant_search;
 use katakv_model_search::own::Own;
-use katakv_model_show::explore::{ExploreError, Setting, server::Server};
+use katakv_model_show::explore::{Divergence, ExploreError, Setting, Test, server::Server};
 use katakv_model_show::trace_source;
 use katakv_model_trace::Claimed;
 use std::process::ExitCode;
@@ -23,8 +24,8 @@ pub(super) const STATES: usize = 500_000;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-The start page has a sandbox: put and get, kill and isolate nodes, or switch a bug on. Below it are \
-seven lessons, and every counterexample.
+The start page has the three guarantees, each with its scopes, lessons, bugs and generated tests. It \
+also has a sandbox: put and get, kill and isolate nodes, or switch a bug on.
 
 In a run, click an action or a message in flight to take that step. The arrow keys, Home and End go \
 along the path. Type an expression to see its value at every step, or to search for a state in which \
@@ -34,7 +35,8 @@ protocol. \"Save this path\" gives a file that every command reads, as --trace d
 Examples:
   katakv-model explore                                the start page
   katakv-model explore tiny                           a scope; every possible action is a link
-  katakv-model explore --guarantee failover           a guarantee, with its properties listed
+  katakv-model explore --guarantee failover           the page of a guarantee
+  katakv-model explore failover::logs_diverge         a generated test
   katakv-model explore tiny --actors                  with Stateright's actors, network and timers
   katakv-model explore --mutant vote-not-persisted    a mutant, at the end of its counterexample
   katakv-model explore tiny --always 'n1.epoch == 0'  with a property of your own
@@ -48,9 +50,10 @@ Exit codes:
 #[command(group = ArgGroup::new("about").multiple(true).requires("opened")
     .args(["with", "actors", "states", "always", "only", "show"]))]
 pub(crate) struct Args {
-    /// The scope: a name, or a TOML file. Without a scope, a mutant or a trace, the start page opens.
+    /// The name of a scope or of a generated test, or a scope's TOML file. Without a scope, a mutant or a trace, the start page opens.
     scope: Option<String>,
-    /// Explore a guarantee's actors, with a server's settings: replication, failover or read-your-writes.
+    /// Open a guarantee's page: replication, failover or read-your-writes. With a mutant, bounds, expressions or
+    /// --actors, explore the guarantee's actors instead.
     #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with_all = ["scope", "trace"])]
     guarantee: Option<&'static Guarantee>,
     #[command(flatten)]
@@ -59,7 +62,7 @@ pub(crate) struct Args {
     /// use the mutant's own.
     #[arg(long)]
     mutant: Option<String>,
-    /// Open at the end of the trace in this file: text or JSON.
+    /// Open at the end of the trace in this file: text or JSON. A saved divergence shows what differs there.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["scope", "mutant", "with"])]
     trace: Option<String>,
     /// Which trace of the file, counted from 0.
@@ -71,7 +74,7 @@ pub(crate) struct Args {
     /// The port on the loopback interface.
     #[arg(long, default_value_t = PORT)]
     port: u16,
-    /// "Run to completion" ends after so many states of this scope. It keeps its queue in memory.
+    /// "Run to completion" ends after so many unique states of this scope. It keeps its queue in memory.
     #[arg(long, value_name = "N", default_value_t = STATES)]
     states: usize,
     #[command(flatten)]
@@ -83,6 +86,28 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    fn test(&self) -> Result<Option<&'static Test>, ExitCode> {
+        let is_test = |name: &&str| name.contains("::") && !std::path::Path::new(name).is_file();
+        let Some(name) = self.scope.as_deref().filter(is_test) else {
+            return Ok(None);
+        };
+        if self.mutant.is_some() || self.with.is_given() {
+            return Err(error(
+                USAGE,
+                "a test has its own steps: leave out --mutant and --with",
+            ));
+        }
+        Test::named(name)
+            .map(Some)
+            .map_err(|problem| error(USAGE, problem))
+    }
+
+    fn divergence(&self) -> Option<Divergence> {
+        let file = self.trace.as_deref().filter(|file| is_rereadable(file))?;
+        let text = std::fs::read_to_string(file).ok()?;
+        Divergence::in_file(&text_file::plain(&text), self.number)
+    }
+
     fn guarantee(&self) -> Option<&'static Guarantee> {
         self.guarantee
             .or_else(|| Guarantee::in_place_of_scope(self.scope.as_deref()?))
@@ -119,31 +144,44 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     Guarantee::namesake_hint(args.scope.as_slice(), "katakv-model explore")
         .into_iter()
         .for_each(note);
-    let (path, about) = target(args)?;
+    let test = args.test()?;
+    let (path, mut about) = target(args, test)?;
     interrupt::ends_with("the Explorer is stopped");
     let own = args.own.own(&[path.explainer.system().scope])?;
-    let actors = args.actors || args.guarantee().is_some();
-    serve(path, own, &about, actors, args.port, args.states)?;
+    let mut setting = Setting::new(&own, args.actors || args.guarantee().is_some());
+    setting.test = test.map(|test| test.name.to_owned());
+    setting.divergence = args.divergence();
+    let expressions = own.always.len() + own.only.len() + path.explained.claimed.claim.shown.len();
+    let asks_for_steps = args.actors || args.mutant.is_some() || args.with.is_given() || expressions > 0;
+    if let Some(guarantee) = args.guarantee().filter(|_| !asks_for_steps) {
+        setting.guarantee = Some(guarantee.name.to_owned());
+        about = format!(
+            "It shows the guarantee {}, with its scenarios, bugs, scopes and tests.",
+            guarantee.name
+        );
+    }
+    serve(path, &own, &about, setting, args.port, args.states)?;
     Ok(ExitCode::SUCCESS)
 }
 
 /// Serves until the process ends.
 pub(super) fn serve(
     path: Path,
-    own: Own,
+    own: &Own,
     about: &str,
-    actors: bool,
+    setting: Setting,
     port: u16,
     states_max: usize,
 ) -> Result<(), ExitCode> {
     let scope = path.explainer.system().scope;
     let claimed = &path.explained.claimed;
     let is_fair_run = claimed.claim.run.is_some();
+    let may_be_cut_off = scope.set != ScopeSet::Quick && setting.guarantee.is_none();
     let ready = |address: &str| {
         say(format_args!("Open {address}\n{about}"));
         if is_fair_run {
             say("\"Run to completion\" checks only safety. Steps that are not fair are struck out.");
-        } else if scope.set != ScopeSet::Quick {
+        } else if may_be_cut_off {
             say(format_args!(
                 "\"Run to completion\" ends after {states_max} states, and the scope may have more. \
                  `katakv-model check '{}'` searches it within the limits of time and memory.",
@@ -157,7 +195,7 @@ pub(super) fn serve(
         states_max,
         ready,
     };
-    let served = server.of_protocol(Some((claimed, Setting::new(&own, actors))), &Cel(&[]));
+    let served = server.of_protocol(Some((claimed, setting)), &Cel(&[]));
     served.map_err(|problem| match problem {
         ExploreError::Replay if own.always.len() + own.only.len() > 0 => error(
             USAGE,
@@ -168,7 +206,16 @@ pub(super) fn serve(
 }
 
 /// The path to the state on which the Explorer opens, and a sentence about it; or the exit code.
-fn target(args: &Args) -> Result<(Path, String), ExitCode> {
+fn target(args: &Args, test: Option<&Test>) -> Result<(Path, String), ExitCode> {
+    if let Some(test) = test {
+        args.limits.limit_process();
+        let claimed = test.trace(&Cel(&[])).map_err(|problem| error(USAGE, problem))?;
+        let about = format!(
+            "It shows the model's steps in this test. To run it: {}",
+            test.command()
+        );
+        return Ok((args.show.explain(claimed)?, about));
+    }
     if let Some(file) = &args.trace {
         let path = args.limits.load(file, || {
             let found = trace_source::with_claim(file, None, args.number);

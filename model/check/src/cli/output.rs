@@ -7,17 +7,23 @@ use katakv_model::search::expression::Cel;
 use katakv_model::{ReplayError, Scope};
 use katakv_model_search::explain::{Explained, Explainer};
 use katakv_model_search::own::{Language, Outcome, Own};
+use katakv_model_show::explore::Setting;
 use katakv_model_trace::Claimed;
 use katakv_model_trace::file::read_visiting;
 use std::process::ExitCode;
 
 const SAVED_BYTES_MAX: u64 = 16 << 20;
 
+/// Whether to read a file again for what `replay` has saved beside the trace. A pipe cannot be read twice, and
+/// `replay` saves no large file.
+pub(super) fn is_rereadable(name: &str) -> bool {
+    std::fs::metadata(name).is_ok_and(|it| it.is_file() && it.len() < SAVED_BYTES_MAX)
+}
+
 /// Says if the file `name` has a run on whole servers, of which the model can show only the beginning.
 pub(super) fn note_servers(name: &str) {
     let mut setup = None;
-    // A pipe cannot be read twice, and `replay` saves no large file.
-    if std::fs::metadata(name).is_ok_and(|it| it.is_file() && it.len() < SAVED_BYTES_MAX) {
+    if is_rereadable(name) {
         let _ = read_visiting(name.as_ref(), &mut |json| {
             setup = setup.take().or(json.get("servers").cloned());
             Ok(())
@@ -143,9 +149,9 @@ impl Then {
         };
         explore::serve(
             path,
-            own,
+            &own,
             "It shows the end of this path.",
-            false,
+            Setting::new(&own, false),
             self.port,
             explore::STATES,
         )

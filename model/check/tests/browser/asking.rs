@@ -48,7 +48,9 @@ impl Page<'_> {
     }
 
     fn works(&self) {
-        self.browser.look(1366, 768, false);
+        self.a_test_leads_to_its_bug_and_its_guarantee(390, 844);
+        self.a_test_leads_to_its_bug_and_its_guarantee(1366, 768);
+        self.the_printed_addresses_of_actors_open();
         self.a_mutant_leads_to_both_futures();
         self.the_picture_takes_clicks();
         self.the_picture_is_true();
@@ -58,18 +60,57 @@ impl Page<'_> {
         self.plays();
     }
 
+    fn a_test_leads_to_its_bug_and_its_guarantee(&self, width: u32, height: u32) {
+        let test = "failover::mutant::vote_not_persisted";
+        self.browser.look(width, height, false);
+        self.open("");
+        self.browser.keep(&format!("{}-start-{width}", self.host));
+        self.browser.type_into("#name", test);
+        for (name, clicked, shown, text) in [
+            ("test", "#by-name button", ".context b", test),
+            ("bug", ".context a[href*=open]", ".broken", "election safety"),
+            ("test", ".context a[href*=open]", ".context b", test),
+            ("guarantee", ".context a", "#guarantee li", test),
+            ("scope", ".enter", ".banner h3", "in server"),
+        ] {
+            self.browser.click(clicked);
+            self.shows(shown, text);
+            assert_eq!(self.browser.value(SIDEWAYS), false, "{name} at {width}");
+            self.browser.keep(&format!("{}-{name}-{width}", self.host));
+        }
+    }
+
+    /// The first is README's address. The second has an unordered network.
+    fn the_printed_addresses_of_actors_open(&self) {
+        for (scope, mutant) in [
+            ("replication", "append-acknowledged-before-sync"),
+            ("replication-unordered", "commit-on-one-copy"),
+            ("main", "early-vote-request"),
+        ] {
+            let printed = Explorer::start(&[scope, "--actors", "--mutant", mutant]);
+            self.open(&printed.address[printed.address.find('#').expect("it has a path")..]);
+            assert_ne!(self.count(".banner .broken"), 0, "{mutant}");
+        }
+        self.open("#/steps/0?scope=server&mutant=append-acknowledged-before-sync&actors=true");
+        self.browser.click("nav button");
+        self.shows("nav", "Counterexample found");
+        self.browser.click(".main-flex-left > ul a[href]");
+        self.shows("#place", "step 4 of 4");
+    }
+
     fn a_mutant_leads_to_both_futures(&self) {
         self.open("");
-        self.browser.keep(&format!("{}-start", self.host));
-        for mutant in [
-            "own-copy-unsynced",
-            "append-without-prev-check",
-            "pre-vote-against-a-leader",
-            "vote-without-freshness",
-            "count-older-epochs",
-            "no-owner-check",
-            "no-token-check",
+        for (guarantee, mutant) in [
+            ("replication", "own-copy-unsynced"),
+            ("replication", "append-without-prev-check"),
+            ("failover", "pre-vote-against-a-leader"),
+            ("failover", "vote-without-freshness"),
+            ("failover", "count-older-epochs"),
+            ("read-your-writes", "no-owner-check"),
+            ("read-your-writes", "no-token-check"),
         ] {
+            self.browser.click(&format!("#guarantees a[href*={guarantee}]"));
+            self.shows("[data-page=guarantee] #guarantee h1", guarantee);
             self.browser.click(&format!(".mutants a[href$='={mutant}']"));
             self.shows("[data-page=run] .broken", "does not hold");
             self.browser.click(".toggle-futures");
@@ -157,6 +198,10 @@ impl Page<'_> {
         self.shows("#said", "a second");
         self.browser.click("#stop");
         self.shows("#said", "The search was stopped after");
+        self.browser.click("nav button");
+        self.shows("#said", "a second");
+        self.browser.click("#stop");
+        self.shows("nav", "Cut off");
         // This mutant fails an assertion, which WebAssembly has to survive.
         self.open("#/steps?open=compacts-unapplied");
         self.shows(".broken", "fails an assertion");

@@ -79,18 +79,39 @@ fn a_guarantee_lists_its_properties_and_marks_the_violated_one() {
         let left = "document.querySelector('.main-flex-left').textContent.replace(/\\s+/g, ' ')";
         browser.wait_for(&format!("{left}.includes('{text}')"));
     };
-    // Test both servers: the start page's uses our own search, and `explorer` uses Stateright's checker.
-    let start = Explorer::start(&[]);
-    let (_, path) = explorer.address.split_once('#').expect("the address has a path");
-    for address in [explorer.address.clone(), format!("{}#{path}", start.address)] {
-        browser.open(&address);
-        lists("Violated here: Always client reads its writes");
-        lists("Not searched: Always no silent loss");
-        browser.value("document.querySelector('.path-list a').click()");
-        lists("Not searched: Always client reads its writes");
-    }
+    browser.open(&explorer.address);
+    lists("Violated here: Always client reads its writes");
+    lists("Not searched: Always no silent loss");
+    browser.value("document.querySelector('.path-list a').click()");
+    lists("Not searched: Always client reads its writes");
     browser.value("document.querySelector('button').click()");
     lists("Counterexample found: Always client reads its writes");
+}
+
+#[test]
+fn the_command_opens_a_guarantee_a_test_and_a_divergence() {
+    let Some(browser) = Browser::start() else { return };
+    let file = tempfile::NamedTempFile::new().expect("there is room");
+    let mut saved = json!(Trace::from_text("scope: tiny\nn0 hears no leader").expect("it is possible"));
+    saved["failure"] = json!("n0 differs\n  model: one\n  server: two");
+    std::fs::write(&file, saved.to_string()).expect("tests may write there");
+    let file = file.path().display().to_string();
+    for (arguments, text) in [
+        (&["--guarantee", "failover"][..], "The guarantee failover"),
+        (
+            &["replication", "--actors"],
+            "Guarantees: replication and failover",
+        ),
+        (
+            &["failover::leader_crashes_during_flush"],
+            "The test failover::leader_crashes",
+        ),
+        (&["--trace", &file], "model\tone\nserver\ttwo"),
+    ] {
+        let explorer = Explorer::start(arguments);
+        browser.open(&explorer.address);
+        browser.wait_for(&format!("document.body.innerText.includes({text:?})"));
+    }
 }
 
 /// Stateright itself says "Done" and "Safety holds" then.
@@ -236,7 +257,7 @@ fn a_link_names_its_scope_and_mutant_and_the_start_page_offers_what_was_asked_fo
         "[...document.querySelectorAll('nav a')].find((link) => link.textContent === 'n0 sends heartbeats')";
     browser.wait_for(&format!("{heartbeat} !== undefined"));
     browser.value(&format!("{heartbeat}.click()"));
-    browser.wait_for(r"/^#.steps.0.\d+\?scope=reader&actors=true$/.test(location.hash)");
+    browser.wait_for(r"/^#.steps.0.\d+\?scope=reader&actors=true&sorted=true$/.test(location.hash)");
     assert_eq!(
         browser.value("document.querySelector('.broken, .cycle')"),
         json!(null)

@@ -39,6 +39,15 @@ impl Served {
         let last = response.lines().rfind(|line| line.starts_with('{'));
         Ok(serde_json::from_str(last.unwrap_or("null"))?)
     }
+
+    /// The status at the end of the search.
+    fn run_to_completion(&self) -> io::Result<Value> {
+        self.request("POST /.runtocompletion", "")?;
+        while self.request("GET /.status", "")?["done"] == false {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        self.request("GET /.status", "")
+    }
 }
 
 impl Drop for Served {
@@ -49,16 +58,36 @@ impl Drop for Served {
 }
 
 #[test]
+fn run_to_completion_ends_at_the_shortest_counterexample_or_the_limit_of_states() -> io::Result<()> {
+    let found = |args: &[&str]| {
+        let status = Served::start(args)?.run_to_completion()?;
+        let properties = status["properties"].as_array().unwrap().iter();
+        let steps = properties.filter_map(|it| Some((it[1].as_str()?, it[2].as_str()?.matches('/').count())));
+        io::Result::Ok(Value::from_iter(steps))
+    };
+    let with_bug = found(&[
+        "replication",
+        "--mutant=append-acknowledged-before-sync",
+        "--states=20000",
+    ])?;
+    assert_eq!(with_bug["quorum acknowledgements durable"], 4);
+    assert_eq!(
+        found(&["tiny", "--always=n1.epoch == 0"])?,
+        json!({"your own properties": 1})
+    );
+    assert_eq!(
+        found(&["tiny", "--states=100"])?,
+        json!({"the search can go on": 0})
+    );
+    assert_eq!(found(&["tiny"])?, json!({}));
+    Ok(())
+}
+
+#[test]
 fn both_searches_of_the_explorer_stop_at_each_limit() -> io::Result<()> {
     let scope = "tiny with writes=2";
     for limit in ["--seconds=0", "--memory-mib=1"] {
-        let served = Served::start(&[scope, "--states=5000", limit])?;
-        served.request("POST /.runtocompletion", "")?;
-        while served.request("GET /.status", "")?["done"] == false {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        let status = served.request("GET /.status", "")?;
-        assert!(status["state_count"].as_u64() < Some(5000), "{limit}: {status}");
+        let status = Served::start(&[scope, limit])?.run_to_completion()?;
         let last = status["properties"]
             .as_array()
             .and_then(|all| all.last())

@@ -4,6 +4,7 @@ mod claims;
 mod expressions;
 mod files;
 mod games;
+mod guarantee_pages;
 mod limits;
 mod liveness;
 mod one_graph;

@@ -4,11 +4,13 @@
 //! ones. The *setting* after `?` says of which model, and what is asked of it.
 
 use super::ExploreError;
+use super::divergence::Divergence;
+use crate::diagram::escape;
 use katakv_core::NodeId;
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::model::SystemModel;
 use katakv_model_lib::process::text::joined;
-use katakv_model_lib::{Action, State, System, scopes};
+use katakv_model_lib::{Action, NetworkKind, Scope, State, System, scopes};
 use katakv_model_search::own::{Language, Own};
 use katakv_model_trace::file::STEPS_MAX;
 use katakv_model_trace::{Claim, Claimed, FairRun, Question, Trace, short_text};
@@ -23,10 +25,12 @@ const EXPRESSIONS_MAX: usize = 64;
 #[serde(default)]
 pub struct Setting {
     #[serde(skip_serializing)]
-    scope: String,
+    pub(super) scope: String,
     #[serde(skip_serializing)]
-    mutant: Option<String>,
+    pub(super) mutant: Option<String>,
     pub(super) actors: bool,
+    /// Whether the actors' steps are numbered as those of the faster model are.
+    pub(super) sorted: bool,
     /// The place in [`System::RELEASES`].
     release: usize,
     always: Vec<String>,
@@ -37,6 +41,12 @@ pub struct Setting {
     away: Option<NodeId>,
     shown: Vec<String>,
     budgets: Option<String>,
+    /// The guarantee whose page is shown in place of the path.
+    pub guarantee: Option<String>,
+    /// The generated test that was opened.
+    pub test: Option<String>,
+    /// The saved divergence that was opened.
+    pub divergence: Option<Divergence>,
 }
 
 /// `text` as a part of an address.
@@ -46,6 +56,15 @@ pub(super) fn percent_encoded(text: &str) -> String {
         _ => format!("%{byte:02X}"),
     };
     text.bytes().map(encoded).collect()
+}
+
+/// A link that opens the mutant, witness or test called `name`.
+pub(super) fn link_by_name(name: &str, text: &str) -> String {
+    format!(
+        "<a href=\"#/steps?open={}\">{}</a>",
+        percent_encoded(name),
+        escape(text)
+    )
 }
 
 impl Setting {
@@ -65,6 +84,13 @@ impl Setting {
             mutant: mutant.map(str::to_owned),
             ..Setting::default()
         }
+    }
+
+    /// Makes a new address mean the same steps on every machine. Stateright lists the messages of an unordered
+    /// network in the order of a hash table, which is another one in WebAssembly.
+    pub(super) fn portable(mut self, scope: &Scope) -> Setting {
+        self.sorted = self.actors && scope.network != NetworkKind::Ordered;
+        self
     }
 
     /// The URL of a sandbox game that plays `commands` from the initial state.
@@ -115,7 +141,12 @@ impl Setting {
                 ..self.clone()
             };
             let mut world = World::new(setting, language)?;
-            if let Some(path) = world.model()?.path(&trace.steps) {
+            if let Some(path) = world.model()?.path(&trace.steps, self.sorted) {
+                if let Some(divergence) = &mut world.setting.divergence
+                    && divergence.path.is_empty()
+                {
+                    divergence.path.clone_from(&path);
+                }
                 world.setting.faulty = claim.run.map(|run| path[..=run.faulty_steps].to_vec());
                 return Ok((world, path));
             }
@@ -191,9 +222,11 @@ impl World<'_> {
 
     pub(super) fn walk(&self, path: &[usize]) -> Result<Walk, String> {
         match path {
-            [0, choices @ ..] if choices.len() <= STEPS_MAX => self.model()?.walk(choices).map_err(|step| {
-                format!("step {step} of this address is not possible: it may be of another version")
-            }),
+            [0, choices @ ..] if choices.len() <= STEPS_MAX => {
+                self.model()?.walk(choices, self.setting.sorted).map_err(|step| {
+                    format!("step {step} of this address is not possible: it may be of another version")
+                })
+            }
             _ => Err(format!("a path begins with 0, and has at most {STEPS_MAX} steps")),
         }
     }
@@ -254,32 +287,46 @@ pub(super) struct Walk {
     pub(super) next: Vec<(Action, Option<String>)>,
 }
 
+impl Walk {
+    pub(super) fn end(&self) -> &State {
+        &self.states[self.steps.len()]
+    }
+}
+
 /// A model without the type of its states.
 trait Choices {
     /// The error is the number of a step that is not possible.
-    fn walk(&self, choices: &[usize]) -> Result<Walk, usize>;
+    fn walk(&self, choices: &[usize], sorted: bool) -> Result<Walk, usize>;
 
-    fn path(&self, steps: &[Action]) -> Option<Vec<usize>>;
+    fn path(&self, steps: &[Action], sorted: bool) -> Option<Vec<usize>>;
 }
 
-pub(super) fn possible<M: SystemModel>(model: &M, state: &M::State) -> Vec<Action> {
+pub(super) fn possible<M: SystemModel>(model: &M, state: &M::State, sorted: bool) -> Vec<Action> {
     let mut actions = Vec::new();
     model.actions(state, &mut actions);
+    if sorted {
+        let mut order = Vec::new();
+        model.system().enabled(M::view(state), &mut order);
+        actions.sort_by_cached_key(|action| order.iter().position(|other| other == action));
+    }
     actions
 }
 
 impl<M: SystemModel> Choices for M {
-    fn walk(&self, choices: &[usize]) -> Result<Walk, usize> {
+    fn walk(&self, choices: &[usize], sorted: bool) -> Result<Walk, usize> {
         let mut state = self.init_states().remove(0);
         let mut steps = Vec::new();
         let mut states = vec![M::view(&state).clone()];
         for (number, choice) in (1_usize..).zip(choices) {
-            let action = possible(self, &state).into_iter().nth(*choice).ok_or(number)?;
+            let action = possible(self, &state, sorted)
+                .into_iter()
+                .nth(*choice)
+                .ok_or(number)?;
             state = self.next_state(&state, action.clone()).ok_or(number)?;
             steps.push(action);
             states.push(M::view(&state).clone());
         }
-        let next = possible(self, &state).into_iter().map(|action| {
+        let next = possible(self, &state, sorted).into_iter().map(|action| {
             let after = self.next_state(&state, action.clone());
             (action, after.map(|after| format!("{after:#?}")))
         });
@@ -291,11 +338,15 @@ impl<M: SystemModel> Choices for M {
         })
     }
 
-    fn path(&self, steps: &[Action]) -> Option<Vec<usize>> {
+    fn path(&self, steps: &[Action], sorted: bool) -> Option<Vec<usize>> {
         let mut state = self.init_states().remove(0);
         let mut path = vec![0];
         for step in steps {
-            path.push(possible(self, &state).iter().position(|action| action == step)?);
+            path.push(
+                possible(self, &state, sorted)
+                    .iter()
+                    .position(|action| action == step)?,
+            );
             state = self.next_state(&state, step.clone())?;
         }
         Some(path)

@@ -149,7 +149,7 @@ impl Banner {
                 let question = claim.question.as_ref().map(Question::to_string);
                 (
                     format!("The sound protocol in {}", scope.root_name()),
-                    question.unwrap_or_else(|| scope.bounds()),
+                    question.unwrap_or_else(|| crate::guarantee::bounds(&scope, None)),
                     format!("The scope is {}. {}", scope.name, scope.description),
                 )
             }

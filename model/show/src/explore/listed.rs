@@ -4,9 +4,8 @@ use katakv_model_lib::properties::{self, witnesses};
 use katakv_model_lib::scopes::GUARANTEES;
 use katakv_model_lib::{State, System};
 
-/// The most properties that the Explorer lists by name. Listing all would be slow: for each possible action
-/// and each property, Stateright replays every path that its search has discovered.
-pub(super) const NAMED_MAX: usize = 6;
+/// The most properties that the Explorer lists by name.
+const NAMED_MAX: usize = 6;
 
 /// Chooses the properties to list by name: first those violated in `last`, the final state of the opened
 /// path, then those of the scope's guarantees, then those that the scope is meant to exercise.

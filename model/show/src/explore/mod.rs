@@ -7,11 +7,14 @@
 //! |---|---|
 //! | `address` | the model and the path that an address names |
 //! | `start` | the start page, and the traces that it offers |
+//! | `guarantee` | the page of a guarantee |
+//! | `generated` | the generated tests, by name |
+//! | `context`, `divergence` | above a run: its guarantee and test, and how real code has differed |
 //! | `banner`, `state_panel`, `view.html` | how a state is shown |
 //! | `terms` | the meanings of our own words |
 //! | `listed` | which properties are listed by name |
 //! | `sandbox/` | games of high-level actions, the lessons, and "Run on to the harm" |
-//! | `search` | "Find from here" |
+//! | `search`, `completion` | "Find from here" and "Run to completion" |
 //! | `server`, `explored` | the server in front of Stateright's, and the model that Stateright's gets |
 //! | `http`, `upload`, `json_size` | requests and files of bounded size |
 //! | `page/` | the scripts and styles that are added to Stateright's page |
@@ -19,7 +22,13 @@
 mod address;
 mod banner;
 #[cfg(not(target_family = "wasm"))]
+mod completion;
+mod context;
+mod divergence;
+#[cfg(not(target_family = "wasm"))]
 mod explored;
+mod generated;
+mod guarantee;
 #[cfg(not(target_family = "wasm"))]
 mod http;
 mod json_size;
@@ -35,9 +44,12 @@ mod upload;
 
 pub use address::Setting;
 pub use banner::View;
+pub use divergence::Divergence;
+pub use generated::Test;
 
 use address::World;
 use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_lib::scopes::Guarantee;
 use katakv_model_search::own::Language;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -78,7 +90,7 @@ struct Request {
 enum Ask {
     /// The markup of the start page.
     Start,
-    /// The address of a mutant's or a witness's trace.
+    /// The address of the trace of a mutant, a witness or a generated test.
     Open { name: String },
     /// The address of the first trace in a file.
     Read { name: String, text: String },
@@ -86,7 +98,7 @@ enum Ask {
     Next,
     /// A description of each step of the path.
     Taken,
-    /// The markup of a state, for so many pixels.
+    /// The markup of a state, for so many pixels, or of the guarantee that the address names.
     View { now: usize, width: u16 },
     /// The markup of the path beside that of the sound protocol.
     Futures { now: usize },
@@ -103,7 +115,7 @@ fn for_the_page(error: &str) -> String {
     error
         .replace(
             "`katakv-model properties` lists them",
-            "the start page lists mutants and witnesses",
+            "the start page opens mutants and witnesses by name",
         )
         .replace(
             "`katakv-model scopes` lists them",
@@ -132,12 +144,19 @@ impl Explorer {
     fn try_answer(&self, request: &str, progress: &mut dyn FnMut(Value) -> bool) -> Result<Value, String> {
         let Request { ask, setting, path } =
             serde_json::from_str(request).map_err(|error| format!("the address is damaged: {error}"))?;
+        if let (Ask::View { .. }, Some(name)) = (&ask, &setting.guarantee) {
+            return Ok(json!(guarantee::page(Guarantee::named(name)?)));
+        }
         let world = || World::new(setting, self.language);
         let address = |claimed| Setting::default().address_of(&claimed, self.language);
         Ok(match ask {
             Ask::Start => json!(start::page()),
+            Ask::Open { name } if name.contains("::") => json!(Test::named(&name)?.address()),
             Ask::Open { name } => json!(address(start::trace(&name, self.saved)?)?),
-            Ask::Read { name, text } => json!(address(upload::first_trace(&name, &text)?)?),
+            Ask::Read { name, text } => {
+                let (claimed, setting) = upload::first_trace(&name, &text)?;
+                json!(setting.address_of(&claimed, self.language)?)
+            }
             Ask::Next => world()?.next(&path)?,
             Ask::Taken => world()?.taken(&path)?,
             Ask::View { now, width } => {
@@ -149,7 +168,15 @@ impl Explorer {
                     .map(|(action, state)| state.and(Some(action)));
                 let banner = banner::Banner::new(&world, &path)?;
                 let page = banner.page(&walk.steps, &Vec::from_iter(next), width.into());
-                json!(page.ok_or("the path is not possible")?)
+                let mut above = context::markup(&world, &path);
+                above.extend(
+                    world
+                        .setting
+                        .divergence
+                        .as_ref()
+                        .and_then(|it| it.markup(&path, now)),
+                );
+                json!(above + &page.ok_or("the path is not possible")?)
             }
             Ask::Futures { now } => {
                 json!(banner::Banner::new(&world()?, &path)?.futures(now, self.language)?)

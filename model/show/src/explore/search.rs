@@ -1,4 +1,4 @@
-//! "Find from here": a breadth-first search from the end of a path.
+//! "Find from here" and "Run to completion": a breadth-first search from the end of a path.
 
 use super::address::World;
 use katakv_model_search::check::Progress;
@@ -19,9 +19,21 @@ pub(super) struct Wanted {
     text: String,
     /// Whether the budgets of the scope count from the end of the path, as with `find --from`.
     renews: bool,
+    /// The most unique states to visit, or 0 for [`UNIQUE_MAX`].
+    #[serde(default)]
+    states: usize,
 }
 
 impl Wanted {
+    #[cfg(not(target_family = "wasm"))]
+    pub(super) fn violation(states: usize) -> Wanted {
+        Wanted {
+            text: String::new(),
+            renews: false,
+            states,
+        }
+    }
+
     pub(super) fn search(
         &self,
         world: &World<'_>,
@@ -63,7 +75,7 @@ impl Wanted {
         system.checks_refinement &= text.is_empty();
         system = goal.prepare(system);
         system.scope.stop = watchdog::within_free_memory(system.scope.stop);
-        system.scope.stop.states_max = UNIQUE_MAX;
+        system.scope.stop.states_max = if self.states == 0 { UNIQUE_MAX } else { self.states };
         let mut goes_on =
             |so_far: &Progress| progress(json!({"unique": so_far.unique, "depth": so_far.depth}));
         match find::until_stopped(&system, &goal, &mut goes_on) {
@@ -75,8 +87,9 @@ impl Wanted {
                 claimed.trace.steps = steps;
                 // A search also ends where the expression has no value.
                 own.violated(&system, &claimed.trace)?;
-                let address = world.setting.address_of(&claimed, world.language)?;
-                Ok(json!({"end": "found", "address": address, "steps": more}))
+                let (found, path) = world.setting.open(&claimed, world.language)?;
+                let address = found.setting.address(&path);
+                Ok(json!({"end": "found", "address": address, "path": path, "steps": more}))
             }
             Answer::Unreachable(unique) => {
                 let wanted = if matches!(goal, Goal::ViolationOf(_)) {

@@ -1,24 +1,25 @@
 //! The server of the Explorer.
 //!
 //! Stateright's server takes no further routes. So it listens on a port of its own, and this one passes on
-//! what is Stateright's: the files of its page, `/.states`, `/.status` and `/.runtocompletion`.
+//! what is Stateright's: the files of its page, `/.states`, and the search of any model but the protocol's.
 
 use super::banner::Banner;
+use super::completion::Completion;
 use super::explored::Explored;
 use super::http::{self, Request};
 use super::{ExploreError, Explorer, Setting};
 use crate::trace_source;
-use katakv_core::Sound;
 use katakv_model_lib::actors::Actors;
-use katakv_model_lib::{Scope, System};
+use katakv_model_lib::{Scope, scopes};
 use katakv_model_search::own::Language;
-use katakv_model_trace::Claimed;
+use katakv_model_trace::{Claimed, Trace};
 use serde_json::json;
 use stateright::Model;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, thread};
 
@@ -30,6 +31,7 @@ const ADDITIONS: &str = concat!(
     include_str!("../diagram/picture.css"),
     include_str!("../diagram/grid.css"),
     include_str!("page/page.css"),
+    include_str!("page/guarantees.css"),
     include_str!("page/sandbox.css"),
     "</style>",
     include_str!("page/page.html"),
@@ -47,7 +49,7 @@ const ADDITIONS: &str = concat!(
 pub struct Server<F> {
     /// Port 0 is any free one.
     pub port: u16,
-    /// Stateright's search ends after so many states.
+    /// "Run to completion" ends after so many states.
     pub states_max: usize,
     /// Gets the address to open, once the server listens.
     pub ready: F,
@@ -61,30 +63,57 @@ impl<F: FnOnce(&str)> Server<F> {
         language: &'static (dyn Language + Sync),
     ) -> Result<(), ExploreError> {
         let saved = |file: &str| fs::read_to_string(trace_source::specs().join(file)).ok();
-        let explorer = Some(Explorer { language, saved });
-        let Some((claimed, setting)) = opened else {
-            return self.serve(
-                Explored::new(System::new(Scope::BASE, &Sound), None),
-                "",
-                explorer,
-            );
-        };
+        let is_start_page = opened.is_none();
+        let base = Trace::new(Scope::BASE.name, None, Vec::new()).into();
+        let (claimed, setting) = opened.unwrap_or((&base, Setting::default()));
+        let impossible = |_: String| ExploreError::Replay;
+        let scope = scopes::by_name(&claimed.trace.scope).or(Err(ExploreError::Replay))?;
         let (world, path) = setting
+            .portable(&scope)
             .open(claimed, language)
-            .map_err(|_| ExploreError::Replay)?;
-        let banner = Some(Banner::new(&world, &path).map_err(|_| ExploreError::Replay)?);
-        let address = world.setting.address(&path);
-        let system = world.system(&world.own).map_err(|_| ExploreError::Replay)?;
-        if setting.actors {
-            self.serve(Explored::new(Actors::new(system), banner), &address, explorer)
+            .map_err(impossible)?;
+        let address = if is_start_page {
+            String::new()
         } else {
-            self.serve(Explored::new(system, banner), &address, explorer)
+            world.setting.address(&path)
+        };
+        let completion = Completion::new(&world, &path).map_err(impossible)?;
+        let ours = Some((Explorer { language, saved }, Arc::new(completion)));
+        let banner = Banner::new(&world, &path).map_err(impossible)?;
+        let model = world.system(&world.own).map_err(impossible)?;
+        let sorted = world.setting.sorted;
+        if world.setting.actors {
+            let model = Actors::new(model);
+            self.serve(
+                Explored {
+                    model,
+                    banner,
+                    sorted,
+                },
+                &address,
+                ours,
+            )
+        } else {
+            self.serve(
+                Explored {
+                    model,
+                    banner,
+                    sorted,
+                },
+                &address,
+                ours,
+            )
         }
     }
 
-    /// Serves any model, opened at `address`, which begins with `#`. Without an `explorer`, the page shows the
+    /// Serves any model, opened at `address`, which begins with `#`. Without `ours`, the page shows the
     /// model's own pictures, and takes no questions.
-    pub fn serve<M>(self, model: M, address: &str, explorer: Option<Explorer>) -> Result<(), ExploreError>
+    pub fn serve<M>(
+        self,
+        model: M,
+        address: &str,
+        ours: Option<(Explorer, Arc<Completion>)>,
+    ) -> Result<(), ExploreError>
     where
         M: Model + Send + Sync + 'static,
         M::Action: Debug + Send + Sync + Clone + PartialEq,
@@ -111,15 +140,24 @@ impl<F: FnOnce(&str)> Server<F> {
             "http://{}/{address}",
             server.local_addr().map_err(no_port)?
         ));
-        let served = json!({"address": address, "statesMax": states_max, "answers": explorer.is_some()});
+        let served = json!({"address": address, "statesMax": states_max, "answers": ours.is_some()});
         for stream in server.incoming().flatten() {
-            let served = served.to_string();
+            let (served, ours) = (served.to_string(), ours.clone());
             // A request fails if its page has gone, so there is nobody to tell.
-            thread::spawn(move || match (http::read(&stream), explorer) {
+            thread::spawn(move || match (http::read(&stream), ours) {
                 (Err(refusal), _) => http::refuse(&stream, refusal),
                 (Ok(request), _) if request.url == "/.served" => http::respond(&stream, "200 OK", &served),
-                (Ok(request), Some(explorer)) if request.url == "/.ask" => {
+                (Ok(request), Some((explorer, _))) if request.url == "/.ask" => {
                     answer(&stream, &request, explorer)
+                }
+                (Ok(request), Some((_, completion))) if request.url == "/.status" => {
+                    http::respond(&stream, "200 OK", &completion.status().to_string())
+                }
+                (Ok(request), Some((explorer, completion)))
+                    if request.url == "/.runtocompletion" && request.method == "POST" =>
+                {
+                    thread::spawn(move || completion.run(explorer.language, states_max));
+                    http::respond(&stream, "200 OK", "")
                 }
                 (Ok(request), _) => pass_on(&stream, &request, stateright),
             });

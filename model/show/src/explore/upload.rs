@@ -1,6 +1,7 @@
 //! Reads the first trace of a file that the user has opened in the page.
 
 use super::json_size::nested_values;
+use super::{Divergence, Setting};
 use katakv_model_lib::process::text_file;
 use katakv_model_trace::{Claimed, file::ReadError};
 use serde::de::IgnoredAny;
@@ -8,7 +9,7 @@ use serde::de::IgnoredAny;
 /// The most JSON values in an uploaded trace: enough for the longest one.
 const JSON_VALUES_MAX: usize = 400_000;
 
-pub(super) fn first_trace(name: &str, text: &str) -> Result<Claimed, String> {
+pub(super) fn first_trace(name: &str, text: &str) -> Result<(Claimed, Setting), String> {
     let text = text_file::plain(text);
     let head = if text_file::is_json(&text) {
         first_json_value(&text)?
@@ -16,7 +17,10 @@ pub(super) fn first_trace(name: &str, text: &str) -> Result<Claimed, String> {
         up_to_second_scope(&text)
     };
     let traces = Claimed::parse(head).map_err(|error| ReadError::Line(name.into(), error).to_string())?;
-    Ok(traces.into_iter().next().ok_or("the file holds no trace")?)
+    let first = traces.into_iter().next().ok_or("the file holds no trace")?;
+    let mut setting = Setting::default();
+    setting.divergence = Divergence::in_file(head, 0);
+    Ok((first, setting))
 }
 
 /// Cuts `text` after its first JSON value. Malformed JSON is returned whole, so that the parser can say what

@@ -39,20 +39,39 @@ async function refusePath() {
   throw new Error("this path is not possible");
 }
 
-/** @param {"start" | "play" | "run" | "futures" | "none"} page */
+/** @param {"start" | "play" | "guarantee" | "run" | "futures" | "none"} page */
 function showPage(page) {
   document.body.dataset.page = page;
   element("#start").hidden = page !== "start" && page !== "play";
+  element("#guarantee").hidden = page !== "guarantee";
   if (element("#start").hidden) leaveGame();
 }
+
+const showsRun = () => element("#start").hidden && element("#guarantee").hidden;
 
 /** @param {Address} address */
 async function showStart(address) {
   searching.abort();
-  element("#offered").innerHTML ||= await ask({ ask: "start" });
+  if (!element("#offered").hasChildNodes()) {
+    element("#offered").innerHTML = await ask({ ask: "start" });
+    element("#sandbox").before(element("#guarantees"));
+  }
+  if (element("#start").hidden) scrollTo(0, 0);
   showPage(address.isGame ? "play" : "start");
   // The rest of the page stays usable if a game fails.
   await showGame(address).catch(showProblem);
+}
+
+/** @param {Address} address */
+async function showGuarantee(address) {
+  searching.abort();
+  const page = element("#guarantee");
+  const name = address.setting.guarantee;
+  // A reader who comes back finds the same tests unfolded.
+  if (page.dataset.name !== name) page.innerHTML = await markupOf(address);
+  page.dataset.name = name;
+  showPage("guarantee");
+  scrollTo(0, 0);
 }
 
 /** The address in the location bar, with what it leaves out. */
@@ -65,7 +84,7 @@ async function wholeAddress() {
   if (address.query.has("scope")) return address.at(address.now);
   // Stateright's links have no setting.
   const { now } = address;
-  address.query = (here.path.length ? here : new Address(served.address)).with("futures", false).query;
+  address.query = (here.path.length ? here : new Address(served.address)).with("futures", false).with("guarantee", false).query;
   return address.at(now);
 }
 
@@ -75,12 +94,13 @@ async function showAddress(news) {
   const address = await wholeAddress();
   if (location.hash !== asked) return;
   if (address.isGame || address.path.length === 0) return showStart(address);
+  if (served.answers && address.query.has("guarantee")) return showGuarantee(address);
   if (!served.answers && address.model !== new Address(served.address).model) {
     throw new Error("this link is for another finding, and would lead along other steps here");
   }
   if (asked !== String(address)) history.replaceState(null, "", String(address));
   const isOtherModel = address.model !== here.model;
-  const wasElsewhere = !element("#start").hidden;
+  const wasElsewhere = !showsRun();
   here = address;
   if (isOtherModel || wasElsewhere) {
     searching.abort();
@@ -164,6 +184,12 @@ function takeExpression(event) {
   else addExpression(text);
 }
 
+/** @param {SubmitEvent} event */
+async function takeName(event) {
+  event.preventDefault();
+  go(await ask({ ask: "open", name: /** @type {HTMLInputElement} */ (element("#name")).value.trim() }));
+}
+
 async function takeFile() {
   const input = /** @type {HTMLInputElement} */ (element("#file"));
   const file = input.files?.[0];
@@ -180,9 +206,9 @@ async function begin() {
   window.fetch = nextSteps;
   element("#ask").hidden = !served.answers;
   element(".home").hidden = !served.answers;
-  const { scope, mutant } = new Address(served.address).setting;
-  const textContent = `Open what you asked for: ${mutant ?? "the sound protocol"} in the scope ${scope}`;
-  Object.assign(element("#asked"), { href: served.address, hidden: !scope, textContent });
+  const { scope, mutant, test, guarantee } = new Address(served.address).setting;
+  const textContent = `Open what you asked for: ${test ?? mutant ?? "the sound protocol"} in the scope ${scope}`;
+  Object.assign(element("#asked"), { href: served.address, hidden: !scope || Boolean(guarantee), textContent });
   element("#first").onclick = () => move(-Infinity);
   element("#back").onclick = () => move(-1);
   element("#next").onclick = () => move(1);
@@ -195,6 +221,7 @@ async function begin() {
   element("#view").onclick = takeClick;
   element("#ask").onsubmit = takeExpression;
   element("#stop").onclick = () => searching.abort("stopped");
+  element("#by-name").onsubmit = (event) => takeName(event).catch(showProblem);
   element("#file").onchange = () => takeFile().catch(showProblem);
   element(".main-flex-left button").onclick = () => searchScope().catch(showProblem);
   addEventListener("keydown", takeKey, { capture: true });
@@ -203,7 +230,7 @@ async function begin() {
   addEventListener("resize", () => {
     clearTimeout(resized);
     // A phone resizes its window while it scrolls, which must not restart a game's animation.
-    if (element("#start").hidden) resized = setTimeout(() => route(), 200);
+    if (showsRun()) resized = setTimeout(() => route(), 200);
   });
   await route();
 }

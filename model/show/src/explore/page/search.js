@@ -21,13 +21,13 @@ let lastStatus;
 const grouped = (/** @type {number} */ count) => count.toLocaleString("en");
 const restriction = () => (here.setting.only ? `, only on paths where ${here.setting.only.join(" and ")}` : "");
 
-/** Stateright's own checker has the model of the command line. Other models are searched as by "Find from here". */
-const isStaterights = () => served.address !== "" && new Address(served.address).model === here.model;
+/** Stateright's own checker searches a finding of `test --promises`. The protocol is searched as by "Find from here". */
+const isStaterights = () => !served.answers;
 
 /**
  * Searches from the end of `from`, and shows the progress. There is no result after an error, or if another search
  * or another model has taken over.
- * @param {{text: string, renews: boolean}} wanted
+ * @param {{text: string, renews: boolean, states?: number}} wanted
  * @param {Address} from
  * @returns {Promise<Searched | undefined>}
  */
@@ -119,6 +119,8 @@ function showProperties() {
     else property.summary = isUnnamed ? "" : `${mark}: `;
   }
   status.progress = progress;
+  // A search that finds a violation does not report its last count.
+  if (isFound && !isStaterights()) status.uniqueStateCount = "not counted";
   app.status(status);
 }
 
@@ -140,7 +142,6 @@ const allHold = (/** @type {number} */ unique) =>
 async function watchStateright(hasBegun = false) {
   /** @type {StatusJson} */
   const json = await (await host.fetch("/.status")).json();
-  if (!isStaterights()) return;
   const soFar = `${grouped(json.state_count)} states, nothing found so far.`;
   const found = json.properties.filter(([, , path]) => path).map(([, name]) => name);
   if (!json.done && !hasBegun && json.state_count <= 1) {
@@ -148,9 +149,6 @@ async function watchStateright(hasBegun = false) {
   } else if (!json.done) {
     showStatus(json, "Running", found.length ? FOUND : `The search is running: ${soFar}`);
     setTimeout(watchStateright, PROGRESS_MS, true);
-  } else if (found.includes("the search can go on")) {
-    const why = "it has reached its limit of time or memory, the model has panicked, or an expression took too long";
-    showStatus(json, "Cut off", `The search is incomplete: ${why}. The link of the last property leads there.`);
   } else if (json.state_count >= served.statesMax) {
     showStatus(json, "Cut off", found.length ? FOUND : `The search was cut off after ${soFar}`);
   } else {
@@ -187,7 +185,9 @@ async function searchScope() {
   }
   if (app.status().progress === "Running") return;
   showStatus(ownStatus(), "Running", "The search is running.");
-  const result = await search({ text: "", renews: false }, here.at(0).branch());
+  // `--states` is about the model of the command line.
+  const states = new Address(served.address).model === here.model ? served.statesMax : 0;
+  const result = await search({ text: "", renews: false, states }, here.at(0).branch());
   if (!result) return resetStatus();
   const status = ownStatus(result);
   if (result.address) {

@@ -12,7 +12,7 @@ interface Host {
 interface Served {
   /** What the command line has asked for, or nothing. */
   address: string;
-  /** Stateright's search ends after so many states. */
+  /** "Run to completion" ends after so many states. */
   statesMax: number;
   /** Whether `converse` works. For a finding of `test --promises` it does not. */
   answers: boolean;
@@ -70,6 +70,7 @@ interface StatusJson {
 declare class Status {
   constructor(json: StatusJson);
   progress: string;
+  uniqueStateCount: string;
   properties: { name: string; summary: string; discoveryPath: string | null }[];
 }
 

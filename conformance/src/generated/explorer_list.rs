@@ -1,0 +1,42 @@
+//! Checks the Explorer's list of the generated tests. The model's crates cannot import this one, so they read a file.
+
+use super::{Case, Test, all};
+use std::{env, fs};
+
+const FILE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../model/show/src/explore/generated.tsv"
+);
+
+const UPDATE: &str = "UPDATE_GOLDENFILES=1 cargo test --workspace --lib explorer_list";
+
+/// The test's name, what it runs on, its scope, and its steps as in an address of the Explorer.
+fn line(test: &Test) -> String {
+    let (engine, trace) = match &test.case {
+        Case::Lockstep(trace, _) => ("lockstep", trace),
+        Case::ServerSteps(schedule) => ("server-steps", &schedule.trace),
+        Case::Servers(on_servers) => ("servers", &on_servers.trace),
+        Case::Outdated(error) => panic!("{}: {error:#}", test.name),
+    };
+    let system = trace.system().unwrap();
+    let mut path = "0".to_owned();
+    for (before, step) in trace.replay(&system).unwrap().iter().zip(&trace.steps) {
+        let mut enabled = Vec::new();
+        system.enabled(before, &mut enabled);
+        path += &format!("/{}", enabled.iter().position(|it| it == step).unwrap());
+    }
+    format!("{}\t{engine}\t{}\t{path}\n", test.name, trace.scope)
+}
+
+#[test]
+fn the_explorer_has_the_name_and_the_steps_of_every_test() {
+    let expected = format!("# Written by `{UPDATE}`.\n") + &String::from_iter(all().iter().map(line));
+    if env::var_os("UPDATE_GOLDENFILES").is_some() {
+        fs::write(FILE, &expected).unwrap();
+    }
+    let stored = fs::read_to_string(FILE).unwrap();
+    assert!(
+        stored.lines().eq(expected.lines()),
+        "{FILE} is outdated: run `{UPDATE}`"
+    );
+}

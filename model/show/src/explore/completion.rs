@@ -1,0 +1,108 @@
+//! Answers Stateright's routes `/.runtocompletion` and `/.status` with the search of the page's own button.
+//!
+//! Stateright's checker goes on after a violation, and overwrites its counterexample with longer ones.
+
+use super::address::{Setting, World};
+use super::listed::properties_of;
+use super::search::Wanted;
+use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_lib::process::text::joined;
+use katakv_model_lib::properties;
+use katakv_model_search::own::Language;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::sync::{Mutex, MutexGuard, Once};
+
+const OTHERS: &str = "every other property";
+const OWN: &str = "your own properties";
+/// Fails if the search is incomplete. Without it, such a search would look like a proof.
+const GOES_ON: &str = "the search can go on";
+
+/// The search of the model that the command line names.
+pub struct Completion {
+    setting: Setting,
+    /// The properties that are listed.
+    names: Vec<&'static str>,
+    once: Once,
+    status: Mutex<Status>,
+}
+
+#[derive(Default)]
+struct Status {
+    unique: u64,
+    depth: u64,
+    /// Set when the search has ended: the properties that it has found violated, and the path there.
+    result: Option<(Vec<&'static str>, Vec<usize>)>,
+}
+
+impl Completion {
+    pub(super) fn new(world: &World<'_>, opened: &[usize]) -> Result<Completion, String> {
+        let mut names = properties_of(&world.plain, world.walk(opened)?.end());
+        names.push(OTHERS);
+        names.extend((!world.own.always.is_empty()).then_some(OWN));
+        names.push(GOES_ON);
+        Ok(Completion {
+            setting: world.setting.clone(),
+            names,
+            once: Once::new(),
+            status: Mutex::default(),
+        })
+    }
+
+    fn locked(&self) -> MutexGuard<'_, Status> {
+        self.status.lock().expect("nothing panics while it is locked")
+    }
+
+    /// Searches, unless an earlier call has done so.
+    pub(super) fn run(&self, language: &dyn Language, states_max: usize) {
+        self.once.call_once(|| {
+            let result = guard_panic(|| self.search(language, states_max)).flatten();
+            self.locked().result = Some(result.unwrap_or((vec![GOES_ON], vec![0])));
+        });
+    }
+
+    /// `None` if the search is incomplete.
+    fn search(&self, language: &dyn Language, states_max: usize) -> Option<(Vec<&'static str>, Vec<usize>)> {
+        let world = World::new(self.setting.clone(), language).ok()?;
+        let mut record = |figures: Value| {
+            let mut status = self.locked();
+            status.unique = figures["unique"].as_u64().unwrap_or(status.unique);
+            status.depth = figures["depth"].as_u64().unwrap_or(status.depth);
+            true
+        };
+        let answer = Wanted::violation(states_max)
+            .search(&world, &[0], &mut record)
+            .ok()?;
+        record(answer.clone());
+        if answer["end"] == "exhausted" {
+            return Some(Default::default());
+        }
+        let path = Vec::deserialize(&answer["path"]).ok()?;
+        let walk = world.walk(&path).ok()?;
+        let violated = properties::names(properties::violated(&world.plain, walk.end()));
+        let as_listed = |name| if self.names.contains(&name) { name } else { OTHERS };
+        let own = walk.end().is_flagged().then_some(OWN);
+        Some((violated.into_iter().map(as_listed).chain(own).collect(), path))
+    }
+
+    /// The answer to `/.status`. This search counts only unique states.
+    pub(super) fn status(&self) -> Value {
+        let status = self.locked();
+        let property = |name| {
+            let found = status
+                .result
+                .as_ref()
+                .filter(|(violated, _)| violated.contains(name));
+            json!(["Always", name, found.map(|(_, path)| joined(path, "/"))])
+        };
+        json!({
+            "done": status.result.is_some(),
+            "model": self.setting.scope,
+            "state_count": status.unique,
+            "unique_state_count": status.unique,
+            "max_depth": status.depth,
+            "properties": Value::from_iter(self.names.iter().map(property)),
+            "recent_path": null,
+        })
+    }
+}

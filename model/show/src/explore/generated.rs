@@ -1,0 +1,133 @@
+//! The generated tests of the conformance suite, by name. A test of that suite writes and checks `generated.tsv`.
+
+use super::address::{Setting, World};
+use katakv_model_lib::process::suggest;
+use katakv_model_lib::scopes::Guarantee;
+use katakv_model_search::own::Language;
+use katakv_model_trace::Claimed;
+use std::sync::LazyLock;
+
+/// A test that `katakv-conformance replay --generated` runs.
+pub struct Test {
+    /// Such as `failover::mutant::vote_not_persisted`.
+    pub name: &'static str,
+    engine: &'static str,
+    scope: &'static str,
+    path: Vec<usize>,
+}
+
+pub(super) static ALL: LazyLock<Vec<Test>> = LazyLock::new(|| {
+    let lines = include_str!("generated.tsv").lines().skip(1);
+    Option::from_iter(lines.map(Test::parse)).expect("generated.tsv is valid")
+});
+
+/// What a test is generated from.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    Witness,
+    Mutant,
+    Branch,
+    ServerSteps,
+    Outage,
+}
+
+impl Kind {
+    /// A heading for the tests of this kind, and a sentence about any one of them.
+    pub(super) fn words(self) -> [&'static str; 2] {
+        match self {
+            Kind::Witness => [
+                "Scenarios and witnesses",
+                "The steps lead to something that must be able to happen.",
+            ],
+            Kind::Mutant => [
+                "Bugs",
+                "The correct protocol takes steps in which a known bug would show.",
+            ],
+            Kind::Branch => [
+                "Branches of the protocol",
+                "The last step takes a branch that no earlier test takes.",
+            ],
+            Kind::ServerSteps => [
+                "Background work",
+                "Between the model's steps, the nodes do work that is not drawn, such as flushes and checkpoints.",
+            ],
+            Kind::Outage => [
+                "Outages",
+                "After the model's steps, if there are any, a fault hits whole servers under load. That is not drawn.",
+            ],
+        }
+    }
+}
+
+/// `name` as it stands in the name of a test.
+fn identifier(name: &str) -> String {
+    name.trim().replace('-', "_")
+}
+
+impl Test {
+    fn parse(line: &'static str) -> Option<Test> {
+        let mut fields = line.split('\t');
+        Some(Test {
+            name: fields.next()?,
+            engine: fields.next()?,
+            scope: fields.next()?,
+            path: Result::from_iter(fields.next()?.split('/').map(str::parse)).ok()?,
+        })
+    }
+
+    /// Looks up a test. The error suggests a similar name.
+    pub fn named(name: &str) -> Result<&'static Test, String> {
+        let name = identifier(name);
+        ALL.iter().find(|test| test.name == name).ok_or_else(|| {
+            let known = Vec::from_iter(ALL.iter().map(|test| test.name));
+            suggest::unknown("test", &name, &known, "each guarantee's page in the Explorer")
+        })
+    }
+
+    /// The test that fails if the code has the bug of `mutant`.
+    pub(super) fn against(mutant: &str, guarantee: &Guarantee) -> Option<&'static Test> {
+        Test::of(guarantee).find(|test| test.is_against(mutant))
+    }
+
+    pub(super) fn of(guarantee: &Guarantee) -> impl Iterator<Item = &'static Test> {
+        ALL.iter().filter(|test| test.belongs_to(guarantee))
+    }
+
+    fn part(&self, index: usize) -> &str {
+        self.name.split("::").nth(index).unwrap_or_default()
+    }
+
+    pub(super) fn belongs_to(&self, guarantee: &Guarantee) -> bool {
+        self.part(0) == identifier(guarantee.name)
+    }
+
+    pub(super) fn is_against(&self, mutant: &str) -> bool {
+        self.kind() == Kind::Mutant && self.part(2) == identifier(mutant)
+    }
+
+    pub(super) fn kind(&self) -> Kind {
+        match self.part(1) {
+            "mutant" => Kind::Mutant,
+            "branch" => Kind::Branch,
+            "outage" => Kind::Outage,
+            _ if self.engine == "server-steps" => Kind::ServerSteps,
+            _ => Kind::Witness,
+        }
+    }
+
+    /// The command that runs the test.
+    pub fn command(&self) -> String {
+        format!("katakv-conformance replay --generated {}", self.name)
+    }
+
+    /// The steps of the model that the test replays.
+    pub fn trace(&self, language: &dyn Language) -> Result<Claimed, String> {
+        World::new(Setting::of(self.scope, None), language)?.claimed(&self.path)
+    }
+
+    pub(super) fn address(&self) -> String {
+        let mut setting = Setting::of(self.scope, None);
+        setting.test = Some(self.name.to_owned());
+        setting.address(&self.path)
+    }
+}
