@@ -89,7 +89,7 @@ fn scenario_tile(lesson: usize, scenario: &Scenario) -> String {
 fn bug_row(guarantee: &Guarantee, mutant: &Mutant) -> String {
     let caught = match mutant.killed_by {
         Killer::Witness(witness) => format!(
-            "It has no counterexample: “{}” never happens.",
+            "It has no counterexample: “{}” never happens in its scope.",
             link_by_name(witness, witness)
         ),
         _ => format!("It violates “{}”.", escape(mutant.killed_by.name())),

@@ -106,7 +106,7 @@ enum Ask {
     Find(search::Wanted),
     /// A request about a sandbox game that continues the path.
     Play(sandbox::Play),
-    /// The sandbox's markup for one scene of a lesson.
+    /// The slides of one scene of a lesson.
     Lesson { lesson: usize, scene: usize },
 }
 

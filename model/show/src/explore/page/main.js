@@ -67,11 +67,12 @@ async function showGuarantee(address) {
   searching.abort();
   const page = element("#guarantee");
   const name = address.setting.guarantee;
-  // A reader who comes back finds the same tests unfolded.
+  // A reader who comes back finds the same place, and the same tests unfolded.
   if (page.dataset.name !== name) page.innerHTML = await markupOf(address);
   page.dataset.name = name;
   showPage("guarantee");
-  scrollTo(0, 0);
+  scrollTo(0, history.state?.scrollY ?? 0);
+  page.onclick = () => history.replaceState({ scrollY }, "");
 }
 
 /** The address in the location bar, with what it leaves out. */
