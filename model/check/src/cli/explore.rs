@@ -30,7 +30,7 @@ also has a sandbox: put and get, kill and isolate nodes, or switch a bug on.
 In a run, click an action or a message in flight to take that step. The arrow keys, Home and End go \
 along the path. Type an expression to see its value at every step, or to search for a state in which \
 it is true. At a violation, \"Run on to the harm\" shows what a client suffers, beside the correct \
-protocol. \"Save this path\" gives a file that every command reads, as --trace does.
+protocol. \"Save this path\" gives a file for --trace.
 
 Examples:
   katakv-model explore                                the start page

@@ -7,7 +7,6 @@ use katakv_model::search::expression::Cel;
 use katakv_model::{ReplayError, Scope};
 use katakv_model_search::explain::{Explained, Explainer};
 use katakv_model_search::own::{Language, Outcome, Own};
-use katakv_model_show::explore::Setting;
 use katakv_model_trace::Claimed;
 use katakv_model_trace::file::read_visiting;
 use std::process::ExitCode;
@@ -151,7 +150,7 @@ impl Then {
             path,
             &own,
             "It shows the end of this path.",
-            Setting::new(&own, false),
+            katakv_model_show::explore::Setting::new(&own, false),
             self.port,
             explore::STATES,
         )

@@ -132,7 +132,7 @@ fn a_search_that_was_cut_off_says_so() {
         "{left}.includes('Cut off') && !{left}.includes('Safety holds')"
     ));
     // The actions are in sight.
-    let top = "[...document.querySelectorAll('h2')].at(-2).getBoundingClientRect().top < 600";
+    let top = "[...document.querySelectorAll('main h2')].at(-2).getBoundingClientRect().top < 600";
     assert_eq!(browser.value(top), json!(true));
     browser.keep("explorer-cut-off");
 }

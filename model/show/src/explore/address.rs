@@ -264,9 +264,9 @@ impl World<'_> {
             return Ok(json!([{"actionIndex": 0, "properties": [], "state": self.walk(&[0])?.state}]));
         }
         let walk = self.walk(path)?;
-        let steps = walk.next.into_iter().enumerate();
+        let steps = walk.next.iter().enumerate();
         let steps = steps.map(|(choice, (action, state))| {
-            let text = short_text(&self.plain, &walk.states[walk.steps.len()], &action);
+            let text = short_text(&self.plain, walk.end(), action);
             let mut step = json!({"actionIndex": choice, "properties": [], "action": text});
             if let Some(state) = state {
                 step["state"] = json!(state);
