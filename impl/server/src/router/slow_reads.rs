@@ -8,7 +8,7 @@
 
 use katakv_client::client::Cluster;
 use katakv_common::wire::{ClientReply, ClientRequest, ClusterId, Error};
-use katakv_core::{Partition, RequestBody};
+use katakv_core::{Partition, REPLICAS, RequestBody};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::pin::pin;
@@ -50,6 +50,16 @@ impl Group {
     }
 }
 
+/// How long the client lets lagging followers hold `request`. That wait costs the nodes no work.
+fn waits_at_followers(request: &ClientRequest) -> Duration {
+    match request {
+        ClientRequest::Partition { wait_ms, .. } => {
+            Duration::from_millis((*wait_ms).into()) * (REPLICAS as u32 - 1)
+        }
+        _ => Duration::ZERO,
+    }
+}
+
 /// The turns of each group that has slow reads.
 #[derive(Default)]
 pub(super) struct SlowReads(Mutex<BTreeMap<Group, Weak<Semaphore>>>);
@@ -64,13 +74,14 @@ impl SlowReads {
         cluster: Option<ClusterId>,
         request: ClientRequest,
     ) -> Result<ClientReply, Error> {
-        let time_left = nodes.timeout().saturating_sub(SLOW_AFTER);
+        let slow_after = SLOW_AFTER + waits_at_followers(&request);
+        let time_left = nodes.timeout().saturating_sub(slow_after);
         let Some(group) = Group::of(address, &request).filter(|_| !time_left.is_zero()) else {
             return nodes.send(cluster, request).await;
         };
         let turns = {
             let mut reading = pin!(nodes.send(cluster, request.clone()));
-            if let Ok(answer) = timeout(SLOW_AFTER, &mut reading).await {
+            if let Ok(answer) = timeout(slow_after, &mut reading).await {
                 return answer;
             }
             let turns = self.turns_of(group).await;

@@ -1,6 +1,6 @@
 //! Expressions: a slip is refused, and every search evaluates the rest.
 
-use crate::reference::explorer;
+use crate::explorer::explorer;
 use crate::{in_file, read, run, scope};
 use katakv_core::Sound;
 use katakv_model::search::expression::Expression;

@@ -1,6 +1,6 @@
 //! The Explorer's pages of the guarantees, and the links between a counterexample and its generated test.
 
-use crate::reference::explorer;
+use crate::explorer::explorer;
 use crate::run;
 use katakv_model::search::expression::Cel;
 use katakv_model::{Trace, mutants};

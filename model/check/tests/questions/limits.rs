@@ -1,6 +1,6 @@
 //! Oversized input gets a clear refusal, and the limits of time and memory hold for the whole process.
 
-use crate::reference::explorer;
+use crate::explorer::explorer;
 use crate::{read, run};
 use katakv_model::Trace;
 use katakv_model::show::explore;

@@ -17,13 +17,13 @@ mod two_clients;
 mod verdicts;
 mod why;
 
+#[path = "../support/explorer.rs"]
+mod explorer;
 #[allow(dead_code, reason = "the questions and the sweeps each use a part")]
 #[path = "../support/phrases/mod.rs"]
 mod phrases;
 #[path = "../support/playing.rs"]
 mod playing;
-#[path = "../support/explorer.rs"]
-mod reference;
 
 use katakv_core::Sound;
 use katakv_model::actors::Actors;

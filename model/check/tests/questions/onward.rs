@@ -1,7 +1,7 @@
 //! `--from` and `--count`.
 
 use crate::claims::{explained, written};
-use crate::reference::explorer;
+use crate::explorer::explorer;
 use crate::{in_file, read, run};
 use katakv_model::{Action, Trace};
 use serde_json::json;

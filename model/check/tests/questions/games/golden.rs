@@ -7,8 +7,8 @@
 //! | `trace`, `board`, `futures`, `steps` with `COMMANDS [mutant=] [part=]` | what the page gets |
 
 use super::{futures, game, request};
+use crate::explorer::explorer;
 use crate::read;
-use crate::reference::explorer;
 use goldenscript::Argument;
 use katakv_model::show::trace_source;
 use katakv_model_search::play::{Command, Game};

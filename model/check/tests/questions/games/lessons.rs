@@ -1,7 +1,7 @@
 //! Tests that each lesson shows the event that it teaches, and that its buggy variant harms the client.
 
 use super::game;
-use crate::reference::explorer;
+use crate::explorer::explorer;
 use katakv_core::NodeId;
 use katakv_model::Action;
 use katakv_model_search::play::Game;

@@ -3,8 +3,8 @@
 mod golden;
 mod lessons;
 
+use crate::explorer::{address, explorer};
 pub(crate) use crate::playing::{futures, game, request};
-use crate::reference::{address, explorer};
 use crate::{COUNTEREXAMPLE, read, run, scope};
 use katakv_model::Trace;
 use katakv_model::search::expression::Cel;

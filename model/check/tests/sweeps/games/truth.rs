@@ -1,8 +1,8 @@
 //! Compares what the Explorer says with what has happened, on every golden trace and on seeded random games.
 
 use super::{futures, game, request};
+use crate::explorer::{address, explorer};
 use crate::phrases::{Run, phrases};
-use crate::reference::{address, explorer};
 use katakv_model::{Action, Trace, diagram, mutants};
 use katakv_model_lib::world::digest::mix;
 use katakv_model_search::own::onward;

@@ -6,7 +6,6 @@ mod naive;
 mod predicates;
 mod queries;
 
-pub use crate::explorer::{address, explorer};
 use katakv_core::Sound;
 use katakv_model::show::trace_source;
 use katakv_model::{Scope, ScopeSet, Trace, mutants, scopes};

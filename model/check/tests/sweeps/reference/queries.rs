@@ -3,7 +3,7 @@
 
 use super::naive::{Graph, LeadsTo};
 use super::predicates::{At, Predicate};
-use super::{address, explorer};
+use crate::explorer::{address, explorer};
 use katakv_model::mutants::Mutant;
 use katakv_model::search::check::{SearchOptions, Verdict};
 use katakv_model::search::expression::Cel;
@@ -13,6 +13,7 @@ use katakv_model_search::check_own;
 use katakv_model_search::liveness::Liveness;
 use katakv_model_search::mix::dice::Dice;
 use katakv_model_search::own::{Language, Own};
+use katakv_model_show::explain::Explainer;
 use katakv_model_trace::Claimed;
 use serde_json::json;
 use std::collections::BTreeSet;
