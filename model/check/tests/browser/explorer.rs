@@ -257,7 +257,7 @@ fn a_link_names_its_scope_and_mutant_and_the_start_page_offers_what_was_asked_fo
         "[...document.querySelectorAll('nav a')].find((link) => link.textContent === 'n0 sends heartbeats')";
     browser.wait_for(&format!("{heartbeat} !== undefined"));
     browser.value(&format!("{heartbeat}.click()"));
-    browser.wait_for(r"/^#.steps.0.\d+\?scope=reader&actors=true&sorted=true$/.test(location.hash)");
+    browser.wait_for(r"/^#.steps.0.\d+\?scope=reader&actors=true$/.test(location.hash)");
     assert_eq!(
         browser.value("document.querySelector('.broken, .cycle')"),
         json!(null)

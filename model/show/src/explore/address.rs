@@ -10,7 +10,7 @@ use katakv_core::NodeId;
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::model::SystemModel;
 use katakv_model_lib::process::text::joined;
-use katakv_model_lib::{Action, NetworkKind, Scope, State, System, scopes};
+use katakv_model_lib::{Action, State, System, scopes};
 use katakv_model_search::own::{Language, Own};
 use katakv_model_trace::file::STEPS_MAX;
 use katakv_model_trace::{Claim, Claimed, FairRun, Question, Trace, short_text};
@@ -29,8 +29,6 @@ pub struct Setting {
     #[serde(skip_serializing)]
     pub(super) mutant: Option<String>,
     pub(super) actors: bool,
-    /// Whether the actors' steps are numbered as those of the faster model are.
-    pub(super) sorted: bool,
     /// The place in [`System::RELEASES`].
     release: usize,
     always: Vec<String>,
@@ -86,13 +84,6 @@ impl Setting {
         }
     }
 
-    /// Makes a new address mean the same steps on every machine. Stateright lists the messages of an unordered
-    /// network in the order of a hash table, which is another one in WebAssembly.
-    pub(super) fn portable(mut self, scope: &Scope) -> Setting {
-        self.sorted = self.actors && scope.network != NetworkKind::Ordered;
-        self
-    }
-
     /// The URL of a sandbox game that plays `commands` from the initial state.
     pub(super) fn game(&self, commands: &str) -> String {
         self.address(&[0]).replacen("steps", "play", 1) + "&do=" + commands
@@ -141,7 +132,7 @@ impl Setting {
                 ..self.clone()
             };
             let mut world = World::new(setting, language)?;
-            if let Some(path) = world.model()?.path(&trace.steps, self.sorted) {
+            if let Some(path) = world.model()?.path(&trace.steps) {
                 if let Some(divergence) = &mut world.setting.divergence
                     && divergence.path.is_empty()
                 {
@@ -222,11 +213,9 @@ impl World<'_> {
 
     pub(super) fn walk(&self, path: &[usize]) -> Result<Walk, String> {
         match path {
-            [0, choices @ ..] if choices.len() <= STEPS_MAX => {
-                self.model()?.walk(choices, self.setting.sorted).map_err(|step| {
-                    format!("step {step} of this address is not possible: it may be of another version")
-                })
-            }
+            [0, choices @ ..] if choices.len() <= STEPS_MAX => self.model()?.walk(choices).map_err(|step| {
+                format!("step {step} of this address is not possible: it may be of another version")
+            }),
             _ => Err(format!("a path begins with 0, and has at most {STEPS_MAX} steps")),
         }
     }
@@ -296,37 +285,29 @@ impl Walk {
 /// A model without the type of its states.
 trait Choices {
     /// The error is the number of a step that is not possible.
-    fn walk(&self, choices: &[usize], sorted: bool) -> Result<Walk, usize>;
+    fn walk(&self, choices: &[usize]) -> Result<Walk, usize>;
 
-    fn path(&self, steps: &[Action], sorted: bool) -> Option<Vec<usize>>;
+    fn path(&self, steps: &[Action]) -> Option<Vec<usize>>;
 }
 
-pub(super) fn possible<M: SystemModel>(model: &M, state: &M::State, sorted: bool) -> Vec<Action> {
+pub(super) fn possible<M: SystemModel>(model: &M, state: &M::State) -> Vec<Action> {
     let mut actions = Vec::new();
     model.actions(state, &mut actions);
-    if sorted {
-        let mut order = Vec::new();
-        model.system().enabled(M::view(state), &mut order);
-        actions.sort_by_cached_key(|action| order.iter().position(|other| other == action));
-    }
     actions
 }
 
 impl<M: SystemModel> Choices for M {
-    fn walk(&self, choices: &[usize], sorted: bool) -> Result<Walk, usize> {
+    fn walk(&self, choices: &[usize]) -> Result<Walk, usize> {
         let mut state = self.init_states().remove(0);
         let mut steps = Vec::new();
         let mut states = vec![M::view(&state).clone()];
         for (number, choice) in (1_usize..).zip(choices) {
-            let action = possible(self, &state, sorted)
-                .into_iter()
-                .nth(*choice)
-                .ok_or(number)?;
+            let action = possible(self, &state).into_iter().nth(*choice).ok_or(number)?;
             state = self.next_state(&state, action.clone()).ok_or(number)?;
             steps.push(action);
             states.push(M::view(&state).clone());
         }
-        let next = possible(self, &state, sorted).into_iter().map(|action| {
+        let next = possible(self, &state).into_iter().map(|action| {
             let after = self.next_state(&state, action.clone());
             (action, after.map(|after| format!("{after:#?}")))
         });
@@ -338,15 +319,11 @@ impl<M: SystemModel> Choices for M {
         })
     }
 
-    fn path(&self, steps: &[Action], sorted: bool) -> Option<Vec<usize>> {
+    fn path(&self, steps: &[Action]) -> Option<Vec<usize>> {
         let mut state = self.init_states().remove(0);
         let mut path = vec![0];
         for step in steps {
-            path.push(
-                possible(self, &state, sorted)
-                    .iter()
-                    .position(|action| action == step)?,
-            );
+            path.push(possible(self, &state).iter().position(|action| action == step)?);
             state = self.next_state(&state, step.clone())?;
         }
         Some(path)

@@ -11,8 +11,6 @@ use stateright::{Model, Path, Property};
 pub(super) struct Explored<M> {
     pub(super) model: M,
     pub(super) banner: Banner,
-    /// As in the address.
-    pub(super) sorted: bool,
 }
 
 impl<M: SystemModel> Model for Explored<M> {
@@ -24,7 +22,7 @@ impl<M: SystemModel> Model for Explored<M> {
     }
 
     fn actions(&self, state: &M::State, actions: &mut Vec<Action>) {
-        guard_panic(|| actions.extend(possible(&self.model, state, self.sorted)));
+        guard_panic(|| self.model.actions(state, actions));
     }
 
     fn next_state(&self, state: &M::State, action: Action) -> Option<M::State> {
@@ -45,7 +43,7 @@ impl<M: SystemModel> Model for Explored<M> {
     fn as_svg(&self, path: Path<M::State, Action>) -> Option<String> {
         guard_panic(|| {
             let state = path.last_state();
-            let next = possible(&self.model, state, self.sorted).into_iter();
+            let next = possible(&self.model, state).into_iter();
             let next = Vec::from_iter(next.map(|it| self.next_state(state, it.clone()).and(Some(it))));
             self.banner.page(&path.into_actions(), &next, Sight::WIDTH)
         })?

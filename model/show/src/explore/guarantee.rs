@@ -73,7 +73,7 @@ pub(super) fn page(guarantee: &Guarantee) -> String {
 fn href_of_actors(scope: &Scope) -> String {
     let mut setting = Setting::of(scope.name, None);
     setting.actors = true;
-    escape(&setting.portable(scope).address(&[0]))
+    escape(&setting.address(&[0]))
 }
 
 fn scenario_tile(lesson: usize, scenario: &Scenario) -> String {

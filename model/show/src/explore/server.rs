@@ -9,8 +9,8 @@ use super::explored::Explored;
 use super::http::{self, Request};
 use super::{ExploreError, Explorer, Setting};
 use crate::trace_source;
+use katakv_model_lib::Scope;
 use katakv_model_lib::actors::Actors;
-use katakv_model_lib::{Scope, scopes};
 use katakv_model_search::own::Language;
 use katakv_model_trace::{Claimed, Trace};
 use serde_json::json;
@@ -67,11 +67,7 @@ impl<F: FnOnce(&str)> Server<F> {
         let base = Trace::new(Scope::BASE.name, None, Vec::new()).into();
         let (claimed, setting) = opened.unwrap_or((&base, Setting::default()));
         let impossible = |_: String| ExploreError::Replay;
-        let scope = scopes::by_name(&claimed.trace.scope).or(Err(ExploreError::Replay))?;
-        let (world, path) = setting
-            .portable(&scope)
-            .open(claimed, language)
-            .map_err(impossible)?;
+        let (world, path) = setting.open(claimed, language).map_err(impossible)?;
         let address = if is_start_page {
             String::new()
         } else {
@@ -81,28 +77,11 @@ impl<F: FnOnce(&str)> Server<F> {
         let ours = Some((Explorer { language, saved }, Arc::new(completion)));
         let banner = Banner::new(&world, &path).map_err(impossible)?;
         let model = world.system(&world.own).map_err(impossible)?;
-        let sorted = world.setting.sorted;
         if world.setting.actors {
             let model = Actors::new(model);
-            self.serve(
-                Explored {
-                    model,
-                    banner,
-                    sorted,
-                },
-                &address,
-                ours,
-            )
+            self.serve(Explored { model, banner }, &address, ours)
         } else {
-            self.serve(
-                Explored {
-                    model,
-                    banner,
-                    sorted,
-                },
-                &address,
-                ours,
-            )
+            self.serve(Explored { model, banner }, &address, ours)
         }
     }
 
