@@ -31,8 +31,6 @@ interface Board {
   frames?: Frame[];
   extent?: Extent;
   isPaused?: boolean;
-  /** In a lesson: the address of the scene's game. */
-  address?: string;
 }
 
 interface Extent {
