@@ -1,21 +1,19 @@
 //! Has the nodes answer a client's requests.
 
-use super::slow_reads::SlowReads;
 use katakv_client::client::Cluster;
 use katakv_common::security::Credentials;
 use katakv_common::span::Span;
 use katakv_common::stream::Socket;
 use katakv_common::wire::{ClientFrame, ClientReply, Error, Hello, UpgradeReply};
 use katakv_net::admission::Admission;
-use katakv_net::capacity::budget::{Share, network_of};
-use katakv_net::capacity::counters::Bound;
+use katakv_net::capacity::budget::Share;
+use katakv_net::capacity::counters::{Bound, BoundCounters};
 use katakv_net::capacity::{Capacity, Place};
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::{self, Service};
 use katakv_net::handle::ConnectionHandle;
 use katakv_net::opening::{self, Opened, Purpose};
 use katakv_net::replies::ReplyPermit;
-use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,32 +27,14 @@ const SIGN_EVERY: Duration = Duration::from_millis(250);
 /// another connection before that: so requests that wait for long do not hold up the others.
 const IN_FLIGHT_MAX: usize = 2 * katakv_client::client::IN_FLIGHT_MAX;
 
-/// What all connections of a router share.
-pub(super) struct Shared {
-    cluster: Arc<Cluster>,
-    pub(super) capacity: Arc<Capacity>,
-    admission: Admission,
-    slow_reads: SlowReads,
-}
-
-impl Shared {
-    pub(super) fn new(cluster: Arc<Cluster>, capacity: Arc<Capacity>) -> Shared {
-        Shared {
-            cluster,
-            capacity,
-            admission: Admission::default(),
-            slow_reads: SlowReads::default(),
-        }
-    }
-}
-
 /// Serves a client until its connection ends.
 pub(super) async fn serve(
     socket: Socket,
     credentials: Option<Credentials>,
     connection: Arc<ConnectionHandle>,
     place: Place,
-    shared: Arc<Shared>,
+    cluster: Arc<Cluster>,
+    (capacity, admission): (Arc<Capacity>, Arc<Admission>),
 ) -> Result<(), ConnectionError> {
     // A port check sends nothing.
     let Some(opened) = opening::open(socket, credentials.as_ref(), &connection).await? else {
@@ -70,8 +50,8 @@ pub(super) async fn serve(
     match purpose {
         Purpose::Upgrade(frame) => {
             let reply = async {
-                let _turn = shared.admission.upgrades.lock().await;
-                let nodes = shared.cluster.for_client(frame.token);
+                let _turn = admission.upgrades.lock().await;
+                let nodes = cluster.for_client(frame.token);
                 nodes.expect(frame.cluster).await?;
                 nodes.answer_upgrade(frame.request).await
             };
@@ -80,18 +60,21 @@ pub(super) async fn serve(
         }
         Purpose::Hello(Hello::Peer { .. }) => Err(ConnectionError::NotAClient),
         Purpose::Hello(Hello::Client) => {
+            let counters = capacity.counters.clone();
             let service = RouterService {
-                shared: Arc::clone(&shared),
-                address: network_of(connection.addr),
+                cluster,
+                admission,
+                counters,
             };
-            exchange::serve((reader, writer), &connection, place, &shared.capacity, &service).await
+            exchange::serve((reader, writer), &connection, place, &capacity, &service).await
         }
     }
 }
 
 struct RouterService {
-    shared: Arc<Shared>,
-    address: IpAddr,
+    cluster: Arc<Cluster>,
+    admission: Arc<Admission>,
+    counters: BoundCounters,
 }
 
 impl Service for RouterService {
@@ -108,20 +91,19 @@ impl Service for RouterService {
         // A large request has taken its memory already. Small ones have a bound of their own, so that large
         // ones, which may wait for a leader, do not keep them out.
         let permit = match memory.is_empty() {
-            true => self.shared.admission.admit(&request).map(Some),
+            true => self.admission.admit(&request).map(Some),
             false => Some(None),
         };
         let Some(permit) = permit else {
-            self.shared.capacity.counters.reached(Bound::Requests);
+            self.counters.reached(Bound::Requests);
             return reply.send(busy(), busy);
         };
         let span = Span::below("router", span);
         // The request stays in memory until a node has answered it.
         memory.iter().for_each(Share::keep);
-        let (shared, address) = (Arc::clone(&self.shared), self.address);
-        let nodes = shared.cluster.for_client(token);
+        let nodes = self.cluster.for_client(token);
         tasks.spawn(async move {
-            let mut answering = pin!(span.run(shared.slow_reads.send(address, &nodes, cluster, request)));
+            let mut answering = pin!(span.run(nodes.send(cluster, request)));
             let answer = loop {
                 match timeout(SIGN_EVERY, &mut answering).await {
                     Ok(answer) => break answer,
@@ -151,6 +133,3 @@ fn no_memory() -> ClientReply {
     let attempts = "the router has no memory for the reply: too many wait to be read".to_owned();
     ClientReply::Failed(Error::Unavailable { attempts })
 }
-
-#[cfg(test)]
-mod tests;

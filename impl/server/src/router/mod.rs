@@ -7,11 +7,9 @@
 //! no guarantee changes.
 //!
 //! Its connections have the same bounds as those of a node: see [`ConnectionBounds`]. A client that sends
-//! garbage, or does not read its replies, loses its connection. Others are not affected. `slow_reads` keeps its
-//! backlog from overloading the nodes.
+//! garbage, or does not read its replies, loses its connection. Others are not affected.
 
 mod connection;
-mod slow_reads;
 
 use crate::ops::http::{self, HttpState};
 use crate::ops::report_ready;
@@ -22,6 +20,7 @@ use katakv_common::placement::{Nodes, SameAddress};
 use katakv_common::security::{self, Credentials, Holder, SecurityError, SecuritySettings};
 use katakv_common::wire::ClusterId;
 use katakv_net::accept;
+use katakv_net::admission::Admission;
 pub use katakv_net::capacity::ConnectionBounds;
 use katakv_net::capacity::counters::BoundCounters;
 use katakv_net::capacity::{BoundTooSmall, Capacity};
@@ -237,21 +236,18 @@ impl Router {
             );
             tasks.spawn(gateway.run(redis_settings, listener));
         }
-        let shared = Arc::new(connection::Shared::new(cluster, capacity));
+        let admission = Arc::new(Admission::default());
         for listener in listeners {
-            let shared = Arc::clone(&shared);
+            let (cluster, capacity) = (Arc::clone(&cluster), Arc::clone(&capacity));
+            let admission = Arc::clone(&admission);
             let credentials = credentials.clone();
             tasks.spawn(async move {
                 let serve = |socket, connection, place| {
-                    connection::serve(
-                        socket,
-                        credentials.clone(),
-                        connection,
-                        place,
-                        Arc::clone(&shared),
-                    )
+                    let bounds = (Arc::clone(&capacity), Arc::clone(&admission));
+                    let cluster = Arc::clone(&cluster);
+                    connection::serve(socket, credentials.clone(), connection, place, cluster, bounds)
                 };
-                accept::run(listener, &shared.capacity.places, pending(), serve).await;
+                accept::run(listener, &capacity.places, pending(), serve).await;
             });
         }
         report_ready();
