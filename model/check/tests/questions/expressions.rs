@@ -157,7 +157,8 @@ fn what_never_applied_is_not_said_to_hold() {
         ],
         0,
     );
-    let unused = Vec::from_iter(printed.lines().filter_map(|line| Some(line.split_once(", `")?.1)));
+    let of_budgets = printed.lines().filter(|line| line.contains("was never"));
+    let unused = Vec::from_iter(of_budgets.filter_map(|line| Some(line.split_once(", `")?.1)));
     assert_eq!(
         unused,
         [
