@@ -5,8 +5,8 @@
 
 use katakv_client::client::Cluster;
 use katakv_common::wire::Outlook;
+use katakv_core::NodeId;
 use katakv_core::takeover::Obstacle;
-use katakv_core::{NodeId, Partition};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,17 +55,6 @@ impl PeerOutlooks {
     /// Whether `node` had damage that no read notices when it last answered. The caller has to keep polling.
     pub(crate) fn suspects_old_values(&self, node: NodeId) -> bool {
         self.suspicions.lock().get(&node) == Some(&true)
-    }
-
-    /// Whether, at the last poll, `leader` served `partition` and held nothing against its follower `peer`.
-    pub(crate) fn is_fit_follower(&self, partition: Partition, leader: NodeId, peer: NodeId) -> bool {
-        let spares = |obstacles: &[(NodeId, Obstacle)]| obstacles.iter().all(|(node, _)| *node != peer);
-        let latest = self.latest.lock();
-        let outlooks = latest.iter().flat_map(|(_, outlooks)| outlooks.iter());
-        outlooks
-            .filter(|outlook| outlook.node == leader && spares(&outlook.peers))
-            .flat_map(|outlook| &outlook.followers)
-            .any(|(of, followers)| *of == partition && spares(followers))
     }
 
     pub(crate) fn poll(&self) {

@@ -114,11 +114,6 @@ impl CompactionProgress {
         self.usage.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    /// Whether the logs are below the bound on entries that no checkpoint drops.
-    pub(super) fn has_room(&self, driver: &Driver) -> bool {
-        self.usage.has_room_for_followers(log_bytes(driver))
-    }
-
     /// Whether enough was appended since the last checkpoint was due.
     fn is_due(&self) -> bool {
         let appended_bytes = self.usage.appended_bytes.load(Ordering::Relaxed) - self.last_due_at;

@@ -2,9 +2,8 @@
 
 use super::Worker;
 use crate::error::ServeError;
-use katakv_common::wire::PeerFrame;
 use katakv_core::takeover::Obstacle;
-use katakv_core::{Fate, Log, Message, Partition, REPLICAS, Reply, RequestId, Store};
+use katakv_core::{Fate, Partition, Reply, RequestId, Store};
 
 impl Worker {
     /// Gives each partition that this damaged node leads to an intact node, because a leader must be able to read
@@ -45,31 +44,6 @@ impl Worker {
 
     fn has_halted(&self, partition: Partition) -> bool {
         self.driver.node(partition).store().has_halted()
-    }
-
-    /// Whether to drop `frame`, because a halted replica cannot compact its log. The replica falls behind until it gets
-    /// a snapshot, which also ends the halt. It drops nothing that the leader needs for a majority.
-    pub(super) fn overfills_halted_log(&self, frame: &PeerFrame) -> bool {
-        let Message::Append { entries, commit, .. } = &frame.message else {
-            return false;
-        };
-        if !self.has_halted(frame.partition) || entries.is_empty() || self.compaction.has_room(&self.driver) {
-            return false;
-        }
-        let node = self.driver.node(frame.partition);
-        let members = node.members();
-        // If two halted followers began to drop together, nothing would commit, and neither would look behind. So each
-        // commit index lets only one member begin.
-        let may_begin = members.all().nth((commit.0 % REPLICAS as u64) as usize) == Some(node.id());
-        let is_spare = node.leader().is_some_and(|leader| {
-            let is_fit = |peer| {
-                self.health
-                    .peer_outlooks
-                    .is_fit_follower(frame.partition, leader, peer)
-            };
-            members.moving.is_none() && node.peers().filter(|peer| *peer != leader).all(is_fit)
-        });
-        is_spare && (may_begin || *commit > node.log().last().index)
     }
 
     /// Whether `reply` may lack a lost write because the quarantine could not be read.

@@ -125,7 +125,6 @@ impl Worker {
             let epoch = self.driver.node(frame.partition).epoch();
             self.disk_space.must_drop(&frame.message, epoch)
                 || self.backpressure.drops(self.driver.stores(), &frame.message)
-                || self.overfills_halted_log(frame)
         };
         if connection.is_closed() || self.health.standing.stops(frame.partition) || must_drop(&frame) {
             self.discard_snapshot(&frame);

@@ -24,7 +24,7 @@ struct Notes {
 
 impl Damage {
     /// From now on, damage that an entry depends on halts only its partition, and is no failure of the whole store.
-    /// The caller has to take the leadership from a halted replica, and to bound its log.
+    /// The caller has to take the leadership from a halted replica.
     pub fn allow_halts(&self) {
         self.0.lock().allows_halts = true;
     }
@@ -73,7 +73,7 @@ impl Damage {
         self.0.lock().partitions.contains(&partition)
     }
 
-    /// The same, and forgets that read.
+    /// Like [`Damage::has_failed_read`], but forgets that read.
     pub fn take_failed_read(&self, partition: Partition) -> bool {
         self.0.lock().partitions.remove(&partition)
     }

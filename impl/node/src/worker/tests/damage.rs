@@ -4,7 +4,6 @@ use super::*;
 use crate::driver::scrub::State;
 use katakv_common::wire::Outlook;
 use katakv_core::Store;
-use katakv_core::takeover::Obstacle;
 
 impl SingleWorker {
     fn damage_tables(&self) {
@@ -121,7 +120,7 @@ async fn a_leader_that_cannot_apply_an_entry_invents_no_outcome_and_hands_over()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_halted_follower_logs_up_to_a_bound_and_beyond_it_only_for_a_majority() {
+async fn a_halted_follower_logs_every_entry_and_applies_none() {
     let mut single = SingleWorker::leading_with(|config| config.checkpoint_bytes = 10_000).await;
     let halted = Partition(4);
     single.append(halted, vec![put(halted, 1)]).await;
@@ -138,46 +137,17 @@ async fn a_halted_follower_logs_up_to_a_bound_and_beyond_it_only_for_a_majority(
     assert!(single.worker.driver.node(halted).store().has_halted());
     assert!(single.is_read_refused(halted, 0));
 
-    let [leader, other] = FOLLOWERS;
-    let (learner, silent) = ((other, Obstacle::Learner), (other, Obstacle::Silent));
-    for (followers, peers, is_logged) in [
-        (vec![(halted, vec![])], vec![], true),
-        (vec![(halted, vec![])], vec![], false),
-        (vec![(halted, vec![learner])], vec![], true),
-        (vec![(halted, vec![])], vec![silent], true),
-        (vec![], vec![], true),
-        (vec![(halted, vec![])], vec![], false),
-    ] {
-        let outlook = Outlook {
-            followers,
-            peers,
-            ..Outlook::of_silent(leader)
-        };
-        single.worker.health.peer_outlooks.set(vec![outlook.clone()]);
+    // The leader has a healthy majority without this replica, but a write at level `all` still needs it.
+    single.worker.health.peer_outlooks.set(vec![Outlook {
+        followers: vec![(halted, vec![])],
+        peers: vec![],
+        ..Outlook::of_silent(FOLLOWERS[0])
+    }]);
+    for _ in 0..6 {
         let durable = single.worker.driver.node(halted).durable();
         single.append(halted, vec![put(halted, 200_000)]).await;
         let node = single.worker.driver.node(halted);
-        assert_eq!(node.durable() > durable, is_logged, "{outlook:?}");
+        assert_eq!(node.durable(), durable.next());
         assert_eq!(node.applied().index, Index(1));
     }
-
-    // While nothing is committed without this replica, it drops at one commit index of three.
-    let prev = single.worker.driver.node(halted).log().last();
-    let drops = |commit: &u64| {
-        let entry = Entry {
-            id: EntryId::new(prev.epoch, prev.index.next()),
-            payload: Payload::Barrier,
-        };
-        let append = Message::Append {
-            epoch: prev.epoch,
-            prev,
-            commit: Index(*commit),
-            entries: vec![entry].into(),
-            durable: Index::ZERO,
-        };
-        single
-            .worker
-            .overfills_halted_log(&PeerFrame::new(halted, append))
-    };
-    assert_eq!((1..=3).filter(drops).count(), 1);
 }
