@@ -1,13 +1,14 @@
 //! Has the nodes answer a client's requests.
 
+use super::slow_reads::{ByAddress, SlowReads};
 use katakv_client::client::Cluster;
 use katakv_common::security::Credentials;
 use katakv_common::span::Span;
 use katakv_common::stream::Socket;
 use katakv_common::wire::{ClientFrame, ClientReply, Error, Hello, UpgradeReply};
 use katakv_net::admission::Admission;
-use katakv_net::capacity::budget::Share;
-use katakv_net::capacity::counters::{Bound, BoundCounters};
+use katakv_net::capacity::budget::{Share, network_of};
+use katakv_net::capacity::counters::Bound;
 use katakv_net::capacity::{Capacity, Place};
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::{self, Service};
@@ -27,14 +28,32 @@ const SIGN_EVERY: Duration = Duration::from_millis(250);
 /// another connection before that: so requests that wait for long do not hold up the others.
 const IN_FLIGHT_MAX: usize = 2 * katakv_client::client::IN_FLIGHT_MAX;
 
+/// What all connections of a router share.
+pub(super) struct Shared {
+    cluster: Arc<Cluster>,
+    pub(super) capacity: Arc<Capacity>,
+    admission: Admission,
+    slow_reads: ByAddress,
+}
+
+impl Shared {
+    pub(super) fn new(cluster: Arc<Cluster>, capacity: Arc<Capacity>) -> Shared {
+        Shared {
+            cluster,
+            capacity,
+            admission: Admission::default(),
+            slow_reads: ByAddress::default(),
+        }
+    }
+}
+
 /// Serves a client until its connection ends.
 pub(super) async fn serve(
     socket: Socket,
     credentials: Option<Credentials>,
     connection: Arc<ConnectionHandle>,
     place: Place,
-    cluster: Arc<Cluster>,
-    (capacity, admission): (Arc<Capacity>, Arc<Admission>),
+    shared: Arc<Shared>,
 ) -> Result<(), ConnectionError> {
     // A port check sends nothing.
     let Some(opened) = opening::open(socket, credentials.as_ref(), &connection).await? else {
@@ -50,8 +69,8 @@ pub(super) async fn serve(
     match purpose {
         Purpose::Upgrade(frame) => {
             let reply = async {
-                let _turn = admission.upgrades.lock().await;
-                let nodes = cluster.for_client(frame.token);
+                let _turn = shared.admission.upgrades.lock().await;
+                let nodes = shared.cluster.for_client(frame.token);
                 nodes.expect(frame.cluster).await?;
                 nodes.answer_upgrade(frame.request).await
             };
@@ -60,21 +79,18 @@ pub(super) async fn serve(
         }
         Purpose::Hello(Hello::Peer { .. }) => Err(ConnectionError::NotAClient),
         Purpose::Hello(Hello::Client) => {
-            let counters = capacity.counters.clone();
             let service = RouterService {
-                cluster,
-                admission,
-                counters,
+                shared: Arc::clone(&shared),
+                slow_reads: shared.slow_reads.of(network_of(connection.addr)).await,
             };
-            exchange::serve((reader, writer), &connection, place, &capacity, &service).await
+            exchange::serve((reader, writer), &connection, place, &shared.capacity, &service).await
         }
     }
 }
 
 struct RouterService {
-    cluster: Arc<Cluster>,
-    admission: Arc<Admission>,
-    counters: BoundCounters,
+    shared: Arc<Shared>,
+    slow_reads: Arc<SlowReads>,
 }
 
 impl Service for RouterService {
@@ -91,19 +107,20 @@ impl Service for RouterService {
         // A large request has taken its memory already. Small ones have a bound of their own, so that large
         // ones, which may wait for a leader, do not keep them out.
         let permit = match memory.is_empty() {
-            true => self.admission.admit(&request).map(Some),
+            true => self.shared.admission.admit(&request).map(Some),
             false => Some(None),
         };
         let Some(permit) = permit else {
-            self.counters.reached(Bound::Requests);
+            self.shared.capacity.counters.reached(Bound::Requests);
             return reply.send(busy(), busy);
         };
         let span = Span::below("router", span);
         // The request stays in memory until a node has answered it.
         memory.iter().for_each(Share::keep);
-        let nodes = self.cluster.for_client(token);
+        let slow_reads = Arc::clone(&self.slow_reads);
+        let nodes = self.shared.cluster.for_client(token);
         tasks.spawn(async move {
-            let mut answering = pin!(span.run(nodes.send(cluster, request)));
+            let mut answering = pin!(span.run(slow_reads.send(&nodes, cluster, request)));
             let answer = loop {
                 match timeout(SIGN_EVERY, &mut answering).await {
                     Ok(answer) => break answer,
@@ -133,3 +150,6 @@ fn no_memory() -> ClientReply {
     let attempts = "the router has no memory for the reply: too many wait to be read".to_owned();
     ClientReply::Failed(Error::Unavailable { attempts })
 }
+
+#[cfg(test)]
+mod tests;

@@ -7,9 +7,11 @@
 //! no guarantee changes.
 //!
 //! Its connections have the same bounds as those of a node: see [`ConnectionBounds`]. A client that sends
-//! garbage, or does not read its replies, loses its connection. Others are not affected.
+//! garbage, or does not read its replies, loses its connection. Others are not affected. `slow_reads` keeps a
+//! client's backlog from overloading the nodes.
 
 mod connection;
+mod slow_reads;
 
 use crate::ops::http::{self, HttpState};
 use crate::ops::report_ready;
@@ -20,7 +22,6 @@ use katakv_common::placement::{Nodes, SameAddress};
 use katakv_common::security::{self, Credentials, Holder, SecurityError, SecuritySettings};
 use katakv_common::wire::ClusterId;
 use katakv_net::accept;
-use katakv_net::admission::Admission;
 pub use katakv_net::capacity::ConnectionBounds;
 use katakv_net::capacity::counters::BoundCounters;
 use katakv_net::capacity::{BoundTooSmall, Capacity};
@@ -236,18 +237,21 @@ impl Router {
             );
             tasks.spawn(gateway.run(redis_settings, listener));
         }
-        let admission = Arc::new(Admission::default());
+        let shared = Arc::new(connection::Shared::new(cluster, capacity));
         for listener in listeners {
-            let (cluster, capacity) = (Arc::clone(&cluster), Arc::clone(&capacity));
-            let admission = Arc::clone(&admission);
+            let shared = Arc::clone(&shared);
             let credentials = credentials.clone();
             tasks.spawn(async move {
                 let serve = |socket, connection, place| {
-                    let bounds = (Arc::clone(&capacity), Arc::clone(&admission));
-                    let cluster = Arc::clone(&cluster);
-                    connection::serve(socket, credentials.clone(), connection, place, cluster, bounds)
+                    connection::serve(
+                        socket,
+                        credentials.clone(),
+                        connection,
+                        place,
+                        Arc::clone(&shared),
+                    )
                 };
-                accept::run(listener, &capacity.places, pending(), serve).await;
+                accept::run(listener, &shared.capacity.places, pending(), serve).await;
             });
         }
         report_ready();

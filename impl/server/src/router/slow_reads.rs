@@ -1,0 +1,160 @@
+//! Keeps the large reads of one address from taking all that the nodes can do.
+//!
+//! A node sees the router as one client, so it cannot share its memory fairly among the router's clients. The router
+//! also repeats every read that a node refuses or answers late. So a few thousand reads of large values would keep
+//! the nodes overloaded, with replies that come too late, until their deadlines.
+//!
+//! Therefore a read that is both slow and probably large needs a turn to go on. Slowness alone is no sign of overload:
+//! after a leader's pause all reads are slow, and a queue would only make them miss their deadlines.
+
+use katakv_client::client::Cluster;
+use katakv_common::wire::{ClientReply, ClientRequest, ClusterId, Error};
+use katakv_core::{PARTITIONS, REPLICAS, RequestBody};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::pin::pin;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::{Instant, timeout};
+
+/// Within this time, a read can give up a silent replica and be answered by the next one.
+const SLOW_AFTER: Duration = Duration::from_secs(1);
+
+/// A [`Group`] whose replies are smaller than this on average takes no turns.
+const LARGE_BYTES: u32 = 4 << 10;
+
+/// The expected size of all replies that the slow reads of one [`Group`] may ask for at a time.
+const TURNS_BYTES: u32 = 16 << 20;
+
+/// The weight of a reply in the moving average is one over this.
+const AVERAGE_OVER: u32 = 8;
+
+/// The [`SlowReads`] of each address that has a connection.
+#[derive(Default)]
+pub(super) struct ByAddress(Mutex<BTreeMap<IpAddr, Weak<SlowReads>>>);
+
+impl ByAddress {
+    pub(super) async fn of(&self, address: IpAddr) -> Arc<SlowReads> {
+        let mut addresses = self.0.lock().await;
+        addresses
+            .get(&address)
+            .and_then(Weak::upgrade)
+            .unwrap_or_else(|| {
+                addresses.retain(|_, reads| reads.strong_count() > 0);
+                let reads = Arc::default();
+                addresses.insert(address, Arc::downgrade(&reads));
+                reads
+            })
+    }
+}
+
+/// The groups of one address, by partition and by whether the reads need the leader. So reads that wait for an election
+/// hold up neither other partitions nor reads of followers.
+#[derive(Default)]
+pub(super) struct SlowReads([[Group; 2]; PARTITIONS as usize]);
+
+impl SlowReads {
+    /// [`Cluster::send`] for a client at this address.
+    pub(super) async fn send(
+        &self,
+        nodes: &Cluster,
+        cluster: Option<ClusterId>,
+        request: ClientRequest,
+    ) -> Result<ClientReply, Error> {
+        let Some((group, slow_after)) = self.group_of(&request) else {
+            return nodes.send(cluster, request).await;
+        };
+        let read = || nodes.send(cluster, request.clone());
+        let reply = group.run(read, slow_after, nodes.timeout()).await?;
+        group.note(&reply);
+        Ok(reply)
+    }
+
+    /// The group of a request that reads values, and the time after which that read is slow.
+    fn group_of(&self, request: &ClientRequest) -> Option<(&Group, Duration)> {
+        use RequestBody::{LinearizableRead, Read, Scan, StaleRead};
+        let ClientRequest::Partition {
+            partition,
+            body: body @ (Read { .. } | StaleRead { .. } | LinearizableRead { .. } | Scan { .. }),
+            wait_ms,
+        } = request
+        else {
+            return None;
+        };
+        let group = &self.0.get(usize::from(partition.0))?[usize::from(body.needs_leader())];
+        // A wait that the client allows lagging followers costs the nodes no work.
+        let at_followers = Duration::from_millis((*wait_ms).into()) * (REPLICAS as u32 - 1);
+        Some((group, SLOW_AFTER + at_followers))
+    }
+}
+
+/// The reads that share turns.
+struct Group {
+    /// The moving average of their replies, at most [`TURNS_BYTES`]. A request does not show the size of its reply.
+    reply_bytes: AtomicU32,
+    turns: Semaphore,
+    /// Only the first read in this queue asks for a turn, so it goes by the latest average.
+    queue: Mutex<()>,
+}
+
+impl Default for Group {
+    fn default() -> Group {
+        Group {
+            reply_bytes: AtomicU32::new(0),
+            turns: Semaphore::new(TURNS_BYTES as usize),
+            queue: Mutex::default(),
+        }
+    }
+}
+
+impl Group {
+    fn reply_bytes(&self) -> u32 {
+        self.reply_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Of two concurrent calls one may be lost, which does an average no harm.
+    fn note(&self, reply: &ClientReply) {
+        let bytes = reply.bytes().min(TURNS_BYTES as usize) as u32;
+        let average = (self.reply_bytes() * (AVERAGE_OVER - 1) + bytes) / AVERAGE_OVER;
+        self.reply_bytes.store(average, Ordering::Relaxed);
+    }
+
+    /// Runs `read`. If it needs a turn and none is free, it is given up, and begins again when it has one.
+    async fn run<F: Future<Output = Result<ClientReply, Error>>>(
+        &self,
+        read: impl Fn() -> F,
+        slow_after: Duration,
+        within: Duration,
+    ) -> F::Output {
+        let began = Instant::now();
+        {
+            let mut reading = pin!(read());
+            loop {
+                match timeout(slow_after, &mut reading).await {
+                    Ok(answer) => return answer,
+                    Err(_) if self.reply_bytes() >= LARGE_BYTES => break,
+                    Err(_) => {}
+                }
+            }
+            if let Ok(_turn) = self.turns.try_acquire_many(self.reply_bytes()) {
+                return reading.await;
+            }
+        }
+        let in_turn = async {
+            let first = self.queue.lock().await;
+            let _turn = self.turns.acquire_many(self.reply_bytes()).await;
+            drop(first);
+            read().await
+        };
+        let left = within.saturating_sub(began.elapsed());
+        timeout(left, in_turn).await.unwrap_or_else(|_| {
+            let attempts = "no node has answered in time, and many large reads from this address wait for the \
+                partition. `katakv status` shows whether it is down; if it is not, send fewer reads at a time";
+            Err(Error::Unavailable {
+                attempts: attempts.to_owned(),
+            })
+        })
+    }
+}
