@@ -34,7 +34,7 @@ pub struct Build {
 #[derive(Debug)]
 pub struct TestProgram {
     pub path: PathBuf,
-    /// That of the package which has its source, even if `katakv-unit-tests` builds it.
+    /// The folder of the package that has the source, even if `katakv-unit-tests` builds it.
     pub folder: PathBuf,
 }
 

@@ -14,7 +14,7 @@ use serde_json::json;
 
 /// What the main job leaves out of each guarantee.
 pub const LEFT_OUT: &str = "the replay of all other transitions";
-/// The same for the last screen, where no sentence about the generated tests precedes it.
+/// [`LEFT_OUT`] for the last screen, where no sentence about the generated tests precedes it.
 pub const LEFT_OUT_EXPLAINED: &str = "on the real code, the model's transitions that no generated test takes";
 
 /// A guarantee's row on the last screen of the main job.

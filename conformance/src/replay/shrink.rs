@@ -60,7 +60,7 @@ impl ShrunkTrace {
         self.save_as(json!(self.trace), file)
     }
 
-    /// The same for `saved`, which is the trace as JSON, and may have further keys.
+    /// Like [`Self::save_with_page`], but writes `saved`: the trace as JSON, which may have further keys.
     pub(super) fn save_as(&self, mut saved: Value, file: &Path) -> anyhow::Result<Option<PathBuf>> {
         if let Some(divergence) = &self.divergence {
             saved["failure"] = json!(divergence.mismatch.to_string());
