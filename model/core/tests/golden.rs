@@ -79,6 +79,7 @@ scripts! {
     fate
     first_start
     first_start_after_a_loss
+    halt
     increment
     leader_acks_bounded
     leader_cut_off

@@ -34,6 +34,31 @@ fn no_walk_breaks_an_assertion() {
     );
 }
 
+/// The cluster asserts that the same entries lead to the same data, and that a retried write is applied once.
+#[test]
+fn replicas_agree_although_their_stores_halt() {
+    let (mut halted_leaders, mut halted_followers) = (0, 0);
+    for seed in 1..=150 {
+        let mut dice = Dice::new(seed);
+        let mut cluster = Cluster::new(limits(&mut dice));
+        for _ in 0..1500 {
+            Event::any(&mut dice, &cluster).happen(&mut cluster);
+            let node = &cluster.replica(dice.member()).node;
+            if dice.roll(100) == 0 {
+                node.store().damage();
+            }
+            match node.leader() == Some(node.id()) {
+                true => halted_leaders += u32::from(node.store().has_halted()),
+                false => halted_followers += u32::from(node.store().has_halted()),
+            }
+        }
+    }
+    assert!(
+        halted_leaders > 100 && halted_followers > 100,
+        "{halted_leaders} steps with a halted leader, {halted_followers} with a halted follower"
+    );
+}
+
 /// A checkpoint leads to the same state as all records before it, whatever a purge has left of them.
 #[test]
 fn a_checkpoint_replaces_all_records_before_it() {
@@ -55,7 +80,7 @@ fn a_checkpoint_replaces_all_records_before_it() {
                 for record in checkpoint {
                     recovery.push_checkpoint(record.clone())?;
                 }
-                let (config, store) = (*replica.node.config(), replica.node.store().clone());
+                let (config, store) = (*replica.node.config(), replica.node.store().intact.clone());
                 recovery.finish(config, store, &mut Vec::new())
             };
             let new = || Recovery::new(MemLog::default(), true);

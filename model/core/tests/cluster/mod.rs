@@ -3,15 +3,18 @@
 //! Nothing happens by itself: a test delivers the messages and syncs the records. After each step, the
 //! cluster asserts what no step may break.
 
+mod store;
+
 use katakv_core::*;
 use std::collections::{BTreeMap, VecDeque};
+pub use store::FallibleStore;
 
 /// The members of every test.
 pub const MEMBERS: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
 
 /// One replica with its disk.
 pub struct Replica {
-    pub node: Node<MemLog, MemStore>,
+    pub node: Node<MemLog, FallibleStore>,
     /// Records that survive every crash.
     pub synced: Vec<Record>,
     /// Later records. A crash keeps any prefix of them.
@@ -89,7 +92,7 @@ impl Cluster {
             replica.synced.extend(replica.in_flight.drain(..count as usize));
         }
         if let Input::Compact { .. } = input {
-            replica.flushed = replica.node.store().clone();
+            replica.flushed = replica.node.store().intact.clone();
         }
         let mut effects = Vec::new();
         step(&Sound, &mut replica.node, input, &mut effects);
@@ -120,7 +123,7 @@ impl Cluster {
         let store = if store_lags {
             replica.flushed.clone()
         } else {
-            replica.node.store().clone()
+            replica.node.store().intact.clone()
         };
         replica.node = restart(*replica.node.config(), &replica.synced, store);
         self.connect(at);
@@ -182,7 +185,7 @@ impl Cluster {
                 (None, None) => panic!("{index} is compacted before any replica has applied it"),
             }
         }
-        let data = node.store().contents();
+        let data = node.store().intact.contents();
         let known = self.stores.entry(node.applied()).or_insert_with(|| data.clone());
         assert_eq!(known, data, "the same entries lead to the same data");
         if node.leader() == Some(at) {
@@ -201,14 +204,14 @@ fn write_id(entry: &Entry) -> Option<(EntryId, u64)> {
 }
 
 /// The replica that restarts with these records on its disk.
-pub fn restart(config: Config, records: &[Record], store: MemStore) -> Node<MemLog, MemStore> {
-    let records = records.iter().cloned();
+pub fn restart(config: Config, records: &[Record], store: MemStore) -> Node<MemLog, FallibleStore> {
+    let (records, store) = (records.iter().cloned(), FallibleStore::new(store));
     recover(config, records, MemLog::default(), store, &mut Vec::new())
         .expect("what a step persisted can be recovered")
 }
 
 /// What a replica tells its caller fits the rest of its state.
-fn assert_reports(node: &Node<MemLog, MemStore>) {
+fn assert_reports(node: &Node<MemLog, FallibleStore>) {
     let leads = node.leader() == Some(node.id());
     assert_eq!(node.reached_to(AckLevel::Quorum), leads.then_some(node.commit()));
     let lacks_its_beginning = node.applied().index < node.log().compacted().index;
@@ -217,7 +220,7 @@ fn assert_reports(node: &Node<MemLog, MemStore>) {
         lacks_its_beginning,
         "a snapshot is kept until it is installed"
     );
-    assert_eq!(&node.store().contents().data, node.store().data());
+    assert_eq!(&node.store().intact.contents().data, node.store().intact.data());
 }
 
 /// A step makes at most one record, and it comes before the messages.
@@ -238,7 +241,7 @@ fn places(effects: &[Effect], is: impl Fn(&Effect) -> bool) -> Vec<usize> {
 }
 
 /// All that is held is a message to a peer, except a candidate's own vote.
-fn assert_held(node: &Node<MemLog, MemStore>) {
+fn assert_held(node: &Node<MemLog, FallibleStore>) {
     let own_vote = matches!(node.role(), Role::Candidate { votes } if !votes.contains(&node.id()));
     let to_peers = node.held_messages().filter(|(to, _)| *to != node.id());
     let others = node.held_effects() - to_peers.count();

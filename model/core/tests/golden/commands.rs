@@ -252,6 +252,9 @@ pub enum Command {
     /// Sends heartbeats and settles, until the leader's move is finished.
     Finish(Name),
 
+    /// A replica's store can no longer read any key: `damage n0`.
+    Damage(Name),
+
     /// A leader finds that its disk hangs: `step_down n0`.
     StepDown(Name),
 

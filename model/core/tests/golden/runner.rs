@@ -262,6 +262,7 @@ impl goldenscript::Runner for Runner {
             Command::Undo(Name(at)) => self.regroup(*at, Regroup::Undo),
             Command::Note(Name(at), bytes) => self.regroup(*at, Regroup::Note(vec![b'x'; *bytes].into())),
             Command::Finish(Name(at)) => self.finish(*at),
+            Command::Damage(Name(at)) => self.cluster.replica(*at).node.store().damage(),
             Command::StepDown(Name(at)) => {
                 self.print(&format!("{at}: step down"));
                 self.act(*at, Input::StepDown);

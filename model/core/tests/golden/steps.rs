@@ -104,7 +104,7 @@ impl Runner {
         let mut lines = Vec::new();
         let config = *replica.node.config();
         for keep in 0..=replica.in_flight.len() {
-            let node = restart(config, &records, replica.node.store().clone());
+            let node = restart(config, &records, replica.node.store().intact.clone());
             let HardState { epoch, vote, .. } = node.hard();
             let vote = vote.map_or("no vote".to_string(), |vote| format!("vote {vote}"));
             let log = words::log(node.log());

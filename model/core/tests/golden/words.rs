@@ -1,6 +1,6 @@
 //! Effects and states as text, one a line.
 
-use crate::cluster::{Envelope, Replica};
+use crate::cluster::{Envelope, FallibleStore, Replica};
 use katakv_core::*;
 
 /// `n0 → n1: Vote e1`.
@@ -84,7 +84,7 @@ pub struct Summary {
 }
 
 impl Summary {
-    pub fn of(node: &Node<MemLog, MemStore>) -> Summary {
+    pub fn of(node: &Node<MemLog, FallibleStore>) -> Summary {
         Summary {
             role: role(node),
             durable: node.durable(),
@@ -125,7 +125,7 @@ fn membership(membership: Membership) -> String {
     }
 }
 
-fn role(node: &Node<MemLog, MemStore>) -> String {
+fn role(node: &Node<MemLog, FallibleStore>) -> String {
     let epoch = node.epoch();
     let role = match node.role() {
         Role::Follower { leader: Some(leader) } => format!("follower of {leader} in {epoch}"),
@@ -172,7 +172,7 @@ pub fn status(replica: &Replica) -> String {
         let asked = Vec::from_iter(node.unanswered().map(|peer| peer.to_string()));
         lines.push(format!("  asks {}", asked.join(" ")));
     }
-    let data = node.store().data();
+    let data = node.store().intact.data();
     if !data.is_empty() {
         let pairs: Vec<String> = data
             .iter()
@@ -197,7 +197,7 @@ pub fn status(replica: &Replica) -> String {
     for (client, known) in node.store().clients().iter() {
         lines.push(format!("  client {client} {}", results(known)));
     }
-    let quarantine = node.store().in_quarantine();
+    let quarantine = node.store().intact.in_quarantine();
     if !quarantine.is_empty() {
         lines.push(format!("  quarantine {}", listed(quarantine)));
     }

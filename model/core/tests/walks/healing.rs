@@ -26,8 +26,8 @@ fn every_walk_can_be_healed() {
                 "seed {seed}: {id} has the log of {leader}"
             );
             assert_eq!(
-                (other.applied(), other.store().data()),
-                (node.applied(), node.store().data()),
+                (other.applied(), other.store().intact.data()),
+                (node.applied(), node.store().intact.data()),
                 "seed {seed}: {id} has applied it all"
             );
         }
