@@ -7,6 +7,7 @@ mod games;
 mod guarantee_pages;
 mod limits;
 mod liveness;
+mod naive_liveness;
 mod one_graph;
 mod onward;
 mod rollbacks;

@@ -120,7 +120,8 @@ impl Point {
         Some(joined(lost.chain(away), ", and "))
     }
 
-    pub(super) fn is_fair(&self) -> bool {
+    /// Whether the faults have ended.
+    pub fn is_fair(&self) -> bool {
         matches!(self.part, Part::Fair { .. })
     }
 
@@ -163,7 +164,7 @@ impl Runs {
     }
 
     /// The points along the prefix of the system. A search begins at the last one.
-    pub(super) fn start(&self) -> Vec<Point> {
+    pub fn start(&self) -> Vec<Point> {
         let prefix = Trace::new(self.faulty.scope.name, None, self.faulty.prefix.clone());
         let mut states = prefix.replay(&self.faulty).expect("the prefix is possible");
         states[prefix.steps.len()] = self.faulty.outset();

@@ -1,17 +1,19 @@
-//! The search against a naive one, on small scopes and drawn properties.
+//! The liveness search against a naive one, on small scopes and drawn properties.
 //!
 //! Both take their steps from `fair.rs`, and share nothing else. The naive one keeps the whole graph: it renames no replica, has
 //! each state once for every step that leads there, and knows no debt. It then evaluates "leads to" as a fixed point.
 
-use super::*;
-use crate::mix::dice::Dice;
-use crate::own::Shown;
-use katakv_core::{Log, NodeId, Role};
-use katakv_model_lib::scopes;
+use katakv_core::{Log, NodeId, Role, Sound};
 use katakv_model_lib::world::digest::digest;
-use katakv_model_lib::{Action, MemNode};
+use katakv_model_lib::{Action, MemNode, Scope, System, scopes};
+use katakv_model_search::check::Verdict;
+use katakv_model_search::liveness::{Liveness, Point, Runs};
+use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::own::{self, Condition, Language, Moment, Shown, Trouble};
+use katakv_model_show::explain::Explainer;
 use std::collections::HashMap;
 use std::mem::discriminant;
+use std::sync::Arc;
 
 type Atom = (&'static str, fn(&Moment<'_>) -> bool);
 
@@ -73,7 +75,7 @@ impl Drawn {
             let (_, atom) = ATOMS
                 .iter()
                 .find(|(name, _)| *name == text.trim_start_matches('!'))
-                .unwrap();
+                .expect("it is an atom");
             atom(at) != text.starts_with('!')
         };
         match self.0.split_once(" & ") {
@@ -209,11 +211,9 @@ fn the_search_agrees_with_a_naive_one_and_its_counterexamples_are_fair_cycles() 
         for draw in 0..250 {
             let whenever = (draw % 4 > 0).then(|| Drawn::new(&mut dice));
             let goal = Drawn::new(&mut dice);
-            let property = Liveness::new(whenever.as_ref().map(Drawn::text), goal.text(), &Drawings);
-            let property = Liveness {
-                one_stays_away,
-                ..property.unwrap()
-            };
+            let mut property =
+                Liveness::new(whenever.as_ref().map(Drawn::text), goal.text(), &Drawings).unwrap();
+            property.one_stays_away = one_stays_away;
             let outcome = property.check(scope, None, &own::NONE, |_| {}).unwrap();
             let (is_violated, said) = (naive.is_violated(whenever.as_ref(), &goal), outcome.with_path());
             assert_eq!(
@@ -238,6 +238,12 @@ fn the_search_agrees_with_a_naive_one_and_its_counterexamples_are_fair_cycles() 
                     .flatten();
                 let cycle_from = followed.and_then(|it| it.cycle_from());
                 assert!(cycle_from.is_some() && cycle_from == run.cycle_from, "{said}");
+                let explained = Explainer::new(path.clone(), &Drawings)
+                    .unwrap()
+                    .explain()
+                    .unwrap();
+                assert!(explained.failure().is_some(), "{said}");
+                assert_eq!(explained.claimed, path, "{said}");
             }
             verdicts[usize::from(is_violated)] += 1;
         }
