@@ -12,6 +12,7 @@ use katakv_model_lib::properties::{Property, steps_refine};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::{Action, State, System, properties, scopes};
 use katakv_model_trace::Trace;
+use std::cell::RefCell;
 use std::collections::HashSet;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
@@ -174,6 +175,55 @@ pub fn until_stopped(system: &System, goal: &Goal, goes_on: &mut dyn FnMut(&Prog
             .has_gaps
             .fetch_or(!goes_on(so_far), Ordering::Relaxed);
     });
+    answer
+}
+
+/// How far a search is, counted as by Stateright's checker.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Tally {
+    /// The visited states, repetitions included.
+    pub states: usize,
+    /// The unique states.
+    pub unique: usize,
+    /// The steps from the beginning of the search to its farthest state.
+    pub depth: usize,
+    /// The path to a recently visited state.
+    pub recent: Vec<Action>,
+    /// The place of the first state at `depth`.
+    deepest_from: usize,
+}
+
+impl Tally {
+    fn count(&mut self, met: &Visit<'_>) {
+        self.states += 1;
+        self.unique += usize::from(met.is_new);
+        if met.is_new && matches!(met.step, Some((from, _)) if from >= self.deepest_from) {
+            self.depth += 1;
+            self.deepest_from = met.place;
+            self.recent = met.path();
+        }
+    }
+}
+
+/// As [`until_stopped`], for at most `states_max` states, repetitions included. `goes_on` also gets the final tally.
+pub fn tallied(
+    system: &System,
+    goal: &Goal,
+    states_max: usize,
+    goes_on: &mut dyn FnMut(&Tally) -> bool,
+) -> Answer {
+    let tally = RefCell::new(Tally::default());
+    let stop_unless = |goes_on: bool| {
+        system.observed.has_gaps.fetch_or(!goes_on, Ordering::Relaxed);
+    };
+    let is_it = |met: &Visit<'_>| {
+        tally.borrow_mut().count(met);
+        stop_unless(tally.borrow().states < states_max);
+        Ok::<_, Infallible>(goal.is_met(system, met))
+    };
+    let Ok(answer) = first(system, is_it, |_| stop_unless(goes_on(&tally.borrow())));
+    goes_on(&tally.into_inner());
     answer
 }
 

@@ -74,7 +74,7 @@ pub(crate) struct Args {
     /// The port on the loopback interface.
     #[arg(long, default_value_t = PORT)]
     port: u16,
-    /// "Run to completion" ends after so many unique states of this scope. It keeps its queue in memory.
+    /// "Run to completion" ends after so many states of this scope. It keeps its queue in memory.
     #[arg(long, value_name = "N", default_value_t = STATES)]
     states: usize,
     #[command(flatten)]

@@ -2,9 +2,11 @@
 
 use crate::explorer::explorer;
 use crate::{read, run};
-use katakv_model::Trace;
+use katakv_core::Sound;
 use katakv_model::show::explore;
+use katakv_model::{System, Trace};
 use serde_json::{Value, json};
+use stateright::{Checker, Model};
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
@@ -30,13 +32,13 @@ impl Served {
         Ok(Served { process, address })
     }
 
-    /// Sends a request such as `GET /.status`, and returns the last JSON object of the response.
+    /// Sends a request such as `GET /.status`, and returns the last JSON value of the response.
     fn request(&self, request: &str, body: &str) -> io::Result<Value> {
         let mut stream = TcpStream::connect(&self.address)?;
         let headers = format!("Content-Type: application/json\r\nContent-Length: {}", body.len());
         write!(stream, "{request} HTTP/1.1\r\n{headers}\r\n\r\n{body}")?;
         let response = io::read_to_string(stream)?;
-        let last = response.lines().rfind(|line| line.starts_with('{'));
+        let last = response.lines().rfind(|line| line.starts_with(['{', '[']));
         Ok(serde_json::from_str(last.unwrap_or("null"))?)
     }
 
@@ -58,7 +60,7 @@ impl Drop for Served {
 }
 
 #[test]
-fn run_to_completion_ends_at_the_shortest_counterexample_or_the_limit_of_states() -> io::Result<()> {
+fn run_to_completion_ends_at_the_shortest_counterexample() -> io::Result<()> {
     let found = |args: &[&str]| {
         let status = Served::start(args)?.run_to_completion()?;
         let properties = status["properties"].as_array().unwrap().iter();
@@ -75,11 +77,34 @@ fn run_to_completion_ends_at_the_shortest_counterexample_or_the_limit_of_states(
         found(&["tiny", "--always=n1.epoch == 0"])?,
         json!({"your own properties": 1})
     );
-    assert_eq!(
-        found(&["tiny", "--states=100"])?,
-        json!({"the search can go on": 0})
-    );
     assert_eq!(found(&["tiny"])?, json!({}));
+    Ok(())
+}
+
+#[test]
+fn the_routes_of_stateright_count_as_its_checker_does() -> io::Result<()> {
+    let checker = System::new(crate::scope("tiny"), &Sound)
+        .checker()
+        .spawn_bfs()
+        .join();
+    let status = Served::start(&["tiny"])?.run_to_completion()?;
+    assert_eq!(status["state_count"], checker.state_count());
+    assert_eq!(status["unique_state_count"], checker.unique_state_count());
+    assert_eq!(status["max_depth"], checker.max_depth());
+    assert!(status["recent_path"].is_string());
+
+    let cut_off = Served::start(&["tiny", "--states=100"])?.run_to_completion()?;
+    assert_eq!(cut_off["state_count"], 100);
+    assert!(cut_off["unique_state_count"].as_u64() < Some(100));
+    assert_eq!(cut_off["properties"], status["properties"]);
+
+    let served = Served::start(&["tiny", "--always=n1.epoch == 0"])?;
+    let violated = served.run_to_completion()?;
+    assert!(violated["unique_state_count"].as_u64() > Some(1));
+    assert_eq!(
+        served.request("GET /.states/0", "")?[0]["properties"],
+        violated["properties"]
+    );
     Ok(())
 }
 

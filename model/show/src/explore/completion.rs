@@ -1,4 +1,4 @@
-//! Answers Stateright's routes `/.runtocompletion` and `/.status` with the search of the page's own button.
+//! Runs the search of the page's own button for `/.runtocompletion`, and reports it in `/.status` and `/.states`.
 //!
 //! Stateright's checker goes on after a violation, and overwrites its counterexample with longer ones.
 
@@ -15,7 +15,7 @@ use std::sync::{Mutex, MutexGuard, Once};
 
 const OTHERS: &str = "every other property";
 const OWN: &str = "your own properties";
-/// Fails if the search is incomplete. Without it, such a search would look like a proof.
+/// Fails if the search is incomplete, unless `state_count` shows that by having reached `--states`.
 const GOES_ON: &str = "the search can go on";
 
 /// The search of the model that the command line names.
@@ -29,8 +29,8 @@ pub struct Completion {
 
 #[derive(Default)]
 struct Status {
-    unique: u64,
-    depth: u64,
+    /// The latest progress of the search.
+    figures: Option<Value>,
     /// Set when the search has ended: the properties that it has found violated, and the path there.
     result: Option<(Vec<&'static str>, Vec<usize>)>,
 }
@@ -39,7 +39,7 @@ impl Completion {
     pub(super) fn new(world: &World<'_>, opened: &[usize]) -> Result<Completion, String> {
         let mut names = properties_of(&world.plain, world.walk(opened)?.end());
         names.push(OTHERS);
-        names.extend((!world.own.always.is_empty()).then_some(OWN));
+        names.extend((!world.system(&world.own)?.watchers.is_empty()).then_some(OWN));
         names.push(GOES_ON);
         Ok(Completion {
             setting: world.setting.clone(),
@@ -61,20 +61,19 @@ impl Completion {
         });
     }
 
-    /// `None` if the search is incomplete.
+    /// `None` if the search cannot go on.
     fn search(&self, language: &dyn Language, states_max: usize) -> Option<(Vec<&'static str>, Vec<usize>)> {
         let world = World::new(self.setting.clone(), language).ok()?;
+        let mut is_at_limit = false;
         let mut record = |figures: Value| {
-            let mut status = self.locked();
-            status.unique = figures["unique"].as_u64().unwrap_or(status.unique);
-            status.depth = figures["depth"].as_u64().unwrap_or(status.depth);
+            is_at_limit = figures["states"] == states_max;
+            self.locked().figures = Some(figures);
             true
         };
         let answer = Wanted::violation(states_max)
             .search(&world, &[0], &mut record)
             .ok()?;
-        record(answer.clone());
-        if answer["end"] == "exhausted" {
+        if answer["end"] == "exhausted" || answer["end"] == "cut off" && is_at_limit {
             return Some(Default::default());
         }
         let path = Vec::deserialize(&answer["path"]).ok()?;
@@ -85,8 +84,9 @@ impl Completion {
         Some((violated.into_iter().map(as_listed).chain(own).collect(), path))
     }
 
-    /// The answer to `/.status`. This search counts only unique states.
-    pub(super) fn status(&self) -> Value {
+    /// Writes this search into Stateright's `answer` to `/.status` or `/.states`. `None` for an error message.
+    pub(super) fn amend(&self, answer: &str) -> Option<String> {
+        let mut answer: Value = serde_json::from_str(answer).ok()?;
         let status = self.locked();
         let property = |name| {
             let found = status
@@ -95,14 +95,22 @@ impl Completion {
                 .filter(|(violated, _)| violated.contains(name));
             json!(["Always", name, found.map(|(_, path)| joined(path, "/"))])
         };
-        json!({
-            "done": status.result.is_some(),
-            "model": self.setting.scope,
-            "state_count": status.unique,
-            "unique_state_count": status.unique,
-            "max_depth": status.depth,
-            "properties": Value::from_iter(self.names.iter().map(property)),
-            "recent_path": null,
-        })
+        let properties = Value::from_iter(self.names.iter().map(property));
+        if let Some(states) = answer.as_array_mut() {
+            for state in states {
+                state["properties"] = properties.clone();
+            }
+            return Some(answer.to_string());
+        }
+        answer["properties"] = properties;
+        answer["done"] = json!(status.result.is_some());
+        if let Some(figures) = &status.figures {
+            answer["state_count"] = figures["states"].clone();
+            answer["unique_state_count"] = figures["unique"].clone();
+            // Stateright counts the states of a path, not its steps.
+            answer["max_depth"] = json!(figures["depth"].as_u64()? + 1);
+            answer["recent_path"] = figures["recent"].clone();
+        }
+        Some(answer.to_string())
     }
 }

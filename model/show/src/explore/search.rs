@@ -1,8 +1,7 @@
 //! "Find from here" and "Run to completion": a breadth-first search from the end of a path.
 
 use super::address::World;
-use katakv_model_search::check::Progress;
-use katakv_model_search::find::{self, Answer, Goal};
+use katakv_model_search::find::{self, Answer, Goal, Tally};
 use katakv_model_search::own::onward;
 use katakv_model_search::watchdog;
 use katakv_model_trace::Question;
@@ -19,7 +18,7 @@ pub(super) struct Wanted {
     text: String,
     /// Whether the budgets of the scope count from the end of the path, as with `find --from`.
     renews: bool,
-    /// The most unique states to visit, or 0 for [`UNIQUE_MAX`].
+    /// The most states to visit, repetitions included, or 0 for [`UNIQUE_MAX`] unique ones.
     #[serde(default)]
     states: usize,
 }
@@ -75,10 +74,20 @@ impl Wanted {
         system.checks_refinement &= text.is_empty();
         system = goal.prepare(system);
         system.scope.stop = watchdog::within_free_memory(system.scope.stop);
-        system.scope.stop.states_max = if self.states == 0 { UNIQUE_MAX } else { self.states };
-        let mut goes_on =
-            |so_far: &Progress| progress(json!({"unique": so_far.unique, "depth": so_far.depth}));
-        match find::until_stopped(&system, &goal, &mut goes_on) {
+        let (unique_max, states_max) = match self.states {
+            0 => (UNIQUE_MAX, usize::MAX),
+            states => (states, states),
+        };
+        system.scope.stop.states_max = unique_max;
+        let mut goes_on = |so_far: &Tally| {
+            progress(json!({
+                "states": so_far.states,
+                "unique": so_far.unique,
+                "depth": system.prefix.len() + so_far.depth,
+                "recent": format!("{:?}", so_far.recent),
+            }))
+        };
+        match find::tallied(&system, &goal, states_max, &mut goes_on) {
             Answer::Found(steps) => {
                 let more = steps.len() - system.prefix.len();
                 // For an expression about messages, the prefix may have got more deliveries.

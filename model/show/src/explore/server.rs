@@ -129,16 +129,15 @@ impl<F: FnOnce(&str)> Server<F> {
                 (Ok(request), Some((explorer, _))) if request.url == "/.ask" => {
                     answer(&stream, &request, explorer)
                 }
-                (Ok(request), Some((_, completion))) if request.url == "/.status" => {
-                    http::respond(&stream, "200 OK", &completion.status().to_string())
-                }
                 (Ok(request), Some((explorer, completion)))
                     if request.url == "/.runtocompletion" && request.method == "POST" =>
                 {
                     thread::spawn(move || completion.run(explorer.language, states_max));
                     http::respond(&stream, "200 OK", "")
                 }
-                (Ok(request), _) => pass_on(&stream, &request, stateright),
+                (Ok(request), ours) => {
+                    pass_on(&stream, &request, stateright, ours.as_ref().map(|(_, it)| &**it))
+                }
             });
         }
         Ok(())
@@ -162,7 +161,12 @@ fn answer(mut stream: &TcpStream, request: &Request, explorer: Explorer) -> io::
     send("0\r\n\r\n")
 }
 
-fn pass_on(client: &TcpStream, request: &Request, stateright: SocketAddr) -> io::Result<()> {
+fn pass_on(
+    client: &TcpStream,
+    request: &Request,
+    stateright: SocketAddr,
+    completion: Option<&Completion>,
+) -> io::Result<()> {
     let mut stream = TcpStream::connect(stateright)?;
     stream.write_all(format!("{} {} HTTP/1.0\r\n\r\n", request.method, request.url).as_bytes())?;
     let response = io::read_to_string(stream)?;
@@ -174,6 +178,9 @@ fn pass_on(client: &TcpStream, request: &Request, stateright: SocketAddr) -> io:
             &[ADDITIONS, STATERIGHTS_SCRIPT].concat(),
             1,
         ),
+        url if url == "/.status" || url.starts_with("/.states") => completion
+            .and_then(|it| it.amend(body))
+            .unwrap_or_else(|| body.to_owned()),
         _ => body.to_owned(),
     };
     http::respond(client, status.unwrap_or("502 Bad Gateway"), &body)

@@ -29,18 +29,20 @@ const isStaterights = () => !served.answers;
  * or another model has taken over.
  * @param {{text: string, renews: boolean, states?: number}} wanted
  * @param {Address} from
+ * @param {(soFar: Figures) => void} [show]
  * @returns {Promise<Searched | undefined>}
  */
-async function search(wanted, from) {
+async function search(wanted, from, show) {
   searching.abort();
   const { signal } = (searching = new AbortController());
   const began = performance.now();
-  let figures = { unique: 0, depth: 0 };
+  let figures = { states: 0, unique: 0, depth: 0 };
   let shownAt = began;
   const progress = (/** @type {Figures} */ soFar) => {
     figures = soFar;
     if (performance.now() - shownAt < PROGRESS_MS) return;
     shownAt = performance.now();
+    show?.(soFar);
     const rate = Math.round((1000 * soFar.unique) / (performance.now() - began));
     say(`Searching: ${grouped(soFar.unique)} states, ${grouped(rate)} a second, at step ${soFar.depth}.`);
   };
@@ -118,9 +120,8 @@ function showProperties() {
     else if (broken.includes(property.name)) property.summary = "Violated here: ";
     else property.summary = isUnnamed ? "" : `${mark}: `;
   }
+  if (listed.length === 1 && listed[0] === OTHERS) status.properties[0].name = "every safety property";
   status.progress = progress;
-  // A search that finds a violation does not report its last count.
-  if (isFound && !isStaterights()) status.uniqueStateCount = "not counted";
   app.status(status);
 }
 
@@ -157,23 +158,23 @@ async function watchStateright(hasBegun = false) {
 }
 
 /**
- * The status of a search that is not Stateright's, which counts only unique states to the end.
- * @param {Searched} [result]
+ * The status of a search that is not Stateright's.
+ * @param {Figures} [result]
  * @returns {StatusJson}
  */
 function ownStatus(result) {
   return {
     done: true,
     model: here.setting.scope,
-    state_count: NaN,
+    state_count: result?.states ?? 0,
     unique_state_count: result?.unique ?? 0,
-    max_depth: NaN,
+    max_depth: result ? result.depth + 1 : 0,
+    recent_path: result?.recent ?? "none",
     properties: [],
   };
 }
 
 async function resetStatus() {
-  document.body.classList.toggle("own-search", !isStaterights());
   if (isStaterights()) await watchStateright();
   else showStatus(ownStatus(), "Not begun", NOT_BEGUN);
 }
@@ -184,10 +185,12 @@ async function searchScope() {
     return watchStateright(true);
   }
   if (app.status().progress === "Running") return;
-  showStatus(ownStatus(), "Running", "The search is running.");
+  /** @param {Figures} [soFar] */
+  const showRunning = (soFar) => showStatus(ownStatus(soFar), "Running", "The search is running.");
+  showRunning();
   // `--states` is about the model of the command line.
   const states = new Address(served.address).model === here.model ? served.statesMax : 0;
-  const result = await search({ text: "", renews: false, states }, here.at(0).branch());
+  const result = await search({ text: "", renews: false, states }, here.at(0).branch(), showRunning);
   if (!result) return resetStatus();
   const status = ownStatus(result);
   if (result.address) {
@@ -197,6 +200,6 @@ async function searchScope() {
   }
   if (result.end === "found") showStatus(status, "Done", FOUND);
   else if (result.end === "exhausted") showStatus(status, "Done", allHold(result.unique));
-  else showStatus(status, "Cut off", `The search was ${result.end} after ${grouped(result.unique)} states, nothing found so far.`);
+  else showStatus(status, "Cut off", `The search was ${result.end} after ${grouped(result.states)} states, nothing found so far.`);
   say(completion);
 }

@@ -19,8 +19,12 @@ interface Served {
 }
 
 interface Figures {
+  /** Repetitions included. */
+  states: number;
   unique: number;
   depth: number;
+  /** The path to a recently visited state. */
+  recent?: string;
   /** The search for harm counts only its random walks. */
   walks?: number;
 }
@@ -62,13 +66,13 @@ interface StatusJson {
   state_count: number;
   unique_state_count: number;
   max_depth: number;
+  recent_path: string | null;
   properties: [expectation: string, name: string, path: string | null][];
 }
 
 declare class Status {
   constructor(json: StatusJson);
   progress: string;
-  uniqueStateCount: string;
   properties: { name: string; summary: string; discoveryPath: string | null }[];
 }
 
