@@ -5,7 +5,7 @@ use katakv_core::{
     Base, Effect, Elected, EpochHistory, Index, Log, Message, NodeId, Promise, Record, Role, SnapshotData,
     StoreData, Timer,
 };
-use katakv_model_lib::process::text::joined;
+use katakv_model_lib::process::text::{joined, listed};
 use katakv_model_lib::words::leadership;
 use katakv_model_lib::words::records::{membership_text, record_text};
 use katakv_model_lib::words::state_table::ROWS;
@@ -199,6 +199,9 @@ impl Phrases {
         let Some(replica) = state.find(node) else {
             for (client, doubt) in state.clients().zip(["doubt", "second doubt"]) {
                 self.add("token", format!("has the token {}", client.seen));
+                if client.was_refused_merge {
+                    self.add("merge", "refuses to merge the tokens");
+                }
                 if client.is_merging() {
                     self.add(
                         "merge",
@@ -375,16 +378,21 @@ fn name(timer: Timer) -> &'static str {
     }
 }
 
+fn given_by(vote: &str, voters: impl IntoIterator<Item: ToString>) -> String {
+    let voters = Vec::from_iter(voters);
+    let plural = if voters.len() == 1 { "" } else { "s" };
+    format!("the {vote}{plural} of {}", listed(voters))
+}
+
 fn role(node: &MemNode) -> String {
     match node.role() {
         Role::Follower { leader: Some(leader) } => format!("follows {leader}"),
         Role::Follower { leader: None } => "waits for a leader".to_owned(),
-        Role::PreCandidate { granted } => {
-            format!("asks for pre-votes, with those of [{}]", joined(granted, ", "))
-        }
+        Role::PreCandidate { granted } if granted.is_empty() => "asks for pre-votes".to_owned(),
+        Role::PreCandidate { granted } => format!("counts {}", given_by("pre-vote", granted)),
         Role::Candidate { votes } if votes.is_empty() => "campaigns".to_owned(),
-        Role::Candidate { votes } => format!("campaigns, with the votes of [{}]", joined(votes, ", ")),
-        Role::Leader(_) if node.serving() => "leads and serves".to_owned(),
+        Role::Candidate { votes } => format!("counts {}", given_by("vote", votes)),
+        Role::Leader(_) if node.serving() => "serves as the leader".to_owned(),
         Role::Leader(_) => "leads without serving".to_owned(),
     }
 }

@@ -229,6 +229,35 @@ fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
 }
 
 #[test]
+fn no_consequence_is_a_step_that_ends_alike_without_the_mistake() {
+    let (mut compared, mut alike) = (0, Vec::new());
+    for (mutant, found) in counterexamples() {
+        let sound = mutant.alike(mutant.scope, &Sound);
+        let sequels = found
+            .mistakes
+            .iter()
+            .filter_map(|it| it.consequence.split_once(", in step ")?.1.split_once(", "));
+        for (number, outcome) in sequels {
+            let future = Explainer::of(&found.claimed.trace)
+                .unwrap()
+                .sound_future(&found)
+                .unwrap();
+            let Ok(numbers) = &future.counterparts[number.parse::<usize>().unwrap() - 1] else {
+                continue;
+            };
+            let (trace, index) = (&future.claimed.trace, numbers.end() - 1);
+            let states = trace.replay(&sound).unwrap();
+            let run = Run::new(&sound, &states[index], &trace.steps[index]);
+            if phrases(outcome).iter().all(|it| run.does(it) == Some(true)) {
+                alike.push(format!("{:?}: {outcome}", found.claimed.trace.mutant));
+            }
+            compared += 1;
+        }
+    }
+    assert!(compared > 5 && alike.is_empty(), "{compared} {alike:#?}");
+}
+
+#[test]
 fn a_step_after_the_violation_does_not_change_its_explanation() {
     let mut compared = 0;
     for (system, found) in counterexamples().step_by(3) {
@@ -333,6 +362,10 @@ fn a_violation_names_its_values() {
             "fate-truncated-from-log",
             "the votes of n0, n1 (after a crash that takes its unsynced entries) and n2",
         ),
+        ("learner-campaigns", "n0 is a candidate in epoch 1, as a learner"),
+        ("old-vote-counts", "n2 counts the votes of n2 and n4."),
+        ("merge-refused", "the second client refuses to merge the tokens."),
+        ("lost-snapshot-is-empty", "instead counts as a learner"),
         ("learner-votes", "is violated: n0 sends “Vote e2"),
         (
             "compacts-unapplied",

@@ -109,7 +109,8 @@ pub struct Client {
     reading: Option<Reading>,
     merging: Option<Box<handover::Merging>>,
     /// Whether a merge of tokens was refused.
-    pub(crate) was_refused_merge: bool,
+    #[doc(hidden)]
+    pub was_refused_merge: bool,
     /// The positions that merges have neither kept nor reported as lost.
     pub(crate) dropped: Vec<EntryId>,
     /// The loss that the last read has reported. The application accepts it before the next request.

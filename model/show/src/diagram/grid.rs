@@ -133,8 +133,9 @@ impl Grid<'_> {
     }
 
     pub(crate) fn role(&self, node: &MemNode) -> String {
+        let is_idle = node.is_vacant() && matches!(node.role(), Role::Follower { .. });
         let role = match node.role() {
-            _ if node.is_vacant() => "no data".to_owned(),
+            _ if is_idle => "no data".to_owned(),
             Role::Follower { leader: Some(leader) } => format!("follows {leader}"),
             Role::Follower { leader: None } => "follower".to_owned(),
             Role::PreCandidate { .. } => "pre-candidate".to_owned(),
@@ -143,7 +144,7 @@ impl Grid<'_> {
             Role::Leader(_) => "<b>leader</b>".to_owned(),
         };
         let more = [
-            (", learner", !node.membership().is_voter() && !node.is_vacant()),
+            (", learner", !node.membership().is_voter() && !is_idle),
             (", asks its peers", node.is_recalling()),
             (", stays away", self.away == Some(node.id())),
         ];

@@ -114,7 +114,7 @@ impl Explainer {
     }
 
     /// A built-in property that the mutant violates at the end: the expected one, if there are several.
-    fn violated(&self, explained: &Explained) -> Option<&'static Property> {
+    pub(crate) fn violated(&self, explained: &Explained) -> Option<&'static Property> {
         let killer = self.mutant?.killed_by.name();
         let expected = match self.test {
             Test::Violates(property) => property.name,

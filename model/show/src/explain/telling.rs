@@ -1,13 +1,13 @@
 //! A mistake in three parts: the wrong decision, the correct one, and the consequence.
 //!
-//! Both decisions are made in the same state. The consequence is read off the mutant's own path, and never off
-//! a path that was taken again under other rules.
+//! Both decisions are made in the same state. The consequence is read off the mutant's own path. A later step is
+//! no consequence if it ends alike under the sound rules.
 
 use super::contrast::{self, pair};
-use super::mistakes::{Harm, Trial, enabled};
+use super::mistakes::{Harm, Trial, Wrong, enabled};
 use super::{Mistake, answers};
 use katakv_core::{Effect, Input};
-use katakv_model_lib::words::subject;
+use katakv_model_lib::words::{records::without_ids, subject};
 use katakv_model_lib::{Action, Envelope, Msg, State, System, Transition};
 use katakv_model_search::decisions;
 use katakv_model_search::liveness::Point;
@@ -69,12 +69,24 @@ impl Trial<'_> {
         let is_crash = |step: &Action| matches!(step, Action::Crash { node, .. } if *node == mistaken);
         let mut later = (place..self.steps.len())
             .filter(|index| self.states[0].find(self.steps[*index].node()).is_some());
-        let index = later
-            .clone()
-            .find(|index| is_crash(&self.steps[*index]))
-            .or(later.next_back())?;
-        let step = Description::of(&self.mutant.faulty, &self.states[index], &self.steps[index]);
-        Some(format!("in step {}, {}", index + 1, step.outcome()?))
+        let crash = later.clone().find(|index| is_crash(&self.steps[*index]));
+        crash.into_iter().chain(later.next_back()).find_map(|index| {
+            let outcome =
+                Description::of(&self.mutant.faulty, &self.states[index], &self.steps[index]).outcome()?;
+            let sound = self.sound_outcome(index + 1).unwrap_or_default();
+            let mut clauses = outcome.trim_end_matches('.').split(", and ");
+            let differs = clauses.any(|clause| !sound.contains(clause));
+            differs.then(|| format!("in step {}, {outcome}", index + 1))
+        })
+    }
+
+    /// The outcome of the step at `place` if the whole path is taken under the sound rules.
+    fn sound_outcome(&self, place: usize) -> Option<String> {
+        let taken = self
+            .take_again(place, &Wrong::new())
+            .pop()
+            .filter(|it| it.place == Some(place))?;
+        Description::of(&self.sound.faulty, &taken.before, &taken.action).outcome()
     }
 
     fn ending(&self) -> String {
@@ -144,7 +156,8 @@ impl Trial<'_> {
             Input::Synced(0) => "ignores the message".to_owned(),
             _ => return None,
         };
-        Some(pair(&to.to_string(), &wrong, "takes the message as it is"))
+        let right = without_ids(&format!("takes it as it is: “{message}”"));
+        Some(pair(&to.to_string(), &wrong, &right))
     }
 
     /// Whom a step leaves otherwise than under the sound protocol, and how, if that can be said.

@@ -376,6 +376,8 @@ impl<'a> Run<'a> {
             matches!(self.action, Action::Deliver { to, .. } if *to == katakv_model_lib::SECOND_CLIENT);
         let mut clients = self.after.clients().skip(is_second.into());
         Some(match phrase {
+            "refuses to merge the tokens" => clients.any(|it| it.was_refused_merge),
+            _ if phrase.starts_with("postpones the merge") => clients.any(|it| it.is_merging()),
             _ if phrase.contains("the token") => clients.any(|it| says(it.seen.to_string())),
             _ if phrase.contains("no longer doubts") => clients.any(|it| it.in_doubt.is_none()),
             _ if phrase.contains("in doubt") => {
