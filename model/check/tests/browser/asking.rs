@@ -51,6 +51,8 @@ impl Page<'_> {
         self.a_test_leads_to_its_bug_and_its_guarantee(390, 844);
         self.a_test_leads_to_its_bug_and_its_guarantee(1366, 768);
         self.the_printed_addresses_of_actors_open();
+        self.names_in_an_address_need_no_quotes();
+        self.the_guarantees_and_a_verdict_fit_the_first_screen();
         self.a_mutant_leads_to_both_futures();
         self.the_picture_takes_clicks();
         self.the_picture_is_true();
@@ -96,6 +98,27 @@ impl Page<'_> {
         self.shows("nav", "Counterexample found");
         self.browser.click(".main-flex-left > ul a[href]");
         self.shows("#place", "step 4 of 4");
+    }
+
+    fn names_in_an_address_need_no_quotes(&self) {
+        for (hash, shown) in [
+            ("#/steps/0?scope=server&guarantee=%22failover%22", "#guarantee h1"),
+            ("#/steps/0?scope=server&guarantee=failover", "#guarantee h1"),
+            ("#/steps?guarantee=failover", "#guarantee h1"),
+            ("#/steps/0?scope=server&test=failover::logs_diverge", ".context"),
+            ("#/steps?test=failover::logs_diverge", ".context b"),
+        ] {
+            self.open(hash);
+            self.shows(shown, "failover");
+        }
+    }
+
+    fn the_guarantees_and_a_verdict_fit_the_first_screen(&self) {
+        self.open("#/play?mutant=commit-on-one-copy&do=isolate-n0_put-quorum_kill-n0_wait_get-n1");
+        self.shows(".verdict", "An acknowledged write is gone");
+        let in_sight = "[...document.querySelectorAll('#guarantees a, .verdict')]
+            .map((it) => it.getBoundingClientRect()).filter((it) => it.top > 0 && it.bottom <= innerHeight).length";
+        assert_eq!(self.browser.value(in_sight), 4);
     }
 
     fn a_mutant_leads_to_both_futures(&self) {

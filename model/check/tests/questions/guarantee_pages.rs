@@ -125,7 +125,45 @@ fn a_divergence_shows_both_values_at_its_step_and_on_no_other_path() {
         ] {
             assert!(shown.contains(part), "{part}");
         }
+        assert!(!shown.contains("safety property is violated"));
         assert!(!view(&address.replace("/0?", "/1?")).contains("n0 differs"));
     }
+    let sentence = "In step 1, your node (n0) differs from the model.";
+    let shown = view(&open(&format!("{steps}# here they diverge: {sentence}")));
+    assert!(shown.contains(&format!("<b>{sentence}</b> The picture")));
     assert_eq!(open(&format!("{steps}{text}")), open(steps));
+}
+
+#[test]
+fn a_counterexample_shows_one_violation_and_defines_its_terms() {
+    for (mutant, said) in [
+        ("learner-campaigns", "<td>candidate, learner</td>"),
+        ("learner-campaigns", "its promotion entry, which"),
+        ("learner-is-counted", "<summary>2 more violated properties"),
+        ("life-id-from-logs", "A life is"),
+        ("later-leader-is-trusted", "A session token is"),
+        ("waits-for-every-peer", "No safety property is violated"),
+    ] {
+        let text = std::fs::read_to_string(format!("../../specs/traces/mutants/{mutant}.trace")).unwrap();
+        let address = answer(json!({"ask": "read", "name": "a", "text": text}));
+        assert!(view(&address).contains(said), "{mutant}: {said}");
+    }
+}
+
+#[test]
+fn a_part_of_a_name_opens_it_or_gets_the_choices() {
+    let open = |name: &str| json!({"ask": "open", "name": name});
+    for (part, name) in [
+        ("Own_copy unsynced", "own-copy-unsynced"),
+        ("own-copy", "own-copy-unsynced"),
+        ("mutant::vote-not-pers", "failover::mutant::vote_not_persisted"),
+    ] {
+        assert_eq!(answer(open(part)), answer(open(name)));
+    }
+    for (part, said) in [
+        ("learner-c", "learner-confirms"),
+        ("own-cpy-unsynced", "did you mean"),
+    ] {
+        assert!(explorer(open(part))["error"].to_string().contains(said), "{part}");
+    }
 }

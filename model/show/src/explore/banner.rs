@@ -11,8 +11,8 @@ use crate::diagram::{self, Grid, Sight, TraceSteps, escape};
 use crate::explain::{Explained, Explainer, Mistake};
 use katakv_model_lib::{Action, System, properties};
 use katakv_model_mutants as mutants;
-use katakv_model_search::mutant_search;
 use katakv_model_search::own::{Language, Own};
+use katakv_model_search::{mutant_search, recoverability};
 use katakv_model_trace::{Claimed, Question, short_text};
 
 const FUTURES_BUTTON: &str = "<button class=\"toggle-futures\">Take the correct rule</button>";
@@ -34,6 +34,8 @@ pub(super) struct Banner {
     /// The whole path.
     pub(super) opened: Explained,
     own: Own,
+    /// Whether real code has differed from the model on this path.
+    diverges: bool,
 }
 
 pub(super) fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a str>) -> String {
@@ -54,6 +56,15 @@ pub(super) fn told(mistakes: &[Mistake]) -> String {
         let lines = [&mistake.wrong, correct, &mistake.consequence].map(|part| escape(part));
         format!("<p class=\"mistake\">{}</p>", lines.join("<br>\n"))
     }))
+}
+
+/// Whether the path violates liveness or recoverability, which are no safety properties.
+fn fails_to_progress(explained: &Explained) -> bool {
+    match &explained.claimed.claim.question {
+        _ if explained.failure().is_none() => false,
+        Some(Question::Always(name)) => name == recoverability::NAME,
+        question => matches!(question, Some(Question::Eventually { .. })),
+    }
 }
 
 fn last_grid(explained: &Explained, violations: &[String]) -> String {
@@ -175,6 +186,7 @@ impl Banner {
             explainers,
             opened,
             own: world.own.clone(),
+            diverges: world.setting.divergence.as_ref().is_some_and(|it| it.is_on(path)),
         })
     }
 
@@ -239,12 +251,18 @@ impl Banner {
             .fair_next
             .as_ref()
             .map(|next| Vec::from_iter(next.iter().map(listed)));
-        let which = if violations.is_empty() { "No" } else { "No other" };
+        let unsafe_count = violations.len() - usize::from(fails_to_progress(&explained));
+        let kept = match unsafe_count {
+            // The properties judge the model's state, and say nothing about the real code.
+            _ if self.diverges => "",
+            0 => "No safety property is violated in this state: all were evaluated here.",
+            _ => "No other safety property is violated in this state: all were evaluated here.",
+        };
         let view = View {
             title: &self.title,
             about: &self.about,
             background: &self.background,
-            kept: &format!("{which} safety property is violated in this state: all were evaluated here."),
+            kept,
             file: "path.trace",
             saved: &saved,
             replay: "katakv-conformance replay --traces path.trace",
@@ -252,7 +270,8 @@ impl Banner {
         };
         let button = if mistakes.is_empty() { "" } else { FUTURES_BUTTON };
         let run_on = if violations.is_empty() { "" } else { HARM_BUTTON };
-        let terms = terms::explained(&[&self.about[..], &verdict].concat());
+        let unfolded = verdict.split("<details>").next().unwrap_or_default();
+        let terms = terms::explained(&[&self.title, &self.about, unfolded, &told(in_sight)].concat());
         let verdict = run_on.to_owned()
             + &verdict
             + button
@@ -336,13 +355,23 @@ impl Banner {
     fn verdict(&self, system: &System, explained: &Explained, others: &[Explained]) -> (String, Vec<String>) {
         let steps = &explained.claimed.trace.steps;
         let (last, mut markup, mut violations) = (&explained.states[steps.len()], String::new(), Vec::new());
+        // A mistake is explained for one property. The others that it violates fold away.
+        let foremost = self.explainers[0]
+            .violated(explained)
+            .filter(|_| !explained.mistakes.is_empty());
+        let mut folded = Vec::new();
         for property in properties::ALL {
             if let Some(why) = (property.why)(system, last) {
                 let name = escape(property.name);
-                markup += &format!(
+                let line = format!(
                     "<p class=\"broken\"><b>{name}</b> does not hold: {}.</p>",
                     escape(&why)
                 );
+                if foremost.is_none_or(|it| it.name == property.name) {
+                    markup += &line;
+                } else {
+                    folded.push(line);
+                }
                 violations.push(why);
             }
         }
@@ -368,6 +397,13 @@ impl Banner {
             .flat_map(|each| &each.remarks);
         let remarks = Vec::from_iter(remarks.chain(&excluded).map(String::as_str)).join(" ");
         markup += &paragraphs("remark", Some(&*remarks).filter(|it| !it.is_empty()));
+        if let count @ 1.. = folded.len() {
+            let noun = if count == 1 { "property" } else { "properties" };
+            markup += &format!(
+                "<details><summary>{count} more violated {noun}</summary>{}</details>",
+                folded.concat()
+            );
+        }
         (markup, violations)
     }
 }

@@ -44,18 +44,29 @@ impl Divergence {
         })
     }
 
+    /// Whether `path` takes the differing step.
+    pub(super) fn is_on(&self, path: &[usize]) -> bool {
+        !self.path.is_empty() && path.starts_with(&self.path)
+    }
+
     /// The panel above step `now` of `path`. A path that does not take the differing step has none.
     pub(super) fn markup(&self, path: &[usize], now: usize) -> Option<String> {
-        let step = self.path.len().checked_sub(1)?;
-        if !path.starts_with(&self.path) {
-            return None;
-        }
+        let step = self.is_on(path).then(|| self.path.len() - 1)?;
         let mut lines = self.text.lines();
         let what = escape(lines.next()?);
         let rows = String::from_iter(lines.filter(|_| now == step).map(row));
+        // The suite for other implementations writes a whole sentence, which names the step.
+        let headline = if ["Before step ", "In step ", "After step "]
+            .iter()
+            .any(|it| what.starts_with(it))
+        {
+            format!("<b>{what}</b>")
+        } else {
+            let what = what.trim_end_matches(['.', ':']);
+            format!("<b>After step {step}, the real code differs from the model:</b> {what}.")
+        };
         Some(format!(
-            "<div class=\"divergence\"><b>After step {step}, the real code differs from the model:</b> {what}. \
-             The picture shows the model.<table>{rows}</table></div>"
+            "<div class=\"divergence\">{headline} The picture shows the model.<table>{rows}</table></div>"
         ))
     }
 }

@@ -34,11 +34,10 @@ fn bugs(guarantee: &Guarantee) -> impl Iterator<Item = &'static Mutant> {
 pub(super) fn tile(guarantee: &Guarantee) -> String {
     format!(
         "<a href=\"{}\"><h2>{}</h2><p>{}</p>\
-         <small>{} scopes checked · {} bugs caught · {} conformance tests</small></a>",
+         <small>{} bugs caught · {} conformance tests</small></a>",
         href(guarantee),
         guarantee.name,
         escape(guarantee.says.split_inclusive('.').next().unwrap_or_default()),
-        guarantee.scopes.len(),
         bugs(guarantee).count(),
         Test::of(guarantee).count()
     )

@@ -151,8 +151,10 @@ impl Explorer {
         let address = |claimed| Setting::default().address_of(&claimed, self.language);
         Ok(match ask {
             Ask::Start => json!(start::page()),
-            Ask::Open { name } if name.contains("::") => json!(Test::named(&name)?.address()),
-            Ask::Open { name } => json!(address(start::trace(&name, self.saved)?)?),
+            Ask::Open { name } => match start::whole_name(&name)? {
+                test if test.contains("::") => json!(Test::named(test)?.address()),
+                name => json!(address(start::trace(name, self.saved)?)?),
+            },
             Ask::Read { name, text } => {
                 let (claimed, setting) = upload::first_trace(&name, &text)?;
                 json!(setting.address_of(&claimed, self.language)?)

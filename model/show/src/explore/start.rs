@@ -4,6 +4,7 @@ use super::sandbox::lessons;
 use super::{generated, guarantee};
 use crate::diagram::escape;
 use crate::{golden, trace_source};
+use katakv_model_lib::process::{suggest, text::joined};
 use katakv_model_lib::properties::witnesses;
 use katakv_model_lib::scopes::GUARANTEES;
 use katakv_model_lib::{ScopeSet, scopes};
@@ -11,17 +12,47 @@ use katakv_model_mutants::{self as mutants, Killer};
 use katakv_model_trace::{Claimed, Question, Trace};
 use std::path::PathBuf;
 
-pub(super) fn page() -> String {
+/// So many of the names that fit are listed.
+const CHOICES_MAX: usize = 8;
+
+/// Each name that can be opened, and a few words about it.
+fn names() -> impl Iterator<Item = (&'static str, &'static str)> {
     let bugs = mutants::ALL.iter().map(|it| (it.name, it.description));
     let themes = witnesses::THEMES.iter();
     let witnesses = themes.flat_map(|(theme, all)| all.iter().map(|it| (it.name, *theme)));
     let tests = generated::ALL.iter().map(|it| (it.name, ""));
+    bugs.chain(witnesses).chain(tests)
+}
+
+/// The name of which `part` is a part, whatever the case and punctuation.
+pub(super) fn whole_name(part: &str) -> Result<&'static str, String> {
+    let all = Vec::from_iter(names().map(|(name, _)| name));
+    if let Some(name) = all.iter().find(|name| **name == part) {
+        return Ok(name);
+    }
+    let plain = |text: &str| text.to_lowercase().replace(['-', '_', ':'], " ");
+    let typed = plain(part.trim());
+    let mut fitting = Vec::from_iter(all.iter().copied().filter(|name| plain(name).contains(&typed)));
+    fitting.sort_by_key(|name| name.len());
+    match fitting.first() {
+        None => Err(suggest::unknown("name", part, &all, "the start page")),
+        // Tests are named after their bug or witness, and do not make its name ambiguous.
+        Some(shortest) if fitting.iter().all(|name| plain(name).contains(&plain(shortest))) => Ok(shortest),
+        Some(_) => Err(format!(
+            "{} names contain {part:?}. Type more of one, such as:\n{}",
+            fitting.len(),
+            joined(fitting.iter().take(CHOICES_MAX), "\n")
+        )),
+    }
+}
+
+pub(super) fn page() -> String {
     let option = |(name, about)| format!("<option value=\"{}\">{}</option>", escape(name), escape(about));
     format!(
         include_str!("start.html"),
         guarantees = String::from_iter(GUARANTEES.iter().map(guarantee::tile)),
         lessons = lessons::rows(),
-        names = String::from_iter(bugs.chain(witnesses).chain(tests).map(option))
+        names = String::from_iter(names().map(option))
     )
 }
 

@@ -1,12 +1,15 @@
 //! A glossary of this project's terms, which the Explorer adds to explanations that use them.
 
 /// The stem of each word, and its meaning.
-const TERMS: [(&str, &str); 8] = [
+const TERMS: [(&str, &str); 15] = [
     (
         "barrier",
         "A barrier is the empty entry with which a leader begins its epoch.",
     ),
-    ("fate", "An entry's fate is committed, truncated or unknown."),
+    (
+        "fate",
+        "An entry's fate is committed, truncated (no later leader can have it) or unknown.",
+    ),
     (
         "quarantine",
         "The quarantine keeps rolled-back writes, so that clients can get them back.",
@@ -16,6 +19,28 @@ const TERMS: [(&str, &str); 8] = [
         "A learner is a new or rebuilt replica, which may not vote yet.",
     ),
     (
+        "promot",
+        "A learner becomes a voter by committing its promotion entry, which the leader appends.",
+    ),
+    (
+        "rebuild",
+        "In a rebuild, a replica starts again as a learner, under a new id.",
+    ),
+    ("a life", "A life is the time from one rebuild to the next."),
+    (
+        "token",
+        "A session token is the newest entry that a client has seen. Its reads must reflect that entry.",
+    ),
+    (
+        "in doubt",
+        "An entry of an earlier epoch is in doubt until the client learns whether it has survived.",
+    ),
+    (
+        "merge",
+        "A client merges another's token to read that client's writes. A token holds at most two epochs, so \
+         for a third, a replica must first say whether the oldest entry has survived.",
+    ),
+    (
         "dismiss",
         "A dismissed replica has been removed by a membership change.",
     ),
@@ -23,8 +48,11 @@ const TERMS: [(&str, &str); 8] = [
     (
         "promise",
         "A promise is a vote or an acknowledgement. A restarted replica asks its peers what it had promised, \
-         to detect that its disk has lost data. “Promised” is a peer's answer: the vote and the last \
-         durable entry that the peer remembers of that replica.",
+         to detect that its disk has lost data.",
+    ),
+    (
+        "Promised",
+        "“Promised” is what a peer remembers of a replica's vote and last durable entry.",
     ),
     (
         "compaction",

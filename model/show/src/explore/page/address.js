@@ -28,8 +28,11 @@ class Address {
 
   /** @returns {Record<string, any>} */
   get setting() {
-    const isText = (/** @type {string} */ key) => ["scope", "mutant", "do"].includes(key);
-    return Object.fromEntries([...this.query].map(([key, value]) => [key, isText(key) ? value : JSON.parse(value)]));
+    const entries = [...this.query].map(([key, value]) => {
+      const isPlainName = ["guarantee", "test"].includes(key) && !value.startsWith('"');
+      return [key, isPlainName || ["scope", "mutant", "do"].includes(key) ? value : JSON.parse(value)];
+    });
+    return Object.fromEntries(entries);
   }
 
   /**

@@ -78,8 +78,9 @@ async function showGuarantee(address) {
 /** The address in the location bar, with what it leaves out. */
 async function wholeAddress() {
   const address = new Address(location.hash);
-  if (address.isGame && served.answers) return address;
-  const name = address.query.get("open");
+  if ((address.isGame || address.query.has("guarantee")) && served.answers) return address;
+  const namesOnlyTest = address.query.has("test") && !(address.path.length && address.query.has("scope"));
+  const name = namesOnlyTest ? address.setting.test : address.query.get("open");
   if (name && served.answers) return new Address(await ask({ ask: "open", name }));
   if (address.path.length === 0) return served.answers ? address : new Address(served.address);
   if (address.query.has("scope")) return address.at(address.now);
@@ -94,8 +95,8 @@ async function showAddress(news) {
   const asked = location.hash;
   const address = await wholeAddress();
   if (location.hash !== asked) return;
-  if (address.isGame || address.path.length === 0) return showStart(address);
   if (served.answers && address.query.has("guarantee")) return showGuarantee(address);
+  if (address.isGame || address.path.length === 0) return showStart(address);
   if (!served.answers && address.model !== new Address(served.address).model) {
     throw new Error("this link is for another finding, and would lead along other steps here");
   }
