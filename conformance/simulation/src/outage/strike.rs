@@ -1,5 +1,5 @@
 //! Aims a fault at a piece of work. No seed has to be lucky: the work is provoked until a node reports its mechanism, and that
-//! node's disk then stalls until the fault has begun.
+//! node's disk then stalls until the fault has begun. `AimedPowerFailure` and `DiskError` strike at a disk call instead.
 
 use super::probe::{Probe, finish};
 use super::{Outage, Work};
