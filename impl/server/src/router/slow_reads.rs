@@ -4,8 +4,8 @@
 //! also repeats every read that a node refuses or answers late. So a few thousand reads of large values would keep
 //! the nodes overloaded, with replies that come too late, until their deadlines.
 //!
-//! Therefore a read that is both slow and probably large needs a turn to go on. Slowness alone is no sign of overload:
-//! after a leader's pause all reads are slow, and a queue would only make them miss their deadlines.
+//! Therefore the slow reads of an address with a large backlog need a turn to go on. Slowness alone is no sign of
+//! overload: after a leader's pause all reads are slow, and a queue would only make them miss their deadlines.
 
 use katakv_client::client::Cluster;
 use katakv_common::wire::{ClientReply, ClientRequest, ClusterId, Error};
@@ -22,8 +22,8 @@ use tokio::time::{Instant, timeout};
 /// Within this time, a read can give up a silent replica and be answered by the next one.
 const SLOW_AFTER: Duration = Duration::from_secs(1);
 
-/// A [`Group`] whose replies are smaller than this on average takes no turns.
-const LARGE_BYTES: u32 = 4 << 10;
+/// An address whose reads expect no more than this takes no turns. By default a node has room for those replies.
+const BACKLOG_BYTES: u64 = 128 << 20;
 
 /// The expected size of all replies that the slow reads of one [`Group`] may ask for at a time.
 const TURNS_BYTES: u32 = 16 << 20;
@@ -67,9 +67,15 @@ impl SlowReads {
             return nodes.send(cluster, request).await;
         };
         let read = || nodes.send(cluster, request.clone());
-        let reply = group.run(read, slow_after, nodes.timeout()).await?;
+        let reply = group
+            .run(read, || self.has_backlog(), slow_after, nodes.timeout())
+            .await?;
         group.note(&reply);
         Ok(reply)
+    }
+
+    fn has_backlog(&self) -> bool {
+        self.0.iter().flatten().map(Group::expected_bytes).sum::<u64>() > BACKLOG_BYTES
     }
 
     /// The group of a request that reads values, and the time after which that read is slow.
@@ -94,6 +100,8 @@ impl SlowReads {
 struct Group {
     /// The moving average of their replies, at most [`TURNS_BYTES`]. A request does not show the size of its reply.
     reply_bytes: AtomicU32,
+    /// Each read in progress holds a clone.
+    reads: Arc<()>,
     turns: Semaphore,
     /// Only the first read in this queue asks for a turn, so it goes by the latest average.
     queue: Mutex<()>,
@@ -103,6 +111,7 @@ impl Default for Group {
     fn default() -> Group {
         Group {
             reply_bytes: AtomicU32::new(0),
+            reads: Arc::default(),
             turns: Semaphore::new(TURNS_BYTES as usize),
             queue: Mutex::default(),
         }
@@ -112,6 +121,10 @@ impl Default for Group {
 impl Group {
     fn reply_bytes(&self) -> u32 {
         self.reply_bytes.load(Ordering::Relaxed)
+    }
+
+    fn expected_bytes(&self) -> u64 {
+        (Arc::strong_count(&self.reads) as u64 - 1) * u64::from(self.reply_bytes())
     }
 
     /// Of two concurrent calls one may be lost, which does an average no harm.
@@ -125,16 +138,17 @@ impl Group {
     async fn run<F: Future<Output = Result<ClientReply, Error>>>(
         &self,
         read: impl Fn() -> F,
+        has_backlog: impl Fn() -> bool,
         slow_after: Duration,
         within: Duration,
     ) -> F::Output {
-        let began = Instant::now();
+        let (began, _counted) = (Instant::now(), Arc::clone(&self.reads));
         {
             let mut reading = pin!(read());
             loop {
                 match timeout(slow_after, &mut reading).await {
                     Ok(answer) => return answer,
-                    Err(_) if self.reply_bytes() >= LARGE_BYTES => break,
+                    Err(_) if has_backlog() => break,
                     Err(_) => {}
                 }
             }

@@ -150,12 +150,12 @@ async fn the_backlog_of_one_address_leaves_room_at_the_node_for_another() {
 #[tokio::test(start_paused = true)]
 async fn each_read_of_a_backlog_gets_its_value() {
     let (router, _) = router(32, LARGE);
-    assert_values(&mut send_reads(&router, 1, 150).await, 150, LARGE).await;
+    assert_values(&mut send_reads(&router, 1, 220).await, 220, LARGE).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn reads_of_small_values_go_on_together_after_a_pause() {
-    for bytes in [16, 32 << 10] {
+async fn reads_that_a_node_has_room_for_go_on_together_after_a_pause() {
+    for bytes in [16, 32 << 10, 400 << 10] {
         let (router, room) = router(IN_FLIGHT_MAX, bytes);
         let mut earlier = send_reads(&router, 1, 20).await;
         assert_values(&mut earlier, 20, bytes).await;
@@ -176,8 +176,8 @@ async fn a_backlog_ends_at_the_deadline_of_its_reads() {
     assert_values(&mut earlier, 20, LARGE).await;
     room.close();
     let began = Instant::now();
-    let mut client = send_reads(&router, 1, 40).await;
-    for _ in 0..40 {
+    let mut client = send_reads(&router, 1, 200).await;
+    for _ in 0..200 {
         let reply = next_reply(&mut client).await;
         assert!(
             matches!(reply, ClientReply::Failed(Error::Unavailable { .. })),
