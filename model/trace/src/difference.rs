@@ -392,6 +392,7 @@ fn role(node: &MemNode) -> String {
         Role::PreCandidate { granted } => format!("counts {}", given_by("pre-vote", granted)),
         Role::Candidate { votes } if votes.is_empty() => "campaigns".to_owned(),
         Role::Candidate { votes } => format!("counts {}", given_by("vote", votes)),
+        Role::Leader(_) if node.transfer_target().is_some() => "leads while it hands over".to_owned(),
         Role::Leader(_) if node.serving() => "serves as the leader".to_owned(),
         Role::Leader(_) => "leads without serving".to_owned(),
     }

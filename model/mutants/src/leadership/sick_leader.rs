@@ -8,7 +8,7 @@ struct WaitsForItsDisk;
 
 pub(crate) const WAITS_FOR_ITS_DISK: Mutant = Mutant {
     name: "sick-leader-waits-for-its-disk",
-    description: "a leader whose log hangs only begins a transfer, which waits for that log",
+    description: "a leader whose log hangs only begins a transfer, and does not step down",
     source: "Huang et al. 2017, Gray Failure",
     scope: "sick-leader",
     rules: &WaitsForItsDisk,

@@ -140,6 +140,7 @@ impl Grid<'_> {
             Role::Follower { leader: None } => "follower".to_owned(),
             Role::PreCandidate { .. } => "pre-candidate".to_owned(),
             Role::Candidate { .. } => "candidate".to_owned(),
+            Role::Leader(_) if node.transfer_target().is_some() => "<b>leader</b>, hands over".to_owned(),
             Role::Leader(_) if node.serving() => "<b>leader</b>, serves".to_owned(),
             Role::Leader(_) => "<b>leader</b>".to_owned(),
         };
@@ -165,8 +166,11 @@ impl Grid<'_> {
             return format!("<td>{other}</td>");
         };
         let (id, entry) = (EntryId::new(epoch, index), log.entry(index));
+        // The disk's log lacks the synced records that recovery refuses.
+        let is_synced = replica.disk().log().epoch_at(index) == Some(epoch)
+            || replica.disk().damaged() && index <= node.durable();
         let marks = classes([
-            ("unsynced", replica.disk().log().epoch_at(index) != Some(epoch)),
+            ("unsynced", !is_synced),
             ("committed", index <= node.commit()),
             ("applied", index <= node.applied().index),
             ("compacted", entry.is_none()),

@@ -44,7 +44,7 @@ async function search(wanted, from, show) {
     shownAt = performance.now();
     show?.(soFar);
     const rate = Math.round((1000 * soFar.unique) / (performance.now() - began));
-    say(`Searching: ${grouped(soFar.unique)} states, ${grouped(rate)} a second, at step ${soFar.depth}.`);
+    say(`Searching: ${grouped(soFar.unique)} unique states, ${grouped(rate)} a second, at step ${soFar.depth}.`);
   };
   say("Searching.");
   element("#stop").hidden = false;
@@ -138,7 +138,8 @@ function showStatus(json, progress, text) {
 }
 
 const allHold = (/** @type {number} */ unique) =>
-  `The search has visited all ${grouped(unique)} unique states: every safety property holds in each${restriction()}.`;
+  `The search has visited all ${grouped(unique)} unique states: every safety property holds in each${restriction()}.` +
+  " This search does not check liveness or recoverability.";
 
 async function watchStateright(hasBegun = false) {
   /** @type {StatusJson} */
