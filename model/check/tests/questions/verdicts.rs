@@ -49,7 +49,7 @@ fn a_violated_expression_ends_the_search_or_is_told_before_it_goes_on() {
 
 #[test]
 fn ctrl_c_prints_what_is_known_so_far() {
-    let mut search = program("check storm --seconds 100");
+    let mut search = program("check storm --seconds 100 --verbose");
     let mut search = search
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
