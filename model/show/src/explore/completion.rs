@@ -114,3 +114,42 @@ impl Completion {
         Some(answer.to_string())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_model_search::own::{Condition, Shown};
+    use std::sync::Arc;
+
+    struct Panics;
+
+    impl Language for Panics {
+        fn condition(&self, text: &str, _: &[&str]) -> Result<Arc<dyn Condition>, String> {
+            panic!("{text}")
+        }
+
+        fn negation(&self, text: &str, _: &[&str]) -> Result<Arc<dyn Condition>, String> {
+            panic!("{text}")
+        }
+
+        fn value(&self, text: &str) -> Result<Shown, String> {
+            panic!("{text}")
+        }
+    }
+
+    #[test]
+    fn a_panic_in_the_search_is_a_discovery() {
+        let discoveries = |always: &[&str]| {
+            let completion = Completion {
+                setting: Setting::deserialize(json!({"scope": "base", "always": always})).unwrap(),
+                names: Vec::new(),
+                once: Once::new(),
+                status: Mutex::default(),
+            };
+            completion.run(&Panics, 100_000);
+            completion.locked().result.take().unwrap().0
+        };
+        assert!(discoveries(&[]).is_empty());
+        assert_eq!(discoveries(&["true"]), [GOES_ON]);
+    }
+}

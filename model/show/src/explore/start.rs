@@ -83,6 +83,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn every_mutant_and_witness_is_offered() {
+        let page = page();
+        let mutants = mutants::ALL.iter().map(|mutant| mutant.name);
+        for name in mutants.chain(witnesses::all().map(|witness| witness.name)) {
+            assert!(
+                page.contains(&format!("<option value=\"{}\"", escape(name))),
+                "{name}"
+            );
+        }
+    }
+
+    #[test]
     fn a_trace_that_is_not_saved_is_searched_for() {
         for name in ["commit-on-one-copy", "acknowledged at quorum"] {
             assert!(!trace(name, |_| None).unwrap().trace.steps.is_empty(), "{name}");
