@@ -12,7 +12,7 @@
 //! The logs keep a few entries for followers that are slightly behind. They also keep what a follower needs
 //! that is catching up or is receiving a snapshot, but not for ever. `retention.rs` decides about followers that
 //! are away. Entries that are not committed cannot be compacted, so they are in the checkpoint. A replica bounds
-//! how many there are, and large checkpoints delay the next ones.
+//! how many there are, and large checkpoints delay the next ones. The log of a halted replica has no such bound.
 
 use super::Worker;
 use super::retention::{Backlog, Retention};
@@ -20,7 +20,7 @@ use crate::disk_space::DiskSpace;
 use crate::driver::{Compaction, Driver};
 use crate::error::ServeError;
 use crate::snapshots::ActiveTransfers;
-use katakv_core::{Index, Input, PARTITIONS, Partition};
+use katakv_core::{Index, Input, PARTITIONS, Partition, Store};
 use katakv_platform::Mechanism;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -135,6 +135,16 @@ impl CompactionProgress {
         is_due
     }
 
+    /// A checkpoint repeats the whole log of each halted replica. Whether it frees as much as that, and fits on the disk.
+    fn is_worth_halted_logs(&self, driver: &Driver, disk_space: &DiskSpace) -> bool {
+        let nodes = driver.partitions().map(|partition| driver.node(partition));
+        let halted = nodes.filter(|node| node.store().has_halted());
+        let halted_bytes: u64 = halted.map(|node| node.log().bytes() as u64).sum();
+        let appended_bytes = self.usage.appended_bytes.load(Ordering::Relaxed) - self.last_due_at;
+        let free_bytes = disk_space.disk_usage().free.unwrap_or(u64::MAX);
+        2 * halted_bytes <= appended_bytes.min(free_bytes)
+    }
+
     /// Begins a compaction when a checkpoint is due. Once the store is synced, returns it, and how far each log may be
     /// compacted.
     fn ready(
@@ -145,7 +155,10 @@ impl CompactionProgress {
     ) -> Option<(Compaction, Vec<(Partition, Index)>)> {
         let log_bytes = log_bytes(driver);
         let is_due = self.is_due() || self.is_due_for_memory(log_bytes);
-        if self.begun.is_none() && (self.disk_needs_room(driver, disk_space) || is_due) {
+        if self.begun.is_none()
+            && (self.disk_needs_room(driver, disk_space) || is_due)
+            && self.is_worth_halted_logs(driver, disk_space)
+        {
             self.begun = Some(driver.begin_compaction());
             self.last_due_at = self.usage.appended_bytes.load(Ordering::Relaxed);
         }

@@ -4,6 +4,10 @@ use super::Worker;
 use crate::error::ServeError;
 use katakv_core::takeover::Obstacle;
 use katakv_core::{Fate, Partition, Reply, RequestId, Store};
+use std::time::Duration;
+
+/// Two halted replicas give a partition to each other. Each waits this long before it does so again.
+const HAND_BACK_PAUSE: Duration = Duration::from_millis(500);
 
 impl Worker {
     /// Gives each partition that this damaged node leads to an intact node, because a leader must be able to read
@@ -14,30 +18,43 @@ impl Worker {
             if self.withholds_values(partition) {
                 self.snapshots.cancel(partition);
             }
-            let has_halted = self.has_halted(partition);
-            let has_failed_read = has_halted || failed.contains(&partition);
-            let node = self.driver.node(partition);
-            if !node.serving() || node.transfer_target().is_some() {
-                continue;
+            self.hand_over_damaged(partition, failed.contains(&partition))?;
+        }
+        Ok(())
+    }
+
+    /// A halted leader serves nobody, so it does not wait for the next round of [`Worker::hand_over_for_damage`].
+    pub(super) fn hand_over_if_halted(&mut self) -> Result<(), ServeError> {
+        for partition in self.driver.partitions() {
+            if self.has_halted(partition) && !self.has_begun_transfer_within(partition, HAND_BACK_PAUSE) {
+                self.hand_over_damaged(partition, false)?;
             }
-            let mut peers = Vec::from_iter(node.peers());
-            let is_intact = |peer| self.health.peer_outlooks.is_intact(peer);
-            // Damaged nodes take turns, so that the one that can read a key is reached.
-            peers.sort_by_cached_key(|peer| (!is_intact(*peer), *peer < node.id(), *peer));
-            let serves_more = |peer| {
-                self.withholds_values(partition) && !self.health.peer_outlooks.suspects_old_values(peer)
-            };
-            peers.retain(|peer| is_intact(*peer) || has_failed_read || serves_more(*peer));
-            // A halted leader serves nobody, so even a slow successor is better.
-            let is_bearable = |obstacle: Obstacle| has_halted && !obstacle.rules_out();
-            let successor = peers.into_iter().find(|peer| {
-                self.obstacles(partition, *peer).into_iter().all(is_bearable)
-                    && !self.has_just_failed(partition, *peer)
-            });
-            if let Some(to) = successor {
-                tracing::info!(%partition, %to, "transferring leadership, because this node has a damaged file");
-                self.begin_transfer(partition, Some(to))?;
-            }
+        }
+        Ok(())
+    }
+
+    fn hand_over_damaged(&mut self, partition: Partition, has_failed_read: bool) -> Result<(), ServeError> {
+        let has_halted = self.has_halted(partition);
+        let node = self.driver.node(partition);
+        if !node.serving() || node.transfer_target().is_some() {
+            return Ok(());
+        }
+        let mut peers = Vec::from_iter(node.peers());
+        let is_intact = |peer| self.health.peer_outlooks.is_intact(peer);
+        // Damaged nodes take turns, so that the one that can read a key is reached.
+        peers.sort_by_cached_key(|peer| (!is_intact(*peer), *peer < node.id(), *peer));
+        let serves_more =
+            |peer| self.withholds_values(partition) && !self.health.peer_outlooks.suspects_old_values(peer);
+        peers.retain(|peer| is_intact(*peer) || has_halted || has_failed_read || serves_more(*peer));
+        // For a halted leader, even a slow successor is better.
+        let is_bearable = |obstacle: Obstacle| has_halted && !obstacle.rules_out();
+        let successor = peers.into_iter().find(|peer| {
+            self.obstacles(partition, *peer).into_iter().all(is_bearable)
+                && !self.has_just_failed(partition, *peer)
+        });
+        if let Some(to) = successor {
+            tracing::info!(%partition, %to, "transferring leadership, because this node has a damaged file");
+            self.begin_transfer(partition, Some(to))?;
         }
         Ok(())
     }

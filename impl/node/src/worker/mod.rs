@@ -158,6 +158,7 @@ impl Worker {
         self.report_ttl_keys();
         self.transfer_leadership()?;
         self.hand_over_if_sick()?;
+        self.hand_over_if_halted()?;
         self.balance_leaders()?;
         self.note_marks()?;
         if has_fired {

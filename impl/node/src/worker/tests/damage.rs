@@ -29,6 +29,15 @@ impl SingleWorker {
             .set(nodes.iter().map(outlook).collect());
     }
 
+    /// Halts the replica of `partition`, which follows n1.
+    async fn halt_follower(&mut self, partition: Partition) {
+        self.append(partition, vec![put(partition, 1)]).await;
+        self.damage_tables();
+        let key = key(partition);
+        self.append(partition, vec![Op::Increment { key, by: 1 }]).await;
+        assert!(self.worker.driver.node(partition).store().has_halted());
+    }
+
     async fn successor_for_damage(&mut self) -> Option<NodeId> {
         advance(Duration::from_secs(1)).await;
         self.worker.balance_leaders().unwrap();
@@ -123,18 +132,7 @@ async fn a_leader_that_cannot_apply_an_entry_invents_no_outcome_and_hands_over()
 async fn a_halted_follower_logs_every_entry_and_applies_none() {
     let mut single = SingleWorker::leading_with(|config| config.checkpoint_bytes = 10_000).await;
     let halted = Partition(4);
-    single.append(halted, vec![put(halted, 1)]).await;
-    single.damage_tables();
-    single
-        .append(
-            halted,
-            vec![Op::Increment {
-                key: key(halted),
-                by: 1,
-            }],
-        )
-        .await;
-    assert!(single.worker.driver.node(halted).store().has_halted());
+    single.halt_follower(halted).await;
     assert!(single.is_read_refused(halted, 0));
 
     // The leader has a healthy majority without this replica, but a write at level `all` still needs it.
@@ -149,5 +147,50 @@ async fn a_halted_follower_logs_every_entry_and_applies_none() {
         let node = single.worker.driver.node(halted);
         assert_eq!(node.durable(), durable.next());
         assert_eq!(node.applied().index, Index(1));
+    }
+}
+
+/// A peer cannot know that the replica has halted, and may give it the partition again and again.
+#[tokio::test(start_paused = true)]
+async fn a_halted_replica_that_comes_to_lead_hands_over_at_once_but_not_in_a_tight_loop() {
+    let mut single = SingleWorker::leading().await;
+    let halted = Partition(4);
+    single.halt_follower(halted).await;
+    single.hear_of_damage_at(&FOLLOWERS);
+    single.lead(halted).await;
+    let node = single.worker.driver.node(halted);
+    assert!(node.transfer_target().is_some());
+
+    // The successor has halted too, and gives the partition back.
+    let epoch = node.epoch().next();
+    single.input(halted, Input::StepDown);
+    single.lead(halted).await;
+    let node = single.worker.driver.node(halted);
+    assert_eq!((node.epoch(), node.transfer_target()), (epoch, None));
+    advance(Duration::from_millis(600)).await;
+    single.iterate([]);
+    assert!(single.worker.driver.node(halted).transfer_target().is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_halted_log_is_written_again_only_if_that_frees_space_and_fits() {
+    // Free bytes, the bytes of another partition that a checkpoint would free, and whether there is one.
+    for (free, other, has_checkpoint) in [
+        (9 << 20, 1, false),
+        (9 << 20, 400_000, true),
+        (300_000, 400_000, false),
+    ] {
+        let mut single = SingleWorker::leading_with(|config| config.checkpoint_bytes = 1 << 20).await;
+        let halted = Partition(4);
+        single.halt_follower(halted).await;
+        single.append(halted, vec![put(halted, 200_000)]).await;
+        single.write(put(P, other)).await;
+        single.write(put(P, 10_000)).await;
+        single.worker.disk_space.set_free(free, 2 * free);
+        single.worker.compact().unwrap();
+        single.worker.driver.stores().flush().unwrap();
+        single.worker.compact().unwrap();
+        let compacted = single.worker.driver.node(P).log().compacted();
+        assert_eq!(compacted > EntryId::ZERO, has_checkpoint, "{free} {other}");
     }
 }
