@@ -80,6 +80,14 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     ))
 }
 
+/// Stands before the advice for each node, which it restricts.
+const SEVERAL_DAMAGED: &str = "Several nodes are damaged. Leave them running, and make a `katakv backup` first. If all three \
+    replicas of a partition are on damaged nodes, as when all nodes are damaged, rebuild none, because any of them may be the last \
+    intact one: stop the clients, back up, and restore that backup. Otherwise rebuild one at a time, as below: stop the next one only \
+    when this status no longer says `rebuilding`. Begin with the nodes whose logs say `outdated values`. If no other node has its \
+    data, restart one of them with --scrub-rate 0: the cluster then keeps its values, right or wrong. Keep their old data for \
+    `katakv recover`\n";
+
 /// The age of each node's last scrub pass, and the damaged files.
 fn scrubs(outlooks: &[Outlook]) -> String {
     let (mut ages, mut findings) = (Vec::new(), String::new());
@@ -102,10 +110,7 @@ fn scrubs(outlooks: &[Outlook]) -> String {
         }
     }
     if findings.lines().count() > 1 {
-        findings += "Several nodes are damaged. Leave them running, and check with `katakv backup` that each partition has an \
-                     intact replica. Only then rebuild one at a time: stop the next one only when \
-                     this status no longer says `rebuilding`. Begin with the nodes whose logs say `outdated values`. If no other node has \
-                     its data, restart one of them with --scrub-rate 0: the cluster then keeps its values, right or wrong. Keep their old data for `katakv recover`\n";
+        findings.insert_str(0, SEVERAL_DAMAGED);
     }
     if ages.is_empty() {
         return String::new();
