@@ -55,8 +55,8 @@ pub struct Client {
     /// Acknowledged entries that a crash has removed from their leader's log. Each one is a violation: even a
     /// write at level `leader` must be on the leader's disk before it is acknowledged.
     unsynced: Vec<EntryId>,
-    /// Whether a write was acknowledged that no client actor has sent.
-    has_direct_write: bool,
+    /// The latest acknowledged write, if no client actor has sent it. The actor's token then lacks that write.
+    direct_write: Option<EntryId>,
     /// How many steps the client has observed.
     steps: usize,
     /// The numbers of the steps that send a `Purpose::Check`.
@@ -71,6 +71,7 @@ impl Client {
             answer,
             is_new: true,
             purpose,
+            overtaken_by: None,
         });
     }
 
@@ -122,32 +123,48 @@ impl Client {
                 .any(|it| matches!(it, Effect::Persist(_)));
         for (node, id, reply) in delivered_replies(system, step, transition) {
             let is_immediate = sent.iter().any(|request| request.id == id);
-            let Some(Exchange {
-                request, mut purpose, ..
-            }) = self.take_answered(node, id, reply, is_immediate)
-            else {
+            let Some(mut exchange) = self.take_answered(node, id, reply, is_immediate) else {
                 continue;
             };
             let sender = system.sender_of(id);
-            self.has_direct_write |= sender.is_none() && matches!(reply, Reply::Written { .. });
+            if let Reply::Written { at, .. } = reply {
+                self.note_write(sender, *at);
+            }
             if let (RequestBody::LinearizableRead { .. }, Some(CLIENT), Some(actor)) =
-                (&request, sender, &state.client)
+                (&exchange.request, sender, &state.client)
                 && system
                     .rules
                     .receive(&mut Read::leader_first(), &mut actor.token(), reply)
                     == Next::Request
             {
-                purpose = Purpose::Unconfirmed;
+                exchange.purpose = Purpose::Unconfirmed;
             }
-            self.receive(system, state, node, &request, reply);
+            self.receive(system, state, node, &exchange.request, reply);
             if let (Action::NoOp { .. }, Reply::Value { .. } | Reply::Lost(_)) = (step, reply)
-                && self.is_own_read(system, &request)
+                && self.is_own_read(system, &exchange.request)
             {
                 self.finish_read(system, state, node, reply);
             }
-            self.send(node, request, purpose, Answer::Reply(reply.clone()));
+            (exchange.answer, exchange.is_new) = (Answer::Reply(reply.clone()), true);
+            self.exchanges.push(exchange);
             if matches!(reply, Reply::Value { .. }) && !matches!(step, Action::NoOp { .. }) {
                 self.check_model_read(system, state);
+            }
+        }
+    }
+
+    /// Records which reads need not reflect the write `at`, whose acknowledgement has just reached `sender`.
+    fn note_write(&mut self, sender: Option<NodeId>, at: EntryId) {
+        match sender {
+            None => self.direct_write = self.direct_write.max(Some(at)),
+            Some(CLIENT) => self.direct_write = self.direct_write.filter(|direct| *direct > at),
+            Some(_) => {}
+        }
+        // A retry is acknowledged again.
+        let is_new = !self.acknowledged.contains(&at);
+        for exchange in &mut self.exchanges {
+            if is_new && matches!(exchange.answer, Answer::Awaited(_)) {
+                exchange.overtaken_by.get_or_insert(at);
             }
         }
     }
@@ -190,7 +207,7 @@ impl Client {
         match request.body {
             RequestBody::Read { seen, .. } if is_checking => Purpose::Check(seen),
             RequestBody::Read { .. } | RequestBody::LinearizableRead { .. }
-                if sender != CLIENT || self.has_direct_write =>
+                if sender != CLIENT || self.direct_write.is_some() =>
             {
                 Purpose::OtherSession
             }

@@ -38,6 +38,8 @@ pub struct Exchange {
     /// Whether the request was sent or answered during the latest command.
     pub is_new: bool,
     pub(super) purpose: Purpose,
+    /// The first write that was acknowledged while this request waited. The history lists that write first.
+    pub(super) overtaken_by: Option<EntryId>,
 }
 
 impl fmt::Display for Exchange {
@@ -61,6 +63,9 @@ impl fmt::Display for Exchange {
             (Reply::Value { .. }, Purpose::Check(_)) => write!(f, "{node}: yes"),
             (_, Purpose::Unconfirmed) => {
                 write!(f, "{node} answers, but the client must first check its token")
+            }
+            (Reply::Value { .. }, _) if let Some(write) = self.overtaken_by => {
+                write!(f, "{node}: {reply} (sent before {write} was acknowledged)")
             }
             _ => write!(f, "{node}: {reply}"),
         }

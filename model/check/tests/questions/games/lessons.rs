@@ -80,6 +80,13 @@ fn lesson(number: usize, events: &[&str], harm: &str) -> Game {
             .flat_map(|game| &game.turns)
             .all(|turn| turn.refusal.is_none())
     );
+    for game in &games {
+        let answers = game.cluster.client.answers().join("\n");
+        assert!(
+            !answers.contains("another session"),
+            "a lesson has one client: {answers}"
+        );
+    }
     correct.clone()
 }
 
