@@ -3,7 +3,7 @@
 //! `games/truth.rs` checks the sentences of the steps themselves.
 
 use crate::phrases::{Run, phrases};
-use katakv_core::{Log, Sound};
+use katakv_core::{EntryId, Log, Sound};
 use katakv_model::show::golden;
 use katakv_model::{Action, State, System, Trace, diagram, mutants};
 use katakv_model_show::explain::{Explained, Explainer, Mistake};
@@ -265,6 +265,19 @@ fn a_step_after_the_violation_does_not_change_its_explanation() {
         let explainer = Explainer::of(trace).unwrap();
         let texts = |path: &Explained| Vec::from_iter(path.mistakes.iter().map(Mistake::text));
         let violated = |state: &State| katakv_model_lib::properties::violated(&system, state);
+        // A step may bring a violation by another replica or of another entry, which needs its own explanation.
+        let subjects = |state: &State| {
+            let reasons = katakv_model_lib::properties::reasons(&system, state, violated(state));
+            Vec::from_iter(reasons.iter().map(|reason| {
+                let why = reason.split_once("is violated: ").unwrap().1;
+                let mut words = why.split([' ', '(', ')', ',', '.', '\'', '“', '”']);
+                let first = words.clone().next().map(str::to_owned);
+                (
+                    first,
+                    words.find_map(|word| word.trim_end_matches(':').parse::<EntryId>().ok()),
+                )
+            }))
+        };
         let mut next = Vec::new();
         system.enabled(end, &mut next);
         next.retain(|step| {
@@ -277,11 +290,67 @@ fn a_step_after_the_violation_does_not_change_its_explanation() {
             let longer = explainer
                 .along(&[trace.steps.clone(), vec![step]].concat())
                 .unwrap();
-            assert_eq!(texts(&longer), texts(&found), "{}", longer.text());
-            compared += 1;
+            if subjects(longer.states.last().unwrap()) == subjects(end) {
+                assert_eq!(texts(&longer), texts(&found), "{}", longer.text());
+                compared += 1;
+            }
         }
     }
     assert!(compared > 80, "{compared}");
+}
+
+fn counterexample(mutant: &str) -> Trace {
+    let mut traces = counterexamples().map(|(_, found)| found.claimed.trace);
+    let trace = traces.find(|trace| trace.mutant.as_deref() == Some(mutant));
+    trace.expect("the mutant has a golden trace")
+}
+
+#[test]
+fn the_mistake_is_about_the_write_that_the_last_state_lacks() {
+    let trace = counterexample("acknowledge-before-sync");
+    // The sync saves the first write, while the second one keeps the property violated.
+    let write = &trace.steps[0];
+    let steps = [write.clone(), write.clone(), Action::Sync { node: write.node() }];
+    let explained = Explainer::of(&trace).unwrap().along(&steps).unwrap();
+    let text = String::from_iter(explained.mistakes.iter().map(Mistake::text));
+    assert!(text.contains("e1:3") && !text.contains("e1:2"), "{text}");
+}
+
+#[test]
+fn the_mistake_is_about_the_replica_that_the_last_violation_names() {
+    let trace = counterexample("lag-ignores-uncommitted");
+    let write = counterexample("acknowledge-before-sync").steps;
+    let explainer = Explainer::of(&trace).unwrap();
+    for (steps, replica) in [(&[][..], "n1"), (&write, "n0")] {
+        let text = explainer.along(steps).unwrap().text();
+        for words in [
+            format!("violated: {replica} would"),
+            format!("if {replica} were asked"),
+        ] {
+            assert!(text.contains(&words), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_read_that_overlaps_a_write_says_so() {
+    let futures = crate::playing::futures(&counterexample("reads-join-a-round"), "settle");
+    let answers = futures.wrong.cluster.client.answers();
+    let reads = Vec::from_iter(answers.iter().filter(|it| it.contains("no value")));
+    let overlaps = |read: &&String| read.ends_with("(sent before e2:3 was acknowledged)");
+    assert_eq!(
+        Vec::from_iter(reads.iter().map(overlaps)),
+        [true, false],
+        "{answers:#?}"
+    );
+}
+
+#[test]
+fn a_read_after_a_write_does_not_overlap_its_retry() {
+    let scope = "sandbox with reads=4,writes=3,retries=2,start=Registered";
+    let game = crate::playing::game(scope, None, "put-quorum_read-n0.0_retry-n0_wait");
+    let read = game.cluster.client.answers().pop().unwrap();
+    assert!(read.ends_with("linearizable → n0: v0, as of e1:3"), "{read}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The cluster at a glance, as in figure 8 of the Raft paper: a row for each replica, and a cell for each entry of its log.
 
 use super::text::escape;
+use crate::explain::words_of;
 use katakv_core::{Entry, EntryId, Epoch, Index, Log, NodeId, Op, Payload, Progress, Role};
 use katakv_model_lib::words::records::without_ids;
 use katakv_model_lib::{MemNode, Replica, State};
@@ -190,9 +191,8 @@ impl Grid<'_> {
 
     /// Whether a violation has this name of a replica or an entry.
     fn names(&self, name: &str) -> bool {
-        let is_border = |letter: char| !letter.is_alphanumeric() && letter != ':';
-        let mut words = self.violations.iter().flat_map(|why| why.split(is_border));
-        words.any(|word| word.trim_end_matches(':') == name)
+        let mut words = self.violations.iter().flat_map(|why| words_of(why));
+        words.any(|word| word == name)
     }
 }
 

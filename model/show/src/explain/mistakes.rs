@@ -7,7 +7,8 @@
 //! A *place* is 0 for the way to the scope's first state, the number of a step, or the next number for all that comes after the
 //! path: the answers that replicas would give in its last state, and their attempts to recover.
 
-use super::{Explained, Explainer, Test};
+use super::{Explained, Explainer, Test, words_of};
+use katakv_core::EntryId;
 use katakv_model_lib::properties::{self, Property};
 use katakv_model_lib::{Action, Envelope, State, System, Transition};
 use katakv_model_search::liveness::{Followed, Liveness, Point, Runs};
@@ -151,12 +152,25 @@ fn are_alike(one: &State, other: &State) -> bool {
     one.all().eq(other.all()) && one.clients().eq(other.clients()) && one.router == other.router
 }
 
+/// What the sentence of a violation is about: its first word, which is usually a replica or a write, and its first entry.
+fn subject_of(sentence: &str) -> (String, Option<EntryId>) {
+    let first = words_of(sentence).next().unwrap_or_default().to_owned();
+    (first, words_of(sentence).find_map(|word| word.parse().ok()))
+}
+
 impl Trial<'_> {
-    /// Drops the steps that were taken when the property was violated already. They cannot be its cause.
+    /// Drops the steps that were taken when the last state's violation existed already. They cannot be its cause.
+    /// A violation with another subject is another one, even if the property has not held in between.
     fn end_at_violation(&mut self) {
         if let Harm::Violates(property) = self.harm {
-            let holds = |state| property.holds(&self.mutant.faulty, state);
-            let end = self.states.iter().rposition(holds).map_or(0, |last| last + 1);
+            let violation = |state| (property.why)(&self.mutant.faulty, state).map(|why| subject_of(&why));
+            let last = self.states.last().and_then(violation);
+            let differs = |state| violation(state) != last;
+            let end = self
+                .states
+                .iter()
+                .rposition(differs)
+                .map_or(0, |before| before + 1);
             (self.steps, self.states) = (&self.steps[..end], &self.states[..=end]);
         }
     }

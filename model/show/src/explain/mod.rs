@@ -293,3 +293,9 @@ impl Explained {
         text.expect("the steps have been replayed")
     }
 }
+
+/// The words of a property's sentence. An entry id such as `e1:2` is one word.
+pub(crate) fn words_of(sentence: &str) -> impl Iterator<Item = &str> {
+    let is_border = |letter: char| !letter.is_alphanumeric() && letter != ':';
+    sentence.split(is_border).map(|word| word.trim_end_matches(':'))
+}
