@@ -87,8 +87,10 @@ pub(crate) struct Args {
 
 impl Args {
     fn test(&self) -> Result<Option<&'static Test>, ExitCode> {
-        let is_test = |name: &&str| name.contains("::") && !std::path::Path::new(name).is_file();
-        let Some(name) = self.scope.as_deref().filter(is_test) else {
+        let is_file = |name: &&str| std::path::Path::new(name).is_file();
+        let name = self.scope.as_deref().filter(|name| !is_file(name));
+        let name = name.map(|name| Test::with_part(name).map_or(name, |test| test.name));
+        let Some(name) = name.filter(|name| name.contains("::")) else {
             return Ok(None);
         };
         if self.mutant.is_some() || self.with.is_given() {

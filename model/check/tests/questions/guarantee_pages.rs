@@ -107,6 +107,7 @@ fn a_wrong_use_of_a_test_is_refused() {
         run(&["explore", "failover::logs_diverg"], 2).contains("did you mean \"failover::logs_diverge\"")
     );
     assert!(run(&["explore", "failover::logs_diverge", "--with", "writes=2"], 2).contains("leave out"));
+    assert!(run(&["explore", "logs_diverge", "--with", "writes=2"], 2).contains("a test has its own steps"));
 }
 
 #[test]

@@ -357,7 +357,10 @@ pub(super) fn by_receivers<'a>(
     for sent in sent {
         let text = text_of(sent);
         let to = sent.names[1].clone();
-        match lines.iter_mut().find(|(known, _)| *known == text) {
+        match lines
+            .iter_mut()
+            .find(|(known, receivers)| *known == text && !receivers.contains(&to))
+        {
             Some((_, receivers)) => receivers.push(to),
             None => lines.push((text, vec![to])),
         }

@@ -84,6 +84,14 @@ impl Test {
         })
     }
 
+    /// The first test that has `part`, such as `logs_diverge`, in its name after the guarantee. A single word
+    /// does not count, because it may name a scope.
+    pub fn with_part(part: &str) -> Option<&'static Test> {
+        let part = Some(part).filter(|part| part.contains('_'))?;
+        ALL.iter()
+            .find(|test| test.name.split("::").skip(1).any(|it| it == part))
+    }
+
     /// The test that fails if the code has the bug of `mutant`.
     pub(super) fn against(mutant: &str, guarantee: &Guarantee) -> Option<&'static Test> {
         Test::of(guarantee).find(|test| test.is_against(mutant))

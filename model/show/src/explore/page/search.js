@@ -189,6 +189,8 @@ async function searchScope() {
   /** @param {Figures} [soFar] */
   const showRunning = (soFar) => showStatus(ownStatus(soFar), "Running", "The search is running.");
   showRunning();
+  // On a phone the button is far below the panel, which has the progress and "Stop".
+  element("#answers").scrollIntoView({ block: "nearest" });
   // `--states` is about the model of the command line.
   const states = new Address(served.address).model === here.model ? served.statesMax : 0;
   const result = await search({ text: "", renews: false, states }, here.at(0).branch(), showRunning);
