@@ -114,10 +114,14 @@ impl CompactionProgress {
         self.usage.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    /// Whether enough was appended since the last checkpoint was due.
+    /// What all workers have appended since this worker's last checkpoint was due.
+    fn new_bytes(&self) -> u64 {
+        self.usage.appended_bytes.load(Ordering::Relaxed) - self.last_due_at
+    }
+
+    /// Whether enough was appended for another checkpoint.
     fn is_due(&self) -> bool {
-        let appended_bytes = self.usage.appended_bytes.load(Ordering::Relaxed) - self.last_due_at;
-        appended_bytes >= self.usage.interval_bytes.max(2 * self.usage.checkpoint_bytes())
+        self.new_bytes() >= self.usage.interval_bytes.max(2 * self.usage.checkpoint_bytes())
     }
 
     /// Whether the logs take too much memory. `log_bytes` as in [`log_bytes`].
@@ -140,9 +144,8 @@ impl CompactionProgress {
         let nodes = driver.partitions().map(|partition| driver.node(partition));
         let halted = nodes.filter(|node| node.store().has_halted());
         let halted_bytes: u64 = halted.map(|node| node.log().bytes() as u64).sum();
-        let appended_bytes = self.usage.appended_bytes.load(Ordering::Relaxed) - self.last_due_at;
         let free_bytes = disk_space.disk_usage().free.unwrap_or(u64::MAX);
-        2 * halted_bytes <= appended_bytes.min(free_bytes)
+        2 * halted_bytes <= self.new_bytes().min(free_bytes)
     }
 
     /// Begins a compaction when a checkpoint is due. Once the store is synced, returns it, and how far each log may be

@@ -18,12 +18,14 @@ impl Worker {
             if self.withholds_values(partition) {
                 self.snapshots.cancel(partition);
             }
-            self.hand_over_damaged(partition, failed.contains(&partition))?;
+            if !self.has_halted(partition) {
+                self.hand_over_damaged(partition, failed.contains(&partition))?;
+            }
         }
         Ok(())
     }
 
-    /// A halted leader serves nobody, so it does not wait for the next round of [`Worker::hand_over_for_damage`].
+    /// A halted leader serves nobody, so it hands over at once. [`Worker::hand_over_for_damage`] runs only once a second.
     pub(super) fn hand_over_if_halted(&mut self) -> Result<(), ServeError> {
         for partition in self.driver.partitions() {
             if self.has_halted(partition) && !self.has_begun_transfer_within(partition, HAND_BACK_PAUSE) {
