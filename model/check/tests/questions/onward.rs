@@ -228,3 +228,18 @@ fn a_search_goes_on_after_a_liveness_counterexample() {
         assert!(!printed.contains("=100"), "the budgets stay small: {printed}");
     }
 }
+
+#[test]
+fn a_trace_of_0_7_0_whose_network_has_repeated_a_write_is_continued() {
+    let once = "scope: replication-unordered with epochs=1,network=Duplicating
+                1. the client asks n0
+                2. the client → n0: put k=v0, level all";
+    let twice = format!("{once}\n3. the client → n0: put k=v0, level all");
+    whole(&from(&twice, &["find", "n1.last == 3"], 0), &twice);
+    // Any other trace goes on in today's model, in which each write of the script is appended once.
+    from(
+        once,
+        &["find", "n0.last == 4", "--only", "n1.last + n2.last == 2"],
+        1,
+    );
+}

@@ -54,7 +54,8 @@ pub struct System {
     /// Those models also let a merge of three epochs fail.
     pub(crate) has_former_crashes: bool,
     /// Whether a duplicating network also repeats a client's write, as in the models up to 0.7.0.
-    pub(crate) repeats_writes: bool,
+    #[doc(hidden)]
+    pub repeats_writes: bool,
     /// Whether the setup steps before the initial state may deliver messages that change nothing. See
     /// [`System::with_drained_start`].
     pub(crate) has_drained_start: bool,

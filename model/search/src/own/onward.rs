@@ -79,7 +79,7 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     // Allow one more epoch if the trace needs it. An election timeout is enabled only while an epoch is left
     // in the budget, but a failed pre-vote spends none, so the count above misses it.
     let one_more = scopes::with(larger, &format!("epochs={}", larger.epochs + 1));
-    let replay_in = |scope: Scope| taken(&System::new(scope, rules), &trace.steps).map(|_| scope);
+    let replay_in = |scope: Scope| begin_with(&mut System::new(scope, rules), &trace.steps).map(|()| scope);
     // A client that writes sends all its linearizable reads first, so more of them may displace a session read.
     let same_reads = scopes::with(larger, &format!("reads={}", scope.reads));
     let mut others = [one_more, same_reads].into_iter().flatten();
@@ -89,8 +89,7 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
             "step {step} of the trace (“{}”) is not possible in the scope {}, or not under these rules. \
              The trace is of the scope `{}`, and its mutant is {}: search that scope, and change its \
              budgets with --with. \
-             The trace of an earlier release may need today's words for its messages, and cannot be continued \
-             if its network has duplicated a client's write",
+             The trace of an earlier release may need today's words for its messages",
             trace.steps[step - 1],
             scope.name,
             trace.scope,
@@ -119,6 +118,19 @@ fn longer_script(scope: &Scope, end: &State) -> Option<String> {
     let sent_reads: u16 = end.clients().map(|client| u16::from(client.sent_reads)).sum();
     let reads = sent_reads + u16::from(script.reads);
     Some(format!("client={{writes=[{writes}],reads={reads}}}"))
+}
+
+/// Lets every path of `system` begin with `steps`. Up to 0.7.0 a duplicating network also repeated a client's write.
+/// If `steps` need that, the search keeps that network, and so ends only at a limit or a result.
+///
+/// # Errors
+/// The number of a step that is not possible.
+pub(super) fn begin_with(system: &mut System, steps: &[Action]) -> Result<(), usize> {
+    system.prefix = taken(system, steps).or_else(|step| {
+        system.repeats_writes = true;
+        taken(system, steps).map_err(|_| step)
+    })?;
+    Ok(())
 }
 
 /// `steps` as `system` takes them. A scope that keeps dead messages has some that the scope of the steps has
