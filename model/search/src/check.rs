@@ -228,6 +228,7 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
     let report = report(system, started);
     let unique = checker.unique_state_count();
     let expanded = system.observed.expanded.load(Ordering::Relaxed);
+    system.observed.has_ended.store(true, Ordering::Relaxed);
     let violation = checker.discoveries().into_values().next();
     ScopeReport {
         states: checker.state_count(),

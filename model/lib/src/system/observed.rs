@@ -54,6 +54,8 @@ pub struct Observed {
     pub has_gaps: AtomicBool,
     /// After how many states it does so by itself, however seldom it is watched.
     pub expanded_max: OnceLock<usize>,
+    /// Set when the search is over. Stateright then takes the steps to a violation again, and no limit may refuse one.
+    pub has_ended: AtomicBool,
 }
 
 impl Observed {
@@ -83,6 +85,9 @@ impl Observed {
     /// Whether a state is to be expanded. Stateright asks once for each unique state, so the count tells how
     /// many are still queued.
     pub(crate) fn expands(&self) -> bool {
+        if self.has_ended.load(Ordering::Relaxed) {
+            return true;
+        }
         let is_spent = |max: &usize| self.expanded.load(Ordering::Relaxed) >= *max;
         let expands = !self.stop.load(Ordering::Relaxed) && !self.expanded_max.get().is_some_and(is_spent);
         self.expanded.fetch_add(usize::from(expands), Ordering::Relaxed);

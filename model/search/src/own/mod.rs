@@ -123,7 +123,7 @@ impl Own {
     pub fn watch(&self, mut system: System, time: Option<Duration>) -> Result<System, String> {
         system.scope = self.fit(system.scope);
         if !self.from.is_empty() {
-            system.prefix = onward::taken(&system, &self.from).map_err(|step| {
+            onward::begin_with(&mut system, &self.from).map_err(|step| {
                 format!(
                     "step {step} of the trace is not possible in the scope {}",
                     system.scope.name
@@ -245,7 +245,9 @@ impl Watching {
         arrival: Arrival<'_>,
     ) -> bool {
         let mut moment = Moment::new(system, state, arrival);
-        if let Some(time) = self.time {
+        if system.observed.has_ended.load(Ordering::Relaxed) {
+            moment.time = Duration::MAX;
+        } else if let Some(time) = self.time {
             moment.time = time.saturating_sub(self.started.elapsed());
         }
         let violated = match first_false(only, &moment) {

@@ -369,7 +369,8 @@ impl VariableResolver for Probes<'_> {
     fn resolve<'b>(&'b self, variable: &str) -> Option<CowVal<'b, 'b>> {
         match variable {
             parts::HAS_TIME => self.is_late.store(
-                self.started.elapsed() >= self.time || interrupt::requested(),
+                // An evaluation without a limit is one that must not fail.
+                self.time < Duration::MAX && (self.started.elapsed() >= self.time || interrupt::requested()),
                 Relaxed,
             ),
             _ => self
