@@ -1,7 +1,7 @@
 //! What to tell a user whose search was stopped.
 
 use crate::progress::memory_mib_max;
-use katakv_model_lib::{Disks, NetworkKind, Scope, Start, Stop};
+use katakv_model_lib::{Disks, NetworkKind, Scope, Start, Stop, scopes};
 
 /// The limit of `stop` that a search with these figures has reached, in words.
 pub fn exceeded(stop: &Stop, unique: usize, seconds: f64, memory_mib: u64) -> Option<String> {
@@ -36,6 +36,7 @@ pub fn smaller_bounds(scope: &Scope) -> String {
     ways.extend((scope.network != NetworkKind::Ordered).then(|| ("network", "ordered".into())));
     ways.extend((scope.start == Start::Fresh).then(|| ("start", "leading".into())));
     ways.extend((scope.disks != Disks::Immediate).then(|| ("disks", "immediate".into())));
+    ways.retain(|(key, value)| scopes::with(*scope, &format!("{key}={value}")).is_ok());
     ways.sort_by_key(|(key, _)| !scope.name.contains(&format!("{key}=")));
     ways.extend((scope.epochs == 2).then(|| ("epochs", "1, which leaves out the failover".into())));
     String::from_iter(

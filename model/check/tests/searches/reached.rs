@@ -5,6 +5,7 @@ use katakv_core::Sound;
 use katakv_model::search::check;
 use katakv_model::{Scope, System, scopes};
 use katakv_model_lib::scopes::GUARANTEES;
+use katakv_model_search::advice;
 use serde_json::{Value, json};
 
 #[test]
@@ -59,11 +60,42 @@ fn files_and_traces_keep_the_former_budgets_of_a_corrected_scope() {
 fn a_search_from_a_trace_has_the_paths_of_its_scope_in_every_release() {
     let file = tempfile::NamedTempFile::with_suffix(".trace").unwrap();
     let write = "a client writes at n0, to be acknowledged at level quorum";
-    std::fs::write(&file, format!("scope: quorum-disks with pre_votes=3\n1. {write}")).unwrap();
+    std::fs::write(&file, format!("scope: two-failovers\n1. {write}")).unwrap();
     run(
-        &["find", "--from", file.path().to_str().unwrap(), "n1.epoch == 2"],
+        &["find", "--from", file.path().to_str().unwrap(), "writes == 3"],
         0,
     );
+}
+
+#[test]
+fn a_scope_with_a_spare_epoch_gets_an_election_from_other_bounds() {
+    for (scope, bounds) in [("quorum-disks", "transfers=1"), ("move-unsynced", "pre_votes=3")] {
+        run(&["find", scope, "n1.epoch == 2", "--with", bounds], 0);
+    }
+}
+
+#[test]
+fn a_violation_that_is_found_at_a_limit_is_reported() {
+    let file = tempfile::NamedTempFile::with_suffix(".toml").unwrap();
+    let flags = ["--mutant", "two-votes-an-epoch", "--threads", "1"];
+    for (states_max, code) in [(5, 3), (10, 1), (20, 1)] {
+        let scope = format!("extends = 'base'\ndisks = 'Immediate'\nstates_max = {states_max}");
+        std::fs::write(&file, scope).unwrap();
+        run(
+            &[&["check", file.path().to_str().unwrap()], &flags[..]].concat(),
+            code,
+        );
+    }
+}
+
+#[test]
+fn every_bound_that_is_advised_is_accepted() {
+    for scope in scopes::all() {
+        for advised in advice::smaller_bounds(&scope).split(", or --with ").skip(1) {
+            let bound = advised.split(',').next().unwrap();
+            assert!(scopes::with(scope, bound).is_ok(), "{}: {bound}", scope.name);
+        }
+    }
 }
 
 #[test]

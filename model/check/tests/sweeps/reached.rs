@@ -10,9 +10,15 @@ use std::collections::{BTreeMap, HashSet};
 /// After so many states, a bound counts as not reached.
 const STATES_MAX: usize = 60_000;
 
-/// These scopes allow a second epoch only so that a replica may time out. An election would multiply their states
-/// by more than twenty. `check` says that they stay in the first epoch.
-const WITHOUT_ELECTION: [&str; 2] = ["move-back: epochs 1 of 2", "move-production: epochs 1 of 2"];
+/// `check` says that these scopes stay in the first epoch. Two of them allow a second epoch only so that a replica may
+/// time out: an election would multiply their states by more than twenty. The other two were released with that epoch,
+/// and command lines such as `quorum-disks --with transfers=1` reach it.
+const WITHOUT_ELECTION: [&str; 4] = [
+    "quorum-disks: epochs 1 of 2",
+    "move-back: epochs 1 of 2",
+    "move-unsynced: epochs 1 of 2",
+    "move-production: epochs 1 of 2",
+];
 
 /// `state` after its messages have arrived, and its disks have synced.
 fn drained(system: &System, state: State) -> State {

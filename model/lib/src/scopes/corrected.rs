@@ -1,4 +1,4 @@
-//! Built-in scopes whose budgets have changed since 0.7.0, so that each bound is reached.
+//! The scope `two-failovers`, which had only one failover up to 0.7.0.
 //!
 //! A user's scope file and a stored trace say only how they differ from a built-in scope. To keep their meaning, a
 //! file always extends the former budgets, and a trace gets them if its steps are not possible with today's.
@@ -7,21 +7,17 @@
 use super::bounds;
 use crate::world::scope::Scope;
 
-/// Each such scope, and its budgets up to 0.7.0.
-const FORMER: &[(&str, &str)] = &[
-    ("two-failovers", "pre_votes=3,writes=2"),
-    ("quorum-disks", "epochs=2"),
-    ("move-unsynced", "epochs=2"),
-];
+const NAME: &str = "two-failovers";
+const FORMER_BUDGETS: &str = "pre_votes=3,writes=2";
 
 /// The scope that `name` stood for up to 0.7.0. `scope` is the one that it stands for today.
 pub(crate) fn with_former_bounds(scope: Scope, name: &str) -> Scope {
-    let former = || {
-        let (_, former) = FORMER.iter().find(|(root, _)| *root == scope.root_name())?;
-        let root = super::with(super::root(&scope), former).ok()?;
-        super::with(root, bounds::split(name).1).ok()
-    };
-    former().unwrap_or(scope)
+    if scope.root_name() != NAME {
+        return scope;
+    }
+    let root = super::with(super::root(&scope), FORMER_BUDGETS);
+    root.and_then(|root| super::with(root, bounds::split(name).1))
+        .unwrap_or(scope)
 }
 
 /// The scope `name`, with every path that this name allows today or allowed up to 0.7.0.
@@ -32,11 +28,8 @@ pub(crate) fn with_former_bounds(scope: Scope, name: &str) -> Scope {
 pub fn of_any_release(name: &str) -> Result<Scope, bounds::ScopeError> {
     let today = super::by_name(name)?;
     let former = with_former_bounds(today, name);
-    if former.epochs <= today.epochs && former.writes <= today.writes {
+    if former.writes <= today.writes {
         return Ok(today);
     }
-    super::with(
-        today,
-        &format!("epochs={},writes={}", former.epochs, former.writes),
-    )
+    super::with(today, &format!("writes={}", former.writes))
 }

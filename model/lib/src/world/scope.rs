@@ -35,7 +35,7 @@ pub struct Scope {
     pub limits: Limits,
     /// Where it begins.
     pub start: Start,
-    /// No election begins that would go beyond this epoch.
+    /// No timeout or transfer begins an election beyond this epoch. A leader that a move removes hands over all the same.
     pub epochs: u64,
     /// Writes that are no transactions. A client actor that writes begins after them.
     pub writes: u8,
