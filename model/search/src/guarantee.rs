@@ -5,8 +5,9 @@ use crate::find::{self, Answer};
 use crate::reached::Reached;
 use crate::scenarios::{self, Scenario};
 use crate::verdicts::PropertyVerdict;
-use katakv_model_lib::scopes::Guarantee;
-use katakv_model_lib::{DynRules, System};
+use katakv_model_lib::properties::witnesses;
+use katakv_model_lib::scopes::{self, Guarantee};
+use katakv_model_lib::{DynRules, Scope, System};
 
 /// What is known of a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +36,10 @@ pub struct GuaranteeReport<'a> {
     pub caveat: Option<&'static str>,
     /// Whether the searches took only the steps that `--only` allows.
     pub is_restricted: bool,
+    /// The scopes that have no failover only because of the user's bounds.
+    lost_failovers: Vec<&'static str>,
+    /// Each scenario or failover that the protocol lacks even with the built-in bounds, and its scope.
+    impossible: Vec<(&'static str, &'static str)>,
 }
 
 impl<'a> GuaranteeReport<'a> {
@@ -50,22 +55,62 @@ impl<'a> GuaranteeReport<'a> {
             reached: &[],
             caveat: None,
             is_restricted: false,
+            lost_failovers: Vec::new(),
+            impossible: Vec::new(),
         }
     }
 
-    /// Also requires the guarantee's scenarios, and searches for them under `rules`.
+    /// Also requires the guarantee's scenarios and failovers, and searches for them under `rules`.
+    ///
+    /// The user's bounds may remove one, and so may a bug. Only the scope's own bounds tell these apart, so what is
+    /// missing is searched for again with them.
     pub fn with_scenarios(mut self, rules: &'static DynRules) -> GuaranteeReport<'a> {
+        let exhausted = Vec::from_iter(self.scopes.iter().copied().filter(|report| report.exhausted));
         for scenario in scenarios::of(self.guarantee.name) {
-            let mut exhausted = self.scopes.iter().filter(|report| report.exhausted);
-            let report = exhausted.find(|report| report.scope.root_name() == scenario.scope);
-            let occurrence = match report.map(|it| find::scenario(System::new(it.scope, rules), scenario)) {
-                Some(Answer::Found(_)) => Occurrence::Occurs,
-                Some(Answer::Unreachable(_)) => Occurrence::Missing,
-                Some(Answer::NotExhausted(_)) | None => Occurrence::NotSearched,
+            let search = |scope| find::scenario(System::new(scope, rules), scenario);
+            let report = exhausted.iter().find(|it| it.scope.root_name() == scenario.scope);
+            let occurrence = match report.map(|it| (it.scope, search(it.scope))) {
+                Some((_, Answer::Found(_))) => Occurrence::Occurs,
+                Some((scope, Answer::Unreachable(_))) => {
+                    if with_own_bounds(&scope).is_none_or(|own| matches!(search(own), Answer::Unreachable(_)))
+                    {
+                        self.impossible.push((scenario.name, scenario.scope));
+                    }
+                    Occurrence::Missing
+                }
+                Some((_, Answer::NotExhausted(_))) | None => Occurrence::NotSearched,
             };
             self.scenarios.push((scenario, occurrence));
         }
+        let failover = witnesses::all().find(|it| it.name == Guarantee::FAILOVER);
+        let failover = failover.expect("it is a witness");
+        let steady = Vec::from_iter(exhausted.into_iter().filter(|it| !self.may_fail_over(it)));
+        let changed = steady.iter().filter_map(|it| with_own_bounds(&it.scope));
+        for own in changed.filter(|own| own.epochs > 1) {
+            match find::witness(&System::new(own, rules), failover, |_| {}) {
+                Answer::Found(_) | Answer::NotExhausted(_) => self.lost_failovers.push(own.name),
+                Answer::Unreachable(_) if own.shows.contains(&failover.name) => {
+                    self.impossible.push((failover.name, own.name));
+                }
+                Answer::Unreachable(_) => {}
+            }
+        }
         self
+    }
+
+    /// What the search of one of the guarantee's scopes has reached.
+    pub fn reached_in(&self, report: &ScopeReport) -> Option<&'a Reached> {
+        let name = report.scope.root_name();
+        self.reached.iter().find(|it| it.scope.root_name() == name)
+    }
+
+    /// False only if the search has shown that the scope has no failover.
+    fn may_fail_over(&self, report: &ScopeReport) -> bool {
+        !report.exhausted || self.reached_in(report).is_none_or(|it| it.leaders > 1)
+    }
+
+    fn has_no_failover(&self) -> bool {
+        !self.scopes.iter().any(|it| self.may_fail_over(it))
     }
 
     /// The first scope in which a built-in property is violated, or from which the replicas cannot recover.
@@ -76,22 +121,14 @@ impl<'a> GuaranteeReport<'a> {
             .find(|report| report.counterexample.is_some())
     }
 
-    /// The scopes that were made for a failover, and have none with the user's bounds.
-    fn without_failover(&self) -> impl Iterator<Item = &'a ScopeReport> {
-        self.scopes.iter().copied().filter(|it| {
-            it.exhausted
-                && it.scope.shows.contains(&Guarantee::FAILOVER)
-                && !it.shown.contains(&Guarantee::FAILOVER)
-        })
-    }
-
     /// What the searches have not covered, because the user has narrowed them.
     pub fn left_out(&self) -> Vec<String> {
         let mut parts = Vec::new();
         if self.is_restricted {
-            parts.push(
-                "the paths that --only excludes, which may be all failovers, and the scenarios".to_owned(),
-            );
+            parts.push("the paths that --only excludes, and the scenarios".to_owned());
+        }
+        if self.has_no_failover() {
+            parts.push("every failover".to_owned());
         }
         let is_searched = |name: &&str| self.scopes.iter().any(|it| it.scope.root_name() == *name);
         let skipped = Vec::from_iter(
@@ -101,8 +138,7 @@ impl<'a> GuaranteeReport<'a> {
                 .copied()
                 .filter(|it| !is_searched(it)),
         );
-        let steady = Vec::from_iter(self.without_failover().map(|it| it.scope.root_name()));
-        for (what, scopes) in [("all of", skipped), ("the failover in", steady)] {
+        for (what, scopes) in [("all of", &skipped), ("the failover in", &self.lost_failovers)] {
             parts.extend((!scopes.is_empty()).then(|| format!("{what} {}", scopes.join(", "))));
         }
         let absent = self
@@ -127,19 +163,6 @@ impl<'a> GuaranteeReport<'a> {
             };
             return Some((Verdict::Fails, format!("{what} in {}", report.scope.name)));
         }
-        // A scenario must occur only with its scope's own bounds. With other bounds, its search must still end.
-        let scenario = |wanted| {
-            let is_required = |it: &Scenario| {
-                self.scopes.iter().any(|report| match wanted {
-                    Occurrence::NotSearched => report.scope.root_name() == it.scope,
-                    _ => report.scope.name == it.scope,
-                })
-            };
-            self.scenarios
-                .iter()
-                .find(|(it, found)| *found == wanted && is_required(it))
-                .map(|(it, _)| *it)
-        };
         let never = |name, scope| {
             Some((
                 Verdict::Fails,
@@ -153,11 +176,10 @@ impl<'a> GuaranteeReport<'a> {
         {
             return never(report.missing[0], report.scope.name);
         }
-        if let Some(missing) = scenario(Occurrence::Missing) {
-            return never(missing.name, missing.scope);
+        if let Some((name, scope)) = self.impossible.first().copied() {
+            return never(name, scope);
         }
-        let may_fail_over = |it: &&ScopeReport| !it.exhausted || it.shown.contains(&Guarantee::FAILOVER);
-        if self.without_failover().next().is_some() && !self.scopes.iter().any(may_fail_over) {
+        if !self.lost_failovers.is_empty() && self.has_no_failover() {
             return never(Guarantee::FAILOVER, "some scope");
         }
         let why = if let Some(report) = self.scopes.iter().find(|report| !report.exhausted) {
@@ -171,11 +193,21 @@ impl<'a> GuaranteeReport<'a> {
         {
             format!("“{name}” was not exercised")
         } else {
-            format!(
-                "“{}” was not searched for",
-                scenario(Occurrence::NotSearched)?.name
-            )
+            let is_searched = |name| self.scopes.iter().any(|it| it.scope.root_name() == name);
+            let mut scenarios = self.scenarios.iter();
+            let (open, _) =
+                scenarios.find(|(it, found)| *found == Occurrence::NotSearched && is_searched(it.scope))?;
+            format!("“{}” was not searched for", open.name)
         };
         Some((Verdict::NotExhausted, why))
     }
+}
+
+/// The built-in scope that `scope` was made from, with the user's limits. `None` if `scope` has the built-in bounds.
+fn with_own_bounds(scope: &Scope) -> Option<Scope> {
+    let own = scopes::find(scope.root_name()).filter(|own| own.name != scope.name)?;
+    Some(Scope {
+        stop: scope.stop,
+        ..own
+    })
 }

@@ -27,10 +27,7 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
     );
     let mut scopes = Table::new("{:<}  {:>}  {:<}  {:<}  {:>}  {:>}  {:<}").with_row(titles);
     for it in report.scopes.iter().filter(|it| !is_skipped(it)) {
-        let reached = report
-            .reached
-            .iter()
-            .find(|reached| reached.scope.root_name() == it.scope.root_name());
+        let reached = report.reached_in(it);
         let count = |of: fn(&Reached) -> u8| reached.map_or("-".to_owned(), |it| of(it).to_string());
         scopes.add_row(row!(
             it.scope.root_name(),

@@ -378,16 +378,9 @@ fn check_safety(
         let mut own = args.own.own(scopes).expect("they were read before");
         own.from = prefix.steps();
         let tell = |violation: &Outcome| tell_early(args, violation);
-        // The guarantee needs a failover in some scope, so this scope looks for one, and may do without.
-        let may_lack_failover = !selection.guarantees.is_empty() && Guarantee::may_lack_failover(&scope);
-        if may_lack_failover {
-            scope.shows = &[Guarantee::FAILOVER];
-        }
         check_own::run(scope, prefix.mutant, own, options, progress, tell)
-            .map(|(mut report, found)| {
+            .inspect(|(report, _)| {
                 is_decided.fetch_or(!report.violated.is_empty(), Ordering::Relaxed);
-                report.missing.retain(|_| !may_lack_failover);
-                (report, found)
             })
             .inspect_err(|_| {
                 katakv_model::process::interrupt::request();

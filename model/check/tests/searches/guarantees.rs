@@ -256,6 +256,41 @@ fn a_narrowed_guarantee_passes_and_says_what_was_left_out() {
 }
 
 #[test]
+fn other_bounds_excuse_only_what_they_have_removed() {
+    let kept = ["check-quorum", "reordered"];
+    let flags = "--mutant never-steps-down --with levels=[quorum,all]";
+    let says = "NOT SHOWN: “a later epoch's leader serves” must happen in check-quorum";
+    assert_says(&check_in("failover", &kept, flags, 1), &[says]);
+}
+
+#[test]
+fn a_failover_counts_in_every_scope_and_the_lack_of_any_is_named() {
+    for (kept, flags, left_out) in [
+        (
+            &["server", "quarantine"][..],
+            "--with pre_votes=1,crashes=0,disks=immediate",
+            "the failover in server",
+        ),
+        (&["two-restarts"], "", "every failover"),
+        (&["reordered"], "--only n1.epoch+n2.epoch<3", "every failover"),
+    ] {
+        assert_says(&check_in("failover", kept, flags, 0), &["Left out:", left_out]);
+    }
+}
+
+#[test]
+fn the_order_of_the_guarantees_changes_no_bound() {
+    for names in [
+        ["replication", "read-your-writes"],
+        ["read-your-writes", "replication"],
+    ] {
+        let scopes = scopes::all_chosen(&names.map(String::from), "crashes=1").unwrap();
+        let shared = scopes.iter().find(|it| it.root_name() == "two-restarts");
+        assert_eq!(shared.unwrap().crashes, 2, "{names:?}");
+    }
+}
+
+#[test]
 fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
     let searched = |name: &str| {
         let (_, json, _) = output(&[

@@ -159,11 +159,6 @@ impl Guarantee {
         self.scopes.contains(&scope.root_name())
     }
 
-    /// Whether `scope` was made for a failover, but no longer requires one: changing a scope's bounds clears its witnesses.
-    pub fn may_lack_failover(scope: &Scope) -> bool {
-        scope.shows.is_empty() && super::root(scope).shows.contains(&Guarantee::FAILOVER)
-    }
-
     /// The guarantee's scopes.
     pub fn all_scopes(&self) -> Vec<Scope> {
         let find = |name: &&str| super::find(name).expect("a guarantee names built-in scopes");

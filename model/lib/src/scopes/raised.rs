@@ -17,17 +17,19 @@ const BUDGETS: [&str; 7] = [
     "compactions",
 ];
 
-/// `scope` with the bounds in `text`, and with what they need. `first` is the first scope of the guarantee.
+/// `scope` with the bounds in `text`, and with what they need. `firsts` has the first scope of each named
+/// guarantee that `scope` belongs to.
 /// Also returns a remark on each difference from `text`, which the names of scopes complete.
-pub(super) fn with(scope: Scope, first: &Scope, text: &str) -> Result<(Scope, Vec<String>), ScopeError> {
-    let (own, usual) = (scope.fields(), first.fields());
+pub(super) fn with(scope: Scope, firsts: &[Scope], text: &str) -> Result<(Scope, Vec<String>), ScopeError> {
+    let (own, usual) = (scope.fields(), Vec::from_iter(firsts.iter().map(Scope::fields)));
     let mut given = Vec::new();
     let mut remarks = Vec::new();
     for (key, value) in bounds::parse(text)? {
         let key = bounds::plain_key(&key);
-        // A budget above that of the first scope asks for a larger search.
+        // A budget above that of a first scope asks for a larger search.
         let count = value.as_u64();
-        if BUDGETS.contains(&key.as_str()) && usual[&key].as_u64() < count && count < own[&key].as_u64() {
+        let is_raised = || usual.iter().any(|first| first[&key].as_u64() < count);
+        if BUDGETS.contains(&key.as_str()) && is_raised() && count < own[&key].as_u64() {
             remarks.push(format!("`{key}={value}` does not lower the larger budget of"));
         } else {
             given.push((key, value));

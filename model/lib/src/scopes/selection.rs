@@ -151,9 +151,13 @@ impl Selection {
         let mut refusals = BTreeMap::<String, Vec<&str>>::new();
         let mut adjusted = BTreeMap::<String, Vec<&str>>::new();
         for scope in &mut self.scopes {
-            let result = match self.guarantees.iter().find(|it| it.scopes.contains(&scope.name)) {
-                Some(guarantee) => raised::with(*scope, &guarantee.all_scopes()[0], bounds),
-                None => super::with(*scope, bounds).map(|other| (other, Vec::new())),
+            let owners = self
+                .guarantees
+                .iter()
+                .filter(|it| it.scopes.contains(&scope.name));
+            let result = match &Vec::from_iter(owners.map(|it| it.all_scopes()[0]))[..] {
+                [] => super::with(*scope, bounds).map(|other| (other, Vec::new())),
+                firsts => raised::with(*scope, firsts, bounds),
             };
             match result {
                 Ok((other, remarks)) => {
