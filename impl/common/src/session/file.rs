@@ -8,7 +8,7 @@ use crate::text;
 use crate::wire::greeting::Release;
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 /// Room for a token and comments.
@@ -85,12 +85,21 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
 /// Replaces the session in `path`. The new file is on disk before it gets the name, so a crash leaves either
 /// the old session or the new one. If `path` is a symbolic link to a session file, that file is replaced.
 /// The file keeps its mode and, as far as this process may set them, its owner and group.
+///
+/// Root could replace even `/dev/null` or `/dev/stdin`. So a character device is written to, and a link to a pipe is refused.
 pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
     let target = target_of(path);
     let mut temporary = target.as_os_str().to_owned();
     temporary.push(format!(".{}.tmp", std::process::id()));
     let temporary = PathBuf::from(temporary);
     let replace = || -> io::Result<()> {
+        match fs::metadata(&target).map(|file| file.file_type()) {
+            Ok(kind) if kind.is_char_device() => return fs::write(&target, format!("{session}\n")),
+            Ok(kind) if !kind.is_file() && target.is_symlink() => {
+                return Err(io::Error::other("it is a link to something other than a file"));
+            }
+            _ => {}
+        }
         // A killed process may have left one, and in /tmp another user may have put a link there.
         let _ = fs::remove_file(&temporary);
         let mut file = create_like(&temporary, &target)?;
@@ -178,6 +187,18 @@ mod tests {
             fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
             store(name, &Session::default()).unwrap();
             assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, mode);
+        }
+    }
+
+    #[test]
+    fn a_link_to_a_device_or_a_socket_is_not_replaced() {
+        let directory = tempfile::tempdir().unwrap();
+        let [null, socket, link] = ["null", "socket", "link"].map(|name| directory.path().join(name));
+        let _listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
+        for (link, target, is_stored) in [(null, "/dev/null".into(), true), (link, socket, false)] {
+            std::os::unix::fs::symlink(target, &link).unwrap();
+            assert_eq!(store(&link, &Session::default()).is_ok(), is_stored);
+            assert!(link.is_symlink());
         }
     }
 

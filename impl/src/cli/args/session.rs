@@ -40,7 +40,9 @@ impl SessionArgs {
             (None, token) => token.clone().unwrap_or_default(),
         };
         if let Some(path) = &self.session
-            && path.metadata().is_ok_and(|file| file.len() == 0)
+            && path
+                .metadata()
+                .is_ok_and(|file| file.is_file() && file.len() == 0)
         {
             // It may come from `mktemp`, or have been cut.
             crate::cli::print::note(format_args!(
