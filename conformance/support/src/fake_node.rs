@@ -92,6 +92,7 @@ struct Behaviour {
     registers: bool,
     script: Box<Script>,
     requests: Mutex<Vec<RequestBody>>,
+    last_wait_ms: Mutex<u32>,
     watched: Mutex<Watched>,
     /// What it has in quarantine.
     lost: Mutex<Vec<(Partition, Entry)>>,
@@ -128,6 +129,7 @@ impl FakeNode {
             registers,
             script: Box::new(script),
             requests: Mutex::default(),
+            last_wait_ms: Mutex::default(),
             watched: Mutex::default(),
             lost: Mutex::default(),
         });
@@ -185,6 +187,11 @@ impl FakeNode {
         self.behaviour.requests.lock().unwrap().clone()
     }
 
+    /// How long the last of its [requests](FakeNode::requests) has allowed it to wait.
+    pub fn last_wait_ms(&self) -> u32 {
+        *self.behaviour.last_wait_ms.lock().unwrap() & !katakv::wire::health::ONLY_IF_CURRENT
+    }
+
     /// What the sessions of its reads had seen.
     pub fn seen(&self) -> Vec<EntryId> {
         self.requests().iter().filter_map(RequestBody::seen).collect()
@@ -240,7 +247,8 @@ impl Behaviour {
                 true => Reaction::Reply(written_on(CLIENT_ID, 3)),
                 false => Reaction::Silence,
             },
-            ClientRequest::Partition { body, .. } => {
+            ClientRequest::Partition { body, wait_ms, .. } => {
+                *self.last_wait_ms.lock().unwrap() = *wait_ms;
                 let mut requests = self.requests.lock().unwrap();
                 let reaction = (self.script)(body, requests.len());
                 requests.push(body.clone());

@@ -98,8 +98,7 @@ fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'
 
 /// Whether a question about the session's positions must not begin, because of a timeout in this pipeline.
 fn is_too_late(connection: &Connection) -> bool {
-    let partitions = connection.session.positions().map(|(partition, _)| partition);
-    connection.has_timed_out || connection.is_unavailable(Access::Reads, partitions)
+    connection.has_timed_out || connection.is_unavailable(Access::Reads, connection.session.positions())
 }
 
 /// After a timeout in the pipeline, only a merge that asks no replica may begin.

@@ -2,15 +2,17 @@
 //!
 //! The rest of that session's pipeline fails at once. Other sessions belong to other users, whose requests go on. But
 //! if each of them waited for a timeout of its own, the last write would begin minutes late. So the connection first
-//! asks all partitions whether they serve, and refuses the requests for those that do not.
+//! asks all partitions whether they serve, and refuses the requests for those that do not. Without a leader, a
+//! follower still serves the reads that need no newer state than it has.
 
 use super::cluster::PROBE_TIMEOUT;
 use super::floor::hash;
 use super::state::Connection;
+use super::token_session::parse_token;
 use super::{Access, Command};
 use crate::answer::Answer;
 use futures_util::future::join_all;
-use katakv_client::client::{Error, Partition, Session, any_key_in};
+use katakv_client::client::{EntryId, Error, Partition, Session, any_key_in};
 use katakv_core::Bytes;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -33,6 +35,8 @@ pub(crate) struct Timeouts {
 
 struct Service {
     reads: bool,
+    /// The state of the replica that has answered, if the partition has no leader to bring it further.
+    reads_up_to: Option<EntryId>,
     writes: bool,
 }
 
@@ -98,10 +102,16 @@ impl Connection {
         if is_left_to_exec || !matches!(command.access, Access::Reads | Access::Writes) {
             return false;
         }
-        let mut partitions = Vec::from_iter(command.keys.among(words).map(|key| Partition::of_key(key)));
+        let of_token = token.map(|token| parse_token(token).unwrap_or_default());
+        let needed = |partition, key| {
+            let seen = of_token.as_ref().unwrap_or(&self.session).seen(partition);
+            (partition, seen.max(self.floor.get_with(partition, key, token)))
+        };
+        let keys = command.keys.among(words);
+        let mut positions = Vec::from_iter(keys.map(|key| needed(Partition::of_key(key), Some(key))));
         // Scans have no keys.
-        if partitions.is_empty() {
-            partitions.extend(Partition::all());
+        if positions.is_empty() {
+            positions.extend(Partition::all().map(|partition| needed(partition, None)));
         }
         // WATCH needs a leader, as a write does.
         let access = if command.name == "WATCH" {
@@ -111,25 +121,26 @@ impl Connection {
         };
         // A late read does no harm, so it gets the benefit of the doubt.
         let is_harmless = access == Access::Reads && self.may_be_other_user(token);
-        self.is_unavailable(access, partitions.into_iter())
+        self.is_unavailable(access, positions.into_iter())
             || self.has_session_timed_out(token) && !is_harmless
     }
 
-    /// Whether the survey has found that one of these partitions would let such a command time out.
+    /// Whether the survey has found that one of these partitions would let such a command time out. Each comes with the
+    /// position that a read would need.
     pub(crate) fn is_unavailable(
         &self,
         access: Access,
-        mut partitions: impl Iterator<Item = Partition>,
+        mut positions: impl Iterator<Item = (Partition, EntryId)>,
     ) -> bool {
         let Some((_, services)) = self.timeouts.as_ref().and_then(|it| it.survey.as_ref()) else {
             return false;
         };
-        partitions.any(|partition| {
+        positions.any(|(partition, needed)| {
             let service = &services[usize::from(partition.0)];
             if access == Access::Writes {
                 !service.writes
             } else {
-                !service.reads
+                !service.reads || service.reads_up_to.is_some_and(|at| at < needed)
             }
         })
     }
@@ -163,13 +174,16 @@ impl Connection {
             ..self.fork()
         };
         let read = reader.get(partition, Some(&key), self.reads);
+        let mut has_leader = false;
         let replicated = async {
             let committed = client.get_newest(&mut Session::default(), key.clone()).await?.at;
+            has_leader = true;
             client.await_level(partition, committed, self.level).await
         };
         let (read, replicated) = tokio::join!(read, replicated);
         let is_timeout = |error: Error| matches!(error, Error::Unavailable { .. } | Error::NotYet { .. });
         Service {
+            reads_up_to: read.as_ref().ok().filter(|_| !has_leader).map(|read| read.at),
             reads: !read.is_err_and(is_timeout),
             writes: !replicated.is_err_and(is_timeout),
         }

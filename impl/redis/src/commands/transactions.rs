@@ -90,7 +90,11 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
         let keys = queue.calls.iter().flat_map(Call::keys);
         let keys = Vec::from_iter(keys.chain(watched.iter().map(|watched| &watched.key)));
         // Only now is it known whose transaction this is.
-        let partitions = keys.iter().map(|key| Partition::of_key(key));
+        let positions = keys.iter().map(|key| {
+            let (partition, token) = (Partition::of_key(key), connection.session_token.as_ref());
+            let floor = connection.floor.get_with(partition, Some(key), token);
+            (partition, connection.session.seen(partition).max(floor))
+        });
         let writes = queue
             .calls
             .iter()
@@ -102,7 +106,7 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
             Access::Reads
         };
         let is_too_late = (connection.has_timed_out || has_missed_watch) && !keys.is_empty();
-        if is_too_late || connection.is_unavailable(access, partitions) {
+        if is_too_late || connection.is_unavailable(access, positions) {
             return Err(Failure::not_begun());
         }
         if let Err(Failure(why)) = one_partition(keys.into_iter()) {

@@ -3,8 +3,9 @@
 use super::ask_through_router;
 use crate::sessions::{after_failovers, wrote};
 use katakv::client::{ClusterId, Partition, Session};
-use katakv_core::Reply;
+use katakv_core::{Reply, RequestBody};
 use katakv_test_support::fake_node::{CLUSTER, FakeNode, Reaction, lost, value, written_on};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Each line is a pipeline, and its answers. `T13` is a token with the epochs 1 and 3, and `*` stands for any text.
 const CASES: &str = "\
@@ -72,4 +73,57 @@ async fn only_a_read_of_its_key_asks_for_another_users_uncommitted_write() {
         assert!(answers[3].starts_with("[v "), "{answers:?}");
         assert_eq!(node.seen().contains(&written), asks, "{key}");
     }
+}
+
+/// The first write, at `e1:7`, is lost in a failover. Later ones are at `e2:8`, `e2:9` and so on, and survive.
+#[tokio::test]
+async fn wait_reports_no_copy_of_a_lost_write() {
+    let new = Session::default();
+    for (pipeline, expected) in [
+        (
+            "NEW SET a 1; WAIT 1 50; WAIT 1 50; NEW SET a 2; WAIT 1 50",
+            "0 0 2",
+        ),
+        ("NEW SET a 1; NEW GET b; NEW SET a 2; WAIT 1 50; WAIT 1 50", "0 0"),
+        ("SET a 1; PING; SET a 2; WAIT 1 50; WAIT 1 50", "LOST 2"),
+    ] {
+        let (first, index) = ("e1:7".parse().unwrap(), AtomicU64::new(7));
+        let node = FakeNode::start(0, move |request, _| {
+            Reaction::Reply(match request {
+                RequestBody::AwaitLevel { at, .. } if *at == first => Reply::Lost(lost(1, 7, 7)),
+                RequestBody::AwaitLevel { at, .. } => written_on(*at, 3),
+                _ if request.write_level().is_none() => value(2, 7),
+                _ => match index.fetch_add(1, Ordering::Relaxed) {
+                    7 => written_on(first, 1),
+                    later => written_on(format!("e2:{later}").parse().unwrap(), 1),
+                },
+            })
+        });
+        let pipeline = format!("KATAKV LEVEL leader; {pipeline}").replace("NEW", &format!("WITH {new}"));
+        let pipeline = with_tokens(&pipeline);
+        let answers = ask_through_router(&node.await, &pipeline).await;
+        let waits = pipeline
+            .iter()
+            .zip(&answers)
+            .filter(|(command, _)| command.starts_with("WAIT"));
+        let waits = Vec::from_iter(waits.filter_map(|(_, answer)| answer.split(' ').next()));
+        assert_eq!(waits.join(" "), expected, "{answers:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_read_hardly_waits_for_a_follower_that_lacks_only_another_users_write() {
+    let written = "e1:7".parse().unwrap();
+    let node = FakeNode::start(0, move |request, _| {
+        Reaction::Reply(match request.seen() {
+            None if request.write_level().is_some() => written_on(written, 2),
+            Some(seen) if seen == written => value(1, 7),
+            _ => value(1, 6),
+        })
+    });
+    let (node, new) = (node.await, Session::default());
+    let pipeline = format!("READONLY; WITH {new} SET a 1; WITH {new} GET {{a}}b");
+    ask_through_router(&node, &with_tokens(&pipeline)).await;
+    assert_eq!(node.seen().last(), Some(&written));
+    assert!(node.last_wait_ms() < 10, "{} ms", node.last_wait_ms());
 }

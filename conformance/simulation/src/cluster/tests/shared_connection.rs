@@ -103,20 +103,54 @@ fn a_token_from_a_recreated_cluster_is_refused_long_before_the_timeout() {
     });
 }
 
+/// A key of a partition that keeps its majority when n0 and n1 of five nodes are dead, and one of a partition that does not.
+fn keys_up_and_down() -> [String; 2] {
+    let placement = katakv_common::placement::Placement::spread(5).unwrap();
+    [1, 2].map(|dead| {
+        let dead_of = |it: &Partition| {
+            placement
+                .replicas(*it)
+                .iter()
+                .filter(|node| **node <= NodeId(1))
+                .count()
+        };
+        any_key_in(Partition::all().find(|it| dead_of(it) == dead).unwrap()).to_string()
+    })
+}
+
+#[test]
+fn reads_that_are_ahead_of_the_last_follower_do_not_time_out_in_turn() {
+    run_against(5, &[(FaultKind::Kill, 0), (FaultKind::Kill, 1)], async |router| {
+        let [up, down] = keys_up_and_down();
+        let connection = SharedConnection::open(router);
+        ask(&connection, "KATAKV READS session").await;
+        let mut pipeline = Vec::new();
+        for _ in 0..4 {
+            for (read, reply) in [
+                (format!("AHEAD GET {down}"), "-CLUSTERDOWN"),
+                (
+                    format!("MULTI; GET {down}; AHEAD EXEC"),
+                    "+OK +QUEUED -CLUSTERDOWN",
+                ),
+                ("AHEAD KEYS *".to_owned(), "-CLUSTERDOWN"),
+                ("AHEAD KATAKV CONFIRM".to_owned(), "-CLUSTERDOWN"),
+            ] {
+                let (ann, bob) = (user(&connection, &up).await, user(&connection, &up).await);
+                let mut ahead: Session = ann.rsplit(' ').next().unwrap().parse().unwrap();
+                ahead.record_read(Partition::of_key(down.as_bytes()), "e99:1000".parse().unwrap());
+                pipeline.push((read.replace("AHEAD", &format!("KATAKV WITH {ahead}")), reply));
+                pipeline.push((format!("{bob} SET {up} 2; {bob} GET {down}"), "+OK"));
+            }
+        }
+        let took = expect(&connection, &pipeline).await;
+        assert!(took < 2 * TIMEOUT, "{took:?}");
+    });
+}
+
 #[test]
 fn a_timeout_fails_only_its_session_and_the_partitions_that_are_down() {
     run_against(5, &[(FaultKind::Kill, 0), (FaultKind::Kill, 1)], async |router| {
-        let placement = katakv_common::placement::Placement::spread(5).unwrap();
-        let [up, down] = [1, 2].map(|dead| {
-            let dead_of = |it: &Partition| {
-                placement
-                    .replicas(*it)
-                    .iter()
-                    .filter(|node| **node <= NodeId(1))
-                    .count()
-            };
-            any_key_in(Partition::all().find(|it| dead_of(it) == dead).unwrap()).to_string()
-        });
+        let [up, down] = keys_up_and_down();
         for pipelines in ["ordered", "split"] {
             let connection = SharedConnection::open(router);
             ask(

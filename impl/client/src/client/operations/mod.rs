@@ -148,6 +148,15 @@ impl Client {
         client
     }
 
+    /// The same client, except that a lagging replica gets at most `wait` to catch up before the next one is asked.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn waiting_at_most(&self, wait: Duration) -> Client {
+        let mut client = self.clone();
+        client.options.catch_up_timeout = client.options.catch_up_timeout.min(wait);
+        client
+    }
+
     /// Until the next call, the reads of this client and of its later clones go to one replica of each
     /// partition, unless that fails. It has no effect on a client of a router.
     #[doc(hidden)]
