@@ -76,9 +76,9 @@ pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
     let mut node = StoppedNode::read(dir)?;
     let (stores, partitions) =
         Stores::open_read_only(&dir.join("store"), node.identity, node.expected_store)?;
-    if let Some(table) = scrub::State::compacted_damage(dir) {
+    if let Some(table) = scrub::State::spread_damage(dir) {
         let why = format!(
-            "the scrub has found {} damaged, and its rows are now in other tables",
+            "the scrub has found {} damaged, and outdated values may have spread from it",
             table.display()
         );
         return Err(OpenError::Store(StoreError::Engine {

@@ -30,9 +30,16 @@ pub struct Finding {
     id: FileId,
     /// The path within the data directory.
     pub file: String,
-    /// Whether all blocks of the table are valid. A compaction then copies the damage into tables with right checksums.
+    /// Whether all blocks of the table are valid. The node then applies entries to outdated values without noticing,
+    /// so such a finding lasts until a rebuild.
     #[serde(default)]
     pub can_spread: bool,
+}
+
+impl Finding {
+    fn is_table(&self) -> bool {
+        matches!(self.id, FileId::Table(_))
+    }
 }
 
 /// The result of [`State::step`].
@@ -57,22 +64,18 @@ impl State {
         })
     }
 
-    /// A damaged table of the data directory `dir` whose rows a compaction has since copied. No checksum shows that damage.
-    pub fn compacted_damage(dir: &Path) -> Option<PathBuf> {
-        let findings = State::load(dir)
-            .findings
-            .into_iter()
-            .filter(|finding| finding.can_spread);
-        findings
-            .map(|finding| dir.join(finding.file))
-            .find(|table| !directory::exists(table))
+    /// A table of the data directory `dir` whose damage may have spread to other tables. No checksum shows that damage.
+    pub fn spread_damage(dir: &Path) -> Option<PathBuf> {
+        let mut findings = State::load(dir).findings.into_iter();
+        let is_compacted =
+            |finding: &Finding| finding.is_table() && !directory::exists(&dir.join(&finding.file));
+        let spread = findings.find(|finding| finding.can_spread || is_compacted(finding))?;
+        Some(dir.join(spread.file))
     }
 
     /// Whether any finding is about a table.
     pub fn has_damaged_table(&self) -> bool {
-        self.findings
-            .iter()
-            .any(|finding| matches!(finding.id, FileId::Table(_)))
+        self.findings.iter().any(Finding::is_table)
     }
 
     /// Adds a table that other work has found damaged. The next pass verifies that finding like any other.
@@ -122,14 +125,14 @@ impl State {
             Err(error) => (None, Some(error)),
         };
 
-        // A file that was compacted or purged, even during the read, no longer matters, unless its damage can spread.
+        // A purged segment no longer matters. But a compaction copies a table's rows, which no checksum has vouched for.
         let in_use = immutable::list(dir)?;
         let is_in_use = |id| in_use.iter().any(|file| file.id() == id);
         self.findings.retain(|finding| {
             if is_in_use(finding.id) {
-                finding.id != id
+                finding.id != id || finding.can_spread
             } else {
-                finding.can_spread
+                finding.is_table()
             }
         });
         let is_listed = self.findings.iter().any(|finding| finding.id == id);

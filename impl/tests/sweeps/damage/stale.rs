@@ -79,25 +79,45 @@ fn set_aside_copy(directory: &Directory) -> Directory {
 }
 
 #[test]
-fn the_scrub_reports_stale_sectors_until_they_are_repaired_and_not_until_they_are_compacted() {
-    let directory = with_value("N");
-    let store = directory.path().join("store");
-    let intact = fs::read(table(&directory)).unwrap();
-    make_stale(&directory);
-    assert!(!passes_check_data(&directory));
-    for _ in 0..2 {
+fn stale_sectors_stay_reported_after_a_repair_or_a_compaction() {
+    for (is_repaired, has_damaged_index) in [(true, false), (false, false), (false, true)] {
+        let directory = with_value("N");
+        let intact = fs::read(table(&directory)).unwrap();
+        make_stale(&directory);
+        if has_damaged_index {
+            edit(&directory, |content| {
+                let last_row = offset(content, b"YYYYYYYY");
+                let index = last_row + offset(&content[last_row..], BLOCK_MAGIC);
+                content[index + 40] ^= 1;
+            });
+        }
+        assert!(!passes_check_data(&directory));
+        for _ in 0..2 {
+            assert_eq!(pass(&directory, || {}), [TABLE]);
+        }
+        if is_repaired {
+            // The node may have applied entries to the stale values by now.
+            fs::write(table(&directory), intact).unwrap();
+        } else {
+            let tree = disk().open_tree(&directory.path().join("store")).unwrap();
+            tree.compact_all().unwrap();
+            drop(tree);
+            assert!(!table(&directory).exists());
+        }
         assert_eq!(pass(&directory, || {}), [TABLE]);
+        assert!(!passes_check_data(&directory));
+        assert!(recover(&[&directory]).unwrap().1.contains(&0));
     }
+}
+
+#[test]
+fn a_flipped_bit_is_reported_until_it_is_repaired() {
+    let directory = with_value("N");
+    let intact = fs::read(table(&directory)).unwrap();
+    edit(&directory, |content| content[offset(content, b"YYYYYYYY")] ^= 1);
+    assert_eq!(pass(&directory, || {}), [TABLE]);
     fs::write(table(&directory), intact).unwrap();
     assert!(pass(&directory, || {}).is_empty());
-
-    make_stale(&directory);
-    assert_eq!(pass(&directory, || {}), [TABLE]);
-    disk().open_tree(&store).unwrap().compact_all().unwrap();
-    assert!(!table(&directory).exists());
-    assert_eq!(pass(&directory, || {}), [TABLE]);
-    assert!(!passes_check_data(&directory));
-    assert!(recover(&[&directory]).unwrap().1.contains(&0));
 }
 
 #[test]

@@ -73,9 +73,9 @@ impl Survivors {
         self.layouts
             .extend(layout_file::read(data).ok().flatten().map(|saved| saved.layout));
         let mut copied = Stores::copy_intact(&data.join("store"), copy, stopped.identity())?;
-        if let Some(table) = scrub::State::compacted_damage(data) {
+        if let Some(table) = scrub::State::spread_damage(data) {
             tracing::warn!(
-                "{} was damaged, and its rows are now in other tables",
+                "{} was damaged, and outdated values may have spread from it",
                 table.display()
             );
             copied
