@@ -105,8 +105,8 @@ impl Cause {
                 if writes { EdgeClass::Write } else { EdgeClass::Read }
             }
             Input::Synced(_) => EdgeClass::Sync,
-            // A restarted replica asks its peers something.
-            Input::Connected { .. } => EdgeClass::CrashKeepsAll,
+            // The model has this input only within a restart, but a server gets it for every new connection.
+            Input::Connected { .. } => EdgeClass::Delivery,
             Input::Compact { .. } => EdgeClass::Compaction,
             Input::Transfer { .. } | Input::StepDown => EdgeClass::Transfer,
             Input::Clock { .. } => EdgeClass::Time,
@@ -324,6 +324,12 @@ mod tests {
             }
         });
         assert!(new > 0 && serving > 0, "{new} {serving}");
+    }
+
+    #[test]
+    fn a_new_connection_is_no_crash() {
+        let cause = Cause::of_input(&Input::Connected { peer: NodeId(1) });
+        assert_eq!(cause.class, EdgeClass::Delivery);
     }
 
     #[test]

@@ -444,3 +444,14 @@ fn a_violation_names_its_values() {
         assert!(text(mutant).contains(said), "{}", text(mutant));
     }
 }
+
+#[test]
+fn the_correct_future_says_why_it_lacks_a_message() {
+    let is_meant =
+        |(_, found): &(_, Explained)| found.claimed.trace.mutant.as_deref() == Some("stale-answer-counts");
+    let (_, found) = counterexamples().find(is_meant).unwrap();
+    let explainer = Explainer::of(&found.claimed.trace).unwrap();
+    let counterparts = explainer.sound_future(&found).unwrap().counterparts;
+    let why = "The message was sent, but n2 no longer accepts it.";
+    assert_eq!(counterparts[8], Err(why.to_owned()));
+}

@@ -13,10 +13,11 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &System, state: &State) -> Option<String> {
-    // A replica that has failed keeps its last state, whatever has become of its disk.
+    // A replica that has failed keeps its last state, whatever has become of its disk. A disk that recovery
+    // refuses has no log to compare. Both violate `no valid message is refused`.
     state
         .all()
-        .filter(|replica| !replica.refused())
+        .filter(|replica| !replica.refused() && replica.disk().damage().is_none())
         .find_map(|replica| {
             let node = replica.node();
             let entry = node.log().entry(node.durable())?;

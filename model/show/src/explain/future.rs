@@ -27,10 +27,25 @@ fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
     let state = so_far.last().map_or(&first, |last| &last.transition.state);
     let is_ignored =
         |it: &Action| outline(it) == outline(&taken.action) && attempt(sound, state, it).is_none();
+    let is_in_flight = |state: &State| {
+        let mut envelopes = state.network.envelopes();
+        envelopes.any(|it| {
+            let (from, to, msg) = (it.from, it.to, it.msg.clone());
+            Action::Deliver { from, to, msg } == taken.action
+        })
+    };
+    let was_dropped = || {
+        !is_in_flight(state)
+            && so_far.iter().any(|it| is_in_flight(&it.before))
+            && so_far.iter().all(|it| it.action != taken.action)
+    };
     match taken.action {
         Action::Sync { node } => format!("{node} has nothing to sync."),
         Action::Deliver { .. } if enabled(sound, state).iter().any(is_ignored) => {
             "The message arrives, and changes nothing.".to_owned()
+        }
+        Action::Deliver { to, .. } if was_dropped() => {
+            format!("The message was sent, but {to} no longer accepts it.")
         }
         _ => "This step is not possible in this run.".to_owned(),
     }
