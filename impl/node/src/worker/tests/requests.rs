@@ -199,3 +199,17 @@ async fn nobody_reads_or_extends_a_key_in_the_backlog_of_expiries() {
     let from_zero = katakv_core::Outcome::Incremented { value: 1 };
     assert!(matches!(reply(&mut added), Some(Reply::Written { outcome, .. }) if outcome == from_zero));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_serves_no_key_whose_expiry_it_has_yet_to_get() {
+    let (mut single, followed) = (SingleWorker::leading().await, Partition(4));
+    // No leader has put its time into this write, so the deadline is long past.
+    let put = katakv_client::client::put_with_ttl(key(followed), "7".into(), Duration::from_secs(1));
+    single.append(followed, vec![put]).await;
+    let (event, mut got) = request(followed, read(followed, EntryId::ZERO));
+    single.iterate([event]);
+    assert_eq!(reply(&mut got), None);
+    let delete = Op::Delete { key: key(followed) };
+    single.append(followed, vec![delete]).await;
+    assert!(matches!(reply(&mut got), Some(Reply::Value { value: None, .. })));
+}
