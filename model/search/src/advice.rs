@@ -38,7 +38,7 @@ pub fn smaller_bounds(scope: &Scope) -> String {
     ways.extend((scope.disks != Disks::Immediate).then(|| ("disks", "immediate".into())));
     ways.retain(|(key, value)| scopes::with(*scope, &format!("{key}={value}")).is_ok());
     ways.sort_by_key(|(key, _)| !scope.name.contains(&format!("{key}=")));
-    ways.extend((scope.epochs == 2).then(|| ("epochs", "1, which leaves out the failover".into())));
+    ways.extend((scope.epochs == 2).then(|| ("epochs", "1, which allows no failover".into())));
     String::from_iter(
         ways.iter()
             .map(|(key, value)| format!(", or --with {key}={value}")),

@@ -36,9 +36,11 @@ pub struct GuaranteeReport<'a> {
     pub caveat: Option<&'static str>,
     /// Whether the searches took only the steps that `--only` allows.
     pub is_restricted: bool,
-    /// The scopes that have no failover only because of the user's bounds.
+    /// The scopes that have no failover with the user's bounds, though they may have one with their own.
     lost_failovers: Vec<&'static str>,
-    /// Each scenario or failover that the protocol lacks even with the built-in bounds, and its scope.
+    /// How many other witnesses are missing in that way.
+    lost_witnesses: usize,
+    /// Each scenario or witness that the protocol lacks even with the built-in bounds, and its scope.
     impossible: Vec<(&'static str, &'static str)>,
 }
 
@@ -56,11 +58,12 @@ impl<'a> GuaranteeReport<'a> {
             caveat: None,
             is_restricted: false,
             lost_failovers: Vec::new(),
+            lost_witnesses: 0,
             impossible: Vec::new(),
         }
     }
 
-    /// Also requires the guarantee's scenarios and failovers, and searches for them under `rules`.
+    /// Also requires the guarantee's scenarios and witnesses, and searches for them under `rules`.
     ///
     /// The user's bounds may remove one, and so may a bug. Only the scope's own bounds tell these apart, so what is
     /// missing is searched for again with them.
@@ -82,20 +85,34 @@ impl<'a> GuaranteeReport<'a> {
             };
             self.scenarios.push((scenario, occurrence));
         }
-        let failover = witnesses::all().find(|it| it.name == Guarantee::FAILOVER);
-        let failover = failover.expect("it is a witness");
-        let steady = Vec::from_iter(exhausted.into_iter().filter(|it| !self.may_fail_over(it)));
-        let changed = steady.iter().filter_map(|it| with_own_bounds(&it.scope));
-        for own in changed.filter(|own| own.epochs > 1) {
-            match find::witness(&System::new(own, rules), failover, |_| {}) {
-                Answer::Found(_) | Answer::NotExhausted(_) => self.lost_failovers.push(own.name),
-                Answer::Unreachable(_) if own.shows.contains(&failover.name) => {
-                    self.impossible.push((failover.name, own.name));
-                }
-                Answer::Unreachable(_) => {}
-            }
+        for report in exhausted {
+            self.look_for_lifted_witnesses(report, rules);
         }
         self
+    }
+
+    /// If the user has changed the bounds of `report`, searches the built-in bounds for the witnesses that it lacks.
+    fn look_for_lifted_witnesses(&mut self, report: &ScopeReport, rules: &'static DynRules) {
+        let Some(own) = with_own_bounds(&report.scope) else {
+            return;
+        };
+        for witness in witnesses::all() {
+            let is_required = own.shows.contains(&witness.name);
+            let is_lacking = match witness.name {
+                // Some scopes have a failover without listing this witness.
+                Guarantee::FAILOVER => own.epochs > 1 && !self.may_fail_over(report),
+                name => is_required && report.scope.shows.contains(&name) && !report.shown.contains(&name),
+            };
+            if !is_lacking {
+                continue;
+            }
+            match find::witness(&System::new(own, rules), witness, |_| {}) {
+                Answer::Unreachable(_) if is_required => self.impossible.push((witness.name, own.name)),
+                Answer::Unreachable(_) => {}
+                _ if witness.name == Guarantee::FAILOVER => self.lost_failovers.push(own.name),
+                _ => self.lost_witnesses += 1,
+            }
+        }
     }
 
     /// What the search of one of the guarantee's scopes has reached.
@@ -125,7 +142,7 @@ impl<'a> GuaranteeReport<'a> {
     pub fn left_out(&self) -> Vec<String> {
         let mut parts = Vec::new();
         if self.is_restricted {
-            parts.push("the paths that --only excludes, and the scenarios".to_owned());
+            parts.push("the paths that --only excludes, the scenarios and the witnesses".to_owned());
         }
         if self.has_no_failover() {
             parts.push("every failover".to_owned());
@@ -146,6 +163,9 @@ impl<'a> GuaranteeReport<'a> {
             .iter()
             .filter(|(_, found)| *found != Occurrence::Occurs);
         parts.extend(absent.map(|(scenario, _)| format!("the scenario “{}”", scenario.name)));
+        parts.extend(
+            (self.lost_witnesses > 0).then(|| format!("{} of the scopes' witnesses", self.lost_witnesses)),
+        );
         parts
     }
 

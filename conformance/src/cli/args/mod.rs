@@ -159,7 +159,7 @@ Examples:
     /// store, and the nodes must have done what the model says. A failing seed is made as small as possible.
     #[command(after_help = "\
 Examples:
-  katakv-conformance simulate                                  200 seeds, about a minute
+  katakv-conformance simulate                                  200 seeds, which take minutes
   katakv-conformance simulate --seeds 10000 --shard 1/4        the first quarter of many
   katakv-conformance simulate --seed 17                        one cluster, and what happens to it
   katakv-conformance simulate --without packet-loss,old-disk   without some kinds of faults

@@ -4,7 +4,7 @@ use super::{AnswerFuture, Command, Run};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::failure::Failure;
-use katakv_client::client::{AckLevel, EntryId, Error, Partition};
+use katakv_client::client::{AckLevel, Error};
 use katakv_core::{Bytes, REPLICAS, decimal};
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -70,78 +70,31 @@ async fn wait(connection: &mut Connection, followers: &Bytes, milliseconds: &Byt
     let gateway = connection.gateway.clone();
     let _blocked = super::info::Member::of(&gateway.statistics.waiting);
     let mut waiting = JoinSet::new();
-    let writes = awaited(connection);
-    // The user of a lost write may be asking again. Only a later write shows that the connection has moved on.
-    if connection.written_at_loss.as_ref() == Some(&writes) {
-        return Ok(1);
-    }
-    for write in writes {
+    let own = connection.written.clone().into_iter().map(|write| (write, true));
+    let with_tokens = connection
+        .written_with_tokens
+        .clone()
+        .into_iter()
+        .map(|write| (write, false));
+    for ((partition, at), is_own) in own.chain(with_tokens) {
         let client = connection.client.with_timeout(timeout.max(ANSWER_TIME));
-        waiting.spawn(async move { (client.await_level(write.partition, write.at, level).await, write) });
+        waiting.spawn(async move { (client.await_level(partition, at, level).await, is_own) });
     }
-    let (mut copies, mut is_lost) = (REPLICAS as u8, false);
+    let mut copies = REPLICAS as u8;
     while let Some(reached) = waiting.join_next().await {
-        let (
-            reached,
-            Awaited {
-                partition,
-                at,
-                is_own,
-            },
-        ) = reached.expect("it does not panic");
-        let with_tokens = &mut connection.written_with_tokens;
+        let (reached, is_own) = reached.expect("it does not panic");
         copies = copies.min(match reached {
-            Ok(written) => {
-                // A committed write is in every later log. From now on, a later write speaks for it.
-                let has_later = with_tokens
-                    .keys()
-                    .any(|(of, epoch)| *of == partition && *epoch > at.epoch);
-                if !is_own && has_later && level != AckLevel::Leader {
-                    with_tokens.remove(&(partition, at.epoch));
-                }
-                written.copies
-            }
+            Ok(written) => written.copies,
             Err(Error::NotYet { copies, .. }) => copies,
             // Only its leader could say more.
             Err(Error::Unavailable { .. }) => 1,
             // No follower has that write. The error is for its user, whose token will report it.
-            Err(Error::Lost { .. }) if !is_own => {
-                with_tokens.remove(&(partition, at.epoch));
-                is_lost = true;
+            Err(Error::Lost { partition, .. }) if !is_own => {
+                connection.written_with_tokens.remove(&partition);
                 1
             }
             Err(error) => return Err(connection.failed(error)),
         });
     }
-    connection.written_at_loss = is_lost.then(|| awaited(connection));
     Ok(copies.into())
-}
-
-/// A write that `WAIT` asks about.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Awaited {
-    partition: Partition,
-    at: EntryId,
-    /// Whether it belongs to the connection's session, and not to a token.
-    is_own: bool,
-}
-
-/// The connection's last writes, and the earlier ones that a failover may have truncated.
-fn awaited(connection: &Connection) -> Vec<Awaited> {
-    let own = connection.written.iter().flat_map(|(partition, last)| {
-        let in_doubt = connection.session.token(*partition).in_doubt;
-        in_doubt
-            .into_iter()
-            .chain([*last])
-            .map(|at| (*partition, at, true))
-    });
-    let with_tokens = connection.written_with_tokens.iter();
-    let with_tokens = with_tokens.map(|((partition, _), at)| (*partition, *at, false));
-    let all = own.chain(with_tokens);
-    all.map(|(partition, at, is_own)| Awaited {
-        partition,
-        at,
-        is_own,
-    })
-    .collect()
 }

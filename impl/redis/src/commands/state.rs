@@ -2,7 +2,6 @@
 
 use super::floor::Floor;
 use super::queue::Queue;
-use super::replication::Awaited;
 use super::timeouts::Timeouts;
 use crate::Gateway;
 use crate::answer::Protocol;
@@ -11,7 +10,7 @@ use crate::failure::Failure;
 use crate::settings::Reads;
 use katakv_client::client::{AckLevel, Client, Condition, EntryId, Error, Partition, Session};
 use katakv_common::wire::AccessToken;
-use katakv_core::{Bytes, Epoch, LostRange};
+use katakv_core::{Bytes, LostRange};
 use katakv_net::capacity::budget::Share;
 use katakv_net::handle::ConnectionHandle;
 use std::collections::BTreeMap;
@@ -67,10 +66,8 @@ pub(crate) struct Connection {
     pub(crate) may_have_left: Arc<AtomicBool>,
     /// The session's last write in each partition.
     pub(crate) written: BTreeMap<Partition, EntryId>,
-    /// The last write of `KATAKV WITH` in each partition and epoch. A later epoch's write says nothing about an earlier one.
-    pub(crate) written_with_tokens: BTreeMap<(Partition, Epoch), EntryId>,
-    /// The writes that were left when `WAIT` last found one of `written_with_tokens` lost.
-    pub(crate) written_at_loss: Option<Vec<Awaited>>,
+    /// The last write of `KATAKV WITH` in each partition.
+    pub(crate) written_with_tokens: BTreeMap<Partition, EntryId>,
     /// The versions that keys had when they were watched.
     pub(crate) watched: Vec<Condition>,
     /// A `WATCH` has timed out in this pipeline. The next `EXEC` must fail, whichever token it has.
@@ -122,7 +119,6 @@ impl Connection {
             name: Bytes::default(),
             written: BTreeMap::new(),
             written_with_tokens: BTreeMap::new(),
-            written_at_loss: None,
             watched: Vec::new(),
             has_missed_watch: false,
             queue: None,

@@ -72,9 +72,7 @@ impl Connection {
     /// Ends a request, and returns its answer: the command's `reply` and the new token.
     pub(crate) fn end_session(&mut self, TokenSession(request): &TokenSession, reply: Answer) -> Answer {
         let request = request.lock();
-        for (partition, at) in &request.written {
-            self.written_with_tokens.insert((*partition, at.epoch), *at);
-        }
+        self.written_with_tokens.extend(&request.written);
         // A command with keys in several partitions may have written some of them.
         if request.written.is_empty() && matches!(&reply, Answer::Failed(failure) if failure.is_bad_token()) {
             return reply;

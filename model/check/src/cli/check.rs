@@ -378,9 +378,16 @@ fn check_safety(
         let mut own = args.own.own(scopes).expect("they were read before");
         own.from = prefix.steps();
         let tell = |violation: &Outcome| tell_early(args, violation);
+        // Other bounds lift a scope's witnesses, but the verdict on a guarantee asks which of them have occurred.
+        let is_lifted = scope.shows.is_empty() && selection.guarantees.iter().any(|it| it.has(&scope));
+        if let Some(built_in) = scopes::find(scope.root_name()).filter(|_| is_lifted) {
+            scope.shows = built_in.shows;
+        }
         check_own::run(scope, prefix.mutant, own, options, progress, tell)
-            .inspect(|(report, _)| {
+            .map(|(mut report, found)| {
                 is_decided.fetch_or(!report.violated.is_empty(), Ordering::Relaxed);
+                report.missing.retain(|_| !is_lifted);
+                (report, found)
             })
             .inspect_err(|_| {
                 katakv_model::process::interrupt::request();

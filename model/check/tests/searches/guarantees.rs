@@ -258,9 +258,19 @@ fn a_narrowed_guarantee_passes_and_says_what_was_left_out() {
 #[test]
 fn other_bounds_excuse_only_what_they_have_removed() {
     let kept = ["check-quorum", "reordered"];
-    let flags = "--mutant never-steps-down --with levels=[quorum,all]";
-    let says = "NOT SHOWN: “a later epoch's leader serves” must happen in check-quorum";
-    assert_says(&check_in("failover", &kept, flags, 1), &[says]);
+    for (mutant, witness) in [
+        ("never-steps-down", "a later epoch's leader serves"),
+        (
+            "idle-heartbeats-not-counted",
+            "an idle leader with connected followers keeps leading",
+        ),
+    ] {
+        let flags = format!("--mutant {mutant} --with levels=[quorum,all]");
+        let says = format!("NOT SHOWN: “{witness}” must happen in check-quorum");
+        assert_says(&check_in("failover", &kept, &flags, 1), &[&says]);
+    }
+    let narrowed = check_in("failover", &kept, "--with heartbeats=0", 0);
+    assert_says(&narrowed, &["of the scopes' witnesses"]);
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn why(system: &System, step: &Step<'_>) -> Option<String> {
     if let Some(key) = removed_early(system, step) {
         let id = step.action.node();
         return Some(format!(
-            "for a waiting request, {id} would remove {key} although that key is not due by then"
+            "for a waiting request, {id} would remove {key} although that key is not due, or a client has written it again in between"
         ));
     }
     let (at, accepted_ms) = expired_early(system, step)?;
