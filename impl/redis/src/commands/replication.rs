@@ -4,7 +4,7 @@ use super::{AnswerFuture, Command, Run};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::failure::Failure;
-use katakv_client::client::{AckLevel, Error};
+use katakv_client::client::{AckLevel, EntryId, Error, Partition};
 use katakv_core::{Bytes, REPLICAS, decimal};
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -70,31 +70,38 @@ async fn wait(connection: &mut Connection, followers: &Bytes, milliseconds: &Byt
     let gateway = connection.gateway.clone();
     let _blocked = super::info::Member::of(&gateway.statistics.waiting);
     let mut waiting = JoinSet::new();
-    let own = connection.written.clone().into_iter().map(|write| (write, true));
-    let with_tokens = connection
-        .written_with_tokens
-        .clone()
-        .into_iter()
-        .map(|write| (write, false));
-    for ((partition, at), is_own) in own.chain(with_tokens) {
+    for (partition, at) in awaited(connection) {
         let client = connection.client.with_timeout(timeout.max(ANSWER_TIME));
-        waiting.spawn(async move { (client.await_level(partition, at, level).await, is_own) });
+        waiting.spawn(async move { client.await_level(partition, at, level).await });
     }
     let mut copies = REPLICAS as u8;
     while let Some(reached) = waiting.join_next().await {
-        let (reached, is_own) = reached.expect("it does not panic");
-        copies = copies.min(match reached {
+        copies = copies.min(match reached.expect("it does not panic") {
             Ok(written) => written.copies,
-            Err(Error::NotYet { copies, .. }) => copies,
+            Err(Error::NotYet { copies, .. }) => copies.max(1),
             // Only its leader could say more.
             Err(Error::Unavailable { .. }) => 1,
-            // No follower has that write. The error is for its user, whose token will report it.
-            Err(Error::Lost { partition, .. }) if !is_own => {
-                connection.written_with_tokens.remove(&partition);
-                1
-            }
             Err(error) => return Err(connection.failed(error)),
         });
     }
+    if level != AckLevel::Leader && copies > followers.min(2) as u8 {
+        // All are committed, so each partition's last write speaks for the earlier ones from now on.
+        for writes in connection.written_with_tokens.values_mut() {
+            writes.drain(..writes.len().saturating_sub(1));
+        }
+    }
     Ok(copies.into())
+}
+
+/// The connection's last writes, and the earlier ones that a failover may have truncated.
+fn awaited(connection: &Connection) -> Vec<(Partition, EntryId)> {
+    let mut all = Vec::new();
+    for (&partition, &last) in &connection.written {
+        all.extend(connection.session.in_doubt(partition).map(|at| (partition, at)));
+        all.push((partition, last));
+    }
+    for (&partition, writes) in &connection.written_with_tokens {
+        all.extend(writes.iter().map(|at| (partition, *at)));
+    }
+    all
 }

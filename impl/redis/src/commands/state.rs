@@ -66,8 +66,8 @@ pub(crate) struct Connection {
     pub(crate) may_have_left: Arc<AtomicBool>,
     /// The session's last write in each partition.
     pub(crate) written: BTreeMap<Partition, EntryId>,
-    /// The last write of `KATAKV WITH` in each partition.
-    pub(crate) written_with_tokens: BTreeMap<Partition, EntryId>,
+    /// For each partition, the last write of `KATAKV WITH` in each epoch. A write says nothing about those of earlier epochs.
+    pub(crate) written_with_tokens: BTreeMap<Partition, Vec<EntryId>>,
     /// The versions that keys had when they were watched.
     pub(crate) watched: Vec<Condition>,
     /// A `WATCH` has timed out in this pipeline. The next `EXEC` must fail, whichever token it has.
@@ -235,5 +235,8 @@ impl Connection {
         self.floor.forget(partition, range);
         self.written
             .retain(|of, at| *of != partition || !range.contains(*at));
+        if let Some(writes) = self.written_with_tokens.get_mut(&partition) {
+            writes.retain(|at| !range.contains(*at));
+        }
     }
 }

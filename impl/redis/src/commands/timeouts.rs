@@ -3,7 +3,8 @@
 //! The rest of that session's pipeline fails at once. Other sessions belong to other users, whose requests go on. But
 //! if each of them waited for a timeout of its own, the last write would begin minutes late. So the connection first
 //! asks all partitions whether they serve, and refuses the requests for those that do not. Without a leader, a
-//! follower still serves the reads that need no newer state than it has.
+//! follower still serves the reads that need no newer state than it has. No such survey foresees every timeout, so
+//! after a further one all requests fail that are waiting by then.
 
 use super::cluster::PROBE_TIMEOUT;
 use super::floor::hash;
@@ -33,6 +34,8 @@ pub(crate) struct Timeouts {
     survey: Option<(Instant, Vec<Service>)>,
 }
 
+/// The default serves nothing.
+#[derive(Default)]
 struct Service {
     reads: bool,
     /// The state of the replica that has answered, if the partition has no leader to bring it further.
@@ -49,16 +52,17 @@ impl Connection {
     /// Records whose time is up. Each of the `answers` is for a request with the token at the same place.
     pub(crate) fn note_timeouts(&mut self, took: Duration, tokens: &[Option<Bytes>], answers: &[Answer]) {
         if self.is_timeout(took, answers) {
-            let tokens = self
+            let (tokens, survey) = self
                 .timeouts
                 .take()
-                .map(|earlier| earlier.tokens)
+                .map(|it| (it.tokens, it.survey))
                 .unwrap_or_default();
+            let nothing = || Partition::all().map(|_| Service::default()).collect();
             self.timeouts = Some(Timeouts {
                 since: Instant::now(),
                 is_drained: false,
                 tokens,
-                survey: None,
+                survey: survey.map(|_| (Instant::now(), nothing())),
             });
         }
         let Some(timeouts) = &mut self.timeouts else {

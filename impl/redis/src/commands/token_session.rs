@@ -72,7 +72,11 @@ impl Connection {
     /// Ends a request, and returns its answer: the command's `reply` and the new token.
     pub(crate) fn end_session(&mut self, TokenSession(request): &TokenSession, reply: Answer) -> Answer {
         let request = request.lock();
-        self.written_with_tokens.extend(&request.written);
+        for (partition, at) in &request.written {
+            let writes = self.written_with_tokens.entry(*partition).or_default();
+            writes.retain(|earlier| earlier.epoch < at.epoch);
+            writes.push(*at);
+        }
         // A command with keys in several partitions may have written some of them.
         if request.written.is_empty() && matches!(&reply, Answer::Failed(failure) if failure.is_bad_token()) {
             return reply;

@@ -77,21 +77,20 @@ async fn only_a_read_of_its_key_asks_for_another_users_uncommitted_write() {
 
 /// The first write, at `e1:7`, is lost in a failover. Later ones are at `e2:8`, `e2:9` and so on, and survive.
 #[tokio::test]
-async fn wait_reports_no_copy_of_a_lost_write() {
+async fn wait_reports_a_lost_write_unless_the_connection_has_been_told() {
     let new = Session::default();
     for (pipeline, expected) in [
-        (
-            "NEW SET a 1; WAIT 1 50; WAIT 1 50; NEW SET a 2; WAIT 1 50",
-            "0 0 2",
-        ),
-        ("NEW SET a 1; NEW GET b; NEW SET a 2; WAIT 1 50; WAIT 1 50", "0 0"),
+        ("NEW SET a 1; WAIT 1 50; NEW SET a 2; WAIT 1 50", "LOST 2"),
+        ("NEW SET a 1; PING; NEW SET a 2; WAIT 1 50; WAIT 1 50", "LOST 2"),
         ("SET a 1; PING; SET a 2; WAIT 1 50; WAIT 1 50", "LOST 2"),
+        ("NEW SET a 1; WITH T1 GET a; NEW SET a 2; WAIT 1 50", "2"),
     ] {
         let (first, index) = ("e1:7".parse().unwrap(), AtomicU64::new(7));
         let node = FakeNode::start(0, move |request, _| {
             Reaction::Reply(match request {
                 RequestBody::AwaitLevel { at, .. } if *at == first => Reply::Lost(lost(1, 7, 7)),
                 RequestBody::AwaitLevel { at, .. } => written_on(*at, 3),
+                _ if request.seen() == Some(first) => Reply::Lost(lost(1, 7, 7)),
                 _ if request.write_level().is_none() => value(2, 7),
                 _ => match index.fetch_add(1, Ordering::Relaxed) {
                     7 => written_on(first, 1),

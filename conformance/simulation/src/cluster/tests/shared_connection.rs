@@ -147,6 +147,23 @@ fn reads_that_are_ahead_of_the_last_follower_do_not_time_out_in_turn() {
     });
 }
 
+/// The dead follower has the last entry of each partition, so every partition seems to serve level `all`.
+#[test]
+fn a_second_timeout_fails_all_waiting_requests() {
+    run_against(3, &[(FaultKind::Kill, 2)], async |router| {
+        let connection = SharedConnection::open(router);
+        let mut pipeline = Vec::new();
+        for partition in Partition::all() {
+            let user = user(&connection, "a").await;
+            pipeline.push((format!("{user} SET {} 1", any_key_in(partition)), "-"));
+        }
+        ask(&connection, "KATAKV LEVEL all").await;
+        let took = expect(&connection, &pipeline).await;
+        assert!(took < 3 * TIMEOUT, "{took:?}");
+        expect(&connection, &[("KATAKV WITH  GET a".to_owned(), "1")]).await;
+    });
+}
+
 #[test]
 fn a_timeout_fails_only_its_session_and_the_partitions_that_are_down() {
     run_against(5, &[(FaultKind::Kill, 0), (FaultKind::Kill, 1)], async |router| {
