@@ -95,8 +95,10 @@ pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
     let replace = || -> io::Result<()> {
         match fs::metadata(&target).map(|file| file.file_type()) {
             Ok(kind) if kind.is_char_device() => return fs::write(&target, format!("{session}\n")),
-            Ok(kind) if !kind.is_file() && target.is_symlink() => {
-                return Err(io::Error::other("it is a link to something other than a file"));
+            Ok(kind) if kind.is_block_device() || !kind.is_file() && target.is_symlink() => {
+                return Err(io::Error::other(
+                    "it is a block device, or a link to something other than a file",
+                ));
             }
             _ => {}
         }

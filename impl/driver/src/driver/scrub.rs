@@ -36,12 +36,6 @@ pub struct Finding {
     pub can_spread: bool,
 }
 
-impl Finding {
-    fn is_table(&self) -> bool {
-        matches!(self.id, FileId::Table(_))
-    }
-}
-
 /// The result of [`State::step`].
 #[derive(Debug)]
 pub struct Verified {
@@ -64,18 +58,23 @@ impl State {
         })
     }
 
-    /// A table of the data directory `dir` whose damage may have spread to other tables. No checksum shows that damage.
+    /// A table of the data directory `dir` whose damage may have spread to other tables, where no checksum shows it.
+    /// One that a compaction has removed comes first.
     pub fn spread_damage(dir: &Path) -> Option<PathBuf> {
-        let mut findings = State::load(dir).findings.into_iter();
-        let is_compacted =
-            |finding: &Finding| finding.is_table() && !directory::exists(&dir.join(&finding.file));
-        let spread = findings.find(|finding| finding.can_spread || is_compacted(finding))?;
-        Some(dir.join(spread.file))
+        let findings = State::load(dir)
+            .findings
+            .into_iter()
+            .filter(|finding| finding.can_spread);
+        findings
+            .map(|finding| dir.join(finding.file))
+            .min_by_key(|table| directory::exists(table))
     }
 
     /// Whether any finding is about a table.
     pub fn has_damaged_table(&self) -> bool {
-        self.findings.iter().any(Finding::is_table)
+        self.findings
+            .iter()
+            .any(|finding| matches!(finding.id, FileId::Table(_)))
     }
 
     /// Adds a table that other work has found damaged. The next pass verifies that finding like any other.
@@ -125,16 +124,11 @@ impl State {
             Err(error) => (None, Some(error)),
         };
 
-        // A purged segment no longer matters. But a compaction copies a table's rows, which no checksum has vouched for.
+        // A file that was compacted or purged, even during the read, no longer matters, unless its damage can spread.
         let in_use = immutable::list(dir)?;
         let is_in_use = |id| in_use.iter().any(|file| file.id() == id);
-        self.findings.retain(|finding| {
-            if is_in_use(finding.id) {
-                finding.id != id || finding.can_spread
-            } else {
-                finding.is_table()
-            }
-        });
+        self.findings
+            .retain(|finding| finding.can_spread || finding.id != id && is_in_use(finding.id));
         let is_listed = self.findings.iter().any(|finding| finding.id == id);
         if let Some(error) = damage.filter(|_| !is_listed && (can_spread || is_in_use(id))) {
             let what = match error.kind() {

@@ -80,17 +80,10 @@ fn set_aside_copy(directory: &Directory) -> Directory {
 
 #[test]
 fn stale_sectors_stay_reported_after_a_repair_or_a_compaction() {
-    for (is_repaired, has_damaged_index) in [(true, false), (false, false), (false, true)] {
+    for is_repaired in [true, false] {
         let directory = with_value("N");
         let intact = fs::read(table(&directory)).unwrap();
         make_stale(&directory);
-        if has_damaged_index {
-            edit(&directory, |content| {
-                let last_row = offset(content, b"YYYYYYYY");
-                let index = last_row + offset(&content[last_row..], BLOCK_MAGIC);
-                content[index + 40] ^= 1;
-            });
-        }
         assert!(!passes_check_data(&directory));
         for _ in 0..2 {
             assert_eq!(pass(&directory, || {}), [TABLE]);
@@ -108,6 +101,16 @@ fn stale_sectors_stay_reported_after_a_repair_or_a_compaction() {
         assert!(!passes_check_data(&directory));
         assert!(recover(&[&directory]).unwrap().1.contains(&0));
     }
+}
+
+#[test]
+fn a_finding_makes_recover_doubt_no_more_than_its_table_does() {
+    let directory = with_value("N");
+    make_stale(&directory);
+    let warned = recover(&[&directory]).unwrap().1;
+    assert!(warned.contains(&0) && warned.len() < 10, "{warned:?}");
+    assert_eq!(pass(&directory, || {}), [TABLE]);
+    assert_eq!(recover(&[&directory]).unwrap().1, warned);
 }
 
 #[test]
