@@ -83,7 +83,7 @@ async fn wait_reports_a_lost_write_unless_the_connection_has_been_told() {
         ("NEW SET a 1; WAIT 1 50; NEW SET a 2; WAIT 1 50", "LOST 2"),
         ("NEW SET a 1; PING; NEW SET a 2; WAIT 1 50; WAIT 1 50", "LOST 2"),
         ("SET a 1; PING; SET a 2; WAIT 1 50; WAIT 1 50", "LOST 2"),
-        ("NEW SET a 1; WITH T1 GET a; NEW SET a 2; WAIT 1 50", "2"),
+        ("NEW SET a 1; PING; WITH T1 GET a; NEW SET a 2; WAIT 1 50", "2"),
     ] {
         let (first, index) = ("e1:7".parse().unwrap(), AtomicU64::new(7));
         let node = FakeNode::start(0, move |request, _| {

@@ -259,7 +259,7 @@ fn a_narrowed_guarantee_passes_and_says_what_was_left_out() {
 fn other_bounds_excuse_only_what_they_have_removed() {
     let kept = ["check-quorum", "reordered"];
     for (mutant, witness) in [
-        ("never-steps-down", "a later epoch's leader serves"),
+        ("never-steps-down", "a leader that hears nobody steps down"),
         (
             "idle-heartbeats-not-counted",
             "an idle leader with connected followers keeps leading",
