@@ -108,7 +108,7 @@ impl<'a> GuaranteeReport<'a> {
             }
             match find::witness(&System::new(own, rules), witness, |_| {}) {
                 Answer::Unreachable(_) if is_required => self.impossible.push((witness.name, own.name)),
-                Answer::Unreachable(_) => {}
+                Answer::Unreachable(_) | Answer::NotExhausted(_) if !is_required => {}
                 _ if witness.name == Guarantee::FAILOVER => self.lost_failovers.push(own.name),
                 _ => self.lost_witnesses += 1,
             }
@@ -117,8 +117,14 @@ impl<'a> GuaranteeReport<'a> {
 
     /// What the search of one of the guarantee's scopes has reached.
     pub fn reached_in(&self, report: &ScopeReport) -> Option<&'a Reached> {
-        let name = report.scope.root_name();
-        self.reached.iter().find(|it| it.scope.root_name() == name)
+        self.reached.iter().find(|it| it.scope.name == report.scope.name)
+    }
+
+    /// The guarantee's scopes that were not searched, with any bounds.
+    pub fn skipped(&self) -> Vec<&'static str> {
+        let is_searched = |name: &&str| self.scopes.iter().any(|it| it.scope.root_name() == *name);
+        let all = self.guarantee.scopes.iter().copied();
+        all.filter(|name| !is_searched(name)).collect()
     }
 
     /// False only if the search has shown that the scope has no failover.
@@ -147,15 +153,10 @@ impl<'a> GuaranteeReport<'a> {
         if self.has_no_failover() {
             parts.push("every failover".to_owned());
         }
-        let is_searched = |name: &&str| self.scopes.iter().any(|it| it.scope.root_name() == *name);
-        let skipped = Vec::from_iter(
-            self.guarantee
-                .scopes
-                .iter()
-                .copied()
-                .filter(|it| !is_searched(it)),
-        );
-        for (what, scopes) in [("all of", &skipped), ("the failover in", &self.lost_failovers)] {
+        for (what, scopes) in [
+            ("all of", &self.skipped()),
+            ("the failover in", &self.lost_failovers),
+        ] {
             parts.extend((!scopes.is_empty()).then(|| format!("{what} {}", scopes.join(", "))));
         }
         let absent = self
@@ -213,7 +214,7 @@ impl<'a> GuaranteeReport<'a> {
         {
             format!("“{name}” was not exercised")
         } else {
-            let is_searched = |name| self.scopes.iter().any(|it| it.scope.root_name() == name);
+            let is_searched = |name| !self.skipped().contains(&name);
             let mut scenarios = self.scenarios.iter();
             let (open, _) =
                 scenarios.find(|(it, found)| *found == Occurrence::NotSearched && is_searched(it.scope))?;

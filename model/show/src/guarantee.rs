@@ -97,8 +97,9 @@ pub fn conclusion(report: &GuaranteeReport<'_>) -> String {
         Some((_, why)) => format!("The guarantee {name} is NOT SHOWN: {why}."),
         None => {
             let states = grouped(report.scopes.iter().map(|scope| scope.unique).sum());
-            let extent = match [report.scopes.len(), report.guarantee.scopes.len()] {
-                [searched, all] if searched < all => {
+            let all = report.guarantee.scopes.len();
+            let extent = match all - report.skipped().len() {
+                searched if searched < all => {
                     format!("in the {searched} of its {all} scopes that were searched")
                 }
                 _ if report.is_restricted => "on the paths that were searched".to_owned(),

@@ -195,7 +195,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     if args.shard.is_some() {
         for Guarantee { name, .. } in selection.guarantees.drain(..) {
             note(format_args!(
-                "note: a share of its scopes gives no verdict on {name}, and requires no scenario."
+                "note: a share of its scopes gives no verdict on {name}, and requires no scenario. Under --with it requires no witness either."
             ));
         }
     }

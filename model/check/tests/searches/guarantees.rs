@@ -5,6 +5,7 @@ use katakv_model::search::check::{self, Verdict};
 use katakv_model::{System, mutants, scopes};
 use katakv_model_lib::properties;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
+use katakv_model_search::check_own;
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::scenarios;
 use katakv_model_search::trigger::Trigger;
@@ -286,6 +287,32 @@ fn a_failover_counts_in_every_scope_and_the_lack_of_any_is_named() {
     ] {
         assert_says(&check_in("failover", kept, flags, 0), &["Left out:", left_out]);
     }
+}
+
+#[test]
+fn a_stopped_second_search_blames_no_bound_for_a_failover_that_the_scope_never_had() {
+    let mut scope = scopes::chosen("quorum-disks", "heartbeats=0").unwrap();
+    scope.stop.states_max = 100;
+    let (options, own) = (check::SearchOptions::default(), Default::default());
+    let (report, found) = check_own::run(scope, None, own, options, |_| {}, |_| {}).unwrap();
+    let reports = [report];
+    let mut report = GuaranteeReport::new(&GUARANTEES[1], &reports);
+    report.reached = &found.reached;
+    let left_out = report.with_scenarios(&katakv_core::Sound).left_out();
+    assert!(reports[0].exhausted && left_out.contains(&"every failover".to_owned()));
+    assert!(
+        !left_out.iter().any(|it| it.starts_with("the failover in")),
+        "{left_out:?}"
+    );
+}
+
+#[test]
+fn a_variant_of_a_scope_beside_its_guarantee_has_its_own_figures() {
+    let mut args = vec!["check", "replication", "reordered with epochs=1"];
+    let others = GUARANTEES[0].scopes.iter().filter(|name| **name != "reordered");
+    args.extend(others.flat_map(|name| ["--except", name]));
+    let (_, text, _) = output(&args);
+    assert_says(&text, &["n0 leads 2 1 2 epochs", "n0 leads 1 1 1 epoch"]);
 }
 
 #[test]
