@@ -81,7 +81,15 @@ async fn wait(connection: &mut Connection, followers: &Bytes, milliseconds: &Byt
             Err(Error::NotYet { copies, .. }) => copies.max(1),
             // Only its leader could say more.
             Err(Error::Unavailable { .. }) => 1,
-            Err(error) => return Err(connection.failed(error)),
+            Err(error) => {
+                // Only WAIT may forget these. Another command's LOST may have gone to another user.
+                if let Error::Lost { partition, range } = &error
+                    && let Some(writes) = connection.written_with_tokens.get_mut(partition)
+                {
+                    writes.retain(|at| !range.contains(*at));
+                }
+                return Err(connection.failed(error));
+            }
         });
     }
     if level != AckLevel::Leader && copies > followers.min(2) as u8 {

@@ -235,8 +235,5 @@ impl Connection {
         self.floor.forget(partition, range);
         self.written
             .retain(|of, at| *of != partition || !range.contains(*at));
-        if let Some(writes) = self.written_with_tokens.get_mut(&partition) {
-            writes.retain(|at| !range.contains(*at));
-        }
     }
 }
