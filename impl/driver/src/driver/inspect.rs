@@ -76,7 +76,7 @@ pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
     let mut node = StoppedNode::read(dir)?;
     let (stores, partitions) =
         Stores::open_read_only(&dir.join("store"), node.identity, node.expected_store)?;
-    if let Some(table) = scrub::State::spread_damage(dir) {
+    if let Some(table) = scrub::State::hidden_damage(dir, node.identity) {
         let why = format!(
             "the scrub has found {} damaged, and outdated values may have spread from it",
             table.display()

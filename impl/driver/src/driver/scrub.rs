@@ -4,7 +4,7 @@
 //! [`FileId`] says how far it has come. The file `scrub` keeps that position and the findings across restarts. A node
 //! starts without that file: then a new pass begins.
 
-use katakv_storage::disk::{directory, disk, small_file};
+use katakv_storage::disk::{disk, small_file};
 use katakv_storage::immutable::{self, Correction, FileId};
 use katakv_storage::wal::Identity;
 use serde::{Deserialize, Serialize};
@@ -58,16 +58,17 @@ impl State {
         })
     }
 
-    /// A table of the data directory `dir` whose damage may have spread to other tables, where no checksum shows it.
-    /// One that a compaction has removed comes first.
-    pub fn spread_damage(dir: &Path) -> Option<PathBuf> {
-        let findings = State::load(dir)
-            .findings
-            .into_iter()
-            .filter(|finding| finding.can_spread);
-        findings
-            .map(|finding| dir.join(finding.file))
-            .min_by_key(|table| directory::exists(table))
+    /// A table of the data directory `dir` whose damage may have spread, and which has since been compacted or repaired.
+    /// No checksum shows that damage any more.
+    pub fn hidden_damage(dir: &Path, identity: Identity) -> Option<PathBuf> {
+        let still_shows = |finding: &Finding| {
+            let mut files = immutable::list(dir).into_iter().flatten();
+            let table = files.find(|file| file.id() == finding.id);
+            table.is_some_and(|table| matches!(table.verify(identity), Ok(Some(_))))
+        };
+        let mut findings = State::load(dir).findings.into_iter();
+        let hidden = findings.find(|finding| finding.can_spread && !still_shows(finding))?;
+        Some(dir.join(hidden.file))
     }
 
     /// Whether any finding is about a table.

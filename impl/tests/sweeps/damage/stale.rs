@@ -5,6 +5,7 @@ use super::harm::hide_changes;
 use super::oracle::passes_check_data;
 use super::scrub::pass;
 use super::two_disks::recover;
+use katakv::node::driver::scrub::State;
 use katakv_core::{Op, Partition, Payload};
 use katakv_storage::disk::disk;
 use std::fs;
@@ -111,6 +112,18 @@ fn a_finding_makes_recover_doubt_no_more_than_its_table_does() {
     assert!(warned.contains(&0) && warned.len() < 10, "{warned:?}");
     assert_eq!(pass(&directory, || {}), [TABLE]);
     assert_eq!(recover(&[&directory]).unwrap().1, warned);
+}
+
+#[test]
+fn other_damage_does_not_stand_in_for_the_finding_of_a_repaired_table() {
+    let directory = with_value("N");
+    let intact = fs::read(table(&directory)).unwrap();
+    make_stale(&directory);
+    assert_eq!(pass(&directory, || {}), [TABLE]);
+    fs::write(table(&directory), intact).unwrap();
+    edit(&directory, |content| content[offset(content, b"YYYYYYYY")] ^= 1);
+    let hidden = State::hidden_damage(&directory.path(), directory.config.identity());
+    assert_eq!(hidden, Some(table(&directory)));
 }
 
 #[test]

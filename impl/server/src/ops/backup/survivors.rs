@@ -73,12 +73,7 @@ impl Survivors {
         self.layouts
             .extend(layout_file::read(data).ok().flatten().map(|saved| saved.layout));
         let mut copied = Stores::copy_intact(&data.join("store"), copy, stopped.identity())?;
-        // While the table still shows its damage, that marks exactly the partitions that are affected.
-        let is_marked = copied
-            .values()
-            .any(|trust| matches!(trust, Err(_) | Ok(Trust::Unproven)));
-        if let Some(table) = scrub::State::spread_damage(data).filter(|table| !(is_marked && table.exists()))
-        {
+        if let Some(table) = scrub::State::hidden_damage(data, stopped.identity()) {
             tracing::warn!(
                 "{} was damaged, and outdated values may have spread from it",
                 table.display()
