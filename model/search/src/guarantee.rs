@@ -214,7 +214,7 @@ impl<'a> GuaranteeReport<'a> {
         {
             format!("“{name}” was not exercised")
         } else {
-            let is_searched = |name| !self.skipped().contains(&name);
+            let is_searched = |name| self.scopes.iter().any(|it| it.scope.root_name() == name);
             let mut scenarios = self.scenarios.iter();
             let (open, _) =
                 scenarios.find(|(it, found)| *found == Occurrence::NotSearched && is_searched(it.scope))?;
