@@ -293,8 +293,11 @@ fn a_failover_counts_in_every_scope_and_the_lack_of_any_is_named() {
 fn a_stopped_second_search_blames_no_bound_for_a_failover_that_the_scope_never_had() {
     let mut scope = scopes::chosen("quorum-disks", "heartbeats=0").unwrap();
     scope.stop.states_max = 100;
-    let (options, own) = (check::SearchOptions::default(), Default::default());
-    let (report, found) = check_own::run(scope, None, own, options, |_| {}, |_| {}).unwrap();
+    let options = check::SearchOptions {
+        threads: 1,
+        ..Default::default()
+    };
+    let (report, found) = check_own::run(scope, None, Default::default(), options, |_| {}, |_| {}).unwrap();
     let reports = [report];
     let mut report = GuaranteeReport::new(&GUARANTEES[1], &reports);
     report.reached = &found.reached;
