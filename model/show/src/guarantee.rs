@@ -26,6 +26,7 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
         "scope", "states", "result", "start", "leaders", "commits", "bounds"
     );
     let mut scopes = Table::new("{:<}  {:>}  {:<}  {:<}  {:>}  {:>}  {:<}").with_row(titles);
+    let is_skipped = |it: &ScopeReport| report.violated().is_some() && has_not_begun(it);
     for it in report.scopes.iter().filter(|it| !is_skipped(it)) {
         let reached = report.reached_in(it);
         let count = |of: fn(&Reached) -> u8| reached.map_or("-".to_owned(), |it| of(it).to_string());
@@ -118,7 +119,7 @@ pub fn conclusion(report: &GuaranteeReport<'_>) -> String {
 }
 
 /// Whether the search of a scope has ended before its first state, as it does after a violation in another scope.
-fn is_skipped(report: &ScopeReport) -> bool {
+fn has_not_begun(report: &ScopeReport) -> bool {
     report.verdict() == Verdict::NotExhausted && report.left == report.unique
 }
 

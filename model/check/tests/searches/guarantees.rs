@@ -197,6 +197,19 @@ fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
 }
 
 #[test]
+fn without_a_violation_a_scope_is_listed_even_if_a_limit_stops_it_at_once() {
+    let mut scope = scopes::chosen("window", "").unwrap();
+    scope.stop.states_max = 0;
+    let reports = [check::exhaust(System::new(scope, &katakv_core::Sound), 1, |_| {})];
+    assert_eq!(reports[0].left, reports[0].unique);
+    let report = GuaranteeReport::new(Guarantee::named("replication").unwrap(), &reports);
+    assert_says(
+        &katakv_model_show::guarantee::text(&report),
+        &["window 0 stopped"],
+    );
+}
+
+#[test]
 fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
     assert!(run(&["find", "read-your-writes", "crashes > 0"], 2).contains("handover"));
     assert!(run(&["check", "replication", "--from", "vote-not-persisted"], 2).contains("one scope"));
