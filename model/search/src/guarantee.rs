@@ -122,9 +122,12 @@ impl<'a> GuaranteeReport<'a> {
 
     /// The guarantee's scopes that were not searched, with any bounds.
     pub fn skipped(&self) -> Vec<&'static str> {
-        let is_searched = |name: &&str| self.scopes.iter().any(|it| it.scope.root_name() == *name);
         let all = self.guarantee.scopes.iter().copied();
-        all.filter(|name| !is_searched(name)).collect()
+        all.filter(|name| !self.is_searched(name)).collect()
+    }
+
+    fn is_searched(&self, scope: &str) -> bool {
+        self.scopes.iter().any(|it| it.scope.root_name() == scope)
     }
 
     /// False only if the search has shown that the scope has no failover.
@@ -214,10 +217,9 @@ impl<'a> GuaranteeReport<'a> {
         {
             format!("“{name}” was not exercised")
         } else {
-            let is_searched = |name| self.scopes.iter().any(|it| it.scope.root_name() == name);
             let mut scenarios = self.scenarios.iter();
-            let (open, _) =
-                scenarios.find(|(it, found)| *found == Occurrence::NotSearched && is_searched(it.scope))?;
+            let (open, _) = scenarios
+                .find(|(it, found)| *found == Occurrence::NotSearched && self.is_searched(it.scope))?;
             format!("“{}” was not searched for", open.name)
         };
         Some((Verdict::NotExhausted, why))
