@@ -42,9 +42,12 @@ impl<'a> Followed<'a> {
 
     /// Extends the run by `point`.
     pub fn push(&mut self, point: Point) -> Result<(), Trouble> {
-        let [_, is_owed] =
-            self.property
-                .debt(self.owed_since.is_some(), self.system, &point, EVALUATION_TIMEOUT)?;
+        let [_, is_owed] = self.property.debt(
+            self.owed_since.is_some(),
+            self.system,
+            &point,
+            Some(EVALUATION_TIMEOUT),
+        )?;
         self.owed_since = is_owed.then(|| self.owed_since.unwrap_or(self.points.len()));
         self.points.push(point);
         Ok(())

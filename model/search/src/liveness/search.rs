@@ -33,7 +33,8 @@ pub(super) struct Search<'a> {
     property: &'a Liveness,
     runs: &'a Runs,
     pub(super) started: Instant,
-    time: Duration,
+    /// `None` once the search has ended, and only its path is left to build.
+    time: Option<Duration>,
     pub(super) graph: Graph,
     /// Whether `whenever` was true somewhere.
     has_applied: bool,
@@ -49,7 +50,7 @@ impl<'a> Search<'a> {
             property,
             runs,
             started: Instant::now(),
-            time,
+            time: Some(time),
             graph: Graph::default(),
             has_applied: false,
             cut: None,
@@ -204,7 +205,7 @@ impl<'a> Search<'a> {
         if point.state.is_flagged() {
             return Err(End::Error(choices(&self.graph), None));
         }
-        let time = self.time.saturating_sub(self.started.elapsed());
+        let time = self.time.map(|time| time.saturating_sub(self.started.elapsed()));
         let debt = self.property.debt(was_owed, &self.runs.faulty, point, time);
         let [is_due, is_owed] = debt.map_err(|trouble| match trouble {
             Trouble::Time => End::Limit,
@@ -221,7 +222,7 @@ impl<'a> Search<'a> {
         for choice in choices {
             path.push(steps(&path).swap_remove(*choice));
         }
-        self.time = Duration::MAX;
+        self.time = None;
         for _ in 0..LAPS_MAX {
             for key in cycle {
                 // Two steps may lead to one state, and only one of them reach a goal that names the last step.

@@ -24,8 +24,8 @@ pub struct Moment<'a> {
     pub away: Option<NodeId>,
     /// Whether the faults have ended since the last step. Then no node was away in `before`.
     pub is_end_of_faults: bool,
-    /// How long the evaluation may take.
-    pub time: Duration,
+    /// How long the evaluation may take. With `None` it must finish, so Ctrl-C does not end it either.
+    pub time: Option<Duration>,
 }
 
 impl<'a> Moment<'a> {
@@ -39,7 +39,7 @@ impl<'a> Moment<'a> {
             before: before.unwrap_or(state),
             away: None,
             is_end_of_faults: false,
-            time: crate::watchdog::shortened(EVALUATION_TIMEOUT),
+            time: Some(crate::watchdog::shortened(EVALUATION_TIMEOUT)),
         }
     }
 

@@ -246,9 +246,9 @@ impl Watching {
     ) -> bool {
         let mut moment = Moment::new(system, state, arrival);
         if system.observed.has_ended.load(Ordering::Relaxed) {
-            moment.time = Duration::MAX;
+            moment.time = None;
         } else if let Some(time) = self.time {
-            moment.time = time.saturating_sub(self.started.elapsed());
+            moment.time = Some(time.saturating_sub(self.started.elapsed()));
         }
         let violated = match first_false(only, &moment) {
             Ok(None) => first_false(&self.own.always, &moment),

@@ -252,7 +252,7 @@ impl Expression {
         context
     }
 
-    fn evaluate(&self, values: Vec<serde_json::Value>, time: Duration) -> Result<bool, Trouble> {
+    fn evaluate(&self, values: Vec<serde_json::Value>, time: Option<Duration>) -> Result<bool, Trouble> {
         match self.resolve(values, time)? {
             Value::Bool(is_true) => Ok(is_true),
             _ => Err(self.error("it is neither true nor false")),
@@ -263,7 +263,7 @@ impl Expression {
         Trouble::Error(format!("cannot evaluate `{}`: {why}", self.text))
     }
 
-    fn resolve(&self, values: Vec<serde_json::Value>, time: Duration) -> Result<Value, Trouble> {
+    fn resolve(&self, values: Vec<serde_json::Value>, time: Option<Duration>) -> Result<Value, Trouble> {
         let probes = Probes {
             parts: &self.probes,
             started: Instant::now(),
@@ -361,7 +361,7 @@ fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
 struct Probes<'a> {
     parts: &'a [(String, AtomicBool)],
     started: Instant,
-    time: Duration,
+    time: Option<Duration>,
     is_late: AtomicBool,
 }
 
@@ -369,8 +369,8 @@ impl VariableResolver for Probes<'_> {
     fn resolve<'b>(&'b self, variable: &str) -> Option<CowVal<'b, 'b>> {
         match variable {
             parts::HAS_TIME => self.is_late.store(
-                // An evaluation without a limit is one that must not fail.
-                self.time < Duration::MAX && (self.started.elapsed() >= self.time || interrupt::requested()),
+                self.time
+                    .is_some_and(|time| self.started.elapsed() >= time || interrupt::requested()),
                 Relaxed,
             ),
             _ => self
