@@ -86,21 +86,21 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
 /// the old session or the new one. If `path` is a symbolic link to a session file, that file is replaced.
 /// The file keeps its mode and, as far as this process may set them, its owner and group.
 ///
-/// Root could replace even `/dev/null` or `/dev/stdin`. So a character device is written to, and a link to a pipe is refused.
+/// Root could replace even `/dev/null` or `/dev/stdin`. So a character device is written to, and a link to a pipe or to a
+/// file descriptor is never replaced.
 pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
     let target = target_of(path);
     let mut temporary = target.as_os_str().to_owned();
     temporary.push(format!(".{}.tmp", std::process::id()));
     let temporary = PathBuf::from(temporary);
     let replace = || -> io::Result<()> {
-        match fs::metadata(&target).map(|file| file.file_type()) {
-            Ok(kind) if kind.is_char_device() => return fs::write(&target, format!("{session}\n")),
-            Ok(kind) if kind.is_block_device() || !kind.is_file() && target.is_symlink() => {
-                return Err(io::Error::other(
-                    "it is a block device, or a link to something other than a file",
-                ));
-            }
-            _ => {}
+        if fs::metadata(&target).is_ok_and(|file| file.file_type().is_char_device()) {
+            return fs::write(&target, format!("{session}\n"));
+        }
+        if must_stay(&target) {
+            return Err(io::Error::other(
+                "it is a block device, or a link to something other than a file",
+            ));
         }
         // A killed process may have left one, and in /tmp another user may have put a link there.
         let _ = fs::remove_file(&temporary);
@@ -117,6 +117,13 @@ pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
             why,
         }
     })
+}
+
+/// Whether other programs need `target` to stay what it is. `/dev/stdin` is a link into `/proc`.
+fn must_stay(target: &Path) -> bool {
+    let kind = fs::metadata(target).map(|file| file.file_type());
+    kind.is_ok_and(|kind| kind.is_block_device() || !kind.is_file() && target.is_symlink())
+        || fs::read_link(target).is_ok_and(|to| to.starts_with("/proc"))
 }
 
 /// Creates the file `new` with the mode, group and owner of `old`, if that is a file.
@@ -202,6 +209,18 @@ mod tests {
             assert_eq!(store(&link, &Session::default()).is_ok(), is_stored);
             assert!(link.is_symlink());
         }
+    }
+
+    /// `/dev/stdin` is such a link while a shell passes a long here-document.
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_link_to_the_descriptor_of_a_deleted_file_is_not_replaced() {
+        use std::os::fd::AsRawFd;
+        let (directory, deleted) = (tempfile::tempdir().unwrap(), tempfile::tempfile().unwrap());
+        let link = directory.path().join("stdin");
+        std::os::unix::fs::symlink(format!("/proc/self/fd/{}", deleted.as_raw_fd()), &link).unwrap();
+        assert!(store(&link, &Session::default()).is_err());
+        assert!(link.is_symlink());
     }
 
     /// Root can write to the folder anyway.
