@@ -107,10 +107,8 @@ impl Connection {
             return false;
         }
         let of_token = token.map(|token| parse_token(token).unwrap_or_default());
-        let needed = |partition, key| {
-            let seen = of_token.as_ref().unwrap_or(&self.session).seen(partition);
-            (partition, seen.max(self.floor.get_with(partition, key, token)))
-        };
+        let session = of_token.as_ref().unwrap_or(&self.session);
+        let needed = |partition, key| self.needed_position(session, token, partition, key);
         let keys = command.keys.among(words);
         let mut positions = Vec::from_iter(keys.map(|key| needed(Partition::of_key(key), Some(key))));
         // Scans have no keys.
@@ -127,6 +125,18 @@ impl Connection {
         let is_harmless = access == Access::Reads && self.may_be_other_user(token);
         self.is_unavailable(access, positions.into_iter())
             || self.has_session_timed_out(token) && !is_harmless
+    }
+
+    /// The position in `partition` that a read of `session` needs, which came with `token`. A scan has no `key`.
+    pub(crate) fn needed_position(
+        &self,
+        session: &Session,
+        token: Option<&Bytes>,
+        partition: Partition,
+        key: Option<&Bytes>,
+    ) -> (Partition, EntryId) {
+        let floor = self.floor.get_with(partition, key, token);
+        (partition, session.seen(partition).max(floor))
     }
 
     /// Whether the survey has found that one of these partitions would let such a command time out. Each comes with the

@@ -90,11 +90,10 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
         let keys = queue.calls.iter().flat_map(Call::keys);
         let keys = Vec::from_iter(keys.chain(watched.iter().map(|watched| &watched.key)));
         // Only now is it known whose transaction this is.
-        let positions = keys.iter().map(|key| {
-            let (partition, token) = (Partition::of_key(key), connection.session_token.as_ref());
-            let floor = connection.floor.get_with(partition, Some(key), token);
-            (partition, connection.session.seen(partition).max(floor))
-        });
+        let (session, token) = (&connection.session, connection.session_token.as_ref());
+        let positions = keys
+            .iter()
+            .map(|key| connection.needed_position(session, token, Partition::of_key(key), Some(key)));
         let writes = queue
             .calls
             .iter()

@@ -148,7 +148,7 @@ impl Client {
         client
     }
 
-    /// The same client, except that a lagging replica gets at most `wait` to catch up before the next one is asked.
+    /// Returns a clone of this client that waits at most `wait` for a lagging replica, and then asks the next one.
     #[must_use]
     #[doc(hidden)]
     pub fn waiting_at_most(&self, wait: Duration) -> Client {
