@@ -1,6 +1,7 @@
 //! A user's own scopes, questions and traces.
 
 mod claims;
+mod contrasts;
 mod expressions;
 mod files;
 mod games;
