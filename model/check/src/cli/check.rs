@@ -247,16 +247,16 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let judge = |guarantee: &&'static Guarantee| {
         let mut report = GuaranteeReport::new(guarantee, &reports);
         report.reached = &own.reached;
-        if reports.len() < scopes.len() {
+        report.is_restricted = !args.own.only.is_empty();
+        if !report.is_restricted {
+            report = report.with_scenarios(prefix.mutant.map_or(&Sound, |mutant| mutant.rules));
+        }
+        if reports.len() < scopes.len() || katakv_model::process::interrupt::requested() {
             report.caveat = Some("the search was interrupted");
         } else if never_triggered.is_some() {
             report.caveat = Some("the mutant was never triggered");
         }
-        if !args.own.only.is_empty() {
-            report.is_restricted = true;
-            return report;
-        }
-        report.with_scenarios(prefix.mutant.map_or(&Sound, |mutant| mutant.rules))
+        report
     };
     let expressions = args
         .own
