@@ -86,8 +86,8 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
 /// the old session or the new one. If `path` is a symbolic link to a session file, that file is replaced.
 /// The file keeps its mode and, as far as this process may set them, its owner and group.
 ///
-/// Root could replace even `/dev/null` or `/dev/stdin`. So a character device is written to, and a link to a pipe or to a
-/// file descriptor is never replaced.
+/// Root could replace even `/dev/null` or `/dev/stdin`. So a character device is written to, and a link to a pipe or
+/// into `/proc` is never replaced.
 pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
     let target = target_of(path);
     let mut temporary = target.as_os_str().to_owned();
