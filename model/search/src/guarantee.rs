@@ -42,6 +42,8 @@ pub struct GuaranteeReport<'a> {
     lost_witnesses: usize,
     /// Each scenario or witness that the protocol lacks even with the built-in bounds, and its scope.
     impossible: Vec<(&'static str, &'static str)>,
+    /// Each one that may be impossible, because a limit has stopped its search with those bounds.
+    undecided: Vec<(&'static str, &'static str)>,
 }
 
 impl<'a> GuaranteeReport<'a> {
@@ -60,6 +62,7 @@ impl<'a> GuaranteeReport<'a> {
             lost_failovers: Vec::new(),
             lost_witnesses: 0,
             impossible: Vec::new(),
+            undecided: Vec::new(),
         }
     }
 
@@ -74,10 +77,11 @@ impl<'a> GuaranteeReport<'a> {
             let report = exhausted.iter().find(|it| it.scope.root_name() == scenario.scope);
             let occurrence = match report.map(|it| (it.scope, search(it.scope))) {
                 Some((_, Answer::Found(_))) => Occurrence::Occurs,
-                Some((scope, Answer::Unreachable(_))) => {
-                    if with_own_bounds(&scope).is_none_or(|own| matches!(search(own), Answer::Unreachable(_)))
-                    {
-                        self.impossible.push((scenario.name, scenario.scope));
+                Some((scope, answer @ Answer::Unreachable(_))) => {
+                    match with_own_bounds(&scope).map_or(answer, search) {
+                        Answer::Found(_) => {}
+                        Answer::Unreachable(_) => self.impossible.push((scenario.name, scenario.scope)),
+                        Answer::NotExhausted(_) => self.undecided.push((scenario.name, scenario.scope)),
                     }
                     Occurrence::Missing
                 }
@@ -108,9 +112,10 @@ impl<'a> GuaranteeReport<'a> {
             }
             match find::witness(&System::new(own, rules), witness, |_| {}) {
                 Answer::Unreachable(_) if is_required => self.impossible.push((witness.name, own.name)),
-                Answer::Unreachable(_) | Answer::NotExhausted(_) if !is_required => {}
-                _ if witness.name == Guarantee::FAILOVER => self.lost_failovers.push(own.name),
-                _ => self.lost_witnesses += 1,
+                Answer::Unreachable(_) => {}
+                Answer::NotExhausted(_) => self.undecided.push((witness.name, own.name)),
+                Answer::Found(_) if witness.name == Guarantee::FAILOVER => self.lost_failovers.push(own.name),
+                Answer::Found(_) => self.lost_witnesses += 1,
             }
         }
     }
@@ -210,6 +215,11 @@ impl<'a> GuaranteeReport<'a> {
             format!("{} was not exhausted", report.scope.name)
         } else if let Some(caveat) = self.caveat {
             caveat.to_owned()
+        } else if let Some((name, scope)) = self.undecided.first() {
+            format!(
+                "“{name}” never happens with your bounds, and a limit has stopped the search for it with the built-in \
+                 bounds of {scope}; raise --seconds or --memory-mib"
+            )
         } else if let Some((name, _)) = self
             .properties
             .iter()

@@ -323,6 +323,34 @@ fn a_stopped_second_search_blames_no_bound_for_a_failover_that_the_scope_never_h
 }
 
 #[test]
+fn a_stopped_second_search_shows_no_guarantee() {
+    // What is missing: a scenario, a witness, and a failover that the scope does not list.
+    for (guarantee, name, bounds) in [
+        ("replication", "server-window", "writes=0"),
+        ("failover", "check-quorum", "heartbeats=0"),
+        ("failover", "quorum-disks", "heartbeats=0"),
+    ] {
+        let mut scope = scopes::chosen(name, bounds).unwrap();
+        scope.shows = scopes::find(name).unwrap().shows;
+        let options = check::SearchOptions::with_threads(1);
+        let (mut report, found) =
+            check_own::run(scope, None, Default::default(), options, |_| {}, |_| {}).unwrap();
+        report.missing.clear();
+        // The first search just fits into this limit, and the second one is larger.
+        report.scope.stop.states_max = report.unique + 1;
+        let reports = [report];
+        let mut report = GuaranteeReport::new(Guarantee::named(guarantee).unwrap(), &reports);
+        report.reached = &found.reached;
+        let (verdict, why) = report.with_scenarios(&katakv_core::Sound).objection().unwrap();
+        assert_eq!(verdict, Verdict::NotExhausted, "{why}");
+        assert_says(
+            &why,
+            &[&format!("with the built-in bounds of {name}"), "--seconds"],
+        );
+    }
+}
+
+#[test]
 fn a_variant_of_a_scope_beside_its_guarantee_has_its_own_figures() {
     let mut args = vec!["check", "replication", "reordered with epochs=1"];
     let others = GUARANTEES[0].scopes.iter().filter(|name| **name != "reordered");
