@@ -209,7 +209,11 @@ impl<'a> GuaranteeReport<'a> {
             return never(name, scope);
         }
         if !self.lost_failovers.is_empty() && self.has_no_failover() {
-            return never(Guarantee::FAILOVER, "some scope");
+            let why = format!(
+                "“{}” must happen in some scope, but your bounds have removed every failover",
+                Guarantee::FAILOVER
+            );
+            return Some((Verdict::Fails, why));
         }
         let why = if let Some(report) = self.scopes.iter().find(|report| !report.exhausted) {
             format!("{} was not exhausted", report.scope.name)

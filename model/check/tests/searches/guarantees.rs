@@ -73,6 +73,7 @@ fn a_mutant_that_is_never_triggered_does_not_hold() {
         &text,
         &[
             "exhausted, the mutant was never triggered",
+            "within these bounds it has changed no step",
             "The scope `overtaken` shows",
         ],
     );
@@ -237,7 +238,7 @@ fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
             "server",
             "--with epochs=1",
             1,
-            "“a later epoch's leader serves” must happen in some scope",
+            "“a later epoch's leader serves” must happen in some scope, but your bounds have removed",
         ),
         (
             "replication",
