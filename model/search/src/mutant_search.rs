@@ -196,9 +196,11 @@ pub fn run_all(
     progress: impl Fn(usize, &Mutant) + Sync,
 ) -> Vec<MutantResult> {
     side_by_side(mutants, threads, |place, mutant| {
-        (!interrupt::requested()).then(|| {
+        let result = (!interrupt::requested()).then(|| {
             progress(place, mutant);
             run(mutant)
-        })
+        });
+        // A search that Ctrl-C has cut short would look like a survivor.
+        result.filter(|_| !interrupt::requested())
     })
 }

@@ -47,11 +47,11 @@ pub(crate) fn run(args: &Args) -> ExitCode {
         let directory = args.directory.display();
         error(FAILURE, format_args!("cannot write {directory}: {problem}"))
     };
+    interrupt::ends_early();
     // Now, and not after minutes.
     if let Err(problem) = std::fs::create_dir_all(&args.directory) {
         return cannot_write(problem);
     }
-    interrupt::ends_early();
     let mut report = Report::default();
     let options = SearchOptions {
         coverage: true,
@@ -72,13 +72,20 @@ pub(crate) fn run(args: &Args) -> ExitCode {
     let checked = format!("{} scopes, {unique} unique states", report.checked.len());
     let caught = format!("{} of {} caught", matrix.killed(), report.mutant_results.len());
     let (scopes_hold, mutants_caught) = (report.checked.iter().all(ScopeReport::passes), matrix.holds());
-    report.parts = vec![
-        PartResult::whole("check", scopes_hold, checked),
-        PartResult::whole("mutants", mutants_caught, caught),
-    ];
+    let interrupted = interrupt::code();
+    if interrupted.is_some() {
+        let why =
+            "Ctrl-C has stopped this run. The page has the results so far, and no verdict on the whole.";
+        report.texts.push(("Incomplete".to_owned(), why.to_owned()));
+    } else {
+        report.parts = vec![
+            PartResult::whole("check", scopes_hold, checked),
+            PartResult::whole("mutants", mutants_caught, caught),
+        ];
+    }
     if let Err(problem) = report.write(&args.directory) {
         return cannot_write(problem);
     }
     say(args.directory.join("index.html").display());
-    interrupt::code().unwrap_or_else(|| success(scopes_hold && mutants_caught))
+    interrupted.unwrap_or_else(|| success(scopes_hold && mutants_caught))
 }

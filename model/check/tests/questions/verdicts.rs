@@ -5,12 +5,19 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::fs::PermissionsExt;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 fn program(words: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_katakv-model"));
     command.args(words.split(' '));
     command
+}
+
+fn press_ctrl_c(program: &Child) {
+    let sent = Command::new("kill")
+        .args(["-INT", &program.id().to_string()])
+        .status();
+    assert!(sent.is_ok_and(|status| status.success()));
 }
 
 #[test]
@@ -62,10 +69,7 @@ fn ctrl_c_prints_what_is_known_so_far() {
             .lines()
             .any(|line| line.unwrap().starts_with("scope"))
     );
-    let sent = Command::new("kill")
-        .args(["-INT", &search.id().to_string()])
-        .status();
-    assert!(sent.unwrap().success());
+    press_ctrl_c(&search);
     let rest = std::io::read_to_string(output).unwrap();
     assert_eq!(search.wait().unwrap().code(), Some(130), "{rest}");
     // The search may not have begun yet.
@@ -73,6 +77,31 @@ fn ctrl_c_prints_what_is_known_so_far() {
         rest.contains("election safety") && !rest.contains("  holds"),
         "{rest}"
     );
+}
+
+#[test]
+fn the_page_of_an_interrupted_run_gives_no_verdict_on_the_whole() {
+    let parent = tempfile::tempdir().unwrap();
+    let folder = parent.path().join("page");
+    let mut report = program("report");
+    report.arg(&folder).arg("full");
+    let mut report = report
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    // The program creates the folder as soon as it handles Ctrl-C.
+    while !folder.exists() {
+        assert_eq!(report.try_wait().unwrap(), None);
+        std::thread::yield_now();
+    }
+    press_ctrl_c(&report);
+    assert_eq!(report.wait().unwrap().code(), Some(130));
+    let page = std::fs::read_to_string(folder.join("index.html")).unwrap();
+    for verdict in [">passes<", "DOES NOT HOLD"] {
+        assert!(!page.contains(verdict), "{verdict}: {page}");
+    }
+    assert!(page.contains("Ctrl-C has stopped this run"), "{page}");
 }
 
 #[test]
