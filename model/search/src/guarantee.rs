@@ -192,21 +192,20 @@ impl<'a> GuaranteeReport<'a> {
             };
             return Some((Verdict::Fails, format!("{what} in {}", report.scope.name)));
         }
-        let never = |name, scope| {
-            Some((
-                Verdict::Fails,
-                format!("“{name}” must happen in {scope}, and never does"),
-            ))
-        };
+        let never = |name, scope| format!("“{name}” must happen in {scope}, and never does");
         if let Some(report) = self
             .scopes
             .iter()
             .find(|report| report.exhausted && !report.missing.is_empty())
         {
-            return never(report.missing[0], report.scope.name);
+            return Some((Verdict::Fails, never(report.missing[0], report.scope.name)));
         }
         if let Some((name, scope)) = self.impossible.first().copied() {
-            return never(name, scope);
+            let mut why = never(name, scope);
+            if self.scopes.iter().all(|it| it.scope.name != scope) {
+                why += " in a separate search with that scope's built-in bounds";
+            }
+            return Some((Verdict::Fails, why));
         }
         if !self.lost_failovers.is_empty() && self.has_no_failover() {
             let why = format!(

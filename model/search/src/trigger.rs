@@ -54,8 +54,8 @@ impl Trigger {
             outcome.text = format!("not exercised: the mutant {name} was never triggered");
         }
         Some(format!(
-            "The mutant {name} was never triggered: within these bounds it has changed no step and no answer, \
-             so they say nothing about its bug. The scope `{scope}` shows the bug"
+            "The mutant {name} was never triggered: it has changed no step and no answer, so this search says \
+             nothing about its bug. The scope `{scope}` shows the bug"
         ))
     }
 }

@@ -6,6 +6,7 @@ use super::output::Show;
 use super::scope_args::With;
 use super::{FAILURE, error, interrupt, no_such, success};
 use katakv_model::mutants::{self, Mutant};
+use katakv_model::process::interrupt::requested as is_interrupted;
 use katakv_model::process::terminal::{ParallelProgress, say};
 use katakv_model::search::check::Verdict;
 use katakv_model::search::matrix::Matrix;
@@ -165,7 +166,7 @@ fn refinement(results: &[MutantResult], with_traces: bool) {
         "mutant", "property", "refinement"
     ));
     let steps = |trace: Option<&Trace>| trace.map_or("-".to_owned(), |trace| trace.steps.len().to_string());
-    for result in results.iter().take_while(|_| interrupt::code().is_none()) {
+    for result in results.iter().take_while(|_| !is_interrupted()) {
         let (trace, how) = mutant_search::departure(result).unzip();
         let (name, own, refined) = (
             result.mutant.name,
@@ -187,6 +188,9 @@ fn refinement(results: &[MutantResult], with_traces: bool) {
                 .as_ref()
                 .map(|own| own.steps.len().saturating_sub(trace.steps.len())),
         );
+    }
+    if is_interrupted() {
+        return;
     }
     earlier.retain(|steps| *steps > 0);
     earlier.sort_unstable();

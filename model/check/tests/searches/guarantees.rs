@@ -73,7 +73,6 @@ fn a_mutant_that_is_never_triggered_does_not_hold() {
         &text,
         &[
             "exhausted, the mutant was never triggered",
-            "within these bounds it has changed no step",
             "The scope `overtaken` shows",
         ],
     );
@@ -282,7 +281,10 @@ fn other_bounds_excuse_only_what_they_have_removed() {
     ] {
         let flags = format!("--mutant {mutant} --with levels=[quorum,all]");
         let says = format!("NOT SHOWN: “{witness}” must happen in check-quorum");
-        assert_says(&check_in("failover", &kept, &flags, 1), &[&says]);
+        assert_says(
+            &check_in("failover", &kept, &flags, 1),
+            &[&says, "a separate search"],
+        );
     }
     let narrowed = check_in("failover", &kept, "--with heartbeats=0", 0);
     assert_says(&narrowed, &["of the scopes' witnesses"]);
