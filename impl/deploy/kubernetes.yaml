@@ -83,7 +83,7 @@ spec:
                 matchLabels: {app: katakv, tier: node}
       initContainers:
         - name: data
-          image: &image registry.example/katakv:0.8.0
+          image: &image registry.example/katakv:0.9.0
           securityContext: &unprivileged {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           command: ["/bin/sh", "-c"]
           # An empty volume may be a lost one. The node asks both others, and is rebuilt if their cluster has begun.
@@ -213,7 +213,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: router
-          image: registry.example/katakv:0.8.0
+          image: registry.example/katakv:0.9.0
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           args: [router]
           env:
