@@ -115,7 +115,7 @@ PARTS = (
         "computing",
         (".ci/promises --build",),
         needs=("build",),
-        seconds=1170,
+        seconds=1340,
     ),
     Part(
         "upgrades",
@@ -124,7 +124,7 @@ PARTS = (
         (".ci/promises --upgrades",),
         needs=("install", "build", "releases"),
         paths=rf"{STORE}|impl/src/|conformance/releases/(build|\w+/samples)|{PYTHON}",
-        seconds=580,
+        seconds=660,
     ),
     Part(
         "commands",
