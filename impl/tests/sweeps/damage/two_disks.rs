@@ -82,6 +82,23 @@ fn an_older_copy_is_never_taken_without_a_warning() {
     assert_eq!(recover(&[&older, &newer]).unwrap(), (expected, vec![3]));
 }
 
+#[test]
+fn a_missing_partition_costs_the_later_ones_none_of_their_warnings() {
+    let [older, newer] = older_and_newer(|node| node.write(5));
+    fs::write(newer.path().join("store/current"), "damaged").unwrap();
+    let to = tempfile::tempdir().unwrap();
+    let mut lines = Vec::new();
+    let paths = [older.path(), newer.path()];
+    backup::recover_with(&paths, to.path(), true, |done| lines.push(done.to_string())).unwrap();
+    let after_missing = lines.iter().skip_while(|line| !line.contains("MISSING"));
+    let saved = Vec::from_iter(after_missing.filter(|line| !line.contains("MISSING")));
+    assert!(!saved.is_empty(), "{lines:#?}");
+    assert!(
+        saved.iter().all(|line| line.contains("may be older")),
+        "{lines:#?}"
+    );
+}
+
 #[tokio::test]
 async fn a_partial_backup_has_the_intact_partitions_and_passes_nowhere_for_a_complete_one() {
     let [_, last] = older_and_newer(|_| {});

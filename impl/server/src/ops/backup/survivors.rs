@@ -22,6 +22,8 @@ pub(super) struct Survivors {
     layouts: Vec<Layout>,
     /// The error of the first directory that was left out whole.
     pub(super) unreadable: Option<OpenError>,
+    /// Whether there is such a directory. Its error is handed out only once.
+    has_left_out: bool,
 }
 
 /// What the disks have of one partition.
@@ -59,6 +61,7 @@ impl Survivors {
         }
         tracing::warn!("leaving out {}: {error}", data.display());
         self.unreadable.get_or_insert(error);
+        self.has_left_out = true;
         Ok(())
     }
 
@@ -167,7 +170,7 @@ impl Survivors {
             chosen.kept.has_writes_at
         };
         // An unreadable directory has no committed entry that a quorum lacks.
-        let is_in_doubt = self.unreadable.is_some() && has_writes_at != Some(AckLevel::Quorum);
+        let is_in_doubt = self.has_left_out && has_writes_at != Some(AckLevel::Quorum);
         let (store, stores, trust) = replicas.stores.swap_remove(chosen.place);
         Ok(Some(Choice {
             node: chosen.kept.node,
