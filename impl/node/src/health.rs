@@ -166,6 +166,17 @@ impl Health {
         self.ailment().is_some() && self.has_fit_peer(replicas)
     }
 
+    /// Whether `peer` is sick, and this node is not.
+    pub(crate) fn is_fitter_than(&self, peer: NodeId) -> bool {
+        matches!(self.of(peer), PeerHealth::Sick(_)) && self.ailment().is_none()
+    }
+
+    /// Whether nothing arrives any more on the connection that carries the messages of `peer`.
+    pub(crate) fn has_stopped_calling(&self, peer: NodeId) -> bool {
+        let connection = self.peers.get(peer);
+        connection.is_some_and(|connection| connection.link.lock().is_quiet(bounds::HEALTH_KNOWN_FOR))
+    }
+
     /// How long the timer of `replica` has to run at least, with the disks and links that its members have now.
     pub(crate) fn time_needed<L, S>(&self, replica: &Node<L, S>, timer: Timer) -> Duration {
         let sync = self

@@ -57,6 +57,13 @@ impl Link {
         self.backlog_at.is_some_and(|at| at.elapsed() < within)
     }
 
+    /// Whether the peer's questions have not arrived `within` the last time, although no backlog holds them up. A peer that
+    /// has never asked may be too old for that.
+    pub(crate) fn is_quiet(&self, within: Duration) -> bool {
+        let asked_at = self.questions_at[QUESTIONS_KEPT - 1];
+        asked_at.is_some_and(|at| at.elapsed() >= within) && !self.is_busy(within)
+    }
+
     /// Whether a heartbeat that has been missing `since` then may wait in the backlog. The peer's questions wait in the same queue.
     /// If several of those have come through, the peer has sent no heartbeat.
     pub(crate) fn may_hold_heartbeat(&self, since: Instant, within: Duration) -> bool {

@@ -2,10 +2,7 @@
 //! without a lock, one at a time. A compaction or a purge may delete one at any moment.
 
 pub use crate::disk::lsm::corrections::Correction;
-use crate::disk::lsm::files;
-use crate::disk::lsm::manifest::Manifest;
-pub use crate::disk::lsm::short_writes::Mismatch;
-use crate::disk::lsm::table_file::TableFile;
+use crate::disk::{Mismatch, TableFile, disk};
 use crate::wal::{self, Identity, WalError};
 use serde::{Deserialize, Serialize};
 use std::io::{self, ErrorKind};
@@ -33,13 +30,21 @@ enum Kind {
 
 /// Lists the immutable files of the data directory `dir`. A concurrent compaction or purge can make this fail.
 pub fn list(dir: &Path) -> io::Result<Vec<ImmutableFile>> {
-    let tables = Manifest::read(&dir.join("store"))?.tables();
+    let tables = disk().tables(&dir.join("store"))?.into_iter();
     let tables = tables.map(|table| (table.path(), Kind::Table(table)));
     let segments = wal::closed_segments(&dir.join("wal"))
         .map_err(io_error)?
         .into_iter();
     let all = tables.chain(segments.map(|(number, path)| (path, Kind::Segment(number))));
     Ok(all.map(|(path, kind)| ImmutableFile { path, kind }).collect())
+}
+
+/// Reads the table `id` of the data directory `dir` from the disk, unless a compaction has removed it. Only a damaged
+/// block gives an error of the kind `InvalidData`.
+pub fn read_table(dir: &Path, id: u64) -> io::Result<()> {
+    let tables = disk().tables(&dir.join("store")).map_err(io::Error::other)?;
+    let table = tables.iter().find(|table| table.id == id);
+    table.map_or(Ok(()), |table| disk().verify_table(table).map(drop))
 }
 
 impl ImmutableFile {
@@ -54,7 +59,7 @@ impl ImmutableFile {
     /// A [`Mismatch`] is damage, too, unless the caller proves it harmless.
     pub fn verify(&self, identity: Identity) -> io::Result<Option<Mismatch>> {
         match &self.kind {
-            Kind::Table(table) => files::verify(table),
+            Kind::Table(table) => disk().verify_table(table),
             Kind::Segment(number) => {
                 let dir = self.path.parent().expect("a segment is in the log's directory");
                 wal::verify_closed(dir, *number, identity)

@@ -107,6 +107,7 @@ async fn a_damaged_file_is_reported_and_protects_the_other_nodes_until_the_rebui
             .stdout;
         [
             "DAMAGED: store/tables/0 of n1",
+            "discard nothing",
             "katakv rebuild --id 1",
             "tolerance: 0",
         ]

@@ -92,6 +92,12 @@ impl<L, S> Node<L, S> {
         &self.store
     }
 
+    /// For the owner of a store that has [halted](crate::Store::has_halted), and may be able to go on.
+    #[doc(hidden)]
+    pub fn store_mut(&mut self) -> &mut S {
+        &mut self.store
+    }
+
     /// How far it knows the log to be committed.
     pub fn commit(&self) -> Index {
         self.commit

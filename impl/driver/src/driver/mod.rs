@@ -210,6 +210,13 @@ impl Driver {
         }
     }
 
+    /// Ends the halt of a replica's store. The replica's next input must be no request, because its client table is
+    /// outdated until a step has applied the entries that wait.
+    #[doc(hidden)]
+    pub fn resume(&mut self, partition: Partition) {
+        self.nodes.get_mut(partition).expect(OWN).store_mut().resume();
+    }
+
     /// The stores of all partitions of the node.
     pub fn stores(&self) -> &Stores {
         &self.stores

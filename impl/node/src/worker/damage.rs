@@ -3,7 +3,7 @@
 use super::Worker;
 use crate::error::ServeError;
 use katakv_core::takeover::Obstacle;
-use katakv_core::{Fate, Partition, Reply, RequestId, Store};
+use katakv_core::{Fate, Input, Partition, Reply, RequestId, Store};
 use std::time::Duration;
 
 /// Two halted replicas give a partition to each other. Each waits this long before it does so again.
@@ -20,6 +20,19 @@ impl Worker {
             }
             if !self.has_halted(partition) {
                 self.hand_over_damaged(partition, failed.contains(&partition))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets each replica go on that has halted at a table which can be read again.
+    pub(super) fn resume_halted(&mut self) -> Result<(), ServeError> {
+        for partition in self.driver.partitions() {
+            if self.driver.node(partition).store().may_resume() {
+                tracing::info!(%partition, "the replica applies entries again");
+                self.driver.resume(partition);
+                // This input says nothing, but every step applies the entries that wait.
+                self.handle(partition, Input::Synced(0))?;
             }
         }
         Ok(())

@@ -58,10 +58,9 @@ impl Worker {
         }
         // Before any peer can react to a message of this iteration.
         self.recorder.effects_executed();
-        let log_hangs = self.health.log_hangs();
         for (&to, frames) in &mut frames {
-            if log_hangs {
-                frames.retain(|frame| !self.is_stuck_behind_log(frame.partition));
+            if !frames.is_empty() && self.health.has_stopped_calling(to) {
+                frames.retain(|frame| !self.leads_unanswered(frame.partition));
             }
             frames.retain(|frame| self.repeated_acks.must_send(frame.partition, &frame.message, now));
             *frames = self.moves.held.hold_limited(&self.driver, to, mem::take(frames));

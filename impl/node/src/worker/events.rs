@@ -146,9 +146,13 @@ impl Worker {
             _ => {}
         }
         let first = self.outputs.len();
+        let is_pre_vote = matches!(message, Message::PreVote { .. });
         match self.step_driver(partition, Input::Receive { from, message }) {
             Ok(()) => {
                 self.begin_log_spans(partition, spans, first);
+                if is_pre_vote {
+                    self.hurry_unless_granted(partition, first);
+                }
                 Ok(())
             }
             Err(HandleError::Store(error)) => Err(ServeError::Store(error)),

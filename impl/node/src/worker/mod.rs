@@ -17,6 +17,7 @@
 //! elections, `transfer_leadership.rs` lets another node lead, and `balance.rs` decides when it should.
 //! `retention.rs` keeps entries for followers that are away.
 //! `lag.rs` knows which replicas are far behind. `stretch.rs` lengthens timeouts on slow disks and links.
+//! `failover.rs` keeps long election timeouts from adding up.
 //! `lives.rs` holds back replicas that may not go on. `damage.rs` leaves the work of a damaged node to others.
 //! `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit of that.
 //! `wrong_copies.rs` corrects damaged copies of the layout.
@@ -32,6 +33,7 @@ mod damage;
 pub(crate) mod deferred;
 mod effects;
 mod events;
+mod failover;
 mod held_appends;
 mod idle;
 mod lag;
@@ -158,6 +160,7 @@ impl Worker {
         self.report_ttl_keys();
         self.transfer_leadership()?;
         self.hand_over_if_sick()?;
+        self.resume_halted()?;
         self.hand_over_if_halted()?;
         self.balance_leaders()?;
         self.note_marks()?;

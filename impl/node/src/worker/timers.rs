@@ -21,6 +21,11 @@ const IDLE_INTERVALS: u32 = 4;
 /// For how many of the longest election timeouts a sick node leaves an election to the others.
 const SICK_TIMEOUTS: u32 = 3;
 
+/// For how many heartbeats a replica waits that hurries: with the default timeouts, longer than it would wait anyway.
+const HURRIED_HEARTBEATS: u32 = 16;
+/// Each member waits so many more than the one before it, so that no two campaign at once.
+const STAGGERED_HEARTBEATS: u32 = 4;
+
 /// How long the timers of a partition run. `idle.rs` decides it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pace {
@@ -87,6 +92,14 @@ impl Timers {
     pub(super) fn postpone_election(&mut self, partition: Partition, until: Instant, now: Instant) {
         let deadline = until.min(now + self.timing.election_min);
         self.deadlines[usize::from(partition.0)] = Some((deadline, Timer::Election, Pace::Normal));
+    }
+
+    /// Lets an election timer run for only a few more heartbeats. `place` is that of the replica among the members.
+    pub(super) fn hurry(&mut self, partition: Partition, place: u32, now: Instant) {
+        if let Some((deadline, Timer::Election, _)) = &mut self.deadlines[usize::from(partition.0)] {
+            let heartbeats = HURRIED_HEARTBEATS + STAGGERED_HEARTBEATS * place;
+            *deadline = (*deadline).min(now + self.timing.heartbeat * heartbeats);
+        }
     }
 
     pub(super) fn timing(&self) -> Timing {
@@ -176,6 +189,17 @@ mod tests {
         for (wanted, due) in [(timeout / 2, timeout / 2), (timeout * 9, timeout)] {
             timers.postpone_election(Partition(4), now + wanted, now);
             assert_eq!(timers.next(), Some(now + due));
+        }
+    }
+
+    #[test]
+    fn members_hurry_one_after_the_other_and_never_wait_longer_for_that() {
+        let (timing, now) = (Timing::default(), Instant::now());
+        let mut timers = Timers::new(timing, (now, Duration::ZERO));
+        timers.arm(Partition(4), Timer::Election, Pace::Sick, now);
+        for (place, due_ms) in [(2, 1200), (0, 800), (1, 800)] {
+            timers.hurry(Partition(4), place, now);
+            assert_eq!(timers.next(), Some(now + Duration::from_millis(due_ms)));
         }
     }
 

@@ -242,6 +242,7 @@ async fn run(
     if let Some(scrubbing) = Arc::clone(&health.scrub).start(target, extras.scrub, Arc::clone(&metrics)) {
         tasks.spawn(scrubbing);
     }
+    tasks.spawn(Arc::clone(&health.scrub).reread(config.data.clone()));
     let state = version_file::read(&config.data)?;
     let upgrade = Upgrade::new(dir.clone(), config.driver().identity(), state);
     tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));

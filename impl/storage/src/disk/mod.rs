@@ -19,6 +19,9 @@ pub mod small_file;
 pub mod tree;
 pub(crate) mod uncached;
 
+pub use lsm::short_writes::Mismatch;
+pub use lsm::table_file::TableFile;
+
 use std::any::Any;
 use std::cell::Cell;
 use std::fmt::Debug;
@@ -68,6 +71,16 @@ pub trait Disk: Sync {
     /// Checks that `dir` has a tree with all its files. This creates, changes and locks nothing. An error of the
     /// kind `InvalidData` names the file that is missing or damaged.
     fn check_tree(&self, dir: &Path, depth: Depth) -> io::Result<()>;
+
+    /// The tables that the manifest of the tree in `dir` lists.
+    fn tables(&self, dir: &Path) -> io::Result<Vec<TableFile>> {
+        Ok(lsm::manifest::Manifest::read(dir)?.tables().collect())
+    }
+
+    /// Reads a whole table from the disk, and compares it with its checksum. Fails if a block is damaged.
+    fn verify_table(&self, table: &TableFile) -> io::Result<Option<Mismatch>> {
+        lsm::files::verify(table)
+    }
 }
 
 /// How much of each table [`Disk::check_tree`] reads.

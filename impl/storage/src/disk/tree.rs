@@ -8,6 +8,7 @@ use std::ops::Bound;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub use super::lsm::error::read_error;
 pub use lsm_tree::Slice;
 
 /// A key with its new row. `None` removes the key.
@@ -18,11 +19,15 @@ pub type Rows = Box<dyn Iterator<Item = io::Result<(Slice, Slice)>>>;
 
 /// The payload of an error that a read of one table has met. The tree itself still works.
 #[derive(Debug, thiserror::Error)]
-#[error("{} is missing or damaged", path.display())]
-#[doc(hidden)]
-pub struct UnreadableTable {
+#[error("{} {}", path.display(), match errno {
+    Some(errno) => format!("cannot be read: {}", io::Error::from_raw_os_error(*errno)),
+    None => "is missing or damaged".to_owned(),
+})]
+pub(crate) struct UnreadableTable {
     pub id: u64,
     pub path: PathBuf,
+    /// Set if the operating system has refused the read, which says nothing about the table's content.
+    pub errno: Option<i32>,
 }
 
 /// An open tree. Any number of threads may read and write, but no two may write the same key at the same time.
@@ -64,6 +69,11 @@ pub trait Version: Send + Sync {
 
     /// Brings a sample of an earlier version up to date. Returns whether there are new tables; if not, it reads nothing.
     fn update_sample(&self, sample: &mut Sample) -> io::Result<bool>;
+
+    /// Walks through the long stretches of removed keys in new tables, so that later reads can jump over them.
+    fn find_dead_ranges(&self) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Whether a table has the mark of a removed key.
     fn has_removed_rows(&self) -> bool;

@@ -1,84 +1,163 @@
-//! The damage that a store has met and survived.
+//! The failed reads that a store has met and survived.
 //!
-//! Work that meets damage gives up, and leaves a note here. The node reports it as it reports the findings of its scrub.
-//! An entry cannot be skipped, so damage that an entry depends on [halts](katakv_core::Store::has_halted) its partition.
+//! Work whose read fails gives up, and leaves a note here. The node reports the notes as it reports the findings of its scrub.
+//! An entry cannot be skipped, so a failed read that an entry depends on [halts](katakv_core::Store::has_halted) its partition.
+//!
+//! | the table is | evidence | the note and the halt end |
+//! |---|---|---|
+//! | *damaged* | a wrong checksum, or a row that cannot be decoded | when the scrub finds the table intact; with a restart or a snapshot |
+//! | *unreadable* | any error of the operating system | once the table can be [read again](Damage::reread) |
 
 use super::StoreError;
 use katakv_core::Partition;
 use katakv_platform::Mechanism;
 use parking_lot::Mutex;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use tokio::sync::Notify;
+
+/// For how many calls of [`Damage::reread`] a table is still reported after it was read again. So a disk that fails
+/// every now and then does not look sound in between.
+const PROBATION: u32 = 5;
 
 #[derive(Debug, Default)]
 #[doc(hidden)]
-pub struct Damage(Mutex<Notes>);
+pub struct Damage {
+    notes: Mutex<Notes>,
+    /// Notified when a table has become unreadable.
+    pub needs_reread: Notify,
+    /// Notified when such a table was read again.
+    pub(super) has_reread: Notify,
+}
 
 #[derive(Debug, Default)]
 struct Notes {
     /// `None` stands for damage that names no table, such as a row that cannot be decoded.
-    tables: BTreeSet<Option<u64>>,
+    damaged: BTreeSet<Option<u64>>,
+    /// With what is left of each table's [`PROBATION`], once it was read again.
+    unreadable: BTreeMap<u64, Option<u32>>,
+    /// With the unreadable table that each partition waits for, unless it has met damage.
+    halted: BTreeMap<Partition, Option<u64>>,
     /// The partitions in which a read has failed.
     partitions: BTreeSet<Partition>,
     allows_halts: bool,
 }
 
 impl Damage {
-    /// From now on, damage that an entry depends on halts only its partition, and is no failure of the whole store.
+    /// From now on, a failed read that an entry depends on halts only its partition, and is no failure of the whole store.
     /// The caller has to take the leadership from a halted replica.
     pub fn allow_halts(&self) {
-        self.0.lock().allows_halts = true;
+        self.notes.lock().allows_halts = true;
     }
 
     /// Notes why `partition` cannot apply an entry. Gives `error` back if the partition may not halt for it.
     pub(super) fn note_halt(&self, partition: Partition, error: StoreError) -> Result<(), StoreError> {
-        if !(self.0.lock().allows_halts && is_damage(&error)) {
+        let is_of_read = error.needs_rebuild() || error.unreadable_table().is_some();
+        if !(self.notes.lock().allows_halts && is_of_read) {
             return Err(error);
         }
-        tracing::error!(%partition, "an entry depends on a damaged key: the replica stops applying, but still logs and votes");
         self.note(&error);
-        // The scrub withdraws the finding of a table that it can read again, but the partition stays halted.
-        self.0.lock().tables.insert(None);
+        tracing::error!(%partition, "an entry depends on a key that cannot be read: the replica stops applying, but still logs and votes");
+        self.notes.lock().halted.insert(partition, refused_table(&error));
         Ok(())
+    }
+
+    /// Whether `partition` has halted at an unreadable table, which was read again since.
+    pub(super) fn may_resume(&self, partition: Partition) -> bool {
+        let notes = self.notes.lock();
+        let awaited = notes.halted.get(&partition).copied().flatten();
+        awaited.is_some_and(|table| notes.unreadable.get(&table) != Some(&None))
+    }
+
+    pub(super) fn end_halt(&self, partition: Partition) {
+        self.notes.lock().halted.remove(&partition);
     }
 
     /// Notes why a read of `partition`, for a client or a peer, has failed.
     pub(super) fn note_read(&self, partition: Partition, error: &StoreError) {
-        let is_new = self.0.lock().partitions.insert(partition);
-        if is_damage(error) {
-            self.note(error);
-        } else if is_new {
-            tracing::error!(%partition, %error, "refusing a read");
-        }
+        self.notes.lock().partitions.insert(partition);
+        self.note(error);
     }
 
     pub(super) fn note(&self, error: &StoreError) {
         Mechanism::DamageReported.reached();
-        if self.0.lock().tables.insert(error.unreadable_table()) {
+        let is_new = match refused_table(error) {
+            Some(table) => {
+                let is_new = self.notes.lock().unreadable.insert(table, None).is_none();
+                self.needs_reread.notify_one();
+                is_new
+            }
+            None => {
+                let table = error.unreadable_table().map(|table| table.id);
+                self.notes.lock().damaged.insert(table)
+            }
+        };
+        if is_new {
             tracing::error!("{error}. The node goes on, and `katakv status` says what to do");
+        }
+    }
+
+    /// Tries each unreadable table with `read`, which reads it whole, and fails with `InvalidData` if it is damaged.
+    /// A disk may take many seconds to give up on a sector, so no partition worker may call this.
+    pub fn reread(&self, read: impl Fn(u64) -> io::Result<()>) {
+        let mut failing = Vec::new();
+        self.notes.lock().unreadable.retain(|table, probation| {
+            match probation {
+                None => failing.push(*table),
+                Some(left) => *left -= 1,
+            }
+            *probation != Some(0)
+        });
+        for table in failing {
+            match read(table) {
+                Ok(()) => {
+                    tracing::info!("store/tables/{table} can be read again");
+                    self.notes.lock().unreadable.insert(table, Some(PROBATION));
+                    self.has_reread.notify_one();
+                }
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                    tracing::error!("store/tables/{table} is damaged. `katakv status` says what to do");
+                    let mut notes = self.notes.lock();
+                    notes.unreadable.remove(&table);
+                    notes.damaged.insert(Some(table));
+                }
+                Err(_) => {}
+            }
         }
     }
 
     /// The ids of the damaged tables, and `None` for other damage.
     pub fn tables(&self) -> BTreeSet<Option<u64>> {
-        self.0.lock().tables.clone()
+        self.notes.lock().damaged.clone()
     }
 
-    /// The caller keeps track of this table from now on.
+    /// The ids of the tables that are unreadable, or were so a moment ago.
+    pub fn unreadable_tables(&self) -> Vec<u64> {
+        self.notes.lock().unreadable.keys().copied().collect()
+    }
+
+    pub fn halted_partitions(&self) -> Vec<Partition> {
+        self.notes.lock().halted.keys().copied().collect()
+    }
+
+    /// The caller keeps track of this damaged table from now on.
     pub fn forget(&self, table: u64) {
-        self.0.lock().tables.remove(&Some(table));
+        self.notes.lock().damaged.remove(&Some(table));
     }
 
     /// Whether a read of `partition` has failed since [`Damage::take_failed_read`].
     pub fn has_failed_read(&self, partition: Partition) -> bool {
-        self.0.lock().partitions.contains(&partition)
+        self.notes.lock().partitions.contains(&partition)
     }
 
     /// Like [`Damage::has_failed_read`], but forgets that read.
     pub fn take_failed_read(&self, partition: Partition) -> bool {
-        self.0.lock().partitions.remove(&partition)
+        self.notes.lock().partitions.remove(&partition)
     }
 }
 
-fn is_damage(error: &StoreError) -> bool {
-    error.needs_rebuild() || error.unreadable_table().is_some()
+/// The id of the table whose read the operating system has refused, if that is the `error`.
+fn refused_table(error: &StoreError) -> Option<u64> {
+    let table = error.unreadable_table()?;
+    table.errno.map(|_| table.id)
 }

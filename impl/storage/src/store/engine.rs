@@ -180,7 +180,7 @@ impl Engine {
         compacted.or_else(|error| self.survive(error).map(|()| false))
     }
 
-    /// Notes the `error` of background work if its cause is a damaged table. Any other error is returned.
+    /// Notes the `error` of background work if its cause is a table that cannot be read. Any other error is returned.
     pub(super) fn survive(&self, error: StoreError) -> Result<(), StoreError> {
         if error.unreadable_table().is_none() {
             return Err(error);
@@ -255,6 +255,16 @@ impl Engine {
         let merged = self.tree.compact_all();
         self.is_reclaiming.store(false, Ordering::Relaxed);
         merged.map_err(self.failed("compact the store"))
+    }
+
+    /// Lets scans jump over the removed keys that stay in the tables.
+    pub(super) fn find_dead_ranges(&self) -> Result<(), StoreError> {
+        // A compaction that is due would replace the tables, and what is known of them.
+        while self.compact()? {}
+        self.tree
+            .version()
+            .find_dead_ranges()
+            .map_err(self.failed("read"))
     }
 
     /// Whether the remaining data takes at most `bytes_max`. In doubt it counts: a rewrite that fills the disk ends the node.

@@ -1,6 +1,7 @@
 //! The errors of the store, and what to do about each.
 
 use super::layout::FORMAT;
+use crate::disk::tree::UnreadableTable;
 use crate::disk::{lsm, owner};
 use crate::wal::Identity;
 use katakv_core::Partition;
@@ -82,8 +83,8 @@ impl StoreError {
         }
     }
 
-    /// The id of the table that a read has failed on.
-    pub(super) fn unreadable_table(&self) -> Option<u64> {
+    /// The table that a read has failed on.
+    pub(super) fn unreadable_table(&self) -> Option<&UnreadableTable> {
         match self {
             StoreError::Engine { source, .. } => lsm::error::unreadable_table(source),
             _ => None,

@@ -19,7 +19,7 @@ const READERS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const RECLAIM_PAUSE_FACTOR: u32 = 10;
 
 /// What the task gets.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Garbage {
     Generation(Partition, u64),
     /// Deleted keys, if that takes no more than so many bytes on the way.
@@ -43,6 +43,8 @@ impl Shared {
 pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garbage>) {
     let _report = ReportPanic(&shared.memtable);
     let (mut reclaim_at, mut not_before) = (None, Instant::now());
+    // The generations whose removal has met a table that it could not read.
+    let mut postponed = Vec::new();
     while shared.memtable.failure().is_none() {
         // New tables are still in the page cache. After an error, the next estimate tries again and reports it.
         let _ = shared.sample_tables();
@@ -54,8 +56,15 @@ pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garb
                     reclaim_at = Some(not_before.max(Instant::now() + sizes().reclaim_after));
                     Ok(())
                 }
-                garbage => remove(&shared, garbage).await,
+                Garbage::Generation(..) => remove(&shared, garbage).await.inspect_err(|_| postponed.push(garbage)),
+                Garbage::DeletedKeys { .. } => remove(&shared, garbage).await,
             },
+            () = shared.engine.damage.has_reread.notified(), if !postponed.is_empty() => {
+                for garbage in postponed.drain(..) {
+                    let _ = shared.garbage.send(garbage);
+                }
+                Ok(())
+            }
             () = sleep_until(reclaim_at.unwrap_or(not_before)), if reclaim_at.is_some() => {
                 let began = Instant::now();
                 let removed = remove(&shared, Garbage::KeysRemoved).await;
@@ -87,12 +96,14 @@ pub(super) async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), Stor
         Garbage::KeysRemoved => shared.has_removed_keys.store(false, Ordering::Release),
         Garbage::Generation(..) => {}
     }
+    let removals = shared.space.removals.load(Ordering::Relaxed);
     let is_due = match garbage {
         Garbage::KeysRemoved => shared.is_worth_reclaiming()? && shared.may_fit(shared.engine.room())?,
         Garbage::DeletedKeys { bytes_max } => shared.may_fit(bytes_max)?,
         Garbage::Generation(..) => true,
     };
-    if !is_due {
+    let slows_scans = matches!(garbage, Garbage::KeysRemoved) && shared.do_removals_slow_scans(removals);
+    if !is_due && !slows_scans {
         return Ok(());
     }
     // First the disk gets the position that names the next generation, and all changes of this one.
@@ -113,6 +124,7 @@ pub(super) async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), Stor
             Ok(())
         }
         Garbage::DeletedKeys { bytes_max } => shared.engine.remove_deleted_keys(bytes_max),
-        Garbage::KeysRemoved => shared.engine.remove_deleted_keys(shared.engine.room()),
+        Garbage::KeysRemoved if is_due => shared.engine.remove_deleted_keys(shared.engine.room()),
+        Garbage::KeysRemoved => shared.engine.find_dead_ranges(),
     }
 }

@@ -23,7 +23,7 @@
 //! # Failure
 //! When the engine fails, [`Stores::failure`] returns the error from then on, and the node has to end. Until
 //! it has ended, entries are only applied in memory and reads may be wrong. So nothing may leave the node
-//! after a failure. A damaged table is usually no failure: see `damage.rs`.
+//! after a failure. A table that cannot be read is usually no failure: see `damage.rs`.
 //!
 //! # Where things are
 //! `partition.rs` is the store of one partition, and `recent_reads.rs` its cache. `changes.rs` and `memtable.rs` hold what is not

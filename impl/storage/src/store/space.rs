@@ -20,6 +20,11 @@ const SMALL_BYTES: u64 = 1 << 20;
 /// Such tables are rewritten if that costs at most one page for each removed key.
 const BYTES_PER_REMOVAL: u64 = 4 << 10;
 
+/// So many removed keys cost a scan about a millisecond. Fewer are not worth a flush.
+const SLOWING_REMOVALS: u64 = 4096;
+/// Removals have ebbed if the last decision has seen less than one part in so many of them.
+const EBBED_DIVISOR: u64 = 8;
+
 /// An estimate is hardly ever wrong by more than one part in so many of the tables.
 const ERROR_DIVISOR: u64 = 16;
 
@@ -33,6 +38,8 @@ pub(super) struct Space {
     last_waste: AtomicU64,
     /// How many keys were removed since the last decision.
     pub(super) removals: AtomicU64,
+    /// How many were removed before that, and may still be in the way of scans.
+    earlier_removals: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -94,6 +101,24 @@ impl Shared {
             return Ok(false);
         }
         Ok(is_enough)
+    }
+
+    /// Whether it is time to flush the removed keys, and to get them out of the way of scans. A scan steps over each one,
+    /// however little space it takes. `recent` keys were removed since the last call.
+    ///
+    /// Each flush brings a compaction closer. So this waits for the end of a burst, and for nine calls under steady removals.
+    pub(super) fn do_removals_slow_scans(&self, recent: u64) -> bool {
+        let all = self.space.earlier_removals.fetch_add(recent, Ordering::Relaxed) + recent;
+        if all < SLOWING_REMOVALS {
+            return false;
+        }
+        let has_ebbed = recent * EBBED_DIVISOR < all;
+        if has_ebbed {
+            self.space.earlier_removals.store(0, Ordering::Relaxed);
+        } else {
+            self.note_removed_keys();
+        }
+        has_ebbed
     }
 
     /// `false` if the rows that a rewrite would keep clearly take more than `bytes_max`.

@@ -72,7 +72,10 @@ impl Staging {
     pub fn finish(&self, partition: Partition, generation: u64) -> Result<(), StoreError> {
         let rest = self.0.gathering.0.lock().remove(&(partition, generation));
         let receipt: (&[u8], &[u8]) = (&[RECEIPT], &[]);
-        let receipt = (!self.0.engine.has_receipt(partition, generation)?).then_some(receipt);
+        // A second receipt does no harm, and a node with an unreadable table may be needed for a majority.
+        let has_receipt = self.0.engine.has_receipt(partition, generation);
+        let has_receipt = has_receipt.or_else(|error| self.0.engine.survive(error).map(|()| false))?;
+        let receipt = (!has_receipt).then_some(receipt);
         let rows = rest.iter().flat_map(Items::iter).chain(receipt);
         self.0.engine.stage(partition, generation, rows)
     }

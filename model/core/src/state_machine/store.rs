@@ -29,7 +29,8 @@ pub trait Store {
     }
 
     /// Whether the store has *halted*, because [`Store::get`] or [`Store::version`] could not read a key. The replica
-    /// then applies no entry and answers no client until it installs a snapshot, but it still logs and votes.
+    /// then applies no entry and answers no client, but it still logs and votes. A snapshot ends the halt. So may the
+    /// store's owner, whose next input must then be no request: that step first has to apply the entries that wait.
     #[doc(hidden)]
     fn has_halted(&self) -> bool {
         false

@@ -59,15 +59,13 @@ async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_log_hangs_falls_silent_once_a_transfer_has_failed() {
+async fn a_leader_whose_log_hangs_steps_down_once_a_transfer_has_failed() {
     let mut single = SingleWorker::leading().await;
     single.worker.health.hang(0, Duration::from_secs(1)).await;
     single.iterate([]);
     assert!(single.worker.driver.node(P).transfer_target().is_some());
     single.input(P, Input::Transfer { to: Some(NodeId(0)) });
-    single.sent();
-    single.input(P, Input::Timeout(Timer::Heartbeat));
-    assert!(single.sent().is_empty() && single.worker.driver.node(P).serving());
+    assert_eq!(single.worker.driver.node(P).leader(), None);
 }
 
 #[tokio::test(start_paused = true)]

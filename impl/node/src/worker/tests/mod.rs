@@ -2,6 +2,7 @@
 
 mod backpressure;
 mod damage;
+mod failover;
 mod health;
 mod idle;
 mod leadership;

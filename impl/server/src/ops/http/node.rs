@@ -72,6 +72,9 @@ impl NodeProbe {
         if let Some(why) = standing.stopped() {
             return Some(format!("this node {why}"));
         }
+        if let Some(why) = self.health.scrub.why_unable() {
+            return Some(format!("this node {why}. `katakv status` says what to do"));
+        }
         let with_cause = |why| match standing.waits() {
             Some(cause) => format!("{why}. This node {cause}"),
             None => why,

@@ -80,6 +80,10 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     ))
 }
 
+/// Stands before all other advice, because a status cannot tell a failed read from a wrong checksum.
+const MAY_PASS: &str = "First read the log of each node below. If it says only that files `cannot be read`, the data may be intact: \
+    discard nothing, and make the disk readable. The node then recovers by itself, and its finding ends\n";
+
 /// Stands before the advice for each node, which it restricts.
 const SEVERAL_DAMAGED: &str = "Several nodes are damaged. Leave them running, and make a `katakv backup` first. If all three \
     replicas of a partition are on damaged nodes, as when all nodes are damaged, rebuild none, because any of them may be the last \
@@ -111,6 +115,9 @@ fn scrubs(outlooks: &[Outlook]) -> String {
     }
     if findings.lines().count() > 1 {
         findings.insert_str(0, SEVERAL_DAMAGED);
+    }
+    if !findings.is_empty() {
+        findings.insert_str(0, MAY_PASS);
     }
     if ages.is_empty() {
         return String::new();

@@ -33,30 +33,36 @@ pub(super) fn damaged(what: impl Display) -> io::Error {
 
 /// Whether a read has met damage, or a sector that the disk cannot read.
 pub(crate) fn is_unreadable(error: &io::Error) -> bool {
-    is_damage(error) || Errno::from_io_error(error) == Some(Errno::IO) || unreadable_table(error).is_some()
+    let errno = unreadable_table(error).map_or(error.raw_os_error(), |table| table.errno);
+    is_damage(error) || errno == Some(Errno::IO.raw_os_error())
 }
 
-/// For `map_err` on a read of `table`: names the table in an error that shows damage or a bad sector.
+/// For `map_err` on a read of `table`: see [`read_error`].
 pub(super) fn in_table(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
     |error| {
-        let error = io_error(error);
-        if !is_unreadable(&error) {
-            return error;
-        }
-        // A sector may be readable again later, so its error does not ask for a rebuild.
-        let kind = if is_damage(&error) {
-            InvalidData
-        } else {
-            io::ErrorKind::Other
+        let error = match error {
+            lsm_tree::Error::Io(error) => error,
+            damage => io_error(damage),
         };
-        let (id, path) = (table.id(), table.path.to_path_buf());
-        io::Error::new(kind, UnreadableTable { id, path })
+        read_error(table.id(), &table.path, error)
     }
 }
 
-/// The id of the table that [`in_table`] has named in `error`.
-pub(crate) fn unreadable_table(error: &io::Error) -> Option<u64> {
-    Some(error.get_ref()?.downcast_ref::<UnreadableTable>()?.id)
+/// Names the table `id` in the `error` of a read. Only damage asks for a rebuild: any other error may pass.
+pub fn read_error(id: u64, path: &Path, error: io::Error) -> io::Error {
+    let kind = match error.kind() {
+        _ if is_damage(&error) => InvalidData,
+        // To the store, this kind means a file of a later program.
+        io::ErrorKind::Unsupported => io::ErrorKind::Other,
+        kind => kind,
+    };
+    let (path, errno) = (path.to_owned(), error.raw_os_error());
+    io::Error::new(kind, UnreadableTable { id, path, errno })
+}
+
+/// The table that [`read_error`] has named in `error`.
+pub(crate) fn unreadable_table(error: &io::Error) -> Option<&UnreadableTable> {
+    error.get_ref()?.downcast_ref()
 }
 
 pub(super) fn ensure(is_intact: bool) -> io::Result<()> {

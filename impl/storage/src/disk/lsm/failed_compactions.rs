@@ -4,10 +4,12 @@
 //! damaged table, every compaction of that table would fail. But new tables still have to be merged, or reads would get
 //! slower with each flush. So they are merged in a level above the damaged table, and the levels below stay as they are.
 
-use super::error::{in_table, is_unreadable, unreadable_table};
+use super::error::{in_table, unreadable_table};
 use super::{LsmTree, NEW_TABLES, NO_READERS, TABLE_BYTES};
+use crate::immutable::is_transient;
 use lsm_tree::compaction::{CompactionStrategy, MoveDown, PullDown};
 use lsm_tree::{AbstractTree, Table};
+use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
 use std::sync::Arc;
 use std::{fs, io};
 
@@ -32,11 +34,11 @@ impl LsmTree {
             }
         }
         drop(no_flush);
-        if !is_unreadable(error) {
+        if is_transient(error) || matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge) {
             return Ok(());
         }
         let damage = version.iter_tables().find_map(damage_in);
-        *self.damaged.lock() = damage.as_ref().and_then(unreadable_table);
+        *self.damaged.lock() = damage.as_ref().and_then(unreadable_table).map(|table| table.id);
         damage.map_or(Ok(()), Err)
     }
 
@@ -82,6 +84,5 @@ fn damage_in(table: &Table) -> Option<io::Error> {
     let read = table
         .scan()
         .and_then(|mut rows| rows.try_for_each(|row| row.map(drop)));
-    let error = read.map_err(in_table(table)).err();
-    error.filter(|error| unreadable_table(error).is_some())
+    Some(in_table(table)(read.err()?))
 }

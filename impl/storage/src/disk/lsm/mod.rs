@@ -7,15 +7,18 @@
 //! no file is missing or damaged, with `manifest.rs`, `table_file.rs` and `short_writes.rs`. `new_tables.rs` reads
 //! new tables back, and `corrections.rs` remembers which wrong checksums are harmless. `strays.rs` and
 //! `unlisted.rs` protect the files that do not belong to the tree. `failed_compactions.rs` works around a damaged
-//! table, and `sampling.rs` draws a sample of the rows.
+//! table, and `sampling.rs` draws a sample of the rows. `reading.rs` reads a range of keys, and jumps over the removed
+//! ones that `dead_ranges.rs` knows of.
 
 pub(crate) mod corrections;
+mod dead_ranges;
 pub(crate) mod error;
 mod failed_compactions;
 pub(crate) mod files;
 pub(crate) mod manifest;
 mod new_tables;
 pub(crate) mod read_only;
+mod reading;
 mod sampling;
 pub(crate) mod short_writes;
 mod strays;
@@ -116,7 +119,7 @@ impl LsmTree {
         leftovers.extend(corrections::obsolete(dir, &tree)?);
         writes.set(tree.get_highest_persisted_seqno().map_or(0, |last| last + 1));
         Ok(LsmTree {
-            version: Mutex::new(LsmVersion::newest(&tree)),
+            version: Mutex::new(LsmVersion::default().renewed(&tree)),
             tree,
             writes,
             former: Mutex::default(),
@@ -152,7 +155,9 @@ impl LsmTree {
         self.remove_leftovers()?;
         change().map_err(io_error)?;
         let mut former = self.former.lock();
-        let newest = LsmVersion::newest(&self.tree);
+        let current = self.version.lock().clone();
+        let newest = current.renewed(&self.tree);
+        drop(current);
         former.push(mem::replace(&mut *self.version.lock(), newest));
         drop(former);
         self.remove_unused_files();

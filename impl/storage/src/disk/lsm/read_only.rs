@@ -29,7 +29,7 @@ impl ReadOnlyTree {
         let open = opener();
         let runs = Manifest::read(dir)?.runs.into_iter();
         let runs = runs.map(|run| run.iter().map(&open).collect());
-        Ok(ReadOnlyTree(LsmVersion(runs.collect::<io::Result<_>>()?)))
+        Ok(ReadOnlyTree(LsmVersion::of(runs.collect::<io::Result<_>>()?)))
     }
 }
 
@@ -118,7 +118,7 @@ impl DamagedTree {
             }));
             runs.push(run);
         }
-        let readable = LsmVersion(runs.into());
+        let readable = LsmVersion::of(runs);
         Ok(DamagedTree { readable, gaps })
     }
 

@@ -24,7 +24,7 @@ const TRAILER_BYTES: i64 = 32;
 
 /// A table, as its manifest lists it.
 #[derive(Clone, Debug)]
-pub(crate) struct TableFile {
+pub struct TableFile {
     pub manifest: PathBuf,
     pub id: u64,
     /// The checksum of the whole file.

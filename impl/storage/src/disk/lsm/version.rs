@@ -1,6 +1,8 @@
 //! A version of the tree: its tables at one moment. Their files stay on the disk for as long as it exists.
 
+use super::dead_ranges::{DeadRange, DeadRanges, REMOVED_MIN};
 use super::error::in_table;
+use super::reading::Reading;
 use super::sampling;
 use crate::disk::sample::Sample;
 use crate::disk::tree::{self, Version};
@@ -9,33 +11,24 @@ use lsm_tree::table::filter::standard_bloom;
 use lsm_tree::{AbstractTree, AnyTree, SeqNo, Slice, Table};
 use std::io;
 use std::iter;
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// Keys with their rows, in order. `None` if the key is removed.
-type Rows = Box<dyn Iterator<Item = io::Result<(Slice, Option<Slice>)>>>;
+pub(super) type Rows = Box<dyn Iterator<Item = io::Result<(Slice, Option<Slice>)>>>;
 
 /// Tables that are in order, and have no keys in common.
 type Run = Vec<Table>;
 
-/// The rows of one moment: its runs, the newest first. It is cheap to clone.
-#[derive(Clone)]
-pub(super) struct LsmVersion(pub(super) Arc<[Run]>);
-
-/// Rows that are being read.
-struct Reading {
-    rows: Rows,
-    /// Dropped after `rows`. So the reader is not the last holder of a table, and does not have to remove its file.
-    _version: LsmVersion,
-}
-
-impl Iterator for Reading {
-    type Item = io::Result<(Slice, Slice)>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.rows
-            .find_map(|row| row.map(|(key, row)| Some((key, row?))).transpose())
-    }
+/// The rows of one moment. It is cheap to clone.
+#[derive(Clone, Default)]
+pub(super) struct LsmVersion {
+    /// A later version has a higher id.
+    pub id: u64,
+    /// The newest first.
+    runs: Arc<[Run]>,
+    pub dead_ranges: Arc<DeadRanges>,
 }
 
 impl Version for LsmVersion {
@@ -50,14 +43,12 @@ impl Version for LsmVersion {
     }
 
     fn range(&self, from: Bound<Vec<u8>>, end: Vec<u8>) -> tree::Rows {
-        let (from, end) = (from.map(Slice::from), Slice::from(end));
-        // The oldest runs are the largest. They are merged last, so that most rows take a single comparison.
-        let runs = self.0.iter().filter_map(|run| rows_of(run, &from, &end));
-        let rows = runs.reduce(|newer, older| Box::new(merge(newer, older)));
-        Box::new(Reading {
-            rows: rows.unwrap_or_else(|| Box::new(iter::empty())),
-            _version: self.clone(),
-        })
+        let start = match from {
+            Bound::Included(key) => key.into(),
+            Bound::Excluded(key) => successor(&key),
+            Bound::Unbounded => Slice::empty(),
+        };
+        Box::new(Reading::new(self.clone(), start..end.into()))
     }
 
     fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>> {
@@ -70,41 +61,104 @@ impl Version for LsmVersion {
     }
 
     fn runs(&self) -> usize {
-        self.0.len()
+        self.runs.len()
     }
 
     fn update_sample(&self, sample: &mut Sample) -> io::Result<bool> {
-        sampling::update(sample, &Vec::from_iter(self.0.iter().flatten()))
+        sampling::update(sample, &Vec::from_iter(self.tables()))
+    }
+
+    fn find_dead_ranges(&self) -> io::Result<()> {
+        let after_newest = self
+            .tables()
+            .map(|table| table.id() + 1)
+            .max()
+            .unwrap_or_default();
+        let first_new = self.dead_ranges.next_table.swap(after_newest, Ordering::Relaxed);
+        let may_have_one =
+            |table: &&Table| table.id() >= first_new && table.tombstone_count() >= REMOVED_MIN as u64;
+        for table in self.tables().filter(may_have_one) {
+            let end = successor(table.metadata.key_range.max());
+            let rows = table.scan().map_err(in_table(table))?;
+            let removed = rows.filter(|row| row.as_ref().map_or(true, |row| row.is_tombstone()));
+            for row in removed.step_by(REMOVED_MIN) {
+                let start = row.map_err(in_table(table))?.key.user_key;
+                Reading::new(self.clone(), start..end.clone())
+                    .next()
+                    .transpose()?;
+            }
+        }
+        Ok(())
     }
 
     fn has_removed_rows(&self) -> bool {
-        self.0.iter().flatten().any(|table| table.tombstone_count() > 0)
+        self.tables().any(|table| table.tombstone_count() > 0)
     }
 
     fn bytes(&self) -> u64 {
-        self.0
-            .iter()
-            .flatten()
-            .map(|table| table.metadata.file_size)
-            .sum()
+        self.tables().map(|table| table.metadata.file_size).sum()
     }
 }
 
 impl LsmVersion {
-    pub(super) fn newest(tree: &AnyTree) -> LsmVersion {
+    /// The only version of a tree that does not change.
+    pub(super) fn of(runs: Vec<Run>) -> LsmVersion {
+        LsmVersion {
+            runs: runs.into(),
+            ..LsmVersion::default()
+        }
+    }
+
+    /// The current version of `tree`, which comes after this one.
+    pub(super) fn renewed(&self, tree: &AnyTree) -> LsmVersion {
         let version = tree.current_version();
         let runs = version.iter_levels().flat_map(|level| level.iter());
-        LsmVersion(runs.map(|run| run.to_vec()).collect())
+        let newest = LsmVersion {
+            id: self.id + 1,
+            runs: runs.map(|run| run.to_vec()).collect(),
+            dead_ranges: Arc::clone(&self.dead_ranges),
+        };
+        newest.dead_ranges.retain(|dead| newest.may_skip(dead));
+        newest
+    }
+
+    /// Whether this version has all tables of a `dead` range, and nothing older in it.
+    pub(super) fn may_skip(&self, dead: &DeadRange) -> bool {
+        let own = self.tables_in(&dead.keys);
+        dead.version <= self.id && dead.tables.iter().all(|table| own.contains(table))
+    }
+
+    /// The ids of the tables that reach into a range of `keys`.
+    pub(super) fn tables_in(&self, keys: &Range<Slice>) -> Arc<[u64]> {
+        self.runs
+            .iter()
+            .flat_map(|run| tables_in(run, keys))
+            .map(Table::id)
+            .collect()
+    }
+
+    /// The newest row of each of these `keys`, in all tables but the `skipped` ones.
+    pub(super) fn rows(&self, keys: &Range<Slice>, skipped: &[u64]) -> Rows {
+        // The oldest runs are the largest. They are merged last, so that most rows take a single comparison.
+        let runs = self.runs.iter().filter_map(|run| rows_of(run, keys, skipped));
+        let rows = runs.reduce(|newer, older| Box::new(merge(newer, older)));
+        rows.unwrap_or_else(|| Box::new(iter::empty()))
+    }
+
+    fn tables(&self) -> impl Iterator<Item = &Table> {
+        self.runs.iter().flatten()
     }
 
     /// Whether it has a clone.
     pub(super) fn is_shared(&self) -> bool {
-        Arc::strong_count(&self.0) > 1
+        Arc::strong_count(&self.runs) > 1
     }
 
     /// Of each run the first table that does not end before `key`, the newest first.
     fn first_tables(&self, key: &[u8]) -> impl Iterator<Item = &Table> {
-        self.0.iter().filter_map(move |run| tables_from(run, key).first())
+        self.runs
+            .iter()
+            .filter_map(move |run| tables_from(run, key).first())
     }
 }
 
@@ -113,17 +167,27 @@ fn tables_from<'a>(run: &'a [Table], key: &[u8]) -> &'a [Table] {
     &run[run.partition_point(|table| **table.metadata.key_range.max() < *key)..]
 }
 
-/// The rows of a run from `from` on and before `end`. `None` if none of its tables reaches into that range.
-fn rows_of(run: &[Table], from: &Bound<Slice>, end: &Slice) -> Option<Rows> {
-    let tables = match from {
-        Bound::Included(key) | Bound::Excluded(key) => tables_from(run, key),
-        Bound::Unbounded => run,
-    };
-    let tables = tables[..tables.partition_point(|table| table.metadata.key_range.min() < end)].to_vec();
+/// The tables of a run that reach into a range of `keys`.
+fn tables_in<'a>(run: &'a [Table], keys: &Range<Slice>) -> &'a [Table] {
+    let tables = tables_from(run, &keys.start);
+    &tables[..tables.partition_point(|table| *table.metadata.key_range.min() < keys.end)]
+}
+
+/// The first possible key after `key`.
+fn successor(key: &[u8]) -> Slice {
+    [key, &[0]].concat().into()
+}
+
+/// The rows of a run in a range of `keys`. `None` if only `skipped` tables reach into that range.
+fn rows_of(run: &[Table], keys: &Range<Slice>, skipped: &[u64]) -> Option<Rows> {
+    let tables = tables_in(run, keys)
+        .iter()
+        .filter(|table| !skipped.contains(&table.id()));
+    let tables = Vec::from_iter(tables.cloned());
     if tables.is_empty() {
         return None;
     }
-    let range = (from.clone(), Bound::Excluded(end.clone()));
+    let range = keys.clone();
     let rows = tables.into_iter().flat_map(move |table| {
         table
             .range(range.clone())

@@ -1,7 +1,9 @@
 //! Which work may end a node that has a damaged table.
 
 use super::*;
+use crate::disk::tree::read_error;
 use katakv_core::{Refusal, Scan};
+use std::io;
 
 /// The key `k` and an entry in quarantine are in a damaged table.
 fn damaged(data_dir: &TempDir) -> (Stores, PartitionStore) {
@@ -81,7 +83,7 @@ fn where_halts_are_allowed_that_damage_halts_the_partition_until_it_installs_a_s
     crate::store::test_support::damage(&stores, P, "k");
     let mut store = partitions.remove(P.0.into());
     store.get(&"k".into());
-    assert!(store.has_halted() && !stores.damage().tables().is_empty());
+    assert!(store.has_halted() && !store.may_resume() && !stores.damage().tables().is_empty());
     assert!(!partitions.iter().any(Store::has_halted));
 
     store.install(
@@ -90,4 +92,58 @@ fn where_halts_are_allowed_that_damage_halts_the_partition_until_it_installs_a_s
     );
     assert_eq!(store.get(&"k".into()), None);
     assert!(!store.has_halted() && stores.failure().is_none());
+}
+
+/// A read of the table `id` has failed with `error`.
+fn failed_read(id: u64, error: io::Error) -> StoreError {
+    StoreError::engine("read", "store".as_ref())(read_error(id, "table".as_ref(), error))
+}
+
+#[test]
+fn a_halt_at_a_failed_read_of_any_errno_lasts_until_the_table_was_read_again() {
+    for errno in 1..=133 {
+        let damage = Damage::default();
+        let failed = || failed_read(7, io::Error::from_raw_os_error(errno));
+        assert!(damage.note_halt(P, failed()).is_err() && !failed().is_other_format());
+        damage.allow_halts();
+        damage.note_halt(P, failed()).unwrap();
+        damage.reread(|_| Err(io::Error::from_raw_os_error(errno)));
+        assert!(!damage.may_resume(P) && damage.tables().is_empty(), "{errno}");
+        damage.reread(|_| Ok(()));
+        assert!(damage.may_resume(P) && !damage.may_resume(Partition(0)));
+        assert_eq!(damage.halted_partitions(), [P]);
+        damage.end_halt(P);
+        for _ in 0..5 {
+            assert_eq!(damage.unreadable_tables(), [7]);
+            damage.reread(|_| panic!("the table was read already"));
+        }
+        assert!(damage.unreadable_tables().is_empty() && damage.halted_partitions().is_empty());
+    }
+}
+
+#[test]
+fn a_wrong_checksum_is_damage_whichever_read_meets_it() {
+    let damage = Damage::default();
+    damage.allow_halts();
+    damage
+        .note_halt(P, failed_read(7, io::ErrorKind::InvalidData.into()))
+        .unwrap();
+    damage.note_read(P, &failed_read(8, io::Error::from_raw_os_error(5)));
+    damage.reread(|_| Err(io::ErrorKind::InvalidData.into()));
+    assert_eq!(damage.tables(), [Some(7), Some(8)].into());
+    assert!(damage.unreadable_tables().is_empty() && !damage.may_resume(P));
+}
+
+#[test]
+fn a_snapshot_is_staged_although_the_tables_cannot_be_read() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let (stores, _) = open(&data_dir);
+    let staging = stores.staging();
+    let generation = staging.begin();
+    staging.finish(P, generation).unwrap();
+    for table in fs::read_dir(data_dir.path().join("store/tables")).unwrap() {
+        fs::write(table.unwrap().path(), "damaged").unwrap();
+    }
+    staging.finish(P, generation).unwrap();
+    assert!(!stores.damage().tables().is_empty());
 }

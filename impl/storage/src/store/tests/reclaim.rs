@@ -89,6 +89,43 @@ fn many_small_removals_beside_cold_data_cause_no_read_and_no_flush() {
 }
 
 #[test]
+fn thousands_of_small_removals_are_flushed_once_they_have_ebbed_and_rewrite_no_cold_data() {
+    // How many keys are removed before each decision, and which decision flushes them.
+    for (removals, flushing) in [
+        (&[4096, 0][..], Some(1)),
+        (&[4095, 0], None),
+        (&[600; 10], Some(8)),
+    ] {
+        let data_dir = tempfile::tempdir().unwrap();
+        let mut store = Stepped::open(&data_dir);
+        store.put("cold", 0..40, 50_000);
+        store.flush();
+        let tables = || {
+            fs::read_dir(data_dir.path().join("store/tables"))
+                .unwrap()
+                .count()
+        };
+        let before = tables();
+        for (decision, count) in removals.iter().enumerate() {
+            store.delete(&format!("small {decision}"), 0..*count);
+            store.collect(Garbage::KeysRemoved);
+            let has_flushed = flushing.is_some_and(|flushing| decision >= flushing);
+            assert_eq!(
+                tables(),
+                before + usize::from(has_flushed),
+                "{removals:?} {decision}"
+            );
+            if flushing == Some(decision + 1) {
+                assert!(
+                    store.is_due(),
+                    "no further removal may be needed for the next decision"
+                );
+            }
+        }
+    }
+}
+
+#[test]
 fn half_of_the_bytes_come_back_whatever_the_sizes_of_the_values_and_after_a_restart() {
     // In the last mix, each block ends with a row that stays.
     let mixes = [

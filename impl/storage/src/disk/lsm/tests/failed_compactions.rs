@@ -50,7 +50,11 @@ fn new_tables_are_merged_above_a_damaged_one_until_that_is_readable_again() {
                 map.remove(&key);
                 map.extend(row.map(|row| (key, row)));
             }
-            reported.extend(tree.compact().err().map(|error| unreadable_table(&error)));
+            reported.extend(
+                tree.compact()
+                    .err()
+                    .map(|error| unreadable_table(&error).map(|table| table.id)),
+            );
             if value == 30 {
                 // A start refuses a damaged table unless it is older than the manifest.
                 let manifest = manifest::Manifest::read(dir.path()).unwrap().file;

@@ -1,3 +1,4 @@
+mod dead_ranges;
 mod failed_compactions;
 mod wrong_checksums;
 

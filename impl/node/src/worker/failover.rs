@@ -1,0 +1,47 @@
+//! Keeps a failover within one election timeout, however long that is.
+//!
+//! The timeout says for how long followers bear with a silent leader. It must not run twice in a row, nor at all if the
+//! leader is known to leave. The protocol makes no assumption about timers or delivery, so safety depends on none of this.
+//!
+//! | case | without this module | so |
+//! |---|---|---|
+//! | The leader sends, but hears nothing | It steps down after one timeout, and only then do the followers' timeouts begin | It stops sending |
+//! | The leader steps down because its log hangs | Its followers wait a whole timeout | They [hurry](super::timers::Timers::hurry) while it is sick |
+//! | A replica denies a pre-vote, because it is sick and waits longer, or has the better log | The election waits for its next timeout | It hurries |
+
+use super::Worker;
+use crate::driver::Output;
+use katakv_core::takeover::MISSED_HEARTBEATS_MAX;
+use katakv_core::{Message, NodeId, Partition, Role};
+use std::time::Duration;
+
+/// For how long a leader's heartbeats may be unanswered before it stops sending. With the default timeouts, it has
+/// stepped down by then.
+const UNANSWERED_MAX: Duration = Duration::from_millis(500);
+
+impl Worker {
+    /// Whether the replica leads, although no quorum answers its heartbeats.
+    pub(super) fn leads_unanswered(&self, partition: Partition) -> bool {
+        let node = self.driver.node(partition);
+        let heartbeat = self.timers.timing().heartbeat;
+        let answers = |member: NodeId| {
+            let missed = node
+                .progress_of(member)
+                .map_or(0, |progress| progress.missed_heartbeats);
+            missed <= MISSED_HEARTBEATS_MAX || heartbeat.saturating_mul(missed) <= UNANSWERED_MAX
+        };
+        !node.members().quorum(answers)
+    }
+
+    /// The replica was asked for a pre-vote, and has made the outputs from `first` on. A peer has thus waited a whole
+    /// timeout. If the replica denies the pre-vote, it must soon hear from a leader, or else ask for pre-votes itself.
+    pub(super) fn hurry_unless_granted(&mut self, partition: Partition, first: usize) {
+        let grants = |output: &Output| matches!(output, Output::Send { frame, .. } if matches!(frame.message, Message::PreVoted { .. }));
+        let node = self.driver.node(partition);
+        // The timeouts of these two bound another wait: for the answers of its peers, and for votes.
+        let is_busy = node.is_recalling() || matches!(node.role(), Role::Candidate { .. });
+        if !is_busy && !self.outputs[first..].iter().any(grants) {
+            self.timers.hurry(partition, node);
+        }
+    }
+}
