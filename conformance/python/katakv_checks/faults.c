@@ -5,6 +5,8 @@
  *   fail    syncs fail
  *   skip    syncs of files whose path has the file's text do nothing, and succeed
  *   ruin    the next write to the log ruins the blocks that it covers, and the power fails
+ *   unread  reads of the tables fail with this errno
+ *   once    the same for one read
  *   clock   the time of day is wrong by so many seconds
  */
 #define _GNU_SOURCE
@@ -28,7 +30,7 @@ static int is_on(const char *fault, char text[TEXT]) {
     snprintf(path, sizeof path, "%s/%s", getenv("FAULTS"), fault);
     memset(text, 0, TEXT);
     int file = open(path, O_RDONLY);
-    int has_read = file >= 0 && read(file, text, TEXT - 1) >= 0;
+    int has_read = file >= 0 && syscall(SYS_read, file, text, TEXT - 1) >= 0;
     if (file >= 0) close(file);
     errno = error;
     return has_read;
@@ -52,6 +54,24 @@ static int sync_with_faults(long call, int file) {
 
 int fsync(int file) { return sync_with_faults(SYS_fsync, file); }
 int fdatasync(int file) { return sync_with_faults(SYS_fdatasync, file); }
+
+/* Whether a read of the file fails. It then sets errno. */
+static int is_unreadable(int file) {
+    char text[TEXT], once[TEXT];
+    snprintf(once, sizeof once, "%s/once", getenv("FAULTS"));
+    int fails = is_on("unread", text) && path_has(file, "/tables/");
+    if (!fails) fails = is_on("once", text) && path_has(file, "/tables/") && unlink(once) == 0;
+    if (fails) errno = atoi(text);
+    return fails;
+}
+
+ssize_t read(int file, void *bytes, size_t count) {
+    return is_unreadable(file) ? -1 : syscall(SYS_read, file, bytes, count);
+}
+
+ssize_t pread64(int file, void *bytes, size_t count, off64_t at) {
+    return is_unreadable(file) ? -1 : syscall(SYS_pread64, file, bytes, count, at);
+}
 
 ssize_t pwrite64(int file, const void *bytes, size_t count, off64_t at) {
     static char junk[BLOCK] __attribute__((aligned(BLOCK)));

@@ -1,19 +1,22 @@
 """Makes one of three real nodes sick, in many ways. The others must serve, and nothing may get lost.
 
-Usage: run -m katakv_checks.sick KATAKV [CASE ...]. It needs a C compiler. It prints times, and judges none.
+The cases of this file check what the nodes do and report. Those of `downtime.py` measure the seconds without service,
+with default and long election timeouts, and fail if a release that is named with --beside is clearly better.
+It needs a C compiler.
 """
 
+import argparse
 import fcntl
 import os
 import shutil
 import signal
 import socket
-import sys
 import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
 
+from katakv_checks import downtime
 from katakv_checks.cluster import NODES, ROUTER, check, run, until
 from katakv_checks.ward import PARTITIONS, REDIS_PORT, Link, Ward, key
 
@@ -290,14 +293,22 @@ CASES: list[Callable[[Ward], str]] = [
 ]
 
 
-def main(katakv: str, *names: str) -> None:
-    known = {case.__name__: case for case in CASES}
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="run -m katakv_checks.sick", description=__doc__)
+    parser.add_argument("katakv", type=Path, help="today's program")
+    parser.add_argument("cases", nargs="*", metavar="CASE", help="run only these")
+    parser.add_argument("--beside", type=Path, action="append", default=[], help="the program of a release")
+    arguments = parser.parse_intermixed_args()
+    known = [case.__name__ for case in CASES] + [case.name for case in downtime.CASES]
+    names, katakv = arguments.cases or known, arguments.katakv.resolve()
     check(set(names) <= set(known), f"each case is one of {', '.join(known)}")
-    for name in names or known:
-        with tempfile.TemporaryDirectory() as folder, Ward(Path(folder), Path(katakv).resolve()) as ward:
-            print(f"{name:<24}", end=" ", flush=True)
-            print(known[name](ward), flush=True)
+    for case in (case for case in CASES if case.__name__ in names):
+        with tempfile.TemporaryDirectory() as folder, Ward(Path(folder), katakv) as ward:
+            print(f"{case.__name__:<24}", end=" ", flush=True)
+            print(case(ward), flush=True)
+    if measured := [case for case in downtime.CASES if case.name in names]:
+        downtime.compare(measured, katakv, [release.resolve() for release in arguments.beside])
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main()

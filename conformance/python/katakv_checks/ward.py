@@ -72,9 +72,9 @@ class Ward(Cluster):
     def cure(self, node: int, fault: str) -> None:
         (self.folder / f"faults{node}" / fault).unlink()
 
-    def redis(self) -> Any:
+    def redis(self, seconds: float = 60) -> Any:
         """A new connection to the router, which repeats nothing."""
-        return redis.Redis(self.host, REDIS_PORT, socket_timeout=60, retry=Retry(NoBackoff(), 0))
+        return redis.Redis(self.host, REDIS_PORT, socket_timeout=seconds, retry=Retry(NoBackoff(), 0))
 
     def probe(self, node: int, route: str) -> int:
         try:

@@ -144,7 +144,7 @@ PARTS = (
         ("conformance/faults/run",),
         needs=("install", "release"),
         paths=rf"{STORE}|conformance/faults/|conformance/python/\w+/soak/|{PYTHON}",
-        seconds=330,
+        seconds=700,
     ),
     Part(
         "operators",

@@ -30,7 +30,7 @@ CHECKS = {
     "advisories": Check("access to RustSec's database", r": advisories"),
     "debian": Check("apt-get and Debian 12's packages", r"INSTALLED: (?!Go )|: the package lists|: Redis's own tests"),
     "go-kit": Check("Go 1.26 or micromamba", r": the kit for Go|INSTALLED: Go "),
-    "history": Check("a clone with all commits", r": the upgrade from|: small mistakes"),
+    "history": Check("a clone with all commits", r": the upgrade from|: small mistakes|: the seconds without"),
     "ipv6": Check("the address ::1", r": this machine has no IPv6"),
     "kubernetes": Check("its programs or micromamba, and a network namespace", r": Kubernetes|no kube-apiserver"),
     "namespaces": Check("the right to create namespaces", r": the examples of --help"),
