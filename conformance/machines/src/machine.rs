@@ -254,7 +254,7 @@ impl Machine {
         self.0.state.lock().disk.aim = Aim::None;
     }
 
-    /// Whether an aimed error has hit its last process.
+    /// Whether an aimed error or a failed read has hit its last process.
     pub fn has_refused_call(&self) -> bool {
         self.0.state.lock().disk.has_refused_call
     }

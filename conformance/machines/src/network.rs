@@ -140,8 +140,8 @@ impl Network {
     }
 
     /// Takes what the machines have sent, and delivers what has arrived by `now`. `fate` decides about each
-    /// packet, by sender and receiver.
-    pub fn step(&mut self, now: Duration, mut fate: impl FnMut(IpAddr, IpAddr) -> Fate) {
+    /// packet, by its sender, its receiver, and which of the two has accepted the connection.
+    pub fn step(&mut self, now: Duration, mut fate: impl FnMut(IpAddr, IpAddr, IpAddr) -> Fate) {
         let mut sent = Vec::new();
         self.net.egress_all(&mut sent);
         // A process that ends drops its connections in any order.
@@ -149,7 +149,7 @@ impl Network {
         self.held.retain(|_, until| now <= *until);
         for packet in sent {
             if self.is_tracked(&packet) {
-                let fate = fate(packet.src, packet.dst);
+                let fate = fate(packet.src, packet.dst, server(&packet));
                 self.send(packet, fate, now);
             }
         }
@@ -204,6 +204,16 @@ fn connection(packet: &Packet) -> Connection {
         Transport::Udp(datagram) => (datagram.src_port, datagram.dst_port),
     };
     (packet.src, packet.dst, ports.0, ports.1)
+}
+
+/// The machine that has accepted the connection of `packet`.
+fn server(packet: &Packet) -> IpAddr {
+    let (sender, receiver, sender_port, _) = connection(packet);
+    if sender_port < port::CLIENT_PORTS {
+        sender
+    } else {
+        receiver
+    }
 }
 
 fn bytes(packet: &Packet) -> usize {

@@ -84,7 +84,7 @@ pub(crate) fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result
     let (faults, lasting) = plan.ending_and_lasting();
     let excuses = Excuses {
         drift: TIME_ERROR,
-        late: TIME_ERROR,
+        late: TIME_ERROR + plan.settings.election_delay(),
         faults,
         lasting: plan.lasting_from.map(|from| (from, lasting)),
     };
@@ -97,12 +97,13 @@ pub(crate) fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result
         restored: &restored(&plan.faults),
         ..KnownFaults::default()
     };
-    match validate_with(record, known_faults) {
-        Ok(report) => {
+    match plan.settings.records.then(|| validate_with(record, known_faults)) {
+        None => {}
+        Some(Ok(report)) => {
             unchecked = report.unchecked();
             (refined, transitions, skipped) = (report.refined(), report.transitions, report.skipped)
         }
-        Err(error) => violations.push(format!("broken: nodes do what the model says\n{error}")),
+        Some(Err(error)) => violations.push(format!("broken: nodes do what the model says\n{error}")),
     }
     Ok(Run {
         checksum: checksum(&history, &redis, &web, record)?,

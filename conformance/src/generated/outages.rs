@@ -33,17 +33,31 @@ enum Goal {
     Fault(FaultKind),
     Work(Work),
     Load(Load),
+    /// The other goals are those of outages that do not last.
+    LastingFaultAndWork(FaultKind, Work),
+    LastingFaultAndTimeouts(FaultKind, u32),
 }
 
-fn goals(&Outage { kind, work, load }: &Outage) -> [Goal; 6] {
-    [
-        Goal::FaultAndWork(kind, work),
-        Goal::FaultAndLoad(kind, load),
-        Goal::WorkAndLoad(work, load),
-        Goal::Fault(kind),
-        Goal::Work(work),
-        Goal::Load(load),
-    ]
+fn goals(outage: &Outage) -> Vec<Goal> {
+    let Outage { kind, work, load, .. } = *outage;
+    let Some(timeouts) = outage.timeouts else {
+        return vec![
+            Goal::FaultAndWork(kind, work),
+            Goal::FaultAndLoad(kind, load),
+            Goal::WorkAndLoad(work, load),
+            Goal::Fault(kind),
+            Goal::Work(work),
+            Goal::Load(load),
+        ];
+    };
+    // Each kind of work reads the tables in its own way.
+    let with_work = kind
+        .fails_reads()
+        .then_some(Goal::LastingFaultAndWork(kind, work));
+    with_work
+        .into_iter()
+        .chain([Goal::LastingFaultAndTimeouts(kind, timeouts)])
+        .collect()
 }
 
 /// Whether the main job covers `goal`. It has every value of each dimension, and the pairs whose two sides meet in the same code.
@@ -87,6 +101,17 @@ fn is_in_main_job(goal: Goal) -> bool {
         }
         Goal::WorkAndLoad(SnapshotInstall, load) => matches!(load, Load::Deletes | Load::Scans),
         Goal::FaultAndWork(..) | Goal::FaultAndLoad(..) | Goal::WorkAndLoad(..) => false,
+        // Only clients meet the fault of an idle node.
+        Goal::LastingFaultAndWork(kind, work) => {
+            kind == UnreadableTable && matches!(work, Idleness | SnapshotTransfer)
+        }
+        Goal::LastingFaultAndTimeouts(kind, 1) => matches!(
+            kind,
+            UnreadableTable | ReadErrors | DamagedTable | FullDisk | OnlyReceives | DeadConnections
+        ),
+        // A node must find out about these by a timeout of its own, before an election can begin.
+        Goal::LastingFaultAndTimeouts(kind, 10) => kind == HungDisk,
+        Goal::LastingFaultAndTimeouts(kind, _) => matches!(kind, CrawlingSyncs | OnlySends),
         Goal::Fault(_) | Goal::Work(_) | Goal::Load(_) => true,
     }
 }
@@ -134,6 +159,7 @@ fn of_main_job() -> Vec<Outage> {
 /// The guarantee that is most at stake.
 fn guarantee_of(outage: &Outage) -> &'static str {
     match outage.work {
+        _ if outage.timeouts.is_some() => "failover",
         Work::Election | Work::Congestion | Work::Idleness | Work::Move => "failover",
         Work::Rollback | Work::CatchUp | Work::SnapshotInstall => "read-your-writes",
         _ => "replication",

@@ -2,7 +2,7 @@
 
 use crate::STEP;
 use katakv_platform::{DiskWork, Mechanism};
-use katakv_storage::disk::tree::UnreadableTable;
+use katakv_storage::disk::tree::read_error;
 use rand::Rng;
 use std::io;
 use std::time::Duration;
@@ -25,6 +25,8 @@ pub struct DiskConditions {
     pub damage: f64,
     /// Whether a block is damaged that only snapshots read.
     pub has_cold_damage: bool,
+    /// The `errno` with which every read of the tables fails.
+    pub read_errno: Option<i32>,
     pub free_bytes: u64,
     /// Whether a write of diagnosis never returns.
     pub output_blocks: bool,
@@ -38,6 +40,7 @@ impl DiskConditions {
         failures: 0.0,
         damage: 0.0,
         has_cold_damage: false,
+        read_errno: None,
         free_bytes: u64::MAX,
         output_blocks: false,
     };
@@ -76,7 +79,7 @@ pub(crate) enum Aim {
 
 pub(crate) struct DiskFaults {
     pub(crate) aim: Aim,
-    /// Whether [`Strike::Error`] has hit the process that runs.
+    /// Whether [`Strike::Error`] or a failed read has hit the process that runs.
     pub(crate) has_refused_call: bool,
     pub(crate) conditions: DiskConditions,
     pub(crate) power: Power,
@@ -180,14 +183,21 @@ impl DiskFaults {
 
     /// The same for the read of one row. `is_damaged` leaves nothing to chance.
     pub(crate) fn check_block(&mut self, is_damaged: bool, rng: &mut impl Rng) -> io::Result<()> {
-        if is_damaged || self.conditions.damage > 0.0 && rng.random_bool(self.conditions.damage) {
-            self.has_met_damage = true;
+        self.read(is_damaged, rng).map_err(|error| {
+            self.has_refused_call |= error.raw_os_error().is_some();
+            self.has_met_damage |= error.raw_os_error().is_none();
             self.hides_damage = true;
-            let path = "store/tables".into();
-            return Err(io::Error::new(
-                io::ErrorKind::InvalidData,
-                UnreadableTable { id: 0, path },
-            ));
+            read_error(0, "store/tables/0".as_ref(), error)
+        })
+    }
+
+    /// What the disk makes of one read of the tables.
+    pub(crate) fn read(&self, is_damaged: bool, rng: &mut impl Rng) -> io::Result<()> {
+        if let Some(errno) = self.conditions.read_errno {
+            return Err(io::Error::from_raw_os_error(errno));
+        }
+        if is_damaged || self.conditions.damage > 0.0 && rng.random_bool(self.conditions.damage) {
+            return Err(io::ErrorKind::InvalidData.into());
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use crate::machine::{self, check_change, current};
 use katakv_platform::tcp::{BoxFuture, TcpListener, TcpStream};
 use katakv_platform::{DiskWork, Mechanism, Platform, Sizes};
 use katakv_storage::disk::tree::Tree;
-use katakv_storage::disk::{self, Disk, Lock, Metadata, Mode};
+use katakv_storage::disk::{self, Disk, Lock, Metadata, Mismatch, Mode, TableFile};
 use rand::RngCore;
 use std::io;
 use std::net::SocketAddr;
@@ -226,6 +226,24 @@ impl Disk for Simulated {
 
     fn check_tree(&self, dir: &Path, _: disk::Depth) -> io::Result<()> {
         MemoryTree::check(dir)
+    }
+
+    /// All rows count as one table.
+    fn tables(&self, dir: &Path) -> io::Result<Vec<TableFile>> {
+        Ok(vec![TableFile {
+            manifest: dir.join("manifest"),
+            id: 0,
+            checksum: 0,
+        }])
+    }
+
+    /// The whole table has every block that other reads may find damaged.
+    fn verify_table(&self, _: &TableFile) -> io::Result<Option<Mismatch>> {
+        current(|machine| {
+            let conditions = machine.disk.conditions;
+            let is_damaged = conditions.has_cold_damage || conditions.damage > 0.0;
+            machine.disk.read(is_damaged, &mut machine.rng).map(|()| None)
+        })
     }
 }
 

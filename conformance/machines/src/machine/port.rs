@@ -14,7 +14,7 @@ use turmoil_net::shim::tokio::net;
 /// Servers use ports below it.
 const SERVER_PORTS: u16 = 10;
 /// Where the ports of clients begin.
-const CLIENT_PORTS: u16 = 49_152;
+pub(crate) const CLIENT_PORTS: u16 = 49_152;
 
 /// The port of process `number` of a machine that others know as `port`.
 pub(crate) fn own(port: u16, number: u16) -> u16 {

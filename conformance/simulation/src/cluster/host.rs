@@ -13,9 +13,7 @@ use tokio::sync::oneshot;
 
 /// Every clock began here: 2026-01-01.
 const EPOCH: Duration = Duration::from_secs(1_767_225_600);
-/// How long a slow disk takes at most for one sync.
-const SLOW_DISK_MAX: Duration = Duration::from_millis(500);
-/// And one whose power is about to fail: so the log and the tables overtake each other.
+/// How long a disk takes at most whose power is about to fail: so the log and the tables overtake each other.
 const AIMED_DISK_MAX: Duration = Duration::from_millis(150);
 /// How wrong a wrong clock is.
 const DAY: Duration = Duration::from_secs(86_400);
@@ -296,13 +294,15 @@ impl Host {
                 }
             };
             match fault.kind {
-                FaultKind::SlowDisk if self.sync_takes.is_zero() => {
-                    slow_down(Some(SLOW_DISK_MAX.mul_f64(fault.severity)))
-                }
+                FaultKind::SlowDisk if self.sync_takes.is_zero() => slow_down(Some(fault.latency_max())),
                 FaultKind::AimedPowerFailure => slow_down(Some(AIMED_DISK_MAX)),
                 FaultKind::HungDisk => slow_down(None),
                 FaultKind::FailingDisk => disk.failures = DISK_FAILURES_MAX * fault.severity,
                 FaultKind::DamagedTable => disk.damage = DISK_FAILURES_MAX * fault.severity,
+                FaultKind::UnreadableTable | FaultKind::ReadErrors => {
+                    disk.read_errno = Some(fault.read_errno())
+                }
+                FaultKind::CrawlingSyncs => disk.sync_takes = fault.sync_takes(),
                 FaultKind::ColdBlock => disk.has_cold_damage = true,
                 FaultKind::FullDisk => {
                     disk.free_bytes = (DISK_RESERVE_BYTES as f64 * (1.0 - fault.severity)) as u64
@@ -313,7 +313,7 @@ impl Host {
                 _ => time += fault.clock_ahead(now),
             }
         }
-        disk.sync_takes = self.sync_takes;
+        disk.sync_takes += self.sync_takes;
         disk.page_takes = self.page_takes;
         if stops {
             disk.latency_max = [None; 3];
@@ -367,7 +367,8 @@ impl Host {
             }
             Some(Err(error)) if error.needs_rebuild() && self.machine.has_met_damage() => Ok(()),
             Some(Err(_)) if self.may_have_failed || self.machine.power() == Power::HasFailed => Ok(()),
-            Some(Err(_)) if self.machine.has_refused_call() => Ok(()),
+            // A supervisor would not start a node again that asks for a rebuild.
+            Some(Err(error)) if self.machine.has_refused_call() && !error.needs_rebuild() => Ok(()),
             Some(Err(error)) => Err(error.to_string()),
         }
     }

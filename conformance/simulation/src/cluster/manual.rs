@@ -24,7 +24,7 @@ impl Cluster<'_> {
                 self.run_host(number, Duration::ZERO);
             }
             self.ensure_no_problem()?;
-            self.network.step(self.now, |_, to| {
+            self.network.step(self.now, |_, to, _| {
                 woken.insert(machine(to));
                 Fate::Arrives(Duration::ZERO)
             });

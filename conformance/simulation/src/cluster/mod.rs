@@ -268,6 +268,7 @@ impl<'a> Cluster<'a> {
                 self.hosts[fault.other].kill();
                 self.hosts[fault.third].kill();
             }
+            FaultKind::DeadConnections => self.network.forget_connections(),
             FaultKind::Stop => host.stop(),
             FaultKind::LostDisk => {
                 host.kill();
@@ -322,6 +323,8 @@ impl<'a> Cluster<'a> {
             FaultKind::FlippedTail => host.flip_bit(true, fault.severity),
             FaultKind::AimedPowerFailure => host.machine.set_power(Power::Stays),
             FaultKind::FailingDisk | FaultKind::HungDisk | FaultKind::DiskError => host.lose_power(),
+            // A replica that has met a wrong checksum stays halted until an operator restarts the repaired node.
+            FaultKind::DamagedTable if !self.plan.settings.records => host.kill(),
             _ => {}
         }
     }
@@ -352,20 +355,28 @@ impl<'a> Cluster<'a> {
     }
 
     fn start(&mut self, number: usize) {
-        let host = &mut self.hosts[number];
+        let host = &self.hosts[number];
+        let settings = &self.plan.settings;
         let (stop, stopped) = host::stop();
         let main = match host.role {
             Role::Node => {
                 let redis = (number == 0).then(|| process::redis_address(&host.machine).into());
-                process::node(
-                    ServerConfig {
-                        redis,
-                        ..self.node_config(number)
-                    },
-                    stopped,
-                )
+                let http = settings
+                    .has_http
+                    .then(|| process::http_address(&host.machine).into());
+                let config = ServerConfig {
+                    redis,
+                    http,
+                    ..self.node_config(number)
+                };
+                process::node(config, settings, stopped)
             }
-            Role::Router => process::router(process::address(&host.machine), self.nodes.clone(), stopped),
+            Role::Router => process::router(
+                process::address(&host.machine),
+                self.nodes.clone(),
+                settings.redis,
+                stopped,
+            ),
             Role::Application { first } => {
                 let Some(time) = self
                     .plan

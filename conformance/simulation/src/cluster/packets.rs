@@ -21,13 +21,22 @@ pub(crate) fn machine(address: IpAddr) -> usize {
     }
 }
 
-/// What becomes of a packet.
-pub(crate) fn fate(active: &[&Fault], nodes: usize, from: usize, to: usize, rng: &mut StdRng) -> Fate {
+/// What becomes of a packet on a connection that the machine `server` has accepted.
+pub(crate) fn fate(
+    active: &[&Fault],
+    nodes: usize,
+    from: usize,
+    to: usize,
+    server: usize,
+    rng: &mut StdRng,
+) -> Fate {
     let mut takes = Duration::ZERO;
     for fault in active {
         let is_lost = match fault.kind {
             FaultKind::CutLink => (fault.machine, fault.other) == (from, to),
             FaultKind::CutFromPeers => from.max(to) < nodes && [from, to].contains(&fault.machine),
+            FaultKind::OnlySends => server == fault.machine,
+            FaultKind::OnlyReceives => server != fault.machine && [from, to].contains(&fault.machine),
             FaultKind::PacketLoss => rng.random_bool(fault.severity * LOSS_MAX),
             FaultKind::SlowNetwork => {
                 takes += SLOW_PACKET_MAX.mul_f64(fault.severity * rng.random::<f64>());

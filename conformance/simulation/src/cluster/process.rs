@@ -1,7 +1,7 @@
 //! The processes: what runs on each machine.
 
 use crate::history::History;
-use crate::plan::{Fault, Plan, WEB_CLIENTS};
+use crate::plan::{Fault, Plan, Settings, WEB_CLIENTS};
 use crate::workload::{
     Habits, REDIS_CLIENTS, read_final_state, run_client, run_redis_client, run_web_application,
 };
@@ -15,7 +15,9 @@ use katakv_machines::{DATA, Machine, STEP, TcpStream};
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
 use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
-use katakv_server::server::{ServeError, ServerConfig, WORKERS_MAX, serve};
+use katakv_server::server::{
+    Extras, RedisSettings, ServeError, ServerConfig, WORKERS_MAX, serve_with_extras,
+};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use std::collections::BTreeMap;
@@ -33,6 +35,7 @@ pub const CLUSTER: ClusterId = ClusterId(1);
 /// Where servers listen.
 pub const PORT: u16 = 7;
 const REDIS_PORT: u16 = 8;
+pub const HTTP_PORT: u16 = 9;
 /// So small that logs are compacted all the time, and a node that is away for a moment needs a snapshot.
 const CHECKPOINT_BYTES: u64 = 4 << 10;
 /// How many workers the nodes have, in turn. With `WORKERS_MAX` and more than three nodes, some workers have
@@ -56,6 +59,10 @@ pub fn redis_address(machine: &Machine) -> SocketAddr {
     (machine.address(), REDIS_PORT).into()
 }
 
+pub fn http_address(machine: &Machine) -> SocketAddr {
+    (machine.address(), HTTP_PORT).into()
+}
+
 pub fn nodes(machines: &[Machine]) -> Nodes {
     Nodes {
         addresses: machines.iter().map(|machine| address(machine).into()).collect(),
@@ -66,6 +73,7 @@ pub fn nodes(machines: &[Machine]) -> Nodes {
 /// The configuration of a node that records to `record`.
 pub fn node_config(number: usize, nodes: &Nodes, plan: &Plan, record: &Path) -> ServerConfig {
     let mut config = ServerConfig::new(CLUSTER, NodeId(number as u8), nodes.clone(), DATA.into());
+    config.timing = plan.settings.timing();
     config.timing.heartbeat *= plan.timer_factor;
     config.timing.election_min *= plan.timer_factor;
     config.timing.election_max *= plan.timer_factor;
@@ -76,18 +84,32 @@ pub fn node_config(number: usize, nodes: &Nodes, plan: &Plan, record: &Path) -> 
     config.limits.append_bytes_max = plan.limits.append_bytes_max.min(APPEND_BYTES_MAX);
     config.checkpoint_bytes = CHECKPOINT_BYTES;
     config.security.insecure = true;
-    config.record = Some(EventLogConfig {
+    config.record = plan.settings.records.then(|| EventLogConfig {
         dir: record.to_owned(),
         bytes_max: RECORD_BYTES_MAX,
     });
     config
 }
 
+/// The settings of a node that its configuration has no fields for.
+pub fn extras(settings: &Settings) -> Extras {
+    Extras {
+        redis: settings.redis,
+        scrub: settings.scrub,
+        ..Extras::default()
+    }
+}
+
 /// `katakv serve`.
-pub fn node(config: ServerConfig, stop: impl Future<Output = ()> + Send + 'static) -> Main {
+pub fn node(
+    config: ServerConfig,
+    settings: &Settings,
+    stop: impl Future<Output = ()> + Send + 'static,
+) -> Main {
+    let extras = extras(settings);
     Box::pin(async move {
         Driver::check_directory(&config.data)?;
-        serve(config, stop).await
+        serve_with_extras(config, extras, stop).await
     })
 }
 
@@ -107,12 +129,21 @@ pub fn router_config(listen: SocketAddr, nodes: Nodes) -> RouterConfig {
 }
 
 /// `katakv router`.
-pub fn router(listen: SocketAddr, nodes: Nodes, stop: impl Future<Output = ()> + Send + 'static) -> Main {
+pub fn router(
+    listen: SocketAddr,
+    nodes: Nodes,
+    redis: RedisSettings,
+    stop: impl Future<Output = ()> + Send + 'static,
+) -> Main {
     Box::pin(async move {
         let router = Router::bind(router_config(listen, nodes))
             .await
             .expect("its address is free");
-        router.run(stop).await.map_err(|_| ServeError::Panicked)
+        router
+            .with_redis_settings(redis)
+            .run(stop)
+            .await
+            .map_err(|_| ServeError::Panicked)
     })
 }
 
@@ -124,7 +155,7 @@ pub enum Target {
 }
 
 impl Target {
-    fn client(&self) -> Client {
+    pub(crate) fn client(&self) -> Client {
         let options = ClientOptions::default();
         match self {
             Target::Nodes(nodes) => Client::with_nodes(nodes.clone(), options),

@@ -37,7 +37,7 @@ impl Step<'_> {
         let now = *self.now;
         for (number, host) in self.hosts.iter_mut().enumerate() {
             let stops = self.faults.iter().any(|fault| fault.stops_disk(number, now));
-            host.set_conditions(active(now).filter(|fault| fault.machine == number), stops, now);
+            host.set_conditions(active(now).filter(|fault| fault.is_on(number)), stops, now);
             if self.faults.iter().any(|fault| fault.pauses(number, now)) {
                 host.pause(STEP);
             } else {
@@ -47,9 +47,9 @@ impl Step<'_> {
         *self.now += STEP;
         self.history.set_time(*self.now);
         let active = Vec::from_iter(active(*self.now));
-        self.network.step(*self.now, |from, to| {
-            let [from, to] = [from, to].map(machine);
-            match fate(&active, self.nodes, from, to, self.rng) {
+        self.network.step(*self.now, |from, to, server| {
+            let [from, to, server] = [from, to, server].map(machine);
+            match fate(&active, self.nodes, from, to, server, self.rng) {
                 arrives @ Fate::Arrives(_) => link(from, to, self.rng).unwrap_or(arrives),
                 other => other,
             }

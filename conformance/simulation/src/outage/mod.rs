@@ -5,8 +5,10 @@
 //! | this one | says which combinations are feasible, and names them |
 //! | `strike` | provokes the work, waits for its [`Mechanism`], and begins the fault |
 //! | `probe` | a client that makes that work due, and checks that the cluster serves and recovers |
+//! | `lasting` | keeps a fault, adds a second one, and judges meanwhile how soon clients are served |
 //! | `random` | runs an outage under the simulation's clients. `replay` has the scripted ones |
 
+mod lasting;
 mod probe;
 pub(crate) mod random;
 mod strike;
@@ -66,6 +68,9 @@ pub struct Outage {
     pub kind: FaultKind,
     pub work: Work,
     pub load: Load,
+    /// If set, the outage is a *lasting* one: the servers run as in production, with election timeouts of so many
+    /// times the default, and must serve within the promised time while the fault stays.
+    pub timeouts: Option<u32>,
 }
 
 impl Work {
@@ -97,15 +102,23 @@ impl Outage {
     /// A checkpoint's record must fit into a segment, with all entries that pile up during the fault.
     pub(crate) const SEGMENT_BYTES: u64 = 64 << 10;
 
+    /// The values of [`Outage::timeouts`].
+    const TIMEOUTS: [Option<u32>; 4] = [None, Some(1), Some(10), Some(40)];
+
     /// Every feasible combination.
     pub fn all() -> Vec<Outage> {
         let mut all = Vec::new();
-        for &kind in FaultKind::value_variants() {
-            for &work in Work::value_variants() {
-                let outages = Load::value_variants()
-                    .iter()
-                    .map(|&load| Outage { kind, work, load });
-                all.extend(outages.filter(|outage| outage.is_feasible()));
+        for timeouts in Outage::TIMEOUTS {
+            for &kind in FaultKind::value_variants() {
+                for &work in Work::value_variants() {
+                    let outages = Load::value_variants().iter().map(|&load| Outage {
+                        kind,
+                        work,
+                        load,
+                        timeouts,
+                    });
+                    all.extend(outages.filter(|outage| outage.is_feasible()));
+                }
             }
         }
         all
@@ -119,6 +132,12 @@ impl Outage {
     }
 
     fn is_feasible(self) -> bool {
+        if self.timeouts.is_some() {
+            return self.can_last();
+        }
+        if FaultKind::ONLY_IN_LASTING_OUTAGES.contains(&self.kind) {
+            return false;
+        }
         // The scripted sessions have the model's three nodes, and accept no failure.
         let suits_load = !self.load.follows_trace() || self.kind.is_masked() && self.nodes() == REPLICAS;
         // A partition has one move at a time.
@@ -132,6 +151,7 @@ impl Outage {
     /// How often the fault strikes. It hits a leader and a follower in turn, and each time a later disk call.
     pub(crate) fn rounds(self) -> u32 {
         match self.kind {
+            kind if self.timeouts.is_some() => 2 + u32::from(kind.fails_reads()),
             _ if self.work == Work::Idleness || self.load == Load::ManySessions => 1,
             kind if kind.is_momentary() => 5,
             FaultKind::LostSegment => 3,
@@ -141,7 +161,10 @@ impl Outage {
 
     /// Whether a third round hits the router. The other clients would not connect again.
     fn hits_router(self) -> bool {
-        !self.kind.is_of_node() && !self.load.follows_trace() && self.load != Load::Cookies
+        self.timeouts.is_none()
+            && !self.kind.is_of_node()
+            && !self.load.follows_trace()
+            && self.load != Load::Cookies
     }
 }
 
@@ -149,12 +172,10 @@ impl fmt::Display for Outage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let work = self.work.to_possible_value().ok_or(fmt::Error)?;
         let load = self.load.to_possible_value().ok_or(fmt::Error)?;
-        write!(
-            f,
-            "{} during {} with {}",
-            self.kind,
-            work.get_name(),
-            load.get_name()
-        )
+        write!(f, "{}", self.kind)?;
+        if let Some(timeouts) = self.timeouts {
+            write!(f, " at {timeouts}x timeouts")?;
+        }
+        write!(f, " during {} with {}", work.get_name(), load.get_name())
     }
 }

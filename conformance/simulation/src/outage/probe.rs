@@ -18,7 +18,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
 /// Within this time after a fault, every replica must count again. A snapshot transfer may have to time out first.
-const RECOVERY_MAX: Duration = Duration::from_secs(45);
+pub(super) const RECOVERY_MAX: Duration = Duration::from_secs(45);
 /// These keys are written once, so no later write hides their loss. They give a snapshot many pages.
 const COLD_KEYS: u32 = 40;
 /// Each write adds a key, which is deleted for good so many writes later. These keys are on a snapshot's first pages.
@@ -63,7 +63,7 @@ impl Probe {
         }
     }
 
-    fn begin<T: Send + 'static, F: Future<Output = anyhow::Result<T>> + Send + 'static>(
+    pub fn begin<T: Send + 'static, F: Future<Output = anyhow::Result<T>> + Send + 'static>(
         &self,
         job: impl FnOnce(Client, client::Cluster) -> F + Send + 'static,
     ) -> Pending<T> {
@@ -75,7 +75,7 @@ impl Probe {
         pending
     }
 
-    fn key(&self, name: &str, number: u32) -> Bytes {
+    pub fn key(&self, name: &str, number: u32) -> Bytes {
         key_in(self.partition, &format!("{name}{number}")).into()
     }
 
@@ -106,7 +106,7 @@ impl Probe {
 
     /// Waits until the cluster is whole, and compares the partition's replicas. Returns their nodes, the leader first.
     pub fn await_recovery(&mut self, cluster: &mut Cluster<'_>) -> anyhow::Result<[usize; REPLICAS]> {
-        let deadline = cluster.now + RECOVERY_MAX;
+        let deadline = cluster.now + RECOVERY_MAX + cluster.plan.settings.election_delay();
         let replicas = loop {
             cluster.run_until(5 * STEP, || false)?;
             match self.replicas(cluster) {
@@ -196,7 +196,7 @@ impl Probe {
         Ok(())
     }
 
-    fn ask(&self, node: usize, body: RequestBody) -> Pending<Reply> {
+    pub fn ask(&self, node: usize, body: RequestBody) -> Pending<Reply> {
         let request = ClientRequest::Partition {
             partition: self.partition,
             body,

@@ -18,12 +18,13 @@ pub(crate) fn partition(load: Load) -> Partition {
 
 /// Returns what is wrong, and the timeline of the run. The nodes write their event logs to `record`.
 pub(crate) fn run(outage: Outage, seed: u32, record: &Path) -> (anyhow::Result<()>, String) {
-    let plan = Plan {
+    let mut plan = Plan {
         segment_bytes: Outage::SEGMENT_BYTES * if outage.load == Load::LargeValues { 2 } else { 1 },
         // Other work needs its leader to stay until the fault.
         balance_after: matches!(outage.work, Work::Flush | Work::Checkpoint).then_some(BALANCE_AFTER),
         ..Plan::manual(seed, outage.nodes())
     };
+    plan.settings = outage.settings(seed).unwrap_or(plan.settings);
     let mut cluster = Cluster::new(&plan, record);
     if let Err(error) = strike_all_rounds(&mut cluster, outage) {
         return (Err(error), cluster.timeline());
@@ -49,6 +50,16 @@ fn strike_all_rounds(cluster: &mut Cluster<'_>, outage: Outage) -> anyhow::Resul
         cluster.run_until(Duration::from_millis(300), || false)?;
     }
     for round in 0..outage.rounds() {
+        if outage.timeouts.is_some() {
+            striker.strike_for_good(cluster, round)?;
+            // Until then, nothing but the probe's own requests may show the fault to an idle cluster.
+            if outage.work == Work::Idleness && round + 1 == outage.rounds() {
+                start_clients(cluster, outage.load);
+            }
+            striker.add_second_fault(cluster, round)?;
+            striker.await_wholeness(cluster)?;
+            continue;
+        }
         striker.strike(cluster, round)?;
         if outage.work == Work::Idleness {
             start_clients(cluster, outage.load);

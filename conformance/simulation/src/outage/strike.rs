@@ -22,20 +22,20 @@ const BRIEF: Duration = Duration::from_millis(150);
 const NOTICED: Duration = Duration::from_millis(1200);
 /// Long enough for a leader to slow its heartbeats down, and for the followers to miss some.
 const IDLE: Duration = Duration::from_secs(3);
-const UNTIL_HEALED: Duration = Duration::from_hours(1);
+pub(super) const UNTIL_HEALED: Duration = Duration::from_hours(1);
 /// Two writes of this size make a checkpoint due.
-const BULK_BYTES: usize = 2 << 10;
+pub(super) const BULK_BYTES: usize = 2 << 10;
 /// With this severity, a disk delays its tables by up to 170 ms.
 const SLOW_TABLES: f64 = 0.335;
 /// With this severity, a packet takes up to 90 ms, and a move is neither limited nor undone.
 const MILD: f64 = 0.3;
 
 pub(crate) struct Striker {
-    outage: Outage,
-    probe: Probe,
+    pub(super) outage: Outage,
+    pub(super) probe: Probe,
     rng: StdRng,
     /// The nodes of the probe's partition at the last recovery, the leader first.
-    replicas: [usize; REPLICAS],
+    pub(super) replicas: [usize; REPLICAS],
 }
 
 impl Striker {
@@ -222,7 +222,10 @@ impl Striker {
     /// the pages of a snapshot in flight.
     fn slow_down(&mut self, cluster: &mut Cluster<'_>, worker: usize) {
         let is_transfer = matches!(self.outage.work, Work::SnapshotTransfer | Work::Move);
-        let has_slow_syncs = !is_transfer && self.outage.kind != FaultKind::SlowDisk && self.rng.random();
+        // An idle node has too few syncs to tell whether its peers have become slow too, and would hand its partitions over.
+        let is_idle = self.outage.work == Work::Idleness && self.outage.timeouts.is_some();
+        let has_slow_syncs =
+            !is_transfer && !is_idle && self.outage.kind != FaultKind::SlowDisk && self.rng.random();
         for host in &mut cluster.hosts {
             host.sync_takes = 2 * STEP * u32::from(has_slow_syncs);
             // Otherwise most transfers would begin again after a fault, and not resume. A full disk drops
@@ -272,6 +275,8 @@ impl Striker {
             // Only the log itself can notice damage to its newest records, because the store lacks them.
             FaultKind::FlippedBit if round == 0 => (fault.severity, fault.ends) = (0.999, BRIEF),
             FaultKind::ColdBlock => fault.ends = 2 * NOTICED,
+            // The disk must still take the log, because a second fault may make the majority depend on it.
+            FaultKind::FullDisk if self.outage.timeouts.is_some() => fault.severity = MILD,
             FaultKind::CutLink if self.outage.load.follows_trace() => fault.other = self.outage.nodes(),
             FaultKind::LeadershipTransfer | FaultKind::InvalidMessage => {
                 fault.other = self.probe.partition.0.into()
@@ -289,7 +294,7 @@ impl Striker {
     }
 
     /// A fault of `machine` that begins now.
-    fn fault(&self, kind: FaultKind, machine: usize, ends: Duration) -> Fault {
+    pub(super) fn fault(&self, kind: FaultKind, machine: usize, ends: Duration) -> Fault {
         let peers = Vec::from_iter(self.replicas.into_iter().filter(|node| *node != machine));
         let (other, third) = match kind {
             FaultKind::Move => (self.spare(), self.probe.partition.0.into()),

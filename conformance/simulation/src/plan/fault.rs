@@ -4,6 +4,7 @@ use clap::ValueEnum;
 use katakv_core::{Mishap, NodeId, survives};
 use katakv_platform::{DiskWork, Mechanism};
 use std::fmt;
+use std::io;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -74,6 +75,18 @@ pub enum FaultKind {
     LostSegment,
     /// Two nodes are down for longer than a client waits.
     LostQuorum,
+    /// Every read of a node's tables fails, although no byte is wrong.
+    UnreadableTable,
+    /// The same on all nodes, for a moment.
+    ReadErrors,
+    /// Each sync of a node's log takes long, and then succeeds.
+    CrawlingSyncs,
+    /// A firewall drops the connections to a node. The node's own connections work.
+    OnlySends,
+    /// A firewall drops the connections that a node opens. Those to the node work.
+    OnlyReceives,
+    /// A firewall forgets all open connections, and drops their packets without a word. New ones work.
+    DeadConnections,
 }
 
 /// A fault of one run.
@@ -112,6 +125,8 @@ const AIMS: [Mechanism; 5] = [
     Mechanism::Checkpoint,
 ];
 const AIMED_CALLS: usize = 16;
+/// Errors of a read on Linux: EUCLEAN, EIO, EINVAL, EBADMSG, EIO, ENOENT, ETIMEDOUT, ENOMEM and EMFILE.
+const READ_ERRNOS: [i32; 9] = [117, 5, 22, 74, 5, 2, 110, 12, 24];
 
 impl FaultKind {
     /// No seed draws these. They need the aim and the timing of an outage.
@@ -120,6 +135,16 @@ impl FaultKind {
         FaultKind::ConnectionReset,
         FaultKind::LostSegment,
         FaultKind::LostQuorum,
+    ];
+
+    /// No seed draws these either. Only [an outage that lasts](crate::outage::Outage::timeouts) can judge them.
+    pub(crate) const ONLY_IN_LASTING_OUTAGES: [FaultKind; 6] = [
+        FaultKind::UnreadableTable,
+        FaultKind::ReadErrors,
+        FaultKind::CrawlingSyncs,
+        FaultKind::OnlySends,
+        FaultKind::OnlyReceives,
+        FaultKind::DeadConnections,
     ];
 
     pub fn name(self) -> String {
@@ -147,6 +172,21 @@ impl FaultKind {
                 self,
                 FaultKind::PowerFailure | FaultKind::Stop | FaultKind::LostDisk
             )
+            || FaultKind::ONLY_IN_LASTING_OUTAGES.contains(&self) && self != FaultKind::ReadErrors
+    }
+
+    /// Whether the fault is one of a node's disk that may stay.
+    pub(crate) fn is_of_disk(self) -> bool {
+        use FaultKind::{CrawlingSyncs, FailingDisk, FullDisk, HungDisk, SlowDisk};
+        self.fails_reads() || matches!(self, CrawlingSyncs | FailingDisk | FullDisk | HungDisk | SlowDisk)
+    }
+
+    /// Whether the fault makes reads of the tables fail.
+    pub fn fails_reads(self) -> bool {
+        matches!(
+            self,
+            FaultKind::DamagedTable | FaultKind::UnreadableTable | FaultKind::ReadErrors
+        )
     }
 
     /// Whether the fault hits single disk calls or packets, so that its effect depends on the very moment.
@@ -256,6 +296,30 @@ impl Fault {
         }
     }
 
+    /// The error with which reads fail.
+    pub fn read_errno(&self) -> i32 {
+        READ_ERRNOS[self.draw(300) % READ_ERRNOS.len()]
+    }
+
+    /// How long a slow disk takes at most for one sync.
+    pub fn latency_max(&self) -> Duration {
+        Duration::from_millis(500).mul_f64(self.severity)
+    }
+
+    /// How long a crawling sync takes. The longer time counts as hanging, and the shorter one as slow.
+    pub fn sync_takes(&self) -> Duration {
+        match self.kind {
+            FaultKind::CrawlingSyncs if self.variant() == 1 => Duration::from_millis(300),
+            FaultKind::CrawlingSyncs => Duration::from_millis(1500),
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// Whether the fault may change the disk or the clock of `machine`.
+    pub fn is_on(&self, machine: usize) -> bool {
+        self.machine == machine || self.kind == FaultKind::ReadErrors
+    }
+
     /// One of three forms of the fault, by the last digits of its severity.
     pub fn variant(&self) -> usize {
         self.draw(300) % 3
@@ -316,6 +380,7 @@ impl Fault {
 pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
     let [machine, other, third] = [fault.machine, fault.other, fault.third].map(names);
     let percent = fault.severity * 100.0;
+    let read_error = || io::Error::from_raw_os_error(fault.read_errno());
     match fault.kind {
         FaultKind::Kill => format!("{machine} is killed"),
         FaultKind::PowerFailure => format!("{machine} loses power"),
@@ -366,6 +431,12 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
             format!("{machine} is down, and loses a segment of its log, or a part of one")
         }
         FaultKind::LostQuorum => format!("{other} and {third} are killed"),
+        FaultKind::UnreadableTable => format!("the reads of the tables of {machine} fail: {}", read_error()),
+        FaultKind::ReadErrors => format!("the reads of the tables of all nodes fail: {}", read_error()),
+        FaultKind::CrawlingSyncs => format!("each sync of {machine} takes {:?}", fault.sync_takes()),
+        FaultKind::OnlySends => format!("nobody can connect to {machine}"),
+        FaultKind::OnlyReceives => format!("{machine} can connect to nobody"),
+        FaultKind::DeadConnections => "all open connections die without a word".into(),
         FaultKind::ConnectionReset => format!("some connections of {machine} are reset"),
         FaultKind::DiskError => {
             format!("the disk of {machine} has refused one call, and then its power fails")

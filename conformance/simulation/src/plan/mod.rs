@@ -8,10 +8,12 @@ mod lasting;
 mod left_out;
 mod moves;
 mod seed;
+mod settings;
 
 pub use fault::{Fault, FaultKind, describe};
 pub use left_out::{LeftOut, Part};
 pub use seed::Seed;
+pub use settings::Settings;
 
 use clap::ValueEnum;
 use katakv_core::Limits;
@@ -52,6 +54,7 @@ pub struct Plan {
     pub nodes: usize,
     /// How many times longer than usual the protocol's timers are.
     pub timer_factor: u32,
+    pub settings: Settings,
     pub clients: BTreeSet<u32>,
     /// In the order in which they were drawn.
     pub faults: Vec<Fault>,
@@ -130,6 +133,7 @@ impl Plan {
             seed: seed.clone(),
             nodes,
             timer_factor,
+            settings: Settings::of(seed),
             clients: clients.collect(),
             faults,
             ends: begins,
@@ -185,6 +189,7 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
         FaultKind::Move,
     ];
     let kinds = kinds.filter(|kind| !not_drawn.contains(kind) && !FaultKind::ONLY_IN_OUTAGES.contains(kind));
+    let kinds = kinds.filter(|kind| !FaultKind::ONLY_IN_LASTING_OUTAGES.contains(kind));
     let count = rng.random_range(1..=6);
     let mut kinds = kinds.choose_multiple(rng, count);
     // It has many places to hit.
@@ -267,7 +272,9 @@ mod tests {
         let drawn = drawn.flat_map(|seed| faults(&seed));
         let drawn: BTreeSet<FaultKind> = drawn.map(|fault| fault.kind).collect();
         let all: BTreeSet<FaultKind> = FaultKind::value_variants().iter().copied().collect();
-        assert_eq!(&all - &drawn, FaultKind::ONLY_IN_OUTAGES.into());
+        let in_outages = FaultKind::ONLY_IN_OUTAGES.into_iter();
+        let in_outages = in_outages.chain(FaultKind::ONLY_IN_LASTING_OUTAGES);
+        assert_eq!(&all - &drawn, in_outages.collect());
     }
 
     #[test]

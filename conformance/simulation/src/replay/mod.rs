@@ -183,7 +183,8 @@ pub fn replay(system: &System, steps: &[Action], setup: &Setup) -> anyhow::Resul
             during: format!("in the outage \"{outage}\""),
             difference: format!("{error:#}"),
             timeline,
-            record: (!outage.kind.goes_back()).then_some((record, random::partition(outage.load))),
+            record: (!outage.kind.goes_back() && outage.records(setup.seed))
+                .then_some((record, random::partition(outage.load))),
         }));
     }
     let (result, during, timeline) = watchdog::watch(&command, record.path(), || {
@@ -263,7 +264,11 @@ impl<'a> Servers<'a> {
         let machine = usize::from(node.0);
         self.disks[machine] = Disk::install(&self.cluster, node, self.cluster.record);
         let (stop, stopped) = host::stop();
-        let main = process::node(self.configs[machine].clone(), stopped);
+        let main = process::node(
+            self.configs[machine].clone(),
+            &self.cluster.plan.settings,
+            stopped,
+        );
         self.cluster.hosts[machine].start(main, Some(stop));
     }
 

@@ -171,7 +171,7 @@ fn neighbour_moves_in(world: &mut World<'_>) -> Lived {
         let (host, (stop, stopped)) = (&mut world.hosts[machine], host::stop());
         host.machine.replace_disk();
         host.initialize(config.clone());
-        host.start(process::node(config, stopped), Some(stop));
+        host.start(process::node(config, &world.plan.settings, stopped), Some(stop));
     }
     world.neighbour = Some(nodes);
     world.wait(SECOND)?;

@@ -2,6 +2,7 @@
 
 use super::takeovers::BadLink;
 use crate::cluster::host::{self, Host, Role};
+pub use crate::cluster::process::HTTP_PORT;
 use crate::cluster::process::{self, CLUSTER, PORT};
 use crate::cluster::step::{Incident, Step};
 use crate::history::History;
@@ -34,7 +35,6 @@ pub const OLD_CLIENT: usize = 17;
 pub const OPERATORS: [usize; 2] = [18, 19];
 pub const INSPECTOR: usize = 20;
 
-pub const HTTP_PORT: u16 = 9;
 pub const SECOND: Duration = Duration::from_secs(1);
 /// To connect, to time out, to be elected, and to commit the barrier and a write.
 const FAILOVER_ROUND_TRIPS: u32 = 12;
@@ -207,12 +207,12 @@ impl<'a> World<'a> {
     pub fn start(&mut self, id: NodeId) {
         let (config, (stop, stopped)) = (self.config(id), host::stop());
         let join = self.file.lock().join.clone();
+        let extras = Extras {
+            join,
+            ..process::extras(&self.plan.settings)
+        };
         let main = async move {
             Driver::check_directory(&config.data)?;
-            let extras = Extras {
-                join,
-                ..Extras::default()
-            };
             serve_with_extras(config, extras, stopped).await
         };
         self.host(id).start(Box::pin(main), Some(stop));

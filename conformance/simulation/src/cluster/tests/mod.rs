@@ -88,7 +88,7 @@ fn the_network_loses_and_delays_packets() {
     let fates = |kind, from, to| {
         let (fault, mut rng) = (fault(kind, 0, Duration::ZERO), StdRng::seed_from_u64(1));
         // Some faults take only some packets.
-        let fates = (0..1000).map(|_| fate(&[&fault], NODES, from, to, &mut rng));
+        let fates = (0..1000).map(|_| fate(&[&fault], NODES, from, to, to, &mut rng));
         fates.collect::<Vec<Fate>>()
     };
     for (kind, from, to, loses) in [
