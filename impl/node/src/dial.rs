@@ -3,6 +3,7 @@
 use super::bounds;
 use super::health::Health;
 use super::inbox::Inbox;
+use super::standing::Standing;
 use super::upgrade::Upgrade;
 use crate::peer_connection::PeerConnection;
 use katakv_common::Address;
@@ -61,14 +62,19 @@ pub async fn run(
                     is_listening = true;
                     health.standing.dial(connection.peer, is_listening).await;
                     let started = Instant::now();
-                    let opening = async {
-                        let (reader, writer, version) =
-                            open(socket, connect, security.as_ref(), &upgrade).await?;
+                    let serving = async {
+                        let security = security.as_ref();
+                        let opened = open(socket, connect, security, &upgrade, &health.standing).await?;
+                        let version = opened.2;
                         connection.agreed(version);
                         inbox.connected(connection.peer);
-                        Ok((reader, writer, version))
+                        tokio::select! {
+                            biased;
+                            ended = serve(&connection, opened, (&upgrade, &health, &layout), &hello) => ended,
+                            () = seldom(peer_greets(connect, security, &upgrade)), if version == FIRST => Ok(()),
+                        }
                     };
-                    let ended = serve(&connection, opening, (&upgrade, &health, &layout), &hello).await;
+                    let ended = serving.await;
                     connection.disconnected();
                     let reason = ended.err().map(tracing::field::display);
                     tracing::info!(peer = %connection.peer, %addr, reason, "disconnected");
@@ -107,11 +113,10 @@ async fn wait_for_peer(connection: &PeerConnection, pause: Duration) {
 /// Sends until the connection ends.
 async fn serve(
     connection: &PeerConnection,
-    open: impl Future<Output = Result<Opened, ConnectionError>>,
+    (reader, writer, version): Opened,
     (upgrade, health, layout): (&Upgrade, &Health, &KnownLayout),
     hello: &Hello,
 ) -> Result<(), ConnectionError> {
-    let (reader, writer, version) = open.await?;
     tracing::debug!(peer = %connection.peer, %version, "agreed on a version");
     health.standing.introduce_to(connection);
     connection.send_layout();
@@ -208,30 +213,60 @@ async fn write(
 type Opened = (ReadHalf, WriteHalf, WireVersion);
 
 /// Agrees on a version with the peer at the other end of `socket`. 0.1.0 closes a connection that begins with a
-/// greeting. So if the peer does that, and this node may still use that version, it connects `again`.
+/// greeting. So if the peer does that, and this node may talk to 0.1.0, the node connects `again`.
 async fn open<F: Future<Output = io::Result<Socket>>>(
     socket: Socket,
     again: impl FnOnce() -> F,
     security: Option<&(Credentials, Holder)>,
     upgrade: &Upgrade,
+    standing: &Standing,
 ) -> Result<Opened, ConnectionError> {
-    let secure = |socket| stream::connect(socket, security, stage_timeout());
-    let (mut reader, mut writer) = secure(socket).await?;
     let own = upgrade.greeting();
+    if let Some(opened) = greet(socket, security, own).await? {
+        return Ok(opened);
+    }
+    if own.speaks.oldest != FIRST {
+        let mismatch = own.mismatch(Greeting::SILENT);
+        return Err(io::Error::other(format!("it did not greet: it is stopping, or {mismatch}")).into());
+    }
+    // A new node would send nothing on the second connection, and a proxy may keep such a connection open for ever.
+    if !standing.may_speak_unnamed() {
+        return Err(io::Error::other("it did not greet").into());
+    }
+    let (reader, writer) = stream::connect(again().await?, security, stage_timeout()).await?;
+    Ok((reader, writer, FIRST))
+}
+
+/// Exchanges greetings on `socket`. `None` if the other end closes the connection instead.
+async fn greet(
+    socket: Socket,
+    security: Option<&(Credentials, Holder)>,
+    own: Greeting,
+) -> Result<Option<Opened>, ConnectionError> {
+    let (mut reader, mut writer) = stream::connect(socket, security, stage_timeout()).await?;
     let greeted = timeout(net::bounds::HELLO_TIMEOUT, own.exchange(&mut reader, &mut writer)).await;
-    match greeted.map_err(|_| ConnectionError::HelloTimeout)?? {
-        Some(other) => Ok((reader, writer, own.agree(other)?)),
-        None if own.speaks.oldest == FIRST => {
-            let (reader, writer) = secure(again().await?).await?;
-            Ok((reader, writer, FIRST))
+    let Some(other) = greeted.map_err(|_| ConnectionError::HelloTimeout)?? else {
+        return Ok(None);
+    };
+    Ok(Some((reader, writer, own.agree(other)?)))
+}
+
+/// Resolves when the peer answers a greeting after all. A proxy or a peer that restarts closes connections, too, so
+/// a closed one does not prove that the peer runs 0.1.0. The pauses double, because 0.1.0 logs each attempt.
+async fn peer_greets<F: Future<Output = io::Result<Socket>>>(
+    connect: impl Fn() -> F,
+    security: Option<&(Credentials, Holder)>,
+    upgrade: &Upgrade,
+) {
+    let mut pause = bounds::RECONNECT_DELAY_MAX;
+    loop {
+        sleep(pause).await;
+        if let Ok(socket) = connect().await
+            && let Ok(Some(_)) = greet(socket, security, upgrade.greeting()).await
+        {
+            return;
         }
-        None => {
-            let why = format!(
-                "it did not greet: it is stopping, or {}",
-                own.mismatch(Greeting::SILENT)
-            );
-            Err(io::Error::other(why).into())
-        }
+        pause = pause.saturating_mul(2);
     }
 }
 

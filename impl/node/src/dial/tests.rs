@@ -93,7 +93,7 @@ async fn an_old_connection_ends_when_the_peer_connects_again() {
         let (health, layout) = (Health::default(), three_nodes());
         let serving = serve(
             &connection,
-            async { Ok((reader, writer, FIRST)) },
+            (reader, writer, FIRST),
             (&upgrade, &health, &layout),
             &hello,
         );

@@ -167,10 +167,14 @@ impl Standing {
             .await
     }
 
-    /// Waits until the node may use a connection that has no introductions. After a bootstrap it never may.
+    /// Whether the node may use a connection that has no introductions. After a bootstrap it never may.
+    pub(crate) fn may_speak_unnamed(&self) -> bool {
+        self.ask(is_former).unwrap_or(true)
+    }
+
+    /// Waits until the node [may](Standing::may_speak_unnamed) use such a connection, and notes that it does.
     pub(crate) async fn speak_unnamed(self: &Arc<Self>) -> io::Result<()> {
         if let Some(opened) = self.opened.get() {
-            let is_former = |founding: &Founding| matches!(founding.origin(), Origin::Known(..));
             opened.founding.until(is_former).await;
         }
         self.change(Founding::speak_unnamed).await
@@ -280,6 +284,11 @@ impl Standing {
             }
         }
     }
+}
+
+/// Whether the cluster was founded without a committed bootstrap, as releases before 0.4.0 do.
+fn is_former(founding: &Founding) -> bool {
+    matches!(founding.origin(), Origin::Known(..))
 }
 
 impl Opened {

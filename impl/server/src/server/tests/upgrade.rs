@@ -12,9 +12,11 @@ use katakv_core::{
 };
 use katakv_node::driver::{Driver, version_file};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::TcpStream;
+use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 
 const NEWEST: WireVersion = SPOKEN.newest;
@@ -183,6 +185,73 @@ async fn a_node_talks_to_peers_that_do_not_greet() {
     cluster.restart(0).await;
     cluster.addrs = real;
     cluster.put("k", "v", AckLevel::All).await;
+    cluster.stop_all().await;
+}
+
+/// A proxy that dials `node` only after the first bytes, and closes the first `closes` connections on which a peer
+/// greets. It notifies when a peer goes on after a greeting.
+async fn lazy_proxy(tasks: &mut JoinSet<()>, node: SocketAddr, closes: usize) -> (SocketAddr, Arc<Notify>) {
+    let (closes, agreed) = (Arc::new(Semaphore::new(closes)), Arc::new(Notify::new()));
+    let notified = Arc::clone(&agreed);
+    let forward = async move |mut from: TcpStream| -> std::io::Result<()> {
+        // A frame's length and version. In a greeting, the oldest version follows, which is later for a client.
+        let mut first = [0; 6];
+        from.read_exact(&mut first).await?;
+        let is_peer_greeting = first[4..] == [UPGRADES.0, FIRST.0];
+        if is_peer_greeting && closes.forget_permits(1) == 1 {
+            return Ok(());
+        }
+        let mut to = TcpStream::connect(node).await?;
+        to.write_all(&first).await?;
+        if is_peer_greeting {
+            let rest = u64::from(first[0]) - 2;
+            tokio::io::copy(&mut (&mut from).take(rest), &mut to).await?;
+            tokio::io::copy(&mut (&mut to).take(rest + 6), &mut from).await?;
+            if from.peek(&mut [0]).await? > 0 {
+                agreed.notify_one();
+            }
+        }
+        copy_bidirectional(&mut from, &mut to).await.map(drop)
+    };
+    let serve = move |from| {
+        let forward = forward.clone();
+        async move { drop(forward(from).await) }
+    };
+    (listen(tasks, serve).await, notified)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_cluster_begins_although_proxies_close_its_first_greetings() {
+    let (listeners, mut tasks) = ([bind().await, bind().await, bind().await], JoinSet::new());
+    let mut addrs = listeners
+        .each_ref()
+        .map(|listener| listener.local_addr().unwrap());
+    for address in &mut addrs {
+        *address = lazy_proxy(&mut tasks, *address, 2).await.0;
+    }
+    let mut cluster = Cluster {
+        data_dir: tempfile::tempdir().unwrap(),
+        addrs,
+        nodes: [None, None, None],
+        configure: |_| {},
+    };
+    for (node, listener) in listeners.into_iter().enumerate() {
+        cluster.start_on(node, listener);
+    }
+    cluster.put("k", "v", AckLevel::All).await;
+    assert_eq!(states(&cluster), [UpgradeState::at(NEWEST); 3]);
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_peer_that_was_mistaken_for_the_first_release_is_greeted_again() {
+    let (mut cluster, mut tasks) = (Cluster::start_former().await, JoinSet::new());
+    cluster.put("k", "v", AckLevel::All).await;
+    cluster.stop(0).await;
+    let (proxy, agreed) = lazy_proxy(&mut tasks, cluster.addrs[1], 2).await;
+    cluster.addrs[1] = proxy;
+    cluster.restart(0).await;
+    guarded(agreed.notified()).await;
     cluster.stop_all().await;
 }
 
