@@ -109,6 +109,7 @@ def described(port):
     return {
         "slots": sum(last + 1 - first for first, last, *_ in ask(port, "CLUSTER", "SLOTS")),
         "shards": sorted((server[b"role"], server[b"health"], server[b"ip"]) for server in servers),
+        "fields": [[(name, type(value)) for name, value in server.items()] for server in servers],
         "nodes": sorted((len(line[0]), line[2], line[3], line[7]) for line in lines),
         "state": [state[f"cluster_{key}"] for key in ("state", "slots_ok", "slots_fail", "known_nodes", "size")],
         "mode": [fields(ask(port, "INFO"))["redis_mode"], hello[hello.index(b"mode") + 1]],

@@ -115,6 +115,7 @@ fn slots(shard: Shard) -> Answer {
             host,
             port,
             is_up,
+            ..
         },
     )| {
         let fields = [
@@ -154,6 +155,15 @@ fn servers(shards: &[Shard]) -> BTreeMap<&str, Listed<'_>> {
 fn by_master(shards: Vec<Shard>) -> Answer {
     let servers = servers(&shards);
     let described = |(server, master, _): &Listed<'_>| {
+        // A replica's offset is compared with its master's, so both count the partitions that the master leads.
+        let leader = master.unwrap_or(&server.id);
+        let led = shards
+            .iter()
+            .filter(|shard| shard.servers.first().is_some_and(|first| first.id == leader));
+        let own = led
+            .flat_map(|shard| &shard.servers)
+            .filter(|other| other.id == server.id);
+        let offset = own.fold(0_i64, |sum, own| sum.saturating_add_unsigned(own.applied));
         Answer::map([
             ("id", Answer::text(server.id.clone())),
             ("port", Answer::Integer(server.port.into())),
@@ -163,6 +173,7 @@ fn by_master(shards: Vec<Shard>) -> Answer {
                 "role",
                 Answer::text(if master.is_none() { "master" } else { "replica" }),
             ),
+            ("replication-offset", Answer::Integer(offset)),
             (
                 "health",
                 Answer::text(if server.is_up { "online" } else { "fail" }),
@@ -190,6 +201,7 @@ fn nodes(shards: &[Shard], own: &str) -> String {
             host,
             port,
             is_up,
+            ..
         } = server;
         let myself = if id == own { "myself," } else { "" };
         let (role, master) = master.map_or(("master", "-"), |master| ("slave", master));
@@ -218,6 +230,7 @@ mod tests {
             host: "h".into(),
             port: 7,
             is_up: "ac".contains(id),
+            applied: if "ac".contains(id) { 10 } else { 0 },
         };
         let shard = |(slots, ids): (_, &str)| Shard {
             slots,
@@ -251,8 +264,9 @@ mod tests {
         );
         assert_eq!(
             values(by_master(example())).replace(" port :7 ip h endpoint h role", ""),
-            "slots :0 :4 :7 :8 nodes id a master health online id c replica health online id d replica health fail \
-             slots :5 :6 nodes id b master health fail"
+            "slots :0 :4 :7 :8 nodes id a master replication-offset :20 health online \
+             id c replica replication-offset :10 health online id d replica replication-offset :0 health fail \
+             slots :5 :6 nodes id b master replication-offset :0 health fail"
         );
     }
 }

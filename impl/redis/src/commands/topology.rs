@@ -32,6 +32,8 @@ pub(crate) struct Server {
     pub(crate) port: u16,
     /// Whether it has answered just now.
     pub(crate) is_up: bool,
+    /// The last index that it has applied of the shard's partition. 0 if it has not answered, or stands for all nodes.
+    pub(crate) applied: u64,
 }
 
 /// Some slots, and who has them: the leader, then the others.
@@ -49,7 +51,7 @@ impl RedisNodes {
                 .leaders
                 .get(partition)
                 .filter(|leader| *leader != self.own)?,
-            true,
+            None,
         )
     }
 
@@ -57,7 +59,8 @@ impl RedisNodes {
         format!("{:040x}", u64::from(node.0) + 1)
     }
 
-    fn server(&self, cluster: &Cluster, node: NodeId, is_up: bool) -> Option<Server> {
+    /// `applied` is `None` if the node has not answered.
+    fn server(&self, cluster: &Cluster, node: NodeId, applied: Option<u64>) -> Option<Server> {
         let layout = cluster.known.now();
         let (host, port) = match layout
             .redis_address(node)
@@ -73,7 +76,8 @@ impl RedisNodes {
             id,
             host,
             port,
-            is_up,
+            is_up: applied.is_some(),
+            applied: applied.unwrap_or(0),
         })
     }
 }
@@ -146,6 +150,7 @@ impl Connection {
                     .unwrap_or_else(|| self.own_address.ip().to_canonical().to_string()),
                 port: self.own_address.port(),
                 is_up: true,
+                applied: 0,
             };
             return vec![Shard {
                 slots: 0..SLOTS,
@@ -165,13 +170,17 @@ impl Connection {
                 .max()
                 .map(|(_, node)| node)
                 .or(gateway.cluster.leaders.get(partition));
-            let is_up = |node: NodeId| status.get(usize::from(node.0)).is_some_and(Option::is_some);
-            replicas.sort_by_key(|node| (Some(*node) != leader, !is_up(*node)));
+            let applied = |node: NodeId| {
+                let held = &status.get(usize::from(node.0))?.as_ref()?.partitions;
+                let replica = held.iter().find(|replica| replica.partition == partition);
+                Some(replica.map_or(0, |replica| replica.applied.index.0))
+            };
+            replicas.sort_by_key(|node| (Some(*node) != leader, applied(*node).is_none()));
             Shard {
                 slots: partition.slots(),
                 servers: replicas
                     .into_iter()
-                    .filter_map(|node| nodes.server(&gateway.cluster, node, is_up(node)))
+                    .filter_map(|node| nodes.server(&gateway.cluster, node, applied(node)))
                     .collect(),
             }
         };
