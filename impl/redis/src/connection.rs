@@ -50,6 +50,10 @@ const DISCARDED_BYTES_MAX: u64 = 64 << 20;
 const RESET_WITHIN: Duration = Duration::from_millis(10);
 const RESET_AFTER_STALL_WITHIN: Duration = Duration::from_millis(200);
 
+/// How long a server that stops goes on with a pipeline. Libraries send an interrupted pipeline again as a whole, so it
+/// is better finished. But a client may never pause.
+const PIPELINE_GRACE: Duration = Duration::from_millis(500);
+
 /// Serves a client until it closes the connection, or sends something that ends it.
 pub(super) async fn serve(
     socket: Socket,
@@ -63,6 +67,7 @@ pub(super) async fn serve(
         biased;
         accepted = timeout(HELLO_TIMEOUT, accepting) => accepted,
         closed = handle.closing() => return Err(closed),
+        () = gateway.closing.begun() => return Ok(()),
     };
     let ((reader, mut writer), own_name) = accepted.map_err(|_| ConnectionError::HelloTimeout)??;
     let Place::Taken(place) = place else {
@@ -105,24 +110,31 @@ impl Connection {
         let mut together = 1;
         let mut silent_since = Instant::now();
         let mut closing = pin!(wait::seldom(gateway.closing.begun()));
+        let mut grace_is_over = pin!(wait::seldom(async {
+            gateway.closing.begun().await;
+            sleep(PIPELINE_GRACE).await;
+        }));
         loop {
             let has_more = !reader.buffer().is_empty();
             let must_authenticate = self.must_authenticate();
             let read = async {
-                if !has_more && (must_authenticate || !self.has_something_to_lose()) {
-                    let begun = timeout(gateway.capacity.idle_timeout, reader.fill_buf()).await;
-                    begun.map_err(|_| ConnectionError::Idle)??;
-                }
-                request::read(&mut reader, must_authenticate, &self.handle, &gateway.capacity).await
+                let first = async {
+                    if !has_more && (must_authenticate || !self.has_something_to_lose()) {
+                        let begun = timeout(gateway.capacity.idle_timeout, reader.fill_buf()).await;
+                        begun.map_err(|_| ConnectionError::Idle)??;
+                    }
+                    request::read(&mut reader, must_authenticate, &self.handle, &gateway.capacity).await
+                };
+                let first = first.await;
+                let most = if must_authenticate { 1 } else { together };
+                request::read_together(first, most, &mut reader, &self.handle, &gateway.capacity).await
             };
-            let first = tokio::select! {
+            let (requests, end) = tokio::select! {
                 biased;
-                () = &mut closing, if !has_more => return Ok(()),
+                () = &mut closing, if !has_more => break,
+                () = &mut grace_is_over => break,
                 read = read => read,
             };
-            let most = if must_authenticate { 1 } else { together };
-            let (requests, end) =
-                request::read_together(first, most, &mut reader, &self.handle, &gateway.capacity).await;
             if output.is_empty() {
                 silent_since = Instant::now();
             }
@@ -170,6 +182,10 @@ impl Connection {
                 };
             }
         }
+        // The server stops. Each request that was executed gets its answer.
+        self.flush(&mut outbox, &mut output, &mut reader).await;
+        outbox.close(&mut reader).await;
+        Ok(())
     }
 
     /// Answers requests until the client ends the connection. Returns whether the answers were large: then the first

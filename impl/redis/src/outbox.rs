@@ -4,8 +4,9 @@
 //! requests while the client does not read. What waits for the client takes memory from the budget of all connections.
 
 use katakv_common::stream::WriteHalf;
-use katakv_net::bounds::WRITE_TIMEOUT;
+use katakv_net::bounds::{LINGER_SILENCE, WRITE_TIMEOUT};
 use katakv_net::capacity::budget::Share;
+use katakv_net::closing::linger;
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::Reader;
 use katakv_platform::wait;
@@ -32,7 +33,8 @@ struct Part {
 
 /// Takes answers. Dropping it ends the writer once everything is written.
 pub(super) struct Outbox {
-    parts: mpsc::UnboundedSender<Part>,
+    /// `None` tells the client that no more answers come.
+    parts: mpsc::UnboundedSender<Option<Part>>,
     /// How many bytes it has taken, and how many of them are written.
     taken: usize,
     written: watch::Receiver<usize>,
@@ -61,7 +63,14 @@ impl Outbox {
     pub(super) fn put(&mut self, bytes: Vec<u8>, memory: Option<Share>) {
         self.taken += bytes.len();
         // It fails only when the writer has ended, and the connection with it.
-        let _ = self.parts.send(Part { bytes, memory });
+        let _ = self.parts.send(Some(Part { bytes, memory }));
+    }
+
+    /// Closes this end after the answers that are queued, and waits until the connection can be dropped without
+    /// losing them. Further requests are discarded.
+    pub(super) async fn close(self, requests: &mut Reader) {
+        let _ = self.parts.send(None);
+        while !linger(requests, LINGER_SILENCE).await && self.unread() > 0 {}
     }
 
     /// How many bytes are not written.
@@ -115,11 +124,16 @@ impl Outbox {
 
 async fn write(
     mut writer: WriteHalf,
-    mut queue: mpsc::UnboundedReceiver<Part>,
+    mut queue: mpsc::UnboundedReceiver<Option<Part>>,
     progress: watch::Sender<usize>,
     requests: Arc<AtomicU64>,
 ) -> Result<(), ConnectionError> {
-    while let Some(Part { bytes, memory }) = queue.recv().await {
+    while let Some(part) = queue.recv().await {
+        let Some(Part { bytes, memory }) = part else {
+            // It fails if the client has left.
+            let _ = writer.shutdown().await;
+            continue;
+        };
         let mut rest = &bytes[..];
         while !rest.is_empty() {
             let before = requests.load(Ordering::Relaxed);

@@ -12,6 +12,7 @@ mod processes;
 mod recover;
 mod redis;
 mod sessions;
+mod stopping;
 mod timeouts;
 mod transfer;
 

@@ -1,14 +1,16 @@
 """OpenSSL, systemd, collectors of spans, and an operator who runs `init` on lost disks."""
 
 import os
+import random
 import re
 import shutil
 import socket
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
-from conftest import ROOT, katakv
-from katakv_checks.cluster import NODES, ROUTER, run, until
+from conftest import KATAKV, ROOT, katakv
+from counters import KEYS, Counters
+from katakv_checks.cluster import NODES, ROUTER, TIMEOUT_SECONDS, run, until
 
 
 def assert_strict(folder):
@@ -40,6 +42,28 @@ def test_an_abstract_socket_hears_that_a_router_is_ready(cluster):
         cluster.stop(ROUTER)
         cluster.start(ROUTER, environment=os.environ | {"NOTIFY_SOCKET": f"@katakv-{cluster.host}"})
         assert systemd.recv(100) == b"READY=1\n"
+
+
+def test_dev_answers_every_command_that_it_executes_while_it_stops(start, tmp_path):
+    def start_dev(times):
+        dev = start(KATAKV, "dev", "--port", port)
+        until("it is ready", lambda: dev.poll() is not None or log.read_text().count("ready. ") == times)
+        assert dev.poll() is None, log.read_text()
+        return dev
+
+    def is_free(port):
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", port)) != 0
+
+    port = next(first for first in random.sample(range(10_000, 32_000), 100) if all(map(is_free, range(first, first + 6))))
+    log = tmp_path / "katakv.log"
+    dev = start_dev(1)
+    with Counters(lambda: socket.create_connection(("127.0.0.1", port + 4), TIMEOUT_SECONDS)) as counters:
+        dev.terminate()
+        assert dev.wait(TIMEOUT_SECONDS) == 0
+    start_dev(2)
+    executed = list(map(int, run("redis-cli", "-p", port + 4, "MGET", *KEYS).stdout.split()))
+    assert (executed, counters.errors) == (counters.answered, [])
 
 
 def test_each_unit_may_write_the_socket_that_is_suggested():

@@ -10,6 +10,7 @@ use katakv_net::admission::Admission;
 use katakv_net::capacity::budget::{Share, network_of};
 use katakv_net::capacity::counters::Bound;
 use katakv_net::capacity::{Capacity, Place};
+use katakv_net::closing::Closing;
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::{self, Service};
 use katakv_net::handle::ConnectionHandle;
@@ -32,15 +33,18 @@ const IN_FLIGHT_MAX: usize = 2 * katakv_client::client::IN_FLIGHT_MAX;
 pub(super) struct Shared {
     cluster: Arc<Cluster>,
     pub(super) capacity: Arc<Capacity>,
+    /// Given when the router stops.
+    pub(super) closing: Closing,
     admission: Admission,
     slow_reads: ByAddress,
 }
 
 impl Shared {
-    pub(super) fn new(cluster: Arc<Cluster>, capacity: Arc<Capacity>) -> Shared {
+    pub(super) fn new(cluster: Arc<Cluster>, capacity: Arc<Capacity>, closing: Closing) -> Shared {
         Shared {
             cluster,
             capacity,
+            closing,
             admission: Admission::default(),
             slow_reads: ByAddress::default(),
         }
@@ -55,8 +59,13 @@ pub(super) async fn serve(
     place: Place,
     shared: Arc<Shared>,
 ) -> Result<(), ConnectionError> {
+    let opened = tokio::select! {
+        biased;
+        opened = opening::open(socket, credentials.as_ref(), &connection) => opened?,
+        () = shared.closing.begun() => return Ok(()),
+    };
     // A port check sends nothing.
-    let Some(opened) = opening::open(socket, credentials.as_ref(), &connection).await? else {
+    let Some(opened) = opened else {
         return Ok(());
     };
     let Opened {
@@ -133,8 +142,7 @@ impl Service for RouterService {
     }
 
     fn closing(&self) -> impl Future<Output = ()> + Send {
-        // When the router stops, it drops its connections.
-        std::future::pending()
+        self.shared.closing.begun()
     }
 }
 

@@ -31,10 +31,16 @@ use katakv_node::worker::panicked;
 use katakv_platform::tcp::BoxFuture;
 use katakv_platform::wait::serve_until;
 use katakv_redis::{Gateway, RedisSettings};
-use std::future::{Future, pending};
+use std::future::Future;
 use std::io;
 use std::sync::Arc;
-use tokio::task::JoinSet;
+use std::time::Duration;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::timeout;
+
+/// How long a router that stops waits for the requests that it has begun. That is longer than a request's default
+/// timeout, and shorter than the ten seconds after which the program gives up stopping in good order.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// A router's configuration.
 #[derive(Clone, Debug)]
@@ -169,7 +175,8 @@ impl Router {
         self.redis.first().map(Listener::address).transpose()
     }
 
-    /// Serves clients until `stop` is ready, then closes their connections.
+    /// Serves clients until `stop` is ready. Then it refuses new connections, answers the requests that it has
+    /// begun, and closes each connection between two requests. After eight seconds it drops those that are left.
     ///
     /// # Errors
     /// [`RouterError::Panicked`].
@@ -210,13 +217,16 @@ impl Router {
             tasks.spawn(security::warn_if_open(address.clone(), credentials.clone()));
         }
         let bounds = BoundCounters::default();
+        let mut probes = Vec::new();
         for listener in http {
             let cluster = Cluster::clone(&cluster);
             let http_state = HttpState::new(None, cluster, bounds.clone(), credentials.clone());
-            tasks.spawn(http::run(listener, http_state));
+            probes.push(tasks.spawn(http::run(listener, http_state)));
         }
         let connections = config.connections.within_open_files(cluster.connections_max());
         let capacity = Arc::new(Capacity::new(connections, bounds));
+        let closing = Closing::default();
+        let mut accepting = JoinSet::new();
         for listener in redis {
             let clock = Arc::<Clock>::default();
             let (watching, told) = (Arc::clone(&cluster), Arc::clone(&clock));
@@ -226,22 +236,21 @@ impl Router {
             };
             tasks.spawn(async move { watching.for_each_node(watch).await });
             let (cluster, credentials) = (Cluster::clone(&cluster), credentials.clone());
-            // When the router stops, it drops its connections.
             let gateway = Gateway::new(
                 cluster,
                 None,
                 credentials,
                 Arc::clone(&capacity),
-                Closing::default(),
+                closing.clone(),
                 clock,
             );
-            tasks.spawn(gateway.run(redis_settings, listener));
+            accepting.spawn(gateway.run(redis_settings, listener));
         }
-        let shared = Arc::new(connection::Shared::new(cluster, capacity));
+        let shared = Arc::new(connection::Shared::new(cluster, capacity, closing.clone()));
         for listener in listeners {
             let shared = Arc::clone(&shared);
             let credentials = credentials.clone();
-            tasks.spawn(async move {
+            accepting.spawn(async move {
                 let serve = |socket, connection, place| {
                     connection::serve(
                         socket,
@@ -251,16 +260,25 @@ impl Router {
                         Arc::clone(&shared),
                     )
                 };
-                accept::run(listener, &shared.capacity.places, pending(), serve).await;
+                accept::run(listener, &shared.capacity.places, shared.closing.begun(), serve).await;
             });
         }
         report_ready();
         tokio::select! {
             biased;
             // Otherwise the router would run on without a listener.
-            () = panicked(&mut tasks) => Err(RouterError::Panicked),
-            () = stop => Ok(()),
+            () = panicked(&mut tasks) => return Err(RouterError::Panicked),
+            () = panicked(&mut accepting) => return Err(RouterError::Panicked),
+            () = stop => {}
         }
+        // A load balancer must not find the router ready while it refuses connections.
+        probes.iter().for_each(AbortHandle::abort);
+        closing.begin();
+        let drained = async { while accepting.join_next().await.is_some() {} };
+        if timeout(DRAIN_TIMEOUT, drained).await.is_err() {
+            tracing::warn!("stopping, although some clients still wait for their answers");
+        }
+        Ok(())
     }
 }
 
@@ -268,9 +286,8 @@ impl Router {
 mod tests {
     use super::*;
     use crate::server::tests::panicking_log;
+    use std::future::pending;
     use std::net::SocketAddr;
-    use std::time::Duration;
-    use tokio::time::timeout;
 
     fn config([listen, redis, http]: [&str; 3]) -> RouterConfig {
         let address = |text: &str| text.parse::<Address>().unwrap();

@@ -17,7 +17,8 @@ use std::time::Duration;
 
 /// Run a router, so that clients need one address only
 ///
-/// A router stores nothing: run as many as you like, and stop and start them at any time.
+/// A router stores nothing: run as many as you like, and stop and start them at any time. When it is told to
+/// stop, it first answers the requests that it has begun.
 #[derive(Debug, Default, clap::Args)]
 #[command(after_help = "\
 Examples:

@@ -1,5 +1,6 @@
 mod abandoned;
 mod commands;
+mod stopping;
 
 use super::*;
 use crate::RedisNodes;

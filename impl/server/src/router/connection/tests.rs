@@ -6,6 +6,7 @@ use katakv_common::Address;
 use katakv_common::placement::Nodes;
 use katakv_common::wire::{ClientRequest, ClusterId, Response, ServerFrame, frame};
 use katakv_core::{EntryId, NodeId, Refusal, Reply, RequestBody};
+use katakv_net::bounds::LINGER_SILENCE;
 use katakv_net::capacity::ConnectionBounds;
 use katakv_net::capacity::counters::BoundCounters;
 use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
@@ -94,7 +95,11 @@ fn router(room: usize, value_bytes: usize) -> (Arc<Shared>, Arc<Semaphore>) {
         }
     });
     (
-        Arc::new(Shared::new(Arc::new(cluster), Arc::new(capacity()))),
+        Arc::new(Shared::new(
+            Arc::new(cluster),
+            Arc::new(capacity()),
+            Closing::default(),
+        )),
         room,
     )
 }
@@ -185,4 +190,17 @@ async fn a_backlog_ends_at_the_deadline_of_its_reads() {
         );
         assert_eq!(began.elapsed(), TIMEOUT);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_router_that_stops_answers_what_it_has_begun_and_does_not_wait_for_a_silent_client() {
+    let (router, _) = router(2, 16);
+    let mut client = send_reads(&router, 1, 2).await;
+    sleep(READ_TAKES / 2).await;
+    router.closing.begin();
+    assert_values(&mut client, 2, 16).await;
+    assert_eq!(next_reply(&mut client).await, ClientReply::GoAway);
+    let answered = Instant::now();
+    assert!(frame::read::<ServerFrame>(&mut client).await.unwrap().is_none());
+    assert_eq!(answered.elapsed(), LINGER_SILENCE);
 }

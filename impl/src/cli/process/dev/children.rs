@@ -13,6 +13,10 @@ use std::process::Command;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
+/// How long the nodes go on serving while the router finishes its requests. With [`STOP_TIMEOUT`] that is less than the
+/// ten seconds in which this process has to stop.
+const ROUTER_HEAD_START: Duration = Duration::from_secs(4);
+
 /// How long the children may take to stop by themselves.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -32,6 +36,8 @@ fn cannot_start(name: &str, error: io::Error) -> CliError {
     CliError::failed(format!("cannot start {name}: {error}"))
 }
 
+const ROUTER: &str = "router";
+
 /// The flag with which a child stops when this process does.
 const WITH_PARENT: &str = "--exit-with-parent";
 
@@ -46,7 +52,7 @@ impl Children {
             args.extend_from_slice(node_args);
             children.add(layout, format!("node{id}"), *address, args)?;
         }
-        children.add(layout, "router".to_owned(), layout.router, vec!["router".into()])?;
+        children.add(layout, ROUTER.to_owned(), layout.router, vec!["router".into()])?;
         Ok(children)
     }
 
@@ -138,8 +144,15 @@ impl Children {
         self.0.clear();
     }
 
-    /// Stops all children, and kills those that take too long.
+    /// Stops the router and then the nodes, and kills those that take too long.
     pub(crate) async fn stop(&mut self) {
+        if let Some(router) = self.0.iter_mut().find(|child| child.name == ROUTER) {
+            router.process.ask_to_stop();
+            let deadline = Instant::now() + ROUTER_HEAD_START;
+            while router.process.ended().is_none() && Instant::now() < deadline {
+                sleep(POLL_INTERVAL / 10).await;
+            }
+        }
         self.0.iter_mut().for_each(|child| child.process.ask_to_stop());
         let deadline = Instant::now() + STOP_TIMEOUT;
         while !self.have_ended(drop) && Instant::now() < deadline {
