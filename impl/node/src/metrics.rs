@@ -1,10 +1,11 @@
-//! The metrics of a node, in the format that Prometheus scrapes.
+//! The metrics of a node, and the few of a router, in the format that Prometheus scrapes.
 //!
 //! Workers and the WAL thread feed the histograms. The gauges show the state of the partitions at the time of
 //! a scrape.
 
 use super::standing::Standing;
 use super::worker_progress::WorkerProgress;
+use katakv_common::security::Credentials;
 use katakv_common::wire::{PartitionStatus, ScrubReport};
 use katakv_core::{Ailment, Partition};
 use katakv_net::capacity::counters::{BoundCounters, metrics_text};
@@ -87,6 +88,8 @@ pub struct Metrics {
     pub progress: WorkerProgress,
     /// How many more nodes of the cluster may fail. Set for each scrape.
     pub failure_tolerance: Gauge,
+    /// Set for each scrape.
+    pub certificate_expiry: CertificateExpiry,
     pub(crate) scrub_bytes: Counter,
     pub(crate) scrub_passes: Counter,
     scrub_damaged_files: Gauge,
@@ -172,12 +175,14 @@ impl Default for Metrics {
             Unit::Seconds,
             Gauge::clone(&scrub_pass_age),
         );
+        let certificate_expiry = CertificateExpiry::register(&mut registry);
         let bounds = BoundCounters::default();
         bounds.register(&mut registry);
         let metrics = Metrics {
             bounds,
             progress: WorkerProgress::default(),
             failure_tolerance,
+            certificate_expiry,
             scrub_bytes,
             scrub_passes,
             scrub_damaged_files,
@@ -270,6 +275,38 @@ impl Metrics {
         }
         metrics_text(&self.registry)
     }
+}
+
+/// The gauge that says when the certificate of this process ends.
+pub struct CertificateExpiry(Gauge<f64, AtomicU64>);
+
+impl CertificateExpiry {
+    fn register(registry: &mut Registry) -> CertificateExpiry {
+        let gauge = Gauge::default();
+        let help = "When the certificate of this process ends, since the Unix epoch; infinite without TLS";
+        registry.register_with_unit(
+            "certificate_expiry_timestamp",
+            help,
+            Unit::Seconds,
+            Gauge::clone(&gauge),
+        );
+        CertificateExpiry(gauge)
+    }
+
+    /// Shows the certificate that is in use, which need not be the one on the disk.
+    pub fn set(&self, credentials: Option<&Credentials>) {
+        let seconds = credentials.and_then(Credentials::expiry_seconds);
+        self.0
+            .set(seconds.map_or(f64::INFINITY, |seconds| seconds as f64));
+    }
+}
+
+/// The text for a scrape of a router.
+pub fn router_text(bounds: &BoundCounters, credentials: Option<&Credentials>) -> String {
+    let mut registry = Registry::with_prefix("katakv");
+    CertificateExpiry::register(&mut registry).set(credentials);
+    bounds.register(&mut registry);
+    metrics_text(&registry)
 }
 
 /// With buckets from 16 µs to 17 s, each twice as large as the one before.

@@ -87,6 +87,12 @@ impl Credentials {
         self.0.files().token
     }
 
+    /// When the certificate that this process shows ends, in seconds since the Unix epoch.
+    #[doc(hidden)]
+    pub fn expiry_seconds(&self) -> Option<u64> {
+        self.0.files().expiry().map(|end| end.as_secs())
+    }
+
     /// The role that an access token gives here, if any.
     #[doc(hidden)]
     pub fn role(&self, token: &AccessToken) -> Option<Role> {
@@ -257,6 +263,14 @@ mod tests {
         }
         assert!(credentials.0.reload().is_err());
         assert_eq!(credentials.role(&token), None);
+    }
+
+    #[test]
+    fn the_end_of_a_certificate_is_known_long_before_it_is_announced() {
+        let dir = tempfile::tempdir().unwrap();
+        let (credentials, _) = open(dir.path(), 365);
+        let days = (credentials.expiry_seconds().unwrap() - UnixTime::now().as_secs()) / (24 * 60 * 60);
+        assert!(matches!(days, 364 | 365), "{days}");
     }
 
     #[test]

@@ -21,11 +21,11 @@ use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::version::TLS13;
 use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use std::fs::{self, File};
-use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{io, iter};
 
 pub(super) const CA: &str = "ca.pem";
 pub(super) const CERTIFICATE: &str = "cert.pem";
@@ -100,7 +100,7 @@ impl Files {
         let verifier = verifier
             .build()
             .map_err(|error| invalid(CA, &error.to_string()))?;
-        end_before(&*verifier, &chain, RENEW_BEFORE)
+        end_before(&*verifier, &chain, renewal_horizon())
             .map_err(|error| invalid(CERTIFICATE, &format!("does not fit {CA}: {error}")))?;
         let holder = Holder::of(&chain[0]).ok_or_else(|| {
             invalid(
@@ -154,19 +154,31 @@ impl Files {
 
     /// When the certificate or its authority ends, if that is soon.
     pub(super) fn ends(&self) -> Option<UnixTime> {
-        end_before(&*self.verifier, &self.chain, RENEW_BEFORE)
+        end_before(&*self.verifier, &self.chain, renewal_horizon())
             .ok()
             .flatten()
     }
+
+    /// When the first certificate of the chain ends.
+    pub(super) fn expiry(&self) -> Option<UnixTime> {
+        let ended_at = |time: &UnixTime| end_before(&*self.verifier, &self.chain, *time).ok().flatten();
+        // The verifier names one certificate that has ended, and another one may end earlier.
+        let never = UnixTime::since_unix_epoch(Duration::from_secs(u64::MAX));
+        iter::successors(ended_at(&never), ended_at).last()
+    }
 }
 
-/// When a certificate ends that is not valid any more after `within`.
+/// A certificate that ends before this time is reported.
+fn renewal_horizon() -> UnixTime {
+    UnixTime::since_unix_epoch(Duration::from_secs(UnixTime::now().as_secs()) + RENEW_BEFORE)
+}
+
+/// When a certificate ends that is not valid any more at the time `then`.
 fn end_before(
     verifier: &dyn ClientCertVerifier,
     chain: &[CertificateDer<'static>],
-    within: Duration,
+    then: UnixTime,
 ) -> Result<Option<UnixTime>, rustls::Error> {
-    let then = UnixTime::since_unix_epoch(Duration::from_secs(UnixTime::now().as_secs()) + within);
     match verifier.verify_client_cert(&chain[0], &chain[1..], then) {
         Ok(_) => Ok(None),
         Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {

@@ -74,13 +74,6 @@ impl BoundCounters {
         Bound::ALL.map(Bound::name).into_iter().map(count)
     }
 
-    /// The text for a scrape of a router, which has no other metrics.
-    pub fn text(&self) -> String {
-        let mut registry = Registry::with_prefix("katakv");
-        self.register(&mut registry);
-        metrics_text(&registry)
-    }
-
     /// Adds the counters to the metrics, each with 0.
     pub fn register(&self, registry: &mut Registry) {
         for bound in Bound::ALL.map(Bound::name) {
@@ -106,10 +99,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_router_shows_every_bound_also_those_that_were_never_reached() {
+    fn a_scrape_shows_every_bound_also_those_that_were_never_reached() {
         let counters = BoundCounters::default();
         counters.reached(Bound::Requests);
-        let text = counters.text();
+        let mut registry = Registry::with_prefix("katakv");
+        counters.register(&mut registry);
+        let text = metrics_text(&registry);
         for bound in Bound::ALL {
             let times = u8::from(bound.name() == Bound::Requests.name());
             let line = format!("katakv_bound_reached_total{{bound=\"{}\"}} {times}", bound.name());

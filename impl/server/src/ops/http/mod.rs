@@ -31,7 +31,7 @@ use katakv_net::capacity::{Place, Places};
 use katakv_net::error::ConnectionError;
 use katakv_net::handle::ConnectionHandle;
 use katakv_net::listener::Listener;
-use katakv_node::bounds;
+use katakv_node::{bounds, metrics};
 use std::convert::Infallible;
 use std::future::pending;
 use std::sync::{Arc, OnceLock};
@@ -207,8 +207,9 @@ impl HttpState {
 
     async fn metrics(&self) -> Option<String> {
         let Some((_, node)) = &self.node else {
-            return Some(self.bounds.text());
+            return Some(metrics::router_text(&self.bounds, self.credentials.as_ref()));
         };
+        node.metrics.certificate_expiry.set(self.credentials.as_ref());
         let tolerance = node.metrics.failure_tolerance.clone();
         if self.unfit_peer().is_some() {
             tolerance.set(0);
