@@ -101,7 +101,7 @@ spec:
           volumeMounts: &mounts
             - {name: data, mountPath: /var/lib/katakv}
             - {name: config, mountPath: /etc/katakv/cluster.toml, subPath: cluster.toml}
-            - {name: keys, mountPath: /etc/katakv/own, subPathExpr: $(POD)}
+            - {name: keys, mountPath: /etc/katakv/own/key.pem, subPathExpr: $(POD)/key.pem}
             - {name: public, mountPath: /etc/katakv/public}
             - {name: credentials, mountPath: /etc/katakv/credentials}
       containers:
@@ -143,7 +143,8 @@ spec:
         # Links to the files of the next two volumes.
         - name: credentials
           emptyDir: {}
-        # Each pod sees only its own key. Such a part of a volume does not change while the pod runs.
+        # Each pod mounts only its own key, as a file, which stays as it is while the container runs. A mounted folder
+        # would become empty when any of these secrets changes.
         - name: keys
           projected:
             sources:
@@ -155,7 +156,7 @@ spec:
               - secret: {name: katakv-node5, optional: true, items: [{key: key.pem, path: katakv-5/key.pem}]}
               - secret: {name: katakv-node6, optional: true, items: [{key: key.pem, path: katakv-6/key.pem}]}
             defaultMode: 0440
-        # A whole volume does: so renewals and revocations reach a node that runs.
+        # A whole volume follows its secrets: so renewals and revocations reach a node that runs.
         - name: public
           projected:
             sources:
@@ -188,6 +189,8 @@ metadata:
   name: katakv-router
 spec:
   selector: {app: katakv, tier: router}
+  # A cursor of Redis's SCAN is valid only on the router that has made it.
+  sessionAffinity: ClientIP
   ports:
     - {name: katakv, port: 7100}
     - {name: redis, port: 6379}
@@ -227,6 +230,10 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: http, scheme: HTTPS}
             periodSeconds: 2
+          # The Service goes on sending connections to a deleted pod for a moment. After SIGTERM they would be refused.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "5"]}
           resources:
             requests: {cpu: "1", memory: 256Mi}
           volumeMounts:

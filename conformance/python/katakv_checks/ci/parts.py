@@ -153,7 +153,7 @@ PARTS = (
         ("conformance/operators/run",),
         needs=("install", "release"),
         paths=rf"{STORE}|impl/(src|deploy)/|conformance/(python/tests/)?operators/|{PYTHON}",
-        seconds=470,
+        seconds=540,
     ),
     Part(
         "documents",
