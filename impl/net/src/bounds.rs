@@ -31,7 +31,8 @@ pub const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a client may take to close its connection after a `GoAway`.
 pub(crate) const GO_AWAY_TIMEOUT: Duration = Duration::from_secs(3);
-/// A server that stops waits for a client to close its connection only until the client has been silent for so long.
+/// A server that stops waits for a client to close its connection only until the client has been silent for
+/// so long.
 pub const LINGER_SILENCE: Duration = Duration::from_millis(200);
 
 /// How long a client's frame may be. It is more than any valid one, so that a value which is slightly too

@@ -31,10 +31,11 @@ impl Closing {
     }
 }
 
-/// Discards what a client sends, until it closes its end or is silent for `silence`. Returns whether it has closed.
+/// Discards what a client sends, until it closes its end or is silent for `silence`. Returns whether it has
+/// closed.
 ///
-/// If a server closes a socket while the client still sends, the system resets the connection, and drops the replies
-/// that it has not delivered.
+/// If a server closes a socket while the client still sends, the system resets the connection, and drops the
+/// replies that it has not delivered.
 pub async fn linger(requests: &mut (impl AsyncBufRead + Unpin), silence: Duration) -> bool {
     loop {
         let bytes = match timeout(silence, requests.fill_buf()).await {

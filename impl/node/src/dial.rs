@@ -68,10 +68,11 @@ pub async fn run(
                         let version = opened.2;
                         connection.agreed(version);
                         inbox.connected(connection.peer);
+                        let greets = seldom(peer_greets(connect, security, &upgrade));
                         tokio::select! {
                             biased;
                             ended = serve(&connection, opened, (&upgrade, &health, &layout), &hello) => ended,
-                            () = seldom(peer_greets(connect, security, &upgrade)), if version == FIRST => Ok(()),
+                            () = greets, if version == FIRST => Ok(()),
                         }
                     };
                     let ended = serving.await;
@@ -229,7 +230,8 @@ async fn open<F: Future<Output = io::Result<Socket>>>(
         let mismatch = own.mismatch(Greeting::SILENT);
         return Err(io::Error::other(format!("it did not greet: it is stopping, or {mismatch}")).into());
     }
-    // A new node would send nothing on the second connection, and a proxy may keep such a connection open for ever.
+    // A new node would send nothing on the second connection, and a proxy may keep such a connection open for
+    // ever.
     if !standing.may_speak_unnamed() {
         return Err(io::Error::other("it did not greet").into());
     }
@@ -251,8 +253,9 @@ async fn greet(
     Ok(Some((reader, writer, own.agree(other)?)))
 }
 
-/// Resolves when the peer answers a greeting after all. A proxy or a peer that restarts closes connections, too, so
-/// a closed one does not prove that the peer runs 0.1.0. The pauses double, because 0.1.0 logs each attempt.
+/// Resolves when the peer answers a greeting after all. A proxy or a peer that restarts closes connections,
+/// too, so a closed one does not prove that the peer runs 0.1.0. The pauses double, because 0.1.0 logs each
+/// attempt.
 async fn peer_greets<F: Future<Output = io::Result<Socket>>>(
     connect: impl Fn() -> F,
     security: Option<&(Credentials, Holder)>,

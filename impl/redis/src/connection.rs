@@ -50,8 +50,8 @@ const DISCARDED_BYTES_MAX: u64 = 64 << 20;
 const RESET_WITHIN: Duration = Duration::from_millis(10);
 const RESET_AFTER_STALL_WITHIN: Duration = Duration::from_millis(200);
 
-/// How long a server that stops goes on with a pipeline. Libraries send an interrupted pipeline again as a whole, so it
-/// is better finished. But a client may never pause.
+/// How long a server that stops goes on with a pipeline. Libraries send an interrupted pipeline again as a
+/// whole, so it is better finished. But a client may never pause.
 const PIPELINE_GRACE: Duration = Duration::from_millis(500);
 
 /// Serves a client until it closes the connection, or sends something that ends it.

@@ -66,8 +66,8 @@ impl Outbox {
         let _ = self.parts.send(Some(Part { bytes, memory }));
     }
 
-    /// Closes this end after the answers that are queued, and waits until the connection can be dropped without
-    /// losing them. Further requests are discarded.
+    /// Closes this end after the answers that are queued, and waits until the connection can be dropped
+    /// without losing them. Further requests are discarded.
     pub(super) async fn close(self, requests: &mut Reader) {
         let _ = self.parts.send(None);
         while !linger(requests, LINGER_SILENCE).await && self.unread() > 0 {}

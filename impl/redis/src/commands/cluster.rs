@@ -155,7 +155,8 @@ fn servers(shards: &[Shard]) -> BTreeMap<&str, Listed<'_>> {
 fn by_master(shards: Vec<Shard>) -> Answer {
     let servers = servers(&shards);
     let described = |(server, master, _): &Listed<'_>| {
-        // A replica's offset is compared with its master's, so both count the partitions that the master leads.
+        // A replica's offset is compared with its master's, so both count the partitions that the master
+        // leads.
         let leader = master.unwrap_or(&server.id);
         let led = shards
             .iter()
@@ -265,7 +266,8 @@ mod tests {
         assert_eq!(
             values(by_master(example())).replace(" port :7 ip h endpoint h role", ""),
             "slots :0 :4 :7 :8 nodes id a master replication-offset :20 health online \
-             id c replica replication-offset :10 health online id d replica replication-offset :0 health fail \
+             id c replica replication-offset :10 health online \
+             id d replica replication-offset :0 health fail \
              slots :5 :6 nodes id b master replication-offset :0 health fail"
         );
     }

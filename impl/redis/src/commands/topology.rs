@@ -32,7 +32,8 @@ pub(crate) struct Server {
     pub(crate) port: u16,
     /// Whether it has answered just now.
     pub(crate) is_up: bool,
-    /// The last index that it has applied of the shard's partition. 0 if it has not answered, or stands for all nodes.
+    /// The last index that it has applied of the shard's partition. 0 if it has not answered, or stands for
+    /// all nodes.
     pub(crate) applied: u64,
 }
 

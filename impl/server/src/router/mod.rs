@@ -38,8 +38,8 @@ use std::time::Duration;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
 
-/// How long a router that stops waits for the requests that it has begun. That is longer than a request's default
-/// timeout, and shorter than the ten seconds after which the program gives up stopping in good order.
+/// How long a router that stops waits for the requests that it has begun. That is longer than a request's
+/// default timeout, and shorter than the ten seconds after which the program gives up stopping in good order.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// A router's configuration.
@@ -175,8 +175,9 @@ impl Router {
         self.redis.first().map(Listener::address).transpose()
     }
 
-    /// Serves clients until `stop` is ready. Then it refuses new connections, answers the requests that it has
-    /// begun, and closes each connection between two requests. After eight seconds it drops those that are left.
+    /// Serves clients until `stop` is ready. Then it refuses new connections, answers the requests that it
+    /// has begun, and closes each connection between two requests. After eight seconds it drops those that
+    /// are left.
     ///
     /// # Errors
     /// [`RouterError::Panicked`].

@@ -3,8 +3,9 @@
 use super::*;
 use katakv_net::bounds::LINGER_SILENCE;
 
-/// Serves a client that sends `parts` with a `pause` after each, and reads only after that. The server stops when the
-/// first part has arrived. Returns the answers, how many commands were executed, and when the connection has ended.
+/// Serves a client that sends `parts` with a `pause` after each, and reads only after that. The server stops
+/// when the first part has arrived. Returns the answers, how many commands were executed, and when the
+/// connection has ended.
 async fn stop_during(parts: &[&str], pause: Duration) -> (String, u64, Duration) {
     let (mut connection, _capacity) = connect(None);
     let gateway = Arc::clone(&connection.gateway);

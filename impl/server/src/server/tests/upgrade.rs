@@ -188,13 +188,14 @@ async fn a_node_talks_to_peers_that_do_not_greet() {
     cluster.stop_all().await;
 }
 
-/// A proxy that dials `node` only after the first bytes, and closes the first `closes` connections on which a peer
-/// greets. It notifies when a peer goes on after a greeting.
+/// A proxy that dials `node` only after the first bytes, and closes the first `closes` connections on which a
+/// peer greets. It notifies when a peer goes on after a greeting.
 async fn lazy_proxy(tasks: &mut JoinSet<()>, node: SocketAddr, closes: usize) -> (SocketAddr, Arc<Notify>) {
     let (closes, agreed) = (Arc::new(Semaphore::new(closes)), Arc::new(Notify::new()));
     let notified = Arc::clone(&agreed);
     let forward = async move |mut from: TcpStream| -> std::io::Result<()> {
-        // A frame's length and version. In a greeting, the oldest version follows, which is later for a client.
+        // A frame's length and version. In a greeting, the oldest version follows, which is later for a
+        // client.
         let mut first = [0; 6];
         from.read_exact(&mut first).await?;
         let is_peer_greeting = first[4..] == [UPGRADES.0, FIRST.0];

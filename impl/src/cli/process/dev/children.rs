@@ -13,8 +13,8 @@ use std::process::Command;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// How long the nodes go on serving while the router finishes its requests. With [`STOP_TIMEOUT`] that is less than the
-/// ten seconds in which this process has to stop.
+/// How long the nodes go on serving while the router finishes its requests. With [`STOP_TIMEOUT`] that is
+/// less than the ten seconds in which this process has to stop.
 const ROUTER_HEAD_START: Duration = Duration::from_secs(4);
 
 /// How long the children may take to stop by themselves.
