@@ -164,13 +164,16 @@ fn scopes_mutants_and_files_exist() {
     assert!(wrong.is_empty(), "these do not exist: {wrong:#?}");
 }
 
-/// Adds every word of the Rust code in `dir` and below.
+/// Adds every word of the Rust code, the manifests and the alerting rules in `dir` and below.
 fn add_words_of_code(dir: &Path, words: &mut BTreeSet<String>) {
     for entry in std::fs::read_dir(dir).expect("the sources are here") {
         let path = entry.expect("it can be read").path();
         if path.is_dir() {
             add_words_of_code(&path, words);
-        } else if path.extension().is_some_and(|kind| kind == "rs") {
+        } else if path
+            .extension()
+            .is_some_and(|kind| kind == "rs" || kind == "yaml")
+        {
             let text = std::fs::read_to_string(&path).expect("it is text");
             let found = text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
             words.extend(found.map(str::to_owned));
