@@ -21,8 +21,8 @@ groups:
         expr: katakv_scrub_damaged_files > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} damaged files"
-          description: Rebuild this node. `katakv status` names the files.
+          summary: "{{ $labels.instance }} has {{ $value }} damaged or unreadable files"
+          description: Run `katakv status`, which names the files, and says whether to rebuild this node.
       - alert: KatakvCertificateExpires
         expr: (katakv_certificate_expiry_timestamp_seconds - time()) / 86400 < 14
         labels: {severity: warning}

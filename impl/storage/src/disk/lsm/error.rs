@@ -51,7 +51,7 @@ pub(super) fn in_table(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
 /// Names the table `id` in the `error` of a read. Only damage asks for a rebuild: any other error may pass.
 pub fn read_error(id: u64, path: &Path, error: io::Error) -> io::Error {
     let kind = match error.kind() {
-        _ if is_damage(&error) => InvalidData,
+        _ if is_damage(&error) && error.raw_os_error().is_none() => InvalidData,
         // To the store, this kind means a file of a later program.
         io::ErrorKind::Unsupported => io::ErrorKind::Other,
         kind => kind,
