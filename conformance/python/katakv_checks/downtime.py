@@ -43,6 +43,11 @@ def kill_leader(ward: Ward, _: Link) -> None:
     ward.stop(0, signal.SIGKILL)
 
 
+def fail_one_read_on_each_node(ward: Ward, _: Link) -> None:
+    for node in NODES:
+        ward.give(node, "once", errno.EIO)
+
+
 def kill_leader_beside_sick_follower(ward: Ward, link: Link) -> None:
     ward.give(1, "slow", 50_000)
     until("n1 is sick", lambda: ward.redis().incr(key(0, "counter")) and ward.ailment(1))
@@ -51,7 +56,7 @@ def kill_leader_beside_sick_follower(ward: Ward, link: Link) -> None:
 
 CASES = (
     Case("leader_dies", kill_leader),
-    Case("one_read_fails_on_each_node", lambda ward, _: [ward.give(node, "once", errno.EIO) for node in NODES]),
+    Case("one_read_fails_on_each_node", fail_one_read_on_each_node),
     Case("leader_cannot_read", lambda ward, _: ward.give(0, "unread", EUCLEAN), writes=False),
     Case("leader_syncs_take_2_s", lambda ward, _: ward.give(0, "slow", 2_000_000)),
     Case("leader_log_hangs", lambda ward, _: ward.give(0, "hang", "/wal/")),

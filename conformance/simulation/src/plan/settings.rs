@@ -49,10 +49,13 @@ impl Settings {
         }
     }
 
-    /// Of the seeds that have only faults that stay, every second one runs as in production.
+    /// Half of the seeds that have only faults that stay run the scrub. All seeds record, because their steps are validated.
     pub(super) fn of(seed: &Seed) -> Settings {
         match seed.numbers() {
-            [number] if seed.is_lasting() && number / 4 % 2 == 1 => Settings::shipped(),
+            [number] if seed.is_lasting() && number / 4 % 2 == 1 => Settings {
+                records: true,
+                ..Settings::shipped()
+            },
             _ => Settings::recording(),
         }
     }
