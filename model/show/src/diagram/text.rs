@@ -11,6 +11,8 @@ pub(crate) fn escape(text: &str) -> String {
             '"' => escaped.push_str("&quot;"),
             '\'' => escaped.push_str("&#39;"),
             '\n' | '\t' => escaped.push(letter),
+            // XML allows neither these two nor most control characters, not even as references.
+            '\u{fffe}' | '\u{ffff}' => escaped.push(char::REPLACEMENT_CHARACTER),
             letter if letter.is_control() => escaped.push(char::REPLACEMENT_CHARACTER),
             letter => escaped.push(letter),
         }
@@ -56,6 +58,15 @@ mod tests {
             escape("<a href=\"x\">&'\u{0}\n"),
             "&lt;a href=&quot;x&quot;&gt;&amp;&#39;\u{fffd}\n"
         );
+    }
+
+    #[test]
+    fn escaped_text_has_only_characters_of_xml() {
+        // The production `Char` of XML 1.0, section 2.2.
+        let is_allowed =
+            |letter: &char| matches!(letter, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..);
+        let escaped = escape(&String::from_iter('\0'..=char::MAX));
+        assert_eq!(escaped.chars().find(|letter| !is_allowed(letter)), None);
     }
 
     #[test]
