@@ -6,13 +6,26 @@ use katakv_core::{
     Config, Effect, Input, Limits, MemLog, MemStore, Node, NodeId, Op, Payload, Record, Role, Sound, Timer,
     recover, step,
 };
-use std::io::{BufRead, Write};
+use std::io::{BufRead, Read, Write};
+
+/// The longest line of input, with its line break.
+const LINE_BYTES_MAX: usize = 16 << 20;
 
 /// Answers each line of `input` until it ends. A line that the suite would never send is an error.
-pub fn serve(input: impl BufRead, mut output: impl Write) -> anyhow::Result<()> {
+pub fn serve(mut input: impl BufRead, mut output: impl Write) -> anyhow::Result<()> {
     let mut adapter = Adapter::default();
-    for (number, line) in (1u64..).zip(input.lines()) {
-        let answer = adapter.answer(&line?);
+    for number in 1u64.. {
+        let mut line = Vec::new();
+        let mut bounded = input.by_ref().take(LINE_BYTES_MAX as u64 + 1);
+        if bounded.read_until(b'\n', &mut line)? == 0 {
+            break;
+        }
+        ensure!(
+            line.len() <= LINE_BYTES_MAX,
+            "line {number} is longer than {} MiB",
+            LINE_BYTES_MAX >> 20
+        );
+        let answer = adapter.answer(line.trim_ascii_end());
         let answer = answer.with_context(|| format!("line {number} is no input of specs/your-node.md"))?;
         output.write_all((answer + "\n").as_bytes())?;
         output.flush()?;
@@ -33,8 +46,8 @@ struct WithLeader {
 }
 
 impl Adapter {
-    fn answer(&mut self, line: &str) -> anyhow::Result<String> {
-        let lines::Input { seq, event } = serde_json::from_str(line)?;
+    fn answer(&mut self, line: &[u8]) -> anyhow::Result<String> {
+        let lines::Input { seq, event } = serde_json::from_slice(line)?;
         let mut answer = Answer {
             seq,
             ..Answer::default()

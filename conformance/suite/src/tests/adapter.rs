@@ -7,6 +7,15 @@ use katakv_core::{
     Base, Config, Entry, EntryId, Epoch, Index, Limits, NodeId, Op, Payload, Record, Tail, rebuild,
 };
 use katakv_model_lib::MEMBERS;
+use std::io::{self, BufReader, Read};
+
+#[test]
+fn a_line_without_an_end_is_refused_before_all_of_it_is_read() {
+    let mut line = io::repeat(b' ').take(32 << 20);
+    let error = serve(BufReader::new(&mut line), Vec::new()).unwrap_err();
+    assert_eq!(error.to_string(), "line 1 is longer than 16 MiB");
+    assert!(line.limit() > 0);
+}
 
 #[test]
 fn a_wrong_line_is_an_error() {
