@@ -1,5 +1,6 @@
 //! The scopes: where they begin, and what each must show.
 
+use crate::cli::run;
 use katakv_core::{AckLevel, Limits, NodeId, Sound};
 use katakv_model::properties::witnesses;
 use katakv_model::search::check::{self, Progress, ScopeReport, SearchOptions, Stage, Verdict};
@@ -258,5 +259,21 @@ fn the_settings_of_a_server_meet_each_guarantee_a_lost_disk_and_a_move() {
                 .any(|it| fails_over(it) && it.network == NetworkKind::Unordered)
         );
         assert!(scopes.iter().any(|it| fails_over(it) && it.has_writing_client()));
+    }
+}
+
+#[test]
+fn a_full_queue_is_witnessed_whichever_action_brings_the_request() {
+    for (request, bounds, code) in [
+        ("write", "writes=2,batches=[2],uncommitted_max=1", 0),
+        ("write", "writes=2,uncommitted_max=1", 0),
+        ("write", "writes=1,uncommitted_max=1,no_ops=true", 0),
+        ("write", "writes=2,uncommitted_max=2", 1),
+        ("read", "reads=2,reads_waiting_max=1", 0),
+        ("read", "reads=1,writes=2,uncommitted_max=1", 1),
+    ] {
+        let scope = format!("base with start=leading,disks=immediate,{bounds}");
+        let witness = format!("a {request} is refused by a full queue");
+        run(&["find", &scope, &witness], code);
     }
 }

@@ -4,7 +4,7 @@ use super::{Step, Witness};
 use crate::system::action::Action;
 use crate::world::client::Client;
 use crate::world::state::State;
-use katakv_core::{Input, RequestBody};
+use katakv_core::{Effect, Input, Refusal, RequestBody};
 
 pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
@@ -72,12 +72,12 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_step(
         "a write is refused by a full queue",
         "refusals change nothing",
-        |step| is_refused_by_leader(step, |body| matches!(body, RequestBody::Write { .. })),
+        |step| is_refused_as_busy(step, |body| !body.ops().is_empty()),
     ),
     Witness::in_step(
         "a read is refused by a full queue",
         "refusals change nothing",
-        |step| is_refused_by_leader(step, |body| matches!(body, RequestBody::LinearizableRead { .. })),
+        |step| is_refused_as_busy(step, |body| matches!(body, RequestBody::LinearizableRead { .. })),
     ),
     Witness::in_step(
         "a stale election result is ignored",
@@ -123,8 +123,15 @@ fn client_does(step: &Step<'_>, is_so: impl Fn(&Client, &Client) -> bool) -> boo
     })
 }
 
-/// Whether a serving leader gets a request that it cannot accept.
-fn is_refused_by_leader(step: &Step<'_>, is_it: impl Fn(&RequestBody) -> bool) -> bool {
-    matches!(step.action, Action::NoOp { node, input: Input::Requests(requests) }
-        if is_it(&requests[0].body) && step.before.replica(*node).node().serving())
+/// Whether the step answers such a request with `Busy`, whichever action has brought the request.
+fn is_refused_as_busy(step: &Step<'_>, is_it: impl Fn(&RequestBody) -> bool) -> bool {
+    let Some(Input::Requests(requests)) = step.transition.input.as_deref() else {
+        return false;
+    };
+    requests.iter().filter(|it| is_it(&it.body)).any(|request| {
+        step.transition.effects.contains(&Effect::Reply {
+            request: request.id,
+            reply: Refusal::Busy.into(),
+        })
+    })
 }
