@@ -112,6 +112,18 @@ fn a_scenario_still_occurs_with_larger_bounds() {
 }
 
 #[test]
+fn the_settings_of_a_server_add_no_milestone_for_which_a_scope_has_no_budget() {
+    let file = tempfile::NamedTempFile::with_suffix(".toml").unwrap();
+    for epochs in [1, 2] {
+        let scope = format!("extends = 'stale-follower'\ncrashes = 1\nepochs = {epochs}");
+        std::fs::write(&file, scope).unwrap();
+        let name = "another replica answers for a dead one";
+        let text = run(&["find", file.path().to_str().unwrap(), name], 0);
+        assert_says(&text, &["Milestone: n2 answers the read with the new value"]);
+    }
+}
+
+#[test]
 fn a_protocol_without_a_scenario_fails_its_guarantee() {
     struct EndlessWindow;
     impl katakv_core::Rules for EndlessWindow {

@@ -196,12 +196,12 @@ pub static ALL: [Scenario; 7] = [
                 "the read falls back to n2, which lacks the write and refuses",
                 |edge| edge.is_not_caught_up(N2) && edge.log_ends()[2] < edge.overwrite() + 2,
             )
-            .only_in(Scope::has_server_switches)
+            .only_in(falls_back_across_a_failover)
             .without(N0),
             step("n2 catches up with the new leader n1", |edge| {
                 edge.delivers(N1, N2).is_some() && edge.stores(N2, edge.overwrite())
             })
-            .only_in(Scope::has_server_switches)
+            .only_in(falls_back_across_a_failover)
             .without(N0),
             step("n2 answers the read with the new value", |edge| {
                 edge.returns_new_value(N2)
@@ -218,6 +218,12 @@ const fn step(says: &'static str, is_passed_by: fn(&Edge<'_>) -> bool) -> Milest
         down: None,
         applies_to: |_| true,
     }
+}
+
+/// Whether n2 must first refuse the read, and then catch up with a new leader. That takes three reads and a second
+/// epoch. A server's switches alone do not promise those budgets.
+fn falls_back_across_a_failover(scope: &Scope) -> bool {
+    scope.has_server_switches() && (scope.root_name() == "fallback" || scope.is_sandbox())
 }
 
 fn value_of(write: u64) -> Bytes {
