@@ -179,6 +179,10 @@ impl Args {
         Ok(selection)
     }
 
+    fn namesake_hint(&self) -> Option<String> {
+        Guarantee::namesake_hint(&self.what, "katakv-model check")
+    }
+
     /// Whether the screens of the guarantees take the place of the tables of all scopes and properties.
     fn is_brief(&self, selection: &Selection) -> bool {
         !self.verbose && selection.has_only_guarantees()
@@ -283,6 +287,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         unused_bounds,
         reached: &own.reached,
         hint: client_steps_hint(expressions, &scopes),
+        namesake: args.namesake_hint(),
         mutant: prefix.mutant,
         never_triggered,
     };
@@ -363,9 +368,7 @@ fn check_safety(
             say(line);
         }
     };
-    Guarantee::namesake_hint(&args.what, "katakv-model check")
-        .into_iter()
-        .for_each(print_line);
+    args.namesake_hint().into_iter().for_each(print_line);
     print_line(table::scope_titles());
     // One violation decides the verdict on a guarantee, and a broken protocol may make the other scopes huge.
     let stops_early = is_brief && selection.guarantees.len() == 1;

@@ -410,9 +410,14 @@ fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
     assert_eq!(searched("replication"), GUARANTEES[0].scopes);
     assert_eq!(searched("--guarantee=failover"), GUARANTEES[1].scopes);
     assert_eq!(searched("failover"), ["failover"]);
+    let text = run(&["check", "failover", "--with", "epochs=1,crashes=0"], 0);
     assert_says(
-        &run(&["check", "failover", "--with", "epochs=1,crashes=0"], 0),
-        &["`katakv-model check --guarantee failover`"],
+        text.lines().last().unwrap(),
+        &[
+            "No property is violated",
+            "`failover` alone is one scope",
+            "`katakv-model check --guarantee failover`",
+        ],
     );
     for name in ["read-your-writes", "--guarantee=read-your-writes"] {
         let text = run(&["liveness", name, "--with", "epochs=1"], 0);
