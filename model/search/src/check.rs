@@ -13,12 +13,12 @@ use crate::progress::{POLL, is_out_of_memory};
 use crate::random_walks::{self};
 use crate::reached::Spent;
 use crate::recoverability::{self, Drains, Recoverability};
-use crate::{shortest, shrink};
+use crate::{find, shortest, shrink};
 use katakv_core::Sound;
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::process::{interrupt, memory};
 use katakv_model_lib::properties::{self, subjects, witnesses};
-use katakv_model_lib::{Scope, ScopeSet, System};
+use katakv_model_lib::{Scope, ScopeSet, State, System};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::Trace;
 use stateright::Checker;
@@ -29,7 +29,15 @@ use std::time::{Duration, Instant};
 
 /// Checks a scope under the sound rules. After Ctrl-C, the report has what was found until then.
 pub fn run(scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
-    run_watched(scope, None, &own::NONE, None, options, progress).expect("there is no trace to follow")
+    let searched = run_watched(scope, None, &own::NONE, None, options, progress);
+    searched.expect("there is no trace to follow").report
+}
+
+/// A report, and what its released type has no room for.
+pub(crate) struct Searched {
+    pub(crate) report: ScopeReport,
+    /// Whether the search for a shorter counterexample has given up.
+    pub(crate) has_long_path: bool,
 }
 
 /// Checks `scope` with the user's `own` properties, and under the rules of `mutant` if one is given. Fails if
@@ -41,7 +49,7 @@ pub(crate) fn run_watched(
     spent: Option<&Spent>,
     options: SearchOptions,
     progress: impl FnMut(Stage) + Send,
-) -> Result<ScopeReport, String> {
+) -> Result<Searched, String> {
     crate::watchdog::release_memory();
     scope.stop.seconds_max = options.seconds_max.unwrap_or(scope.stop.seconds_max);
     let search = |system, rules| {
@@ -65,15 +73,16 @@ pub(crate) fn run_watched(
         .with_refinement();
     system.watchers.push(Box::new(coverage));
     // What happens after the search does not count as covered.
-    let mut report = search(system, &Sound)?;
+    let mut searched = search(system, &Sound)?;
+    let report = &mut searched.report;
     report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
-    Ok(report)
+    Ok(searched)
 }
 
 /// The same under any rules.
 pub fn run_system(system: System, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
     let afterwards = System::new(system.scope, system.rules);
-    search_and_explain(system, afterwards, options, progress)
+    search_and_explain(system, afterwards, options, progress).report
 }
 
 /// Searches `system`. The follow-up searches, for a shortest counterexample and for stuck states, use
@@ -83,7 +92,7 @@ fn search_and_explain(
     mut afterwards: System,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
-) -> ScopeReport {
+) -> Searched {
     let scope = system.scope;
     afterwards.checks_refinement = system.checks_refinement;
     if scope.set == ScopeSet::Deep && !options.actors {
@@ -91,7 +100,10 @@ fn search_and_explain(
         if let Some(trace) = &mut report.counterexample {
             shrink_violation(&afterwards, trace);
         }
-        return report;
+        return Searched {
+            report,
+            has_long_path: false,
+        };
     }
     let drains = scope.recoverability.then(Drains::default);
     if let Some(drains) = &drains {
@@ -105,30 +117,42 @@ fn search_and_explain(
     let recovery = drains.filter(|_| report.exhausted).and_then(|drains| {
         let began = Instant::now();
         let recovery = drains.all_recover(&afterwards, || !must_end(&scope, began));
-        let recovery = recovery.or_else(|| find_stuck_states(&afterwards, report.unique, began, progress));
+        let recovery =
+            recovery.or_else(|| find_stuck_states(&afterwards, report.unique, began, &mut progress));
         if recovery.is_none() {
             report.exhausted = false;
             report.seconds += began.elapsed().as_secs_f64();
         }
         recovery
     });
+    let mut has_long_path = false;
     if !report.violated.is_empty() {
-        let shortest = shortest::counterexample(&afterwards, None, |_| {});
-        // The shortest path may end in another violation than the one that the search has met first.
-        if let Some(end) = shortest
-            .as_ref()
-            .and_then(|path| path.replay(&afterwards).ok()?.pop())
-        {
-            let nearest = properties::names(properties::violated(&afterwards, &end));
-            report.violated.retain(|name| !nearest.contains(name));
-            report.violated.splice(..0, nearest);
-        }
-        report.counterexample = shortest.or(report.counterexample);
+        has_long_path = !shorten_violation(&mut afterwards, &mut report, progress);
     } else if let Some(recovery) = recovery {
         report.counterexample.clone_from(&recovery.nearest);
         report.recovery = Some(recovery);
     }
-    report
+    Searched {
+        report,
+        has_long_path,
+    }
+}
+
+/// Replaces the counterexample of `report` by a shortest one. Returns false if that search gives up.
+fn shorten_violation(system: &mut System, report: &mut ScopeReport, progress: impl FnMut(Stage)) -> bool {
+    let violates = |system: &System, state: &State| properties::violated(system, state) != 0;
+    let Some(steps) = find::shortest_again(system, shortest::UNIQUE_MAX, violates, progress) else {
+        return false;
+    };
+    let path = Trace::new(system.scope.name, None, steps);
+    // The shortest path may end in another violation than the one that the search has met first.
+    if let Some(end) = path.replay(system).ok().and_then(|mut states| states.pop()) {
+        let nearest = properties::names(properties::violated(system, &end));
+        report.violated.retain(|name| !nearest.contains(name));
+        report.violated.splice(..0, nearest);
+    }
+    report.counterexample = Some(path);
+    true
 }
 
 /// If `walk` ends in the violation of a built-in property, removes the steps that the violation does not

@@ -2,14 +2,19 @@
 
 use crate::check::{self, ScopeReport, SearchOptions, Stage, Verdict};
 use crate::find::{self, Answer, Goal};
-use crate::own::{self, Condition, Outcome, Own, SHORTEST_AMONG};
+use crate::own::{self, Condition, EVALUATION_TIMEOUT, Outcome, Own};
 use crate::reached::{Reached, Spent};
+use crate::shrink;
 use katakv_core::Sound;
 use katakv_model_lib::process::text::grouped;
-use katakv_model_lib::{Scope, System, scopes};
+use katakv_model_lib::{Scope, State, System, scopes};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::{Claimed, Question, Trace};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
+
+/// Among so many states, a shortest counterexample is looked for.
+const SHORTEST_AMONG: usize = 300_000;
 
 /// What a [`ScopeReport`] has no room for.
 #[derive(Default)]
@@ -18,6 +23,8 @@ pub struct OwnReport {
     pub always: Vec<Outcome>,
     /// What the search of each scope has reached.
     pub reached: Vec<Reached>,
+    /// The scopes in which the search for a shorter counterexample has given up.
+    pub with_long_path: BTreeSet<&'static str>,
 }
 
 /// Searches `scope`. A violation of one of `own` ends the search. If the user has other properties, an
@@ -44,7 +51,11 @@ pub fn run(
         Ok::<_, String>(violated.map(|place| own.always.remove(place)))
     };
     let report = loop {
-        let mut report = check::run_watched(scope, mutant, &own, Some(&spent), options, &mut progress)?;
+        let searched = check::run_watched(scope, mutant, &own, Some(&spent), options, &mut progress)?;
+        let mut report = searched.report;
+        if searched.has_long_path {
+            found.with_long_path.insert(scope.name);
+        }
         // With a constraint, the main search does not look for stuck states, so look for them now.
         if may_be_stuck && report.exhausted && report.recovery.is_none() && report.counterexample.is_none() {
             let plain = own.constraints().watch(system(), None)?;
@@ -64,7 +75,9 @@ pub fn run(
         let Some(mut trace) = report.counterexample.take_if(|_| !is_built_in) else {
             break report;
         };
-        trace.steps = own.shorten(system(), &trace.steps)?;
+        if !shorten(&own, system, &mut trace, &mut progress)? {
+            found.with_long_path.insert(scope.name);
+        }
         let Some(property) = take_violated(&mut own, &trace)? else {
             break report;
         };
@@ -112,6 +125,28 @@ pub fn run(
         .extend(others.map(|property| outcome(&**property, &own, &report, end.clone())));
     found.reached.push(spent.total(&system()));
     Ok((report, found))
+}
+
+/// Replaces `path`, which violates one of `own`, by a shortest such path. If that search gives up, removes the steps
+/// that the violation does not need, and returns false.
+///
+/// # Errors
+/// As [`Own::watch`].
+pub fn shorten(
+    own: &Own,
+    system: impl Fn() -> System,
+    path: &mut Trace,
+    progress: impl FnMut(Stage),
+) -> Result<bool, String> {
+    let watched = || own.watch(system(), Some(EVALUATION_TIMEOUT));
+    let is_flagged = |_: &System, state: &State| state.is_flagged();
+    let shortest = find::shortest_again(&mut watched()?, SHORTEST_AMONG, is_flagged, progress);
+    let is_shortest = shortest.is_some();
+    path.steps = match shortest {
+        Some(steps) => steps,
+        None => shrink::towards(&watched()?, &path.steps, State::is_flagged),
+    };
+    Ok(is_shortest)
 }
 
 /// How the search for a property's violation has ended. Each `usize` counts the unique states visited.

@@ -1,7 +1,7 @@
 //! The shortest path to a state or step that the caller recognises, within the limits of a scope.
 
 use crate::liveness::BuiltIn;
-use crate::progress::{POLL, Progress};
+use crate::progress::{POLL, Progress, Stage};
 use crate::recoverability;
 use crate::scenarios::{self, Scenario};
 use crate::shortest::{self, Visit};
@@ -178,6 +178,25 @@ pub fn until_stopped(system: &System, goal: &Goal, goes_on: &mut dyn FnMut(&Prog
     answer
 }
 
+/// The shortest path to a state for which `is_it` holds, once another search has shown that there is one. Returns
+/// `None` after `unique_max` states, after Ctrl-C, or at the scope's limit of memory or time, which counts anew.
+pub(crate) fn shortest_again(
+    system: &mut System,
+    unique_max: usize,
+    is_it: impl Fn(&System, &State) -> bool,
+    mut progress: impl FnMut(Stage),
+) -> Option<Vec<Action>> {
+    let stop = &mut system.scope.stop;
+    stop.states_max = unique_max;
+    stop.seconds_max = stop.seconds_max.max(1);
+    let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(met.is_new && is_it(system, met.state));
+    let report = |so_far: &Progress| progress(Stage::Search(Progress { ..*so_far }));
+    match first(system, is_it, report) {
+        Ok(Answer::Found(steps)) => Some(steps),
+        _ => None,
+    }
+}
+
 /// How far a search is, counted as by Stateright's checker.
 #[derive(Default)]
 #[non_exhaustive]
@@ -280,4 +299,30 @@ pub(crate) fn first<E>(
         Some(all) => Answer::Unreachable(all.states()),
         None => Answer::NotExhausted(so_far(unique, states, None, depth)),
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Once;
+    use std::time::Duration;
+
+    #[test]
+    fn the_search_for_a_shorter_path_reports_its_progress_and_keeps_the_time_limit() {
+        let search = |seconds_max, pause| {
+            let mut system = System::new(scopes::find("tiny").unwrap(), &Sound);
+            system.scope.stop.seconds_max = seconds_max;
+            let first_state = Once::new();
+            let is_acknowledged = |_: &System, state: &State| {
+                first_state.call_once(|| std::thread::sleep(pause));
+                !state.ledger.acks.is_empty()
+            };
+            let mut has_reported = false;
+            let path = shortest_again(&mut system, usize::MAX, is_acknowledged, |_| has_reported = true);
+            (path, has_reported)
+        };
+        assert!(search(u64::MAX, Duration::ZERO).0.is_some());
+        // The pause alone exceeds the limit, however fast the machine is.
+        assert_eq!(search(1, Duration::from_millis(1001)), (None, true));
+    }
 }

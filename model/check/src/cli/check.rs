@@ -277,6 +277,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
                 .map(|bound| format!("In {}, {bound}", report.scope.name)),
         );
     }
+    let long_paths = own.with_long_path.iter().map(|scope| {
+        format!("A shorter path may exist in {scope}: a limit or Ctrl-C has stopped the search for one")
+    });
     let results = Results {
         reports: &reports,
         guarantees: selection.guarantees.iter().map(judge).collect(),
@@ -285,6 +288,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         violations: &violations,
         restriction: constraints.restriction(),
         unused_bounds,
+        long_paths: long_paths.collect(),
         reached: &own.reached,
         hint: client_steps_hint(expressions, &scopes),
         namesake: args.namesake_hint(),
@@ -292,6 +296,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         never_triggered,
     };
     if args.json {
+        for remark in &results.long_paths {
+            note(format_args!("note: {remark}."));
+        }
         say(format_args!("{:#}", results.json(&args.own.only)));
     } else {
         say(results.text(args.is_brief(&selection), args.verbose).trim_end());
@@ -427,6 +434,7 @@ fn check_safety(
         }
         all.always.extend(found.always);
         all.reached.extend(found.reached);
+        all.with_long_path.extend(found.with_long_path);
         reports.push(report);
     }
     all.always.sort_by_key(|it| {

@@ -7,7 +7,7 @@ use katakv_model::search::check::Verdict;
 use katakv_model::search::shard::Shard;
 use katakv_model::{Trace, mutants};
 use katakv_model_search::mix::{Mixed, OWN, Plan, blind};
-use katakv_model_search::own;
+use katakv_model_search::{check_own, own};
 use katakv_model_show::mix as show;
 use serde_json::json;
 use std::fs;
@@ -141,9 +141,7 @@ fn name_own(plan: &Plan, mixed: &mut Mixed) -> Result<(), ExitCode> {
     {
         let found = finding.trace.clone();
         let system = || found.system().expect("it was just searched");
-        finding.trace.steps = plan
-            .own
-            .shorten(system(), &found.steps)
+        check_own::shorten(plan.own, system, &mut finding.trace, |_| {})
             .map_err(|problem| error(USAGE, problem))?;
         let violated = plan
             .own

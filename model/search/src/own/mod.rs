@@ -10,7 +10,6 @@ pub(crate) use condition::EVALUATION_TIMEOUT;
 pub use condition::{Condition, Language, Moment, Shown, Trouble};
 
 use crate::scope_report::Verdict;
-use crate::{shortest, shrink};
 use katakv_model_lib::system::observed::Watcher;
 use katakv_model_lib::system::step::Arrival;
 use katakv_model_lib::{Action, Scope, State, System};
@@ -19,9 +18,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use web_time::Instant;
-
-/// Among so many states, a shortest counterexample is looked for.
-pub(crate) const SHORTEST_AMONG: usize = 300_000;
 
 /// What a user adds to a search.
 #[derive(Clone, Default)]
@@ -180,16 +176,6 @@ impl Own {
         let violated = own.violated_in(system, end, earlier.last().zip(path.steps.last()));
         violated.map_err(|why| with_path(&why, path))
     }
-
-    /// A path to a flagged state that is no longer than `steps`: the shortest, if that is near.
-    pub fn shorten(&self, system: System, steps: &[Action]) -> Result<Vec<Action>, String> {
-        let nearby = self.watch(System::new(system.scope, system.rules), Some(EVALUATION_TIMEOUT))?;
-        if let Some((shortest, _)) = shortest::search(&nearby, SHORTEST_AMONG, State::is_flagged).found {
-            return Ok(shortest);
-        }
-        let system = self.watch(system, Some(EVALUATION_TIMEOUT))?;
-        Ok(shrink::towards(&system, steps, State::is_flagged))
-    }
 }
 
 /// An error, and where it happens.
@@ -271,6 +257,7 @@ impl Watching {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::shrink;
     use katakv_core::{NodeId, Sound, Timer};
 
     struct NoSync;

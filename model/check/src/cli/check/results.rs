@@ -25,6 +25,8 @@ pub(super) struct Results<'a> {
     /// The constraints of `--only` and `--from`, as the end of a sentence.
     pub(super) restriction: String,
     pub(super) unused_bounds: Vec<String>,
+    /// A sentence for each scope whose counterexample may not be the shortest.
+    pub(super) long_paths: Vec<String>,
     /// A sentence on an expression that may not mean what the user expects.
     pub(super) hint: Option<String>,
     /// The sentences for a user who has named a scope, and may have meant the guarantee of the same name.
@@ -71,7 +73,8 @@ impl Results<'_> {
             .iter()
             .chain(&self.unused_bounds)
             .chain(&self.hint)
-            .chain(&self.never_triggered);
+            .chain(&self.never_triggered)
+            .chain(&self.long_paths);
         blocks.extend(remarks.map(|remark| format!("{remark}.\n")));
         // A guarantee and the user's own properties end with verdicts of their own.
         if self.verdict() == Verdict::Holds && self.guarantees.is_empty() && self.outcomes.is_empty() {
