@@ -1,5 +1,7 @@
 //! The verdict on the safety of a guarantee. `katakv-model check` and the conformance suite both take it from here.
 
+mod obligations;
+
 use crate::check::{ScopeReport, Verdict};
 use crate::find::{self, Answer};
 use crate::reached::Reached;
@@ -185,57 +187,7 @@ impl<'a> GuaranteeReport<'a> {
 
     /// The gravest reason why the guarantee does not hold, or is not shown. `None` if it holds.
     pub fn objection(&self) -> Option<(Verdict, String)> {
-        if let Some(report) = self.violated() {
-            let what = match report.violated.first() {
-                Some(property) => format!("“{property}” does not hold"),
-                None => "the replicas cannot always recover".to_owned(),
-            };
-            return Some((Verdict::Fails, format!("{what} in {}", report.scope.name)));
-        }
-        let never = |name, scope| format!("“{name}” must happen in {scope}, and never does");
-        if let Some(report) = self
-            .scopes
-            .iter()
-            .find(|report| report.exhausted && !report.missing.is_empty())
-        {
-            return Some((Verdict::Fails, never(report.missing[0], report.scope.name)));
-        }
-        if let Some((name, scope)) = self.impossible.first().copied() {
-            let mut why = never(name, scope);
-            if self.scopes.iter().all(|it| it.scope.name != scope) {
-                why += " in a separate search with that scope's built-in bounds";
-            }
-            return Some((Verdict::Fails, why));
-        }
-        if !self.lost_failovers.is_empty() && self.has_no_failover() {
-            let why = format!(
-                "“{}” must happen in some scope, but your bounds have removed every failover",
-                Guarantee::FAILOVER
-            );
-            return Some((Verdict::Fails, why));
-        }
-        let why = if let Some(report) = self.scopes.iter().find(|report| !report.exhausted) {
-            format!("{} was not exhausted", report.scope.name)
-        } else if let Some(caveat) = self.caveat {
-            caveat.to_owned()
-        } else if let Some((name, scope)) = self.undecided.first() {
-            format!(
-                "“{name}” never happens with your bounds, and a limit has stopped the search for it with the built-in \
-                 bounds of {scope}; raise --seconds or --memory-mib"
-            )
-        } else if let Some((name, _)) = self
-            .properties
-            .iter()
-            .find(|(_, it)| *it != PropertyVerdict::Holds)
-        {
-            format!("“{name}” was not exercised")
-        } else {
-            let mut scenarios = self.scenarios.iter();
-            let (open, _) = scenarios
-                .find(|(it, found)| *found == Occurrence::NotSearched && self.is_searched(it.scope))?;
-            format!("“{}” was not searched for", open.name)
-        };
-        Some((Verdict::NotExhausted, why))
+        obligations::worst_unmet(self)
     }
 }
 
