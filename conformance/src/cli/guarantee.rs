@@ -144,6 +144,7 @@ mod tests {
     fn a_guarantee_needs_all_its_checks_and_lack_of_memory_excuses_no_violation() {
         let guarantee = Guarantee {
             scopes: &["stale-follower"],
+            shared: &[],
             properties: &[],
             ..GUARANTEES[2]
         };

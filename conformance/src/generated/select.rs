@@ -120,7 +120,8 @@ pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
     Ok((text, selected.len()))
 }
 
-/// The guarantee's scenarios and witnesses: the name of each, a sentence about it, and the first scope that must show it.
+/// The scenarios and witnesses of the guarantee's own scopes: the name of each, a sentence about it, and the first scope
+/// that must show it.
 pub(super) fn goals(guarantee: &Guarantee) -> anyhow::Result<Vec<(&'static str, String, Scope)>> {
     let mut goals = Vec::new();
     for scenario in scenarios::of(guarantee.name) {
@@ -128,7 +129,7 @@ pub(super) fn goals(guarantee: &Guarantee) -> anyhow::Result<Vec<(&'static str, 
         goals.push((scenario.name, about, scopes::by_name(scenario.scope)?));
     }
     let mut known = BTreeSet::new();
-    for scope in guarantee.all_scopes() {
+    for scope in guarantee.own_scopes() {
         let witnesses = scope.shows.iter().filter(|witness| known.insert(**witness));
         goals.extend(witnesses.map(|witness| (*witness, format!("Witness: {witness}."), scope)));
     }

@@ -12,7 +12,8 @@ pub struct Assignment {
     mutants: &'static str,
 }
 
-/// Mutants of a feature that none of the three guarantees is about. `katakv-model mutants` catches them.
+/// Mutants of a feature that no guarantee's own scopes have. The shared scopes catch many of them, and `katakv-model
+/// mutants` catches all.
 struct Exemption {
     reason: &'static str,
     mutants: &'static str,

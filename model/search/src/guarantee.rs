@@ -129,7 +129,7 @@ impl<'a> GuaranteeReport<'a> {
 
     /// The guarantee's scopes that were not searched, with any bounds.
     pub fn skipped(&self) -> Vec<&'static str> {
-        let all = self.guarantee.scopes.iter().copied();
+        let all = self.guarantee.scope_names();
         all.filter(|name| !self.is_searched(name)).collect()
     }
 
@@ -163,12 +163,12 @@ impl<'a> GuaranteeReport<'a> {
         if self.has_no_failover() {
             parts.push("every failover".to_owned());
         }
-        for (what, scopes) in [
-            ("all of", &self.skipped()),
-            ("the failover in", &self.lost_failovers),
-        ] {
+        let is_own = |name: &&str| self.guarantee.scopes.contains(name);
+        let (own, shared): (Vec<_>, _) = self.skipped().into_iter().partition(is_own);
+        for (what, scopes) in [("all of", &own), ("the failover in", &self.lost_failovers)] {
             parts.extend((!scopes.is_empty()).then(|| format!("{what} {}", scopes.join(", "))));
         }
+        parts.extend((!shared.is_empty()).then(|| format!("{} of the shared scopes", shared.len())));
         let absent = self
             .scenarios
             .iter()

@@ -98,7 +98,7 @@ pub fn conclusion(report: &GuaranteeReport<'_>) -> String {
         Some((_, why)) => format!("The guarantee {name} is NOT SHOWN: {why}."),
         None => {
             let states = grouped(report.scopes.iter().map(|scope| scope.unique).sum());
-            let all = report.guarantee.scopes.len();
+            let all = report.guarantee.scope_names().count();
             let extent = match all - report.skipped().len() {
                 searched if searched < all => {
                     format!("in the {searched} of its {all} scopes that were searched")
@@ -143,7 +143,7 @@ fn word(occurrence: Occurrence) -> &'static str {
 /// The budgets and the main settings of a scope, in a line. [`Scope::bounds`] has every key.
 pub(crate) fn bounds(scope: &Scope, reached: Option<&Reached>) -> String {
     let reads = scope.reads + scope.client.map_or(0, |script| script.reads);
-    let budgets: [(u8, &str, &[&str]); 8] = [
+    let budgets: [(u8, &str, &[&str]); 13] = [
         (scope.epochs as u8, "epoch", &["epochs"]),
         (
             scope.all_writes() as u8,
@@ -156,13 +156,18 @@ pub(crate) fn bounds(scope: &Scope, reached: Option<&Reached>) -> String {
         (scope.pre_votes, "pre-vote", &["pre_votes"]),
         (scope.compactions, "compaction", &["compactions"]),
         (scope.handovers, "handover", &["handovers"]),
+        (scope.retries, "retry", &["retries"]),
+        (scope.expiries, "expiry", &["expiries"]),
+        (scope.transfers, "transfer", &["transfers"]),
+        (scope.losses.0, "disk fault", &["losses"]),
+        (scope.moves, "move", &["moves"]),
     ];
     let mut words = Vec::new();
     for (bound, noun, keys) in budgets {
         let counted = match (bound, noun) {
             (0, _) if noun != "write" => continue,
             (1, _) => format!("1 {noun}"),
-            (_, "crash") => format!("{bound} crashes"),
+            (_, "crash" | "retry" | "expiry") => format!("{bound} {}", keys[0]),
             _ => format!("{bound} {noun}s"),
         };
         let used = reached.map_or(bound, |reached| {

@@ -156,13 +156,13 @@ impl Args {
         selection
             .scopes
             .retain(|scope| !except.contains(&self.with.name_of(scope)));
+        let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
         if selection.scopes.is_empty() {
             return Err(error(
                 USAGE,
                 "`--except` leaves no scope: nothing would be checked",
             ));
         }
-        let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
         if let Some(scope) = prefix.scope_name().filter(|_| !selection.guarantees.is_empty()) {
             let problem =
                 format!("a trace belongs to one scope. Leave out the guarantee, to search `{scope}`");
@@ -269,7 +269,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         .chain(&args.own.only)
         .chain(args.liveness.texts());
     let mut unused_bounds = selection.remarks.clone();
-    for (report, reached) in reports.iter().zip(&own.reached).filter(|(it, _)| it.exhausted) {
+    let was_chosen = |it: &ScopeReport| !selection.shared.contains(&it.scope.name);
+    let searched = reports.iter().zip(&own.reached);
+    for (report, reached) in searched.filter(|(it, _)| it.exhausted && was_chosen(it)) {
         unused_bounds.extend(
             reached
                 .unused()

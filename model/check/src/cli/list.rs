@@ -13,7 +13,7 @@ use std::process::ExitCode;
 pub(crate) fn scopes() -> ExitCode {
     say("guarantees: `check`, `liveness`, `explore` and `replay` take them as --guarantee NAME\n");
     for guarantee in &katakv_model_lib::scopes::GUARANTEES {
-        let scopes = format!("scopes: {}", guarantee.scopes.join(", "));
+        let scopes = format!("scopes: {}", joined(guarantee.scope_names(), ", "));
         item(guarantee.name, &[guarantee.says, &scopes]);
     }
     for set in ScopeSet::ALL {

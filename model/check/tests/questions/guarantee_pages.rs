@@ -36,7 +36,7 @@ fn a_guarantee_has_its_own_scopes_lessons_and_bugs() {
     for (guarantee, lessons) in GUARANTEES.iter().zip([1..=2, 3..=5, 6..=7]) {
         let page = page(guarantee.name);
         assert!(page.contains(guarantee.says));
-        for scope in guarantee.scopes {
+        for scope in guarantee.scope_names() {
             assert!(
                 page.contains(&format!("?scope={scope}&amp;actors=true")),
                 "{scope}"

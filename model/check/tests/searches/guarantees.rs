@@ -16,8 +16,8 @@ use serde_json::Value;
 pub(crate) fn check_in(guarantee: &str, kept: &[&str], flags: &str, code: i32) -> String {
     let mut args = vec!["check", "--guarantee", guarantee];
     args.extend(flags.split_whitespace());
-    for scope in Guarantee::named(guarantee).expect("it exists").scopes {
-        if !kept.contains(scope) {
+    for scope in Guarantee::named(guarantee).expect("it exists").scope_names() {
+        if !kept.contains(&scope) {
             args.extend(["--except", scope]);
         }
     }
@@ -175,7 +175,8 @@ fn a_guarantee_prints_its_bounds_properties_scenarios_and_verdict() {
             "exhausted n0 leads 2 1 2 epochs, 1 write, 3 pre-votes, 1 compaction, server settings,",
             "property monotonic reads holds",
             "scenario a read passes a stale follower occurs in stale-follower",
-            "The guarantee read-your-writes holds in the 2 of its 17 scopes",
+            "The guarantee read-your-writes holds in the 2 of its 54 scopes",
+            "37 of the shared scopes",
         ],
     );
     assert!(!text.contains("not exercised"), "{text}");
@@ -368,10 +369,25 @@ fn a_stopped_second_search_shows_no_guarantee() {
 #[test]
 fn a_variant_of_a_scope_beside_its_guarantee_has_its_own_figures() {
     let mut args = vec!["check", "replication", "reordered with epochs=1"];
-    let others = GUARANTEES[0].scopes.iter().filter(|name| **name != "reordered");
+    let others = GUARANTEES[0].scope_names().filter(|name| *name != "reordered");
     args.extend(others.flat_map(|name| ["--except", name]));
     let (_, text, _) = output(&args);
     assert_says(&text, &["n0 leads 2 1 2 epochs", "n0 leads 1 1 1 epoch"]);
+}
+
+#[test]
+fn other_bounds_leave_out_the_shared_scopes_unless_they_are_named() {
+    let names = |bounds| {
+        let scopes = scopes::all_chosen(&["replication", "move"].map(String::from), bounds).unwrap();
+        Vec::from_iter(scopes.iter().map(|it| it.root_name()))
+    };
+    let named = [GUARANTEES[0].scopes, &["move"]].concat();
+    assert_eq!(names("crashes=0"), named);
+    assert!(names("").starts_with(&named) && names("").contains(&"expiry-backlog"));
+    let text = check_in("replication", &["reordered", "tiny"], "--with levels=[all]", 3);
+    assert_says(&text, &["the guarantees share, which are left out"]);
+    let text = check_in("replication", &["tiny"], "--with crashes=0", 2);
+    assert_says(&text, &["leaves no scope"]);
 }
 
 #[test]

@@ -10,14 +10,15 @@ use std::collections::{BTreeMap, HashSet};
 /// After so many states, a bound counts as not reached.
 const STATES_MAX: usize = 60_000;
 
-/// `check` says that these scopes stay in the first epoch. Two of them allow a second epoch only so that a replica may
-/// time out: an election would multiply their states by more than twenty. The other two were released with that epoch,
-/// and command lines such as `quorum-disks --with transfers=1` reach it.
-const WITHOUT_ELECTION: [&str; 4] = [
+/// `check` says that these scopes stay in the first epoch. Three of them allow a second epoch only so that a replica
+/// may time out: an election would multiply their states by more than twenty. The other two were released with that
+/// epoch, and command lines such as `quorum-disks --with transfers=1` reach it.
+const WITHOUT_ELECTION: [&str; 5] = [
     "quorum-disks: epochs 1 of 2",
     "move-back: epochs 1 of 2",
     "move-unsynced: epochs 1 of 2",
     "move-production: epochs 1 of 2",
+    "small-move-production: epochs 1 of 2",
 ];
 
 /// `state` after its messages have arrived, and its disks have synced.

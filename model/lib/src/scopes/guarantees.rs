@@ -1,5 +1,5 @@
 //! The three guarantees. `check`, `liveness`, `explore`, `replay` and the main job all take their scopes and
-//! properties from this table, so the graphs that are checked are the graphs that are replayed.
+//! properties from this table, so the graphs that are replayed are graphs that are checked.
 
 use crate::world::scope::Scope;
 use std::path::Path;
@@ -11,14 +11,65 @@ pub struct Guarantee {
     pub name: &'static str,
     /// The guarantee in words.
     pub says: &'static str,
-    /// The scopes in which safety is checked, in this order. The first has the settings of a server. Each
-    /// is small, and is here for bugs or a scenario that the others cannot show.
+    /// Its own scopes, which are searched first, in this order. The first has the settings of a server. Each
+    /// is here for bugs or a scenario that the others cannot show.
     pub scopes: &'static [&'static str],
+    /// The scopes that take the guarantee through the rest of the core. They are searched only with their own bounds.
+    pub shared: &'static [&'static str],
     /// The safety properties that state the guarantee. A search evaluates all other properties, too.
     pub properties: &'static [&'static str],
     /// The liveness property: what must happen in every fair run.
     pub liveness: &'static str,
 }
+
+/// Any branch of the core can break any guarantee: a wrong retry acknowledges too early, and a wrong expiry deletes a
+/// write. So every guarantee has these small scopes, which together reach every branch with a write at stake.
+/// `model/check/tests/sweeps/shared_scopes.rs` states that rule, and fails if a branch or a witness is left out.
+const SHARED: &[&str] = &[
+    // Elections, replication and reads
+    "tiny",
+    "reordered",
+    "duplicates",
+    "slow-disks",
+    "quorum-disks",
+    "snapshot-contents",
+    "small-refusals",
+    "merge",
+    // Retries and transactions
+    "retried-refusals",
+    "retried-rebuild",
+    "increments",
+    "increments-crash",
+    "small-transactions",
+    "small-conflict",
+    "small-eviction",
+    // Expiry
+    "expiry-backlog",
+    "expiry-crash",
+    "expiry-transfer",
+    // Leadership transfers
+    "small-transfers",
+    "sick-leader",
+    "recall-transfer",
+    // Lost disks, and disks that go back
+    "rebuild-snapshot",
+    "damaged-snapshot",
+    "small-rebuild-reads",
+    "restored-write",
+    "restored-unanswered",
+    "recall-unanswered",
+    "init-early",
+    // Moves
+    "move",
+    "move-joint",
+    "move-crash",
+    "move-restored",
+    "move-leader-undone",
+    "move-undone-write",
+    "move-back-write",
+    "small-move-production",
+    "small-move-snapshot",
+];
 
 /// Every guarantee.
 pub static GUARANTEES: [Guarantee; 3] = [
@@ -48,6 +99,7 @@ pub static GUARANTEES: [Guarantee; 3] = [
             "snapshot-contents",
             "compacted-epochs",
         ],
+        shared: SHARED,
         properties: &[
             "log matching",
             "state machine safety",
@@ -77,6 +129,7 @@ pub static GUARANTEES: [Guarantee; 3] = [
             "quorum-disks",
             "quarantine",
         ],
+        shared: SHARED,
         properties: &[
             "election safety",
             "leader completeness",
@@ -108,6 +161,7 @@ pub static GUARANTEES: [Guarantee; 3] = [
             "read-rounds",
             "snapshot-overwrite",
         ],
+        shared: SHARED,
         properties: &[
             "client reads its writes",
             "read your writes",
@@ -156,12 +210,26 @@ impl Guarantee {
 
     /// Whether `scope` is one of the guarantee's, even if the user has changed its bounds.
     pub fn has(&self, scope: &Scope) -> bool {
-        self.scopes.contains(&scope.root_name())
+        self.scope_names().any(|name| name == scope.root_name())
     }
 
-    /// The guarantee's scopes.
-    pub fn all_scopes(&self) -> Vec<Scope> {
-        let find = |name: &&str| super::find(name).expect("a guarantee names built-in scopes");
-        self.scopes.iter().map(find).collect()
+    /// The names of the guarantee's own scopes, and then those of the shared ones.
+    pub fn scope_names(&self) -> impl Iterator<Item = &'static str> {
+        let shared = self.shared.iter().filter(|name| !self.scopes.contains(name));
+        self.scopes.iter().chain(shared).copied()
     }
+
+    /// The guarantee's own scopes, and then the shared ones.
+    pub fn all_scopes(&self) -> Vec<Scope> {
+        self.scope_names().map(built_in).collect()
+    }
+
+    /// The guarantee's scopes without the shared ones.
+    pub fn own_scopes(&self) -> Vec<Scope> {
+        self.scopes.iter().copied().map(built_in).collect()
+    }
+}
+
+fn built_in(name: &str) -> Scope {
+    super::find(name).expect("a guarantee names built-in scopes")
 }

@@ -53,6 +53,9 @@ const FILES: &[(&str, &str)] = &files! {
     "dead-leader" "third-leader" "empty-disks" "reordered" "two-restarts" "three-crashes" "server-restart"
     "server-window" "large-entries" "full-queue" "late-heartbeat" "server-compaction" "check-quorum"
     "rolled-back" "stale-follower" "fallback" "server-reader" "server-reads" "handover" "lone-candidate"
+    "small-refusals" "small-transactions" "small-conflict" "small-eviction" "small-transfers" "expiry-transfer"
+    "recall-transfer" "restored-write" "restored-unanswered" "damaged-snapshot" "small-rebuild-reads"
+    "move-leader-undone" "move-undone-write" "move-back-write" "small-move-production" "small-move-snapshot"
 };
 
 static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {

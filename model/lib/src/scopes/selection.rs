@@ -19,12 +19,14 @@ pub struct Selection {
     /// Whether a scope that contradicts the new bounds keeps its own. The scopes of a guarantee differ so much
     /// that few bounds fit them all.
     is_lenient: bool,
+    /// The scopes that are here only because the guarantees share them.
+    pub shared: Vec<&'static str>,
 }
 
 /// Resolves several names of scopes, scope files, sets or guarantees, and applies `bounds` to each scope.
 /// Built-in scopes come first in the result.
 pub fn all_chosen(names: &[String], bounds: &str) -> Result<Vec<Scope>, ScopeError> {
-    let mut selection = Selection::named(names)?;
+    let mut selection = Selection::new(None, names)?;
     selection.apply(bounds)?;
     Ok(selection.scopes)
 }
@@ -41,19 +43,21 @@ impl Selection {
 
     /// The scopes of `guarantee` if there is one, or else those that `names` stand for.
     pub fn new(guarantee: Option<&'static Guarantee>, names: &[String]) -> Result<Selection, ScopeError> {
-        guarantee.map_or_else(
-            || Selection::named(names),
-            |it| Ok(Selection::of_guarantees(vec![it])),
-        )
+        let selection = match guarantee {
+            Some(guarantee) => Selection::of_guarantees(vec![guarantee]),
+            None => Selection::named(names)?,
+        };
+        Ok(selection.with_shared_scopes())
     }
 
-    /// As [`Selection::new`], with the scopes in the order of `names`. The numbers of generated traces depend on it.
+    /// The scopes to replay: as [`Selection::new`], without the shared scopes, and in the order of `names`. The numbers of
+    /// generated traces depend on that order.
     pub fn in_order(
         guarantee: Option<&'static Guarantee>,
         names: &[String],
     ) -> Result<Selection, ScopeError> {
-        if guarantee.is_some() {
-            return Selection::new(guarantee, names);
+        if let Some(guarantee) = guarantee {
+            return Ok(Selection::of_guarantees(vec![guarantee]));
         }
         let mut selection = Selection::default();
         for name in names.chunks(1) {
@@ -65,12 +69,22 @@ impl Selection {
         Ok(selection)
     }
 
+    /// The shared scopes come last, and only if the user has not named them.
+    fn with_shared_scopes(mut self) -> Selection {
+        let named = self.scopes.len();
+        self.add(Vec::from_iter(
+            self.guarantees.iter().flat_map(|it| it.all_scopes()),
+        ));
+        self.shared = self.scopes[named..].iter().map(|scope| scope.name).collect();
+        self
+    }
+
     fn of_guarantees(guarantees: Vec<&'static Guarantee>) -> Selection {
         let mut selection = Selection {
             is_lenient: !guarantees.is_empty(),
             ..Selection::default()
         };
-        selection.add(guarantees.iter().flat_map(|it| it.all_scopes()));
+        selection.add(guarantees.iter().flat_map(|it| it.own_scopes()));
         Selection {
             guarantees,
             ..selection
@@ -145,8 +159,22 @@ impl Selection {
         Ok(self)
     }
 
+    /// Each shared scope just fits its feature. One more epoch or crash can make it too large to search.
+    fn leave_out_shared_scopes(&mut self) {
+        let all = self.scopes.len();
+        self.scopes.retain(|scope| !self.shared.contains(&scope.name));
+        if self.scopes.len() < all {
+            let remark = "`--with` is not applied to the scopes that the guarantees share, which are left out. \
+                          Name one to search it with your bounds";
+            self.remarks.push(remark.to_owned());
+        }
+    }
+
     /// Changes the bounds. Returns the scopes that have accepted them.
     fn apply(&mut self, bounds: &str) -> Result<Vec<Scope>, ScopeError> {
+        if !bounds.trim().is_empty() {
+            self.leave_out_shared_scopes();
+        }
         let mut changed = Vec::new();
         let mut refusals = BTreeMap::<String, Vec<&str>>::new();
         let mut adjusted = BTreeMap::<String, Vec<&str>>::new();
@@ -155,7 +183,7 @@ impl Selection {
                 .guarantees
                 .iter()
                 .filter(|it| it.scopes.contains(&scope.name));
-            let result = match &Vec::from_iter(owners.map(|it| it.all_scopes()[0]))[..] {
+            let result = match &Vec::from_iter(owners.map(|it| it.own_scopes()[0]))[..] {
                 [] => super::with(*scope, bounds).map(|other| (other, Vec::new())),
                 firsts => raised::with(*scope, firsts, bounds),
             };

@@ -5,11 +5,6 @@ use super::Section;
 /// What does not occur, and why.
 pub(crate) const ALL: &[(Section, &str, &str)] = &[
     (
-        Section::Branches,
-        "ClockDuringTransfer",
-        "no scope has both clocks and leadership transfers; the core's script `expiry_waits` has",
-    ),
-    (
         Section::Replies,
         "TooManyInFlight",
         "a client would need more than a hundred writes; the core's script `client_in_flight_limit` has them",

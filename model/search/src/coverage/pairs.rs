@@ -92,7 +92,6 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
             "lost disk",
             "disk that goes back",
             "repeated messages",
-            "compaction",
             "leadership transfer",
             "leader that steps down",
             "quarantine",

@@ -11,7 +11,8 @@ const NAMED_MAX: usize = 6;
 /// path, then those of the scope's guarantees, then those that the scope is meant to exercise.
 pub(super) fn properties_of(system: &System, last: &State) -> Vec<&'static str> {
     let mut names = Vec::new();
-    let guarantees = GUARANTEES.iter().filter(|it| it.has(&system.scope));
+    let name = system.scope.root_name();
+    let guarantees = GUARANTEES.iter().filter(|it| it.scopes.contains(&name));
     let guaranteed = guarantees.flat_map(|it| it.properties).copied();
     let violated = properties::names(properties::violated(system, last));
     let shown = witnesses::all().filter(|witness| system.scope.shows.contains(&witness.name));
