@@ -41,6 +41,9 @@ const SEEDS: RangeInclusive<u64> = 1..=250;
 /// These have each kind of run: faults that end, faults that stay, a bootstrap, and years of operation.
 const SEEDS_SHORT: RangeInclusive<u64> = 7..=10;
 
+/// The part that searches scopes of its own making.
+const MIX: &str = "mix";
+
 /// The part that no main job runs.
 const MATRIX: &str = "matrix";
 
@@ -267,7 +270,7 @@ impl Runner {
         let states = number(mix::STATES_SHORT);
         let rest = format!("the pairs with over {states} states, and most random paths");
         let is_long = self.flags.all;
-        self.run_sample(Task::whole("mix", checks), rest, |report| {
+        self.run_sample(Task::whole(MIX, checks), rest, |report| {
             mix::mix(is_long, &data_dir.join("mix"), report)
         });
     }
@@ -327,6 +330,44 @@ impl Runner {
         });
     }
 
+    /// Each property that a search of the model has found violated, and the scope or the part in which it has.
+    fn violations(&self) -> Vec<(String, &'static str)> {
+        let mut violations = Vec::new();
+        for report in &self.report.checked {
+            violations.extend(
+                report
+                    .violated
+                    .iter()
+                    .map(|it| ((*it).to_owned(), report.scope.name)),
+            );
+        }
+        for part in self.finished.iter().filter(|part| part.result.name == MIX) {
+            let findings = part.details["findings"].as_array().into_iter().flatten();
+            violations.extend(findings.filter_map(|it| Some((it["property"].as_str()?.to_owned(), MIX))));
+        }
+        violations
+    }
+
+    /// The guarantees come first, so a later part may violate a property of one that was said to hold.
+    fn withdraw_violated_guarantees(&mut self) {
+        let violations = self.violations();
+        for Guarantee { name, properties, .. } in &GUARANTEES {
+            let Some((property, place)) = violations.iter().find(|(it, _)| properties.contains(&&**it))
+            else {
+                continue;
+            };
+            for row in self.guarantees.iter_mut().filter(|row| row.name == *name) {
+                row.safety = format!("VIOLATED in {place}");
+            }
+            let has_held = |part: &&mut Finished| part.result.name == *name && part.result.holds;
+            if let Some(part) = self.finished.iter_mut().find(has_held) {
+                let why = format!("The guarantee {name} is VIOLATED: “{property}” does not hold in {place}.");
+                part.withdraw(&why);
+                self.print(&format!("\n{why}"));
+            }
+        }
+    }
+
     /// Prints the verdict, writes the files, and returns whether all parts hold.
     fn finish(
         mut self,
@@ -334,6 +375,7 @@ impl Runner {
         page_dir: Option<&Path>,
         junit: Option<&Path>,
     ) -> anyhow::Result<bool> {
+        self.withdraw_violated_guarantees();
         let holds = self.finished.iter().all(|part| part.result.holds);
         let json = json!({
             "holds": holds,
@@ -376,6 +418,16 @@ impl Runner {
 }
 
 impl Finished {
+    /// Turns the result into a failure. The details stay, because they are about the part's own searches.
+    fn withdraw(&mut self, why: &str) {
+        self.result.holds = false;
+        self.result.summary = why.to_owned();
+        for case in self.cases.iter_mut().filter(|case| case.name == self.result.name) {
+            case.verdict = Verdict::Fails;
+            case.text = why.to_owned();
+        }
+    }
+
     fn json(&self) -> Value {
         json!({
             "name": self.result.name,

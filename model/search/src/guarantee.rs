@@ -38,6 +38,8 @@ pub struct GuaranteeReport<'a> {
     pub caveat: Option<&'static str>,
     /// Whether the searches took only the steps that `--only` allows.
     pub is_restricted: bool,
+    /// The first of any other scopes in which one of the guarantee's properties is violated.
+    violated_elsewhere: Option<&'a ScopeReport>,
     /// The scopes that have no failover with the user's bounds, though they may have one with their own.
     lost_failovers: Vec<&'static str>,
     /// How many other witnesses are missing in that way.
@@ -49,10 +51,14 @@ pub struct GuaranteeReport<'a> {
 }
 
 impl<'a> GuaranteeReport<'a> {
-    /// Judges `guarantee` by those of `reports` that are of its scopes. No scenario is required yet.
+    /// Judges `guarantee` by those of `reports` that are of its scopes, or that violate one of its properties. No
+    /// scenario is required yet.
     pub fn new(guarantee: &'a Guarantee, reports: &'a [ScopeReport]) -> GuaranteeReport<'a> {
-        let scopes = Vec::from_iter(reports.iter().filter(|report| guarantee.has(&report.scope)));
-        let verdict = |name: &&'static str| (*name, PropertyVerdict::among(name, &scopes));
+        let (scopes, others): (Vec<_>, _) = reports.iter().partition(|it| guarantee.has(&it.scope));
+        let refutes = |it: &&ScopeReport| it.violated.iter().any(|name| guarantee.properties.contains(name));
+        let violated_elsewhere = others.into_iter().find(refutes);
+        let judged = Vec::from_iter(scopes.iter().copied().chain(violated_elsewhere));
+        let verdict = |name: &&'static str| (*name, PropertyVerdict::among(name, &judged));
         GuaranteeReport {
             guarantee,
             properties: guarantee.properties.iter().map(verdict).collect(),
@@ -61,6 +67,7 @@ impl<'a> GuaranteeReport<'a> {
             reached: &[],
             caveat: None,
             is_restricted: false,
+            violated_elsewhere,
             lost_failovers: Vec::new(),
             lost_witnesses: 0,
             impossible: Vec::new(),
@@ -152,6 +159,7 @@ impl<'a> GuaranteeReport<'a> {
             .iter()
             .copied()
             .find(|report| report.counterexample.is_some())
+            .or(self.violated_elsewhere)
     }
 
     /// What the searches have not covered, because the user has narrowed them.

@@ -160,6 +160,35 @@ fn the_conclusion_names_the_parts_that_fail_or_cannot_run() {
 }
 
 #[test]
+fn no_guarantee_holds_whose_property_a_later_part_has_found_violated() {
+    let mut job = runner(false);
+    for Guarantee { name, .. } in &GUARANTEES {
+        job.run(Task::exhaustive(name, ""), |_| part(true));
+        job.guarantees.push(Verdicts {
+            safety: "holds".to_owned(),
+            ..Verdicts::unknown(name)
+        });
+    }
+    let safety = |job: &mut Runner| {
+        job.withdraw_violated_guarantees();
+        Vec::from_iter(job.guarantees.iter().map(|row| row.safety.clone()))
+    };
+    model::search(&[Scope::BASE], false, &mut job.report, false);
+    assert_eq!(safety(&mut job), ["holds"; 3]);
+    job.report.checked[0].violated = vec!["exactly once", "log matching"];
+    assert_eq!(safety(&mut job), ["VIOLATED in base", "holds", "holds"]);
+    job.run(Task::whole(MIX, ""), |_| {
+        let json = json!({"findings": [{"property": "no silent loss"}]});
+        Ok(Part { json, ..part(false)? })
+    });
+    assert_eq!(safety(&mut job), ["VIOLATED in base", "holds", "VIOLATED in mix"]);
+    for (part, holds) in job.finished.iter().zip([false, true, false]) {
+        assert_eq!(part.json()["holds"], holds);
+        assert_eq!(part.cases[0].verdict == Verdict::Holds, holds);
+    }
+}
+
+#[test]
 fn the_commands_to_try_next_are_those_of_the_readme() {
     let text = text(with_sample(false), true);
     let (_, next) = text.split_once("Try next:").unwrap();

@@ -210,6 +210,26 @@ fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
 }
 
 #[test]
+fn a_guarantee_whose_property_is_violated_in_another_scope_does_not_hold() {
+    let mutant = mutants::find("commit-on-one-copy").unwrap();
+    let reports = [check::exhaust(
+        System::new(scopes::find("takeover").unwrap(), mutant.rules),
+        1,
+        |_| {},
+    )];
+    assert_eq!(reports[0].violated, ["quorum acknowledgements durable"]);
+    let [replication, _, sessions] = GUARANTEES.each_ref().map(|it| GuaranteeReport::new(it, &reports));
+    assert!(replication.scopes.is_empty() && sessions.violated().is_none());
+    assert_says(
+        &katakv_model_show::guarantee::text(&replication),
+        &[
+            "The guarantee replication is VIOLATED",
+            "quorum acknowledgements durable VIOLATED in takeover",
+        ],
+    );
+}
+
+#[test]
 fn without_a_violation_a_scope_is_listed_even_if_a_limit_stops_it_at_once() {
     let mut scope = scopes::chosen("window", "").unwrap();
     scope.stop.states_max = 0;
