@@ -95,8 +95,8 @@ fn scripts(guarantee: &Guarantee) -> Vec<(&'static str, &'static str)> {
 
 fn how_to_update(Guarantee { name, .. }: &Guarantee) -> String {
     format!(
-        "If the protocol was meant to change, run \
-         `cargo run -- generate --guarantee {name} -o conformance/generated/{name}.trace`"
+        "The change may be a bug, so check the model first: `cargo model check --guarantee {name}`. If the protocol \
+         was meant to change, `.ci/regenerate` checks all of the model, and then stores the tests again"
     )
 }
 

@@ -9,7 +9,7 @@ use katakv_model_search::find::Goal;
 use katakv_model_search::{scenarios, shortest};
 use std::collections::{BTreeMap, BTreeSet};
 
-const AGAIN: &str = "run `katakv-conformance generate --guarantee` again, as CONTRIBUTING.md says";
+const AGAIN: &str = "run `.ci/regenerate`, which checks the model before it stores the tests again";
 
 fn traces(guarantee: &Guarantee) -> BTreeMap<&'static str, Trace> {
     stored(guarantee)
@@ -172,6 +172,9 @@ fn a_script_with_another_reply_message_or_log_fails() {
         let error = script::check(&stored.replace(right, wrong), trace).unwrap_err();
         assert!(error.to_string().contains(wrong), "{error}");
     }
+    let wrong = Trace::new(&trace.scope, None, trace.steps[..1].to_vec());
+    let advice = check_script("replication::acknowledged_at_all", &wrong).unwrap_err();
+    assert!(advice.to_string().contains("check the model first"), "{advice}");
     let (shorter, _) = stored.trim_end().rsplit_once('\n').unwrap();
     assert!(script::check(shorter, trace).is_err());
 }

@@ -85,6 +85,7 @@ fn a_script_fails_if_one_of_its_steps_fails() {
         ".ci/links",
         ".ci/purity",
         ".ci/promises",
+        ".ci/regenerate",
         ".ci/workflow",
     ] {
         let project = Project::new(script);
@@ -97,6 +98,23 @@ fn a_script_fails_if_one_of_its_steps_fails() {
             let (succeeds, text) = project.run(&[], ("FAILS", call.as_str()));
             assert!(!succeeds, "{script} succeeds, although `{call}` fails:\n{text}");
         }
+    }
+}
+
+#[test]
+fn nothing_is_regenerated_unless_the_model_holds() {
+    let checks = ["cargo model check standard", "cargo model liveness"];
+    for failing in checks {
+        let project = Project::new(".ci/regenerate");
+        assert!(!project.run(&[], ("FAILS", failing)).0);
+        let calls = project.calls();
+        assert!(calls.iter().all(|call| checks.contains(&&**call)), "{calls:?}");
+    }
+    let project = Project::new(".ci/regenerate");
+    assert!(project.run(&[], ("FAILS", "")).0);
+    for guarantee in &katakv_model_lib::scopes::GUARANTEES {
+        let file = format!("conformance/generated/{}.trace", guarantee.name);
+        assert!(project.calls().iter().any(|call| call.ends_with(&file)), "{file}");
     }
 }
 

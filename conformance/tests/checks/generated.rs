@@ -103,10 +103,7 @@ fn the_stored_traces_are_those_that_generate_selects() {
         assert_eq!(code, 0, "{out}{err}");
         let stored = format!("{}/generated/{name}.trace", env!("CARGO_MANIFEST_DIR"));
         let is_current = fs::read(file).unwrap() == fs::read(&stored).unwrap();
-        assert!(
-            is_current,
-            "run `cargo run -- generate --guarantee {name} -o {stored}`"
-        );
+        assert!(is_current, "{stored} is outdated: run `.ci/regenerate`");
     }
 }
 

@@ -2,8 +2,8 @@
 //!
 //! In the output, `→` is a message that arrives, `=>` is what has changed in the replica, `persist` is a
 //! record that is appended and not yet synced, and `held` counts the effects that are held until synced.
-//! After a change of the protocol, `UPDATE_GOLDENFILES=1 cargo test -p katakv-core --test golden` writes the
-//! scripts again: read the difference.
+//! `UPDATE_GOLDENFILES=1 cargo test -p katakv-core --test golden` writes the scripts again. After a change of
+//! the protocol, run `.ci/regenerate` instead, which checks the model first. Then read the difference.
 
 mod cluster;
 mod golden {

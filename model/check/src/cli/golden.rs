@@ -75,7 +75,9 @@ pub(crate) fn run(args: &Args) -> ExitCode {
     } else if problems.is_empty() {
         say(format_args!("{} files are up to date", expected.len()));
     } else if args.check {
-        note("`katakv-model golden` writes them again; review the difference");
+        note(
+            "check the model first: `katakv-model check standard`. Then `katakv-model golden` writes them again",
+        );
     }
     success(problems.is_empty())
 }

@@ -13,7 +13,7 @@ use katakv_model_show::explain::Explainer;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-const UPDATE: &str = "`cargo run --release --bin katakv-model -- golden` writes the files again";
+const UPDATE: &str = "`.ci/regenerate` checks the model, and then writes the files again";
 
 fn specs() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs")

@@ -55,7 +55,7 @@ fn every_mutant_is_killed_as_expected_and_every_property_is_needed() {
         assert_eq!(
             trace.as_ref().map(|trace| trace.steps.len()),
             golden_length(mutant),
-            "{}: `cargo run --release --bin katakv-model -- golden` writes the traces again",
+            "{}: `.ci/regenerate` checks the model, and then writes the traces again",
             mutant.name
         );
         if let Some(trace) = trace {
