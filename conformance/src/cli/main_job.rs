@@ -22,6 +22,7 @@ use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
 use katakv_model_lib::{Scope, ScopeSet, scopes};
 use katakv_model_proof as proof;
 use katakv_model_search::check::Verdict;
+use katakv_model_search::scenarios::WHOLE_DESIGN;
 use katakv_model_show::junit::{self, Case};
 use katakv_model_show::report::{PartResult, Report};
 use katakv_model_show::table;
@@ -188,25 +189,20 @@ impl Runner {
         self.run(Task::exhaustive("moves", checks), |_| Ok(model::moves_end()));
 
         let JobFlags { all, verbose, .. } = self.flags;
-        let set = if all { ScopeSet::Standard } else { ScopeSet::Quick };
+        let checked = checked_scopes(all);
         let task = Task {
             name: "check",
             checks: "All safety properties, such as Raft's log matching, in scopes with crashes, lost disks, \
                      snapshots, retries and more.",
-            left_out: Some(larger_scopes(set)),
+            left_out: Some(larger_scopes(&checked)),
             is_exhaustive: true,
         };
         self.run(task, |report| {
-            Ok(model::check(
-                &scopes::of(set),
-                report,
-                verbose,
-                table::scopes_summary,
-            ))
+            Ok(model::check(&checked, report, verbose, table::scopes_summary))
         });
 
         // Some mutants need scopes that are searched only for them.
-        let scopes = if all { scopes::all() } else { scopes::of(set) };
+        let scopes = if all { scopes::all() } else { checked };
         let checks = "The model checker itself: it must find each of many bugs that are put into the \
                       protocol, one at a time.";
         let rest = "the bugs that show only in larger scopes".to_owned();
@@ -480,11 +476,21 @@ pub fn run(
     job.finish(has_proof, page_dir, junit)
 }
 
-/// The scopes that could be exhausted, and are neither in `set` nor of a guarantee.
-fn larger_scopes(set: ScopeSet) -> String {
+/// The scopes of the part `check`.
+fn checked_scopes(is_long: bool) -> Vec<Scope> {
+    if is_long {
+        [scopes::of(ScopeSet::Standard), found(&[WHOLE_DESIGN.scope])].concat()
+    } else {
+        scopes::of(ScopeSet::Quick)
+    }
+}
+
+/// The scopes that could be exhausted, and are neither `checked` nor of a guarantee.
+fn larger_scopes(checked: &[Scope]) -> String {
+    let is_checked = |scope: &Scope| checked.iter().any(|it| it.name == scope.name);
     let larger = scopes::of(ScopeSet::Full)
         .into_iter()
-        .filter(|scope| scope.set > set && !GUARANTEES.iter().any(|it| it.has(scope)));
+        .filter(|scope| !is_checked(scope) && !GUARANTEES.iter().any(|it| it.has(scope)));
     format!("{} larger scopes", larger.count())
 }
 

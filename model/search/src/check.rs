@@ -8,17 +8,19 @@ pub use katakv_model_lib::model::SystemModel;
 
 use crate::coverage::Coverage;
 use crate::exhaustive::Exhaustive;
+use crate::find::{self, Answer};
 use crate::own::{self, Own};
 use crate::progress::{POLL, is_out_of_memory};
 use crate::random_walks::{self};
 use crate::reached::Spent;
 use crate::recoverability::{self, Drains, Recoverability};
-use crate::{find, shortest, shrink};
+use crate::scenarios::WHOLE_DESIGN;
+use crate::{shortest, shrink};
 use katakv_core::Sound;
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::process::{interrupt, memory};
 use katakv_model_lib::properties::{self, subjects, witnesses};
-use katakv_model_lib::{Scope, ScopeSet, State, System};
+use katakv_model_lib::{DynRules, Scope, ScopeSet, State, System};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::Trace;
 use stateright::Checker;
@@ -125,6 +127,7 @@ fn search_and_explain(
         }
         recovery
     });
+    require_scenario(&mut report, afterwards.rules);
     let mut has_long_path = false;
     if !report.violated.is_empty() {
         has_long_path = !shorten_violation(&mut afterwards, &mut report, progress);
@@ -135,6 +138,18 @@ fn search_and_explain(
     Searched {
         report,
         has_long_path,
+    }
+}
+
+/// The scope of the whole design must show its scenario, like a witness. Other bounds and constraints lift both.
+fn require_scenario(report: &mut ScopeReport, rules: &'static DynRules) {
+    let scope = report.scope;
+    if report.exhausted && scope.name == WHOLE_DESIGN.scope && !scope.shows.is_empty() {
+        match find::scenario(System::new(scope, rules), &WHOLE_DESIGN) {
+            Answer::Found(_) => {}
+            Answer::Unreachable(_) => report.missing.push(WHOLE_DESIGN.name),
+            Answer::NotExhausted(_) => report.exhausted = false,
+        }
     }
 }
 
@@ -293,5 +308,32 @@ fn report(system: &System, started: Instant) -> ScopeReport {
         recovery: None,
         coverage: None,
         counterexample: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_model_lib::scopes;
+
+    #[test]
+    fn the_scope_of_the_whole_design_fails_without_its_scenario() {
+        struct WaitsForAll;
+        impl katakv_core::Rules for WaitsForAll {
+            fn commit_quorum(&self) -> usize {
+                3
+            }
+        }
+        let verdict = |rules: &'static DynRules, states_max| {
+            // The report of a small search stands in for that of ten million states.
+            let mut report = exhaust(System::new(Scope::BASE, &Sound), 1, |_| {});
+            report.scope = scopes::find(WHOLE_DESIGN.scope).unwrap();
+            report.scope.stop.states_max = states_max;
+            require_scenario(&mut report, rules);
+            report.verdict()
+        };
+        assert_eq!(verdict(&Sound, usize::MAX), Verdict::Holds);
+        assert_eq!(verdict(&Sound, 10), Verdict::NotExhausted);
+        assert_eq!(verdict(&WaitsForAll, usize::MAX), Verdict::Fails);
     }
 }

@@ -87,7 +87,7 @@ impl Goal {
         let properties = properties::ALL.iter().map(|property| property.name);
         witnesses::all()
             .map(|witness| witness.name)
-            .chain(scenarios::ALL.iter().map(|scenario| scenario.name))
+            .chain(scenarios::every().map(|scenario| scenario.name))
             .chain(properties)
             .collect()
     }

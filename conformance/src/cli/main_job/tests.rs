@@ -123,12 +123,13 @@ fn the_long_run_may_still_leave_out_the_proof_the_syncs_and_the_largest_scopes()
 
     let mut job = runner(true);
     let task = Task {
-        left_out: Some(larger_scopes(ScopeSet::Standard)),
+        left_out: Some(larger_scopes(&checked_scopes(true))),
         ..Task::whole("check", "")
     };
     job.run(task, |_| part(true));
     let long = text(job, true);
-    let larger = scopes::of(ScopeSet::Full).len() - scopes::of(ScopeSet::Standard).len();
+    // Of the larger scopes, the long run searches that of the whole design.
+    let larger = scopes::of(ScopeSet::Full).len() - scopes::of(ScopeSet::Standard).len() - 1;
     assert!(long.contains(&format!(" {larger} larger scopes\n")), "{long}");
     assert!(
         long.contains("-- check full ") && !long.contains("--long"),

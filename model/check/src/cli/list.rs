@@ -68,9 +68,9 @@ pub(crate) fn properties() -> ExitCode {
         );
     }
     say("Scenarios, which `katakv-model find SCOPE 'NAME'` prints:\n");
-    for scenario in &scenarios::ALL {
+    for scenario in scenarios::every() {
         let required = format!(
-            "required by {}, in the scope {}",
+            "about {}, and required in the scope {}",
             scenario.guarantee, scenario.scope
         );
         item(scenario.name, &[scenario.question, &required]);

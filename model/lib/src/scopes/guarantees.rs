@@ -128,6 +128,7 @@ pub static GUARANTEES: [Guarantee; 3] = [
             "figure-8",
             "quorum-disks",
             "quarantine",
+            "server-failover",
         ],
         shared: SHARED,
         properties: &[

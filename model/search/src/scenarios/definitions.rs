@@ -1,4 +1,4 @@
-//! The seven scenarios. Each begins with n0 as the leader of epoch 1, whose barrier is the entry at index 1. So
+//! The scenarios. Each begins with n0 as the leader of epoch 1, whose barrier is the entry at index 1. So
 //! the writes v0, v1 and v2 get the indexes 2, 3 and 4.
 //!
 //! Each scenario's own scope has the switches of a server. Other scopes skip the hardest milestones, for which
@@ -19,7 +19,7 @@ const OVERWRITE: Milestone = step(
     |edge| edge.is_overwrite_acknowledged(),
 );
 
-/// Every scenario, in the order of the questions.
+/// The scenarios that the guarantees require, in the order of the seven questions.
 pub static ALL: [Scenario; 7] = [
     Scenario {
         name: "an acknowledged write survives a restart",
@@ -210,6 +210,35 @@ pub static ALL: [Scenario; 7] = [
         ],
     },
 ];
+
+/// All three guarantees in one run. Its scope is too large for a guarantee, so the scope itself requires the run.
+pub static WHOLE_DESIGN: Scenario = Scenario {
+    name: "a write is read after its leader has died",
+    question: "How do the three guarantees work together?",
+    guarantee: "read-your-writes",
+    scope: "whole-design",
+    milestones: &[
+        step(
+            "n0 and n1 have synced the client's write, and n0 acknowledges it. n2 lacks the write",
+            |edge| edge.acks() == [AckLevel::Quorum] && edge.log_ends() == [2, 2, 1],
+        )
+        .without(N2),
+        step("n0 dies, and takes no further step", |edge| edge.crashes(N0)).without(N2),
+        step("the election timer of n2 fires", |edge| {
+            edge.fires(N2, Timer::Election) && edge.log_ends()[2] == 1
+        })
+        .without(N0),
+        step("n1 is elected, and commits the write with n2", |edge| {
+            edge.node(N1).serving()
+        })
+        .without(N0),
+        step("the client's read goes to the follower n2", |edge| edge.asks(N2)).without(N0),
+        step("n2 answers with the value of the write", |edge| {
+            edge.returns_new_value(N2)
+        })
+        .without(N0),
+    ],
+};
 
 const fn step(says: &'static str, is_passed_by: fn(&Edge<'_>) -> bool) -> Milestone {
     Milestone {

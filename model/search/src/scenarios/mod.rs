@@ -7,10 +7,12 @@
 //! - `find` prints the shortest path.
 //! - The Explorer's lesson plays the scenario in the sandbox.
 //! - The conformance suite replays the path on real nodes.
+//!
+//! One more scenario, [`WHOLE_DESIGN`], joins the answers in one run. Only `check` and `find` use it.
 
 mod definitions;
 
-pub use definitions::ALL;
+pub use definitions::{ALL, WHOLE_DESIGN};
 
 use katakv_core::NodeId;
 use katakv_model_lib::system::observed::Watcher;
@@ -23,9 +25,9 @@ pub struct Scenario {
     pub name: &'static str,
     /// The question that the scenario answers.
     pub question: &'static str,
-    /// The guarantee that requires the scenario.
+    /// The guarantee that the scenario is about. Of a run through several, the last one.
     pub guarantee: &'static str,
-    /// The scope of that guarantee in which the scenario must occur.
+    /// The scope in which the scenario must occur.
     pub scope: &'static str,
     milestones: &'static [Milestone],
 }
@@ -51,7 +53,12 @@ struct Edge<'a> {
 
 /// The scenario called `name`, in any case.
 pub fn named(name: &str) -> Option<&'static Scenario> {
-    ALL.iter().find(|it| it.name.eq_ignore_ascii_case(name.trim()))
+    every().find(|it| it.name.eq_ignore_ascii_case(name.trim()))
+}
+
+/// The scenarios of the guarantees, and that of the whole design.
+pub fn every() -> impl Iterator<Item = &'static Scenario> {
+    ALL.iter().chain([&WHOLE_DESIGN])
 }
 
 /// The scenarios of the guarantee with this name.
