@@ -9,6 +9,7 @@ pub use katakv_model_lib::model::SystemModel;
 use crate::coverage::Coverage;
 use crate::exhaustive::Exhaustive;
 use crate::find::{self, Answer};
+use crate::named::Named;
 use crate::own::{self, Own};
 use crate::progress::{POLL, is_out_of_memory};
 use crate::random_walks::{self};
@@ -20,10 +21,11 @@ use katakv_core::Sound;
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::process::{interrupt, memory};
 use katakv_model_lib::properties::{self, subjects, witnesses};
+use katakv_model_lib::scopes::GUARANTEES;
 use katakv_model_lib::{DynRules, Scope, ScopeSet, State, System};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::Trace;
-use stateright::Checker;
+use stateright::{Checker, Expectation};
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 use std::thread;
@@ -113,7 +115,7 @@ fn search_and_explain(
     }
     let search_progress = |so_far| progress(Stage::Search(so_far));
     let mut report = match options.actors {
-        true => exhaust(Actors::new(system), options.threads, search_progress),
+        true => exhaust(named_actors(system), options.threads, search_progress),
         false => exhaust(system, options.threads, search_progress),
     };
     let recovery = drains.filter(|_| report.exhausted).and_then(|drains| {
@@ -139,6 +141,13 @@ fn search_and_explain(
         report,
         has_long_path,
     }
+}
+
+/// The actors of `system`, with the properties of its scope's guarantees by name.
+fn named_actors(system: System) -> Named<Actors> {
+    let guarantees = GUARANTEES.iter().filter(|it| it.has(&system.scope));
+    let names = Vec::from_iter(guarantees.flat_map(|it| it.properties).copied());
+    Named::new(Actors::new(system), &names)
 }
 
 /// The scope of the whole design must show its scenario, like a witness. Other bounds and constraints lift both.
@@ -268,7 +277,11 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
     let unique = checker.unique_state_count();
     let expanded = system.observed.expanded.load(Ordering::Relaxed);
     system.observed.has_ended.store(true, Ordering::Relaxed);
-    let violation = checker.discoveries().into_values().next();
+    let mut discoveries = checker.discoveries();
+    let properties = checker.model().properties().into_iter();
+    let violation = properties
+        .filter(|property| property.expectation != Expectation::Sometimes)
+        .find_map(|property| discoveries.remove(property.name));
     ScopeReport {
         states: checker.state_count(),
         unique,

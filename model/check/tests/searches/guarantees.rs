@@ -1,16 +1,19 @@
 //! The three guarantees: the bugs that they catch, their scenarios, and what `check` says of them.
 
 use crate::cli::{output, run};
-use katakv_model::search::check::{self, Verdict};
+use katakv_model::actors::Actors;
+use katakv_model::search::check::{self, SystemModel, Verdict};
 use katakv_model::{System, mutants, scopes};
 use katakv_model_lib::properties;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
 use katakv_model_search::check_own;
 use katakv_model_search::guarantee::GuaranteeReport;
+use katakv_model_search::named::Named;
 use katakv_model_search::scenarios;
 use katakv_model_search::trigger::Trigger;
 use katakv_model_show::trace_source;
 use serde_json::Value;
+use stateright::{Checker, Model};
 
 /// Checks `guarantee` in only those of its scopes that are `kept`.
 pub(crate) fn check_in(guarantee: &str, kept: &[&str], flags: &str, code: i32) -> String {
@@ -55,6 +58,33 @@ fn watching_a_mutant_changes_no_step_of_its_counterexample_and_notices_the_bug()
             "{}",
             mutant.name
         );
+    }
+}
+
+#[test]
+fn stateright_discovers_violations_and_witnesses_by_name() {
+    let check = |rules, names: &[&'static str]| {
+        let actors = Actors::new(System::new(scopes::find("reordered").unwrap(), rules));
+        Named::new(actors, names).checker().spawn_dfs().join()
+    };
+    let sound = check(&katakv_core::Sound, GUARANTEES[0].properties);
+    sound.assert_properties();
+    sound.assert_any_discovery(Guarantee::FAILOVER);
+    let plain = check::exhaust(
+        System::new(sound.model().system().scope, &katakv_core::Sound),
+        1,
+        |_| {},
+    );
+    assert_eq!(sound.unique_state_count(), plain.unique);
+    let rules = mutants::find("commit-on-one-copy").unwrap().rules;
+    for (names, expected) in [
+        (GUARANTEES[0].properties, "quorum acknowledgements durable"),
+        (GUARANTEES[2].properties, "every other property"),
+    ] {
+        let checker = check(rules, names);
+        let mut failures = Vec::from_iter(checker.discoveries().into_keys());
+        failures.retain(|name| !plain.scope.shows.contains(name));
+        assert_eq!(failures, [expected]);
     }
 }
 

@@ -12,6 +12,7 @@ use katakv_model_lib::{Action, State, System, Transition};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Shared by the threads of one search.
@@ -33,6 +34,10 @@ struct Noted {
 
 impl Watcher for Drains {
     fn reached(&self, system: &System, state: &State, actions: &[Action]) {
+        // After the search, Stateright takes the steps to each of its discoveries again.
+        if system.observed.has_ended.load(Ordering::Relaxed) {
+            return;
+        }
         let step = system.drain_step_among(state, actions);
         match &step {
             Some((_, next)) => self.lock().steps.push((state.digest(), next.state.digest())),

@@ -1,12 +1,12 @@
 //! The server of the Explorer.
 //!
 //! Stateright's server takes no further routes. So it listens on a port of its own, and this one passes on
-//! what is Stateright's: the files of its page, `/.states`, and the search of any model but the protocol's.
+//! what is Stateright's: the files of its page, `/.states`, and its checker's `/.runtocompletion` and `/.status`.
 
 use super::banner::Banner;
-use super::completion::Completion;
 use super::explored::Explored;
 use super::http::{self, Request};
+use super::listed::properties_of;
 use super::{ExploreError, Explorer, Setting};
 use crate::trace_source;
 use katakv_model_lib::Scope;
@@ -19,7 +19,6 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, thread};
 
@@ -73,26 +72,20 @@ impl<F: FnOnce(&str)> Server<F> {
         } else {
             world.setting.address(&path)
         };
-        let completion = Completion::new(&world, &path).map_err(impossible)?;
-        let ours = Some((Explorer { language, saved }, Arc::new(completion)));
+        let names = properties_of(&world.plain, world.walk(&path).map_err(impossible)?.end());
+        let ours = Some(Explorer { language, saved });
         let banner = Banner::new(&world, &path).map_err(impossible)?;
         let model = world.system(&world.own).map_err(impossible)?;
         if world.setting.actors {
-            let model = Actors::new(model);
-            self.serve(Explored { model, banner }, &address, ours)
+            self.serve(Explored::new(Actors::new(model), &names, banner), &address, ours)
         } else {
-            self.serve(Explored { model, banner }, &address, ours)
+            self.serve(Explored::new(model, &names, banner), &address, ours)
         }
     }
 
     /// Serves any model, opened at `address`, which begins with `#`. Without `ours`, the page shows the
     /// model's own pictures, and takes no questions.
-    pub fn serve<M>(
-        self,
-        model: M,
-        address: &str,
-        ours: Option<(Explorer, Arc<Completion>)>,
-    ) -> Result<(), ExploreError>
+    pub fn serve<M>(self, model: M, address: &str, ours: Option<Explorer>) -> Result<(), ExploreError>
     where
         M: Model + Send + Sync + 'static,
         M::Action: Debug + Send + Sync + Clone + PartialEq,
@@ -121,23 +114,15 @@ impl<F: FnOnce(&str)> Server<F> {
         ));
         let served = json!({"address": address, "statesMax": states_max, "answers": ours.is_some()});
         for stream in server.incoming().flatten() {
-            let (served, ours) = (served.to_string(), ours.clone());
+            let served = served.to_string();
             // A request fails if its page has gone, so there is nobody to tell.
             thread::spawn(move || match (http::read(&stream), ours) {
                 (Err(refusal), _) => http::refuse(&stream, refusal),
                 (Ok(request), _) if request.url == "/.served" => http::respond(&stream, "200 OK", &served),
-                (Ok(request), Some((explorer, _))) if request.url == "/.ask" => {
+                (Ok(request), Some(explorer)) if request.url == "/.ask" => {
                     answer(&stream, &request, explorer)
                 }
-                (Ok(request), Some((explorer, completion)))
-                    if request.url == "/.runtocompletion" && request.method == "POST" =>
-                {
-                    thread::spawn(move || completion.run(explorer.language, states_max));
-                    http::respond(&stream, "200 OK", "")
-                }
-                (Ok(request), ours) => {
-                    pass_on(&stream, &request, stateright, ours.as_ref().map(|(_, it)| &**it))
-                }
+                (Ok(request), _) => pass_on(&stream, &request, stateright),
             });
         }
         Ok(())
@@ -161,12 +146,7 @@ fn answer(mut stream: &TcpStream, request: &Request, explorer: Explorer) -> io::
     send("0\r\n\r\n")
 }
 
-fn pass_on(
-    client: &TcpStream,
-    request: &Request,
-    stateright: SocketAddr,
-    completion: Option<&Completion>,
-) -> io::Result<()> {
+fn pass_on(client: &TcpStream, request: &Request, stateright: SocketAddr) -> io::Result<()> {
     let mut stream = TcpStream::connect(stateright)?;
     stream.write_all(format!("{} {} HTTP/1.0\r\n\r\n", request.method, request.url).as_bytes())?;
     let response = io::read_to_string(stream)?;
@@ -178,9 +158,6 @@ fn pass_on(
             &[ADDITIONS, STATERIGHTS_SCRIPT].concat(),
             1,
         ),
-        url if url == "/.status" || url.starts_with("/.states") => completion
-            .and_then(|it| it.amend(body))
-            .unwrap_or_else(|| body.to_owned()),
         _ => body.to_owned(),
     };
     http::respond(client, status.unwrap_or("502 Bad Gateway"), &body)
