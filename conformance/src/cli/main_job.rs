@@ -22,6 +22,7 @@ use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
 use katakv_model_lib::{Scope, ScopeSet, scopes};
 use katakv_model_proof as proof;
 use katakv_model_search::check::Verdict;
+use katakv_model_search::scenarios::WHOLE_DESIGN;
 use katakv_model_show::junit::{self, Case};
 use katakv_model_show::report::{PartResult, Report};
 use katakv_model_show::table;
@@ -40,6 +41,9 @@ const REPLAYED_SHORT: &str = "tiny with crashes=0";
 const SEEDS: RangeInclusive<u64> = 1..=250;
 /// These have each kind of run: faults that end, faults that stay, a bootstrap, and years of operation.
 const SEEDS_SHORT: RangeInclusive<u64> = 7..=10;
+
+/// The part that searches scopes of its own making.
+const MIX: &str = "mix";
 
 /// The part that no main job runs.
 const MATRIX: &str = "matrix";
@@ -185,25 +189,20 @@ impl Runner {
         self.run(Task::exhaustive("moves", checks), |_| Ok(model::moves_end()));
 
         let JobFlags { all, verbose, .. } = self.flags;
-        let set = if all { ScopeSet::Standard } else { ScopeSet::Quick };
+        let checked = checked_scopes(all);
         let task = Task {
             name: "check",
             checks: "All safety properties, such as Raft's log matching, in scopes with crashes, lost disks, \
                      snapshots, retries and more.",
-            left_out: Some(larger_scopes(set)),
+            left_out: Some(larger_scopes(&checked)),
             is_exhaustive: true,
         };
         self.run(task, |report| {
-            Ok(model::check(
-                &scopes::of(set),
-                report,
-                verbose,
-                table::scopes_summary,
-            ))
+            Ok(model::check(&checked, report, verbose, table::scopes_summary))
         });
 
         // Some mutants need scopes that are searched only for them.
-        let scopes = if all { scopes::all() } else { scopes::of(set) };
+        let scopes = if all { scopes::all() } else { checked };
         let checks = "The model checker itself: it must find each of many bugs that are put into the \
                       protocol, one at a time.";
         let rest = "the bugs that show only in larger scopes".to_owned();
@@ -267,7 +266,7 @@ impl Runner {
         let states = number(mix::STATES_SHORT);
         let rest = format!("the pairs with over {states} states, and most random paths");
         let is_long = self.flags.all;
-        self.run_sample(Task::whole("mix", checks), rest, |report| {
+        self.run_sample(Task::whole(MIX, checks), rest, |report| {
             mix::mix(is_long, &data_dir.join("mix"), report)
         });
     }
@@ -327,6 +326,44 @@ impl Runner {
         });
     }
 
+    /// Each property that a search of the model has found violated, and the scope or the part in which it has.
+    fn violations(&self) -> Vec<(String, &'static str)> {
+        let mut violations = Vec::new();
+        for report in &self.report.checked {
+            violations.extend(
+                report
+                    .violated
+                    .iter()
+                    .map(|it| ((*it).to_owned(), report.scope.name)),
+            );
+        }
+        for part in self.finished.iter().filter(|part| part.result.name == MIX) {
+            let findings = part.details["findings"].as_array().into_iter().flatten();
+            violations.extend(findings.filter_map(|it| Some((it["property"].as_str()?.to_owned(), MIX))));
+        }
+        violations
+    }
+
+    /// The guarantees come first, so a later part may violate a property of one that was said to hold.
+    fn withdraw_violated_guarantees(&mut self) {
+        let violations = self.violations();
+        for Guarantee { name, properties, .. } in &GUARANTEES {
+            let Some((property, place)) = violations.iter().find(|(it, _)| properties.contains(&&**it))
+            else {
+                continue;
+            };
+            for row in self.guarantees.iter_mut().filter(|row| row.name == *name) {
+                row.safety = format!("VIOLATED in {place}");
+            }
+            let has_held = |part: &&mut Finished| part.result.name == *name && part.result.holds;
+            if let Some(part) = self.finished.iter_mut().find(has_held) {
+                let why = format!("The guarantee {name} is VIOLATED: “{property}” does not hold in {place}.");
+                part.withdraw(&why);
+                self.print(&format!("\n{why}"));
+            }
+        }
+    }
+
     /// Prints the verdict, writes the files, and returns whether all parts hold.
     fn finish(
         mut self,
@@ -334,6 +371,7 @@ impl Runner {
         page_dir: Option<&Path>,
         junit: Option<&Path>,
     ) -> anyhow::Result<bool> {
+        self.withdraw_violated_guarantees();
         let holds = self.finished.iter().all(|part| part.result.holds);
         let json = json!({
             "holds": holds,
@@ -376,6 +414,16 @@ impl Runner {
 }
 
 impl Finished {
+    /// Turns the result into a failure. The details stay, because they are about the part's own searches.
+    fn withdraw(&mut self, why: &str) {
+        self.result.holds = false;
+        self.result.summary = why.to_owned();
+        for case in self.cases.iter_mut().filter(|case| case.name == self.result.name) {
+            case.verdict = Verdict::Fails;
+            case.text = why.to_owned();
+        }
+    }
+
     fn json(&self) -> Value {
         json!({
             "name": self.result.name,
@@ -428,11 +476,21 @@ pub fn run(
     job.finish(has_proof, page_dir, junit)
 }
 
-/// The scopes that could be exhausted, and are neither in `set` nor of a guarantee.
-fn larger_scopes(set: ScopeSet) -> String {
+/// The scopes of the part `check`.
+fn checked_scopes(is_long: bool) -> Vec<Scope> {
+    if is_long {
+        [scopes::of(ScopeSet::Standard), found(&[WHOLE_DESIGN.scope])].concat()
+    } else {
+        scopes::of(ScopeSet::Quick)
+    }
+}
+
+/// The scopes that could be exhausted, and are neither `checked` nor of a guarantee.
+fn larger_scopes(checked: &[Scope]) -> String {
+    let is_checked = |scope: &Scope| checked.iter().any(|it| it.name == scope.name);
     let larger = scopes::of(ScopeSet::Full)
         .into_iter()
-        .filter(|scope| scope.set > set && !GUARANTEES.iter().any(|it| it.has(scope)));
+        .filter(|scope| !is_checked(scope) && !GUARANTEES.iter().any(|it| it.has(scope)));
     format!("{} larger scopes", larger.count())
 }
 

@@ -8,20 +8,24 @@ pub use katakv_model_lib::model::SystemModel;
 
 use crate::coverage::Coverage;
 use crate::exhaustive::Exhaustive;
+use crate::find::{self, Answer};
+use crate::named::Named;
 use crate::own::{self, Own};
 use crate::progress::{POLL, is_out_of_memory};
 use crate::random_walks::{self};
 use crate::reached::Spent;
 use crate::recoverability::{self, Drains, Recoverability};
+use crate::scenarios::WHOLE_DESIGN;
 use crate::{shortest, shrink};
 use katakv_core::Sound;
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::process::{interrupt, memory};
 use katakv_model_lib::properties::{self, subjects, witnesses};
-use katakv_model_lib::{Scope, ScopeSet, System};
+use katakv_model_lib::scopes::GUARANTEES;
+use katakv_model_lib::{DynRules, Scope, ScopeSet, State, System};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::Trace;
-use stateright::Checker;
+use stateright::{Checker, Expectation};
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 use std::thread;
@@ -29,7 +33,15 @@ use std::time::{Duration, Instant};
 
 /// Checks a scope under the sound rules. After Ctrl-C, the report has what was found until then.
 pub fn run(scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
-    run_watched(scope, None, &own::NONE, None, options, progress).expect("there is no trace to follow")
+    let searched = run_watched(scope, None, &own::NONE, None, options, progress);
+    searched.expect("there is no trace to follow").report
+}
+
+/// A report, and what its released type has no room for.
+pub(crate) struct Searched {
+    pub(crate) report: ScopeReport,
+    /// Whether the search for a shorter counterexample has given up.
+    pub(crate) has_long_path: bool,
 }
 
 /// Checks `scope` with the user's `own` properties, and under the rules of `mutant` if one is given. Fails if
@@ -41,7 +53,7 @@ pub(crate) fn run_watched(
     spent: Option<&Spent>,
     options: SearchOptions,
     progress: impl FnMut(Stage) + Send,
-) -> Result<ScopeReport, String> {
+) -> Result<Searched, String> {
     crate::watchdog::release_memory();
     scope.stop.seconds_max = options.seconds_max.unwrap_or(scope.stop.seconds_max);
     let search = |system, rules| {
@@ -65,15 +77,16 @@ pub(crate) fn run_watched(
         .with_refinement();
     system.watchers.push(Box::new(coverage));
     // What happens after the search does not count as covered.
-    let mut report = search(system, &Sound)?;
+    let mut searched = search(system, &Sound)?;
+    let report = &mut searched.report;
     report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
-    Ok(report)
+    Ok(searched)
 }
 
 /// The same under any rules.
 pub fn run_system(system: System, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
     let afterwards = System::new(system.scope, system.rules);
-    search_and_explain(system, afterwards, options, progress)
+    search_and_explain(system, afterwards, options, progress).report
 }
 
 /// Searches `system`. The follow-up searches, for a shortest counterexample and for stuck states, use
@@ -83,7 +96,7 @@ fn search_and_explain(
     mut afterwards: System,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
-) -> ScopeReport {
+) -> Searched {
     let scope = system.scope;
     afterwards.checks_refinement = system.checks_refinement;
     if scope.set == ScopeSet::Deep && !options.actors {
@@ -91,7 +104,10 @@ fn search_and_explain(
         if let Some(trace) = &mut report.counterexample {
             shrink_violation(&afterwards, trace);
         }
-        return report;
+        return Searched {
+            report,
+            has_long_path: false,
+        };
     }
     let drains = scope.recoverability.then(Drains::default);
     if let Some(drains) = &drains {
@@ -99,36 +115,68 @@ fn search_and_explain(
     }
     let search_progress = |so_far| progress(Stage::Search(so_far));
     let mut report = match options.actors {
-        true => exhaust(Actors::new(system), options.threads, search_progress),
+        true => exhaust(named_actors(system), options.threads, search_progress),
         false => exhaust(system, options.threads, search_progress),
     };
     let recovery = drains.filter(|_| report.exhausted).and_then(|drains| {
         let began = Instant::now();
         let recovery = drains.all_recover(&afterwards, || !must_end(&scope, began));
-        let recovery = recovery.or_else(|| find_stuck_states(&afterwards, report.unique, began, progress));
+        let recovery =
+            recovery.or_else(|| find_stuck_states(&afterwards, report.unique, began, &mut progress));
         if recovery.is_none() {
             report.exhausted = false;
             report.seconds += began.elapsed().as_secs_f64();
         }
         recovery
     });
+    require_scenario(&mut report, afterwards.rules);
+    let mut has_long_path = false;
     if !report.violated.is_empty() {
-        let shortest = shortest::counterexample(&afterwards, None, |_| {});
-        // The shortest path may end in another violation than the one that the search has met first.
-        if let Some(end) = shortest
-            .as_ref()
-            .and_then(|path| path.replay(&afterwards).ok()?.pop())
-        {
-            let nearest = properties::names(properties::violated(&afterwards, &end));
-            report.violated.retain(|name| !nearest.contains(name));
-            report.violated.splice(..0, nearest);
-        }
-        report.counterexample = shortest.or(report.counterexample);
+        has_long_path = !shorten_violation(&mut afterwards, &mut report, progress);
     } else if let Some(recovery) = recovery {
         report.counterexample.clone_from(&recovery.nearest);
         report.recovery = Some(recovery);
     }
-    report
+    Searched {
+        report,
+        has_long_path,
+    }
+}
+
+/// The actors of `system`, with the properties of its scope's guarantees by name.
+fn named_actors(system: System) -> Named<Actors> {
+    let guarantees = GUARANTEES.iter().filter(|it| it.has(&system.scope));
+    let names = Vec::from_iter(guarantees.flat_map(|it| it.properties).copied());
+    Named::new(Actors::new(system), &names)
+}
+
+/// The scope of the whole design must show its scenario, like a witness. Other bounds and constraints lift both.
+fn require_scenario(report: &mut ScopeReport, rules: &'static DynRules) {
+    let scope = report.scope;
+    if report.exhausted && scope.name == WHOLE_DESIGN.scope && !scope.shows.is_empty() {
+        match find::scenario(System::new(scope, rules), &WHOLE_DESIGN) {
+            Answer::Found(_) => {}
+            Answer::Unreachable(_) => report.missing.push(WHOLE_DESIGN.name),
+            Answer::NotExhausted(_) => report.exhausted = false,
+        }
+    }
+}
+
+/// Replaces the counterexample of `report` by a shortest one. Returns false if that search gives up.
+fn shorten_violation(system: &mut System, report: &mut ScopeReport, progress: impl FnMut(Stage)) -> bool {
+    let violates = |system: &System, state: &State| properties::violated(system, state) != 0;
+    let Some(steps) = find::shortest_again(system, shortest::UNIQUE_MAX, violates, progress) else {
+        return false;
+    };
+    let path = Trace::new(system.scope.name, None, steps);
+    // The shortest path may end in another violation than the one that the search has met first.
+    if let Some(end) = path.replay(system).ok().and_then(|mut states| states.pop()) {
+        let nearest = properties::names(properties::violated(system, &end));
+        report.violated.retain(|name| !nearest.contains(name));
+        report.violated.splice(..0, nearest);
+    }
+    report.counterexample = Some(path);
+    true
 }
 
 /// If `walk` ends in the violation of a built-in property, removes the steps that the violation does not
@@ -229,7 +277,11 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
     let unique = checker.unique_state_count();
     let expanded = system.observed.expanded.load(Ordering::Relaxed);
     system.observed.has_ended.store(true, Ordering::Relaxed);
-    let violation = checker.discoveries().into_values().next();
+    let mut discoveries = checker.discoveries();
+    let properties = checker.model().properties().into_iter();
+    let violation = properties
+        .filter(|property| property.expectation != Expectation::Sometimes)
+        .find_map(|property| discoveries.remove(property.name));
     ScopeReport {
         states: checker.state_count(),
         unique,
@@ -269,5 +321,32 @@ fn report(system: &System, started: Instant) -> ScopeReport {
         recovery: None,
         coverage: None,
         counterexample: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_model_lib::scopes;
+
+    #[test]
+    fn the_scope_of_the_whole_design_fails_without_its_scenario() {
+        struct WaitsForAll;
+        impl katakv_core::Rules for WaitsForAll {
+            fn commit_quorum(&self) -> usize {
+                3
+            }
+        }
+        let verdict = |rules: &'static DynRules, states_max| {
+            // The report of a small search stands in for that of ten million states.
+            let mut report = exhaust(System::new(Scope::BASE, &Sound), 1, |_| {});
+            report.scope = scopes::find(WHOLE_DESIGN.scope).unwrap();
+            report.scope.stop.states_max = states_max;
+            require_scenario(&mut report, rules);
+            report.verdict()
+        };
+        assert_eq!(verdict(&Sound, usize::MAX), Verdict::Holds);
+        assert_eq!(verdict(&Sound, 10), Verdict::NotExhausted);
+        assert_eq!(verdict(&WaitsForAll, usize::MAX), Verdict::Fails);
     }
 }

@@ -1,5 +1,7 @@
 //! The verdict on the safety of a guarantee. `katakv-model check` and the conformance suite both take it from here.
 
+mod obligations;
+
 use crate::check::{ScopeReport, Verdict};
 use crate::find::{self, Answer};
 use crate::reached::Reached;
@@ -36,6 +38,8 @@ pub struct GuaranteeReport<'a> {
     pub caveat: Option<&'static str>,
     /// Whether the searches took only the steps that `--only` allows.
     pub is_restricted: bool,
+    /// The first of any other scopes in which one of the guarantee's properties is violated.
+    violated_elsewhere: Option<&'a ScopeReport>,
     /// The scopes that have no failover with the user's bounds, though they may have one with their own.
     lost_failovers: Vec<&'static str>,
     /// How many other witnesses are missing in that way.
@@ -47,10 +51,14 @@ pub struct GuaranteeReport<'a> {
 }
 
 impl<'a> GuaranteeReport<'a> {
-    /// Judges `guarantee` by those of `reports` that are of its scopes. No scenario is required yet.
+    /// Judges `guarantee` by those of `reports` that are of its scopes, or that violate one of its properties. No
+    /// scenario is required yet.
     pub fn new(guarantee: &'a Guarantee, reports: &'a [ScopeReport]) -> GuaranteeReport<'a> {
-        let scopes = Vec::from_iter(reports.iter().filter(|report| guarantee.has(&report.scope)));
-        let verdict = |name: &&'static str| (*name, PropertyVerdict::among(name, &scopes));
+        let (scopes, others): (Vec<_>, _) = reports.iter().partition(|it| guarantee.has(&it.scope));
+        let refutes = |it: &&ScopeReport| it.violated.iter().any(|name| guarantee.properties.contains(name));
+        let violated_elsewhere = others.into_iter().find(refutes);
+        let judged = Vec::from_iter(scopes.iter().copied().chain(violated_elsewhere));
+        let verdict = |name: &&'static str| (*name, PropertyVerdict::among(name, &judged));
         GuaranteeReport {
             guarantee,
             properties: guarantee.properties.iter().map(verdict).collect(),
@@ -59,6 +67,7 @@ impl<'a> GuaranteeReport<'a> {
             reached: &[],
             caveat: None,
             is_restricted: false,
+            violated_elsewhere,
             lost_failovers: Vec::new(),
             lost_witnesses: 0,
             impossible: Vec::new(),
@@ -127,7 +136,7 @@ impl<'a> GuaranteeReport<'a> {
 
     /// The guarantee's scopes that were not searched, with any bounds.
     pub fn skipped(&self) -> Vec<&'static str> {
-        let all = self.guarantee.scopes.iter().copied();
+        let all = self.guarantee.scope_names();
         all.filter(|name| !self.is_searched(name)).collect()
     }
 
@@ -150,6 +159,7 @@ impl<'a> GuaranteeReport<'a> {
             .iter()
             .copied()
             .find(|report| report.counterexample.is_some())
+            .or(self.violated_elsewhere)
     }
 
     /// What the searches have not covered, because the user has narrowed them.
@@ -161,12 +171,12 @@ impl<'a> GuaranteeReport<'a> {
         if self.has_no_failover() {
             parts.push("every failover".to_owned());
         }
-        for (what, scopes) in [
-            ("all of", &self.skipped()),
-            ("the failover in", &self.lost_failovers),
-        ] {
+        let is_own = |name: &&str| self.guarantee.scopes.contains(name);
+        let (own, shared): (Vec<_>, _) = self.skipped().into_iter().partition(is_own);
+        for (what, scopes) in [("all of", &own), ("the failover in", &self.lost_failovers)] {
             parts.extend((!scopes.is_empty()).then(|| format!("{what} {}", scopes.join(", "))));
         }
+        parts.extend((!shared.is_empty()).then(|| format!("{} of the shared scopes", shared.len())));
         let absent = self
             .scenarios
             .iter()
@@ -185,57 +195,7 @@ impl<'a> GuaranteeReport<'a> {
 
     /// The gravest reason why the guarantee does not hold, or is not shown. `None` if it holds.
     pub fn objection(&self) -> Option<(Verdict, String)> {
-        if let Some(report) = self.violated() {
-            let what = match report.violated.first() {
-                Some(property) => format!("“{property}” does not hold"),
-                None => "the replicas cannot always recover".to_owned(),
-            };
-            return Some((Verdict::Fails, format!("{what} in {}", report.scope.name)));
-        }
-        let never = |name, scope| format!("“{name}” must happen in {scope}, and never does");
-        if let Some(report) = self
-            .scopes
-            .iter()
-            .find(|report| report.exhausted && !report.missing.is_empty())
-        {
-            return Some((Verdict::Fails, never(report.missing[0], report.scope.name)));
-        }
-        if let Some((name, scope)) = self.impossible.first().copied() {
-            let mut why = never(name, scope);
-            if self.scopes.iter().all(|it| it.scope.name != scope) {
-                why += " in a separate search with that scope's built-in bounds";
-            }
-            return Some((Verdict::Fails, why));
-        }
-        if !self.lost_failovers.is_empty() && self.has_no_failover() {
-            let why = format!(
-                "“{}” must happen in some scope, but your bounds have removed every failover",
-                Guarantee::FAILOVER
-            );
-            return Some((Verdict::Fails, why));
-        }
-        let why = if let Some(report) = self.scopes.iter().find(|report| !report.exhausted) {
-            format!("{} was not exhausted", report.scope.name)
-        } else if let Some(caveat) = self.caveat {
-            caveat.to_owned()
-        } else if let Some((name, scope)) = self.undecided.first() {
-            format!(
-                "“{name}” never happens with your bounds, and a limit has stopped the search for it with the built-in \
-                 bounds of {scope}; raise --seconds or --memory-mib"
-            )
-        } else if let Some((name, _)) = self
-            .properties
-            .iter()
-            .find(|(_, it)| *it != PropertyVerdict::Holds)
-        {
-            format!("“{name}” was not exercised")
-        } else {
-            let mut scenarios = self.scenarios.iter();
-            let (open, _) = scenarios
-                .find(|(it, found)| *found == Occurrence::NotSearched && self.is_searched(it.scope))?;
-            format!("“{}” was not searched for", open.name)
-        };
-        Some((Verdict::NotExhausted, why))
+        obligations::worst_unmet(self)
     }
 }
 

@@ -123,12 +123,13 @@ fn the_long_run_may_still_leave_out_the_proof_the_syncs_and_the_largest_scopes()
 
     let mut job = runner(true);
     let task = Task {
-        left_out: Some(larger_scopes(ScopeSet::Standard)),
+        left_out: Some(larger_scopes(&checked_scopes(true))),
         ..Task::whole("check", "")
     };
     job.run(task, |_| part(true));
     let long = text(job, true);
-    let larger = scopes::of(ScopeSet::Full).len() - scopes::of(ScopeSet::Standard).len();
+    // Of the larger scopes, the long run searches that of the whole design.
+    let larger = scopes::of(ScopeSet::Full).len() - scopes::of(ScopeSet::Standard).len() - 1;
     assert!(long.contains(&format!(" {larger} larger scopes\n")), "{long}");
     assert!(
         long.contains("-- check full ") && !long.contains("--long"),
@@ -156,6 +157,35 @@ fn the_conclusion_names_the_parts_that_fail_or_cannot_run() {
         "NOT everything holds. See above for: mutants, replay, kills.",
     ] {
         assert!(text.contains(said), "{said}: {text}");
+    }
+}
+
+#[test]
+fn no_guarantee_holds_whose_property_a_later_part_has_found_violated() {
+    let mut job = runner(false);
+    for Guarantee { name, .. } in &GUARANTEES {
+        job.run(Task::exhaustive(name, ""), |_| part(true));
+        job.guarantees.push(Verdicts {
+            safety: "holds".to_owned(),
+            ..Verdicts::unknown(name)
+        });
+    }
+    let safety = |job: &mut Runner| {
+        job.withdraw_violated_guarantees();
+        Vec::from_iter(job.guarantees.iter().map(|row| row.safety.clone()))
+    };
+    model::search(&[Scope::BASE], false, &mut job.report, false);
+    assert_eq!(safety(&mut job), ["holds"; 3]);
+    job.report.checked[0].violated = vec!["exactly once", "log matching"];
+    assert_eq!(safety(&mut job), ["VIOLATED in base", "holds", "holds"]);
+    job.run(Task::whole(MIX, ""), |_| {
+        let json = json!({"findings": [{"property": "no silent loss"}]});
+        Ok(Part { json, ..part(false)? })
+    });
+    assert_eq!(safety(&mut job), ["VIOLATED in base", "holds", "VIOLATED in mix"]);
+    for (part, holds) in job.finished.iter().zip([false, true, false]) {
+        assert_eq!(part.json()["holds"], holds);
+        assert_eq!(part.cases[0].verdict == Verdict::Holds, holds);
     }
 }
 

@@ -156,13 +156,13 @@ impl Args {
         selection
             .scopes
             .retain(|scope| !except.contains(&self.with.name_of(scope)));
+        let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
         if selection.scopes.is_empty() {
             return Err(error(
                 USAGE,
                 "`--except` leaves no scope: nothing would be checked",
             ));
         }
-        let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
         if let Some(scope) = prefix.scope_name().filter(|_| !selection.guarantees.is_empty()) {
             let problem =
                 format!("a trace belongs to one scope. Leave out the guarantee, to search `{scope}`");
@@ -177,6 +177,10 @@ impl Args {
             .map(|scope| self.limits.on(scope))
             .collect();
         Ok(selection)
+    }
+
+    fn namesake_hint(&self) -> Option<String> {
+        Guarantee::namesake_hint(&self.what, "katakv-model check")
     }
 
     /// Whether the screens of the guarantees take the place of the tables of all scopes and properties.
@@ -265,7 +269,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         .chain(&args.own.only)
         .chain(args.liveness.texts());
     let mut unused_bounds = selection.remarks.clone();
-    for (report, reached) in reports.iter().zip(&own.reached).filter(|(it, _)| it.exhausted) {
+    let was_chosen = |it: &ScopeReport| !selection.shared.contains(&it.scope.name);
+    let searched = reports.iter().zip(&own.reached);
+    for (report, reached) in searched.filter(|(it, _)| it.exhausted && was_chosen(it)) {
         unused_bounds.extend(
             reached
                 .unused()
@@ -273,6 +279,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
                 .map(|bound| format!("In {}, {bound}", report.scope.name)),
         );
     }
+    let long_paths = own.with_long_path.iter().map(|scope| {
+        format!("A shorter path may exist in {scope}: a limit or Ctrl-C has stopped the search for one")
+    });
     let results = Results {
         reports: &reports,
         guarantees: selection.guarantees.iter().map(judge).collect(),
@@ -281,12 +290,17 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         violations: &violations,
         restriction: constraints.restriction(),
         unused_bounds,
+        long_paths: long_paths.collect(),
         reached: &own.reached,
         hint: client_steps_hint(expressions, &scopes),
+        namesake: args.namesake_hint(),
         mutant: prefix.mutant,
         never_triggered,
     };
     if args.json {
+        for remark in &results.long_paths {
+            note(format_args!("note: {remark}."));
+        }
         say(format_args!("{:#}", results.json(&args.own.only)));
     } else {
         say(results.text(args.is_brief(&selection), args.verbose).trim_end());
@@ -363,9 +377,7 @@ fn check_safety(
             say(line);
         }
     };
-    Guarantee::namesake_hint(&args.what, "katakv-model check")
-        .into_iter()
-        .for_each(print_line);
+    args.namesake_hint().into_iter().for_each(print_line);
     print_line(table::scope_titles());
     // One violation decides the verdict on a guarantee, and a broken protocol may make the other scopes huge.
     let stops_early = is_brief && selection.guarantees.len() == 1;
@@ -424,6 +436,7 @@ fn check_safety(
         }
         all.always.extend(found.always);
         all.reached.extend(found.reached);
+        all.with_long_path.extend(found.with_long_path);
         reports.push(report);
     }
     all.always.sort_by_key(|it| {

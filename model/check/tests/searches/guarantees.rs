@@ -1,23 +1,26 @@
 //! The three guarantees: the bugs that they catch, their scenarios, and what `check` says of them.
 
 use crate::cli::{output, run};
-use katakv_model::search::check::{self, Verdict};
+use katakv_model::actors::Actors;
+use katakv_model::search::check::{self, SystemModel, Verdict};
 use katakv_model::{System, mutants, scopes};
 use katakv_model_lib::properties;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
 use katakv_model_search::check_own;
 use katakv_model_search::guarantee::GuaranteeReport;
+use katakv_model_search::named::Named;
 use katakv_model_search::scenarios;
 use katakv_model_search::trigger::Trigger;
 use katakv_model_show::trace_source;
 use serde_json::Value;
+use stateright::{Checker, Model};
 
 /// Checks `guarantee` in only those of its scopes that are `kept`.
 pub(crate) fn check_in(guarantee: &str, kept: &[&str], flags: &str, code: i32) -> String {
     let mut args = vec!["check", "--guarantee", guarantee];
     args.extend(flags.split_whitespace());
-    for scope in Guarantee::named(guarantee).expect("it exists").scopes {
-        if !kept.contains(scope) {
+    for scope in Guarantee::named(guarantee).expect("it exists").scope_names() {
+        if !kept.contains(&scope) {
             args.extend(["--except", scope]);
         }
     }
@@ -55,6 +58,33 @@ fn watching_a_mutant_changes_no_step_of_its_counterexample_and_notices_the_bug()
             "{}",
             mutant.name
         );
+    }
+}
+
+#[test]
+fn stateright_discovers_violations_and_witnesses_by_name() {
+    let check = |rules, names: &[&'static str]| {
+        let actors = Actors::new(System::new(scopes::find("reordered").unwrap(), rules));
+        Named::new(actors, names).checker().spawn_dfs().join()
+    };
+    let sound = check(&katakv_core::Sound, GUARANTEES[0].properties);
+    sound.assert_properties();
+    sound.assert_any_discovery(Guarantee::FAILOVER);
+    let plain = check::exhaust(
+        System::new(sound.model().system().scope, &katakv_core::Sound),
+        1,
+        |_| {},
+    );
+    assert_eq!(sound.unique_state_count(), plain.unique);
+    let rules = mutants::find("commit-on-one-copy").unwrap().rules;
+    for (names, expected) in [
+        (GUARANTEES[0].properties, "quorum acknowledgements durable"),
+        (GUARANTEES[2].properties, "every other property"),
+    ] {
+        let checker = check(rules, names);
+        let mut failures = Vec::from_iter(checker.discoveries().into_keys());
+        failures.retain(|name| !plain.scope.shows.contains(name));
+        assert_eq!(failures, [expected]);
     }
 }
 
@@ -112,6 +142,18 @@ fn a_scenario_still_occurs_with_larger_bounds() {
 }
 
 #[test]
+fn the_settings_of_a_server_add_no_milestone_for_which_a_scope_has_no_budget() {
+    let file = tempfile::NamedTempFile::with_suffix(".toml").unwrap();
+    for epochs in [1, 2] {
+        let scope = format!("extends = 'stale-follower'\ncrashes = 1\nepochs = {epochs}");
+        std::fs::write(&file, scope).unwrap();
+        let name = "another replica answers for a dead one";
+        let text = run(&["find", file.path().to_str().unwrap(), name], 0);
+        assert_says(&text, &["Milestone: n2 answers the read with the new value"]);
+    }
+}
+
+#[test]
 fn a_protocol_without_a_scenario_fails_its_guarantee() {
     struct EndlessWindow;
     impl katakv_core::Rules for EndlessWindow {
@@ -163,7 +205,8 @@ fn a_guarantee_prints_its_bounds_properties_scenarios_and_verdict() {
             "exhausted n0 leads 2 1 2 epochs, 1 write, 3 pre-votes, 1 compaction, server settings,",
             "property monotonic reads holds",
             "scenario a read passes a stale follower occurs in stale-follower",
-            "The guarantee read-your-writes holds in the 2 of its 17 scopes",
+            "The guarantee read-your-writes holds in the 2 of its 54 scopes",
+            "37 of the shared scopes",
         ],
     );
     assert!(!text.contains("not exercised"), "{text}");
@@ -194,6 +237,26 @@ fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
     assert!(!text.contains("\nwindow "), "{text}");
     assert_says(&text, &["VIOLATED n0 leads", "Not searched: 1 of 2 scopes."]);
     assert_eq!(katakv_model::Trace::from_text(&text).unwrap().scope, "figure-8");
+}
+
+#[test]
+fn a_guarantee_whose_property_is_violated_in_another_scope_does_not_hold() {
+    let mutant = mutants::find("commit-on-one-copy").unwrap();
+    let reports = [check::exhaust(
+        System::new(scopes::find("takeover").unwrap(), mutant.rules),
+        1,
+        |_| {},
+    )];
+    assert_eq!(reports[0].violated, ["quorum acknowledgements durable"]);
+    let [replication, _, sessions] = GUARANTEES.each_ref().map(|it| GuaranteeReport::new(it, &reports));
+    assert!(replication.scopes.is_empty() && sessions.violated().is_none());
+    assert_says(
+        &katakv_model_show::guarantee::text(&replication),
+        &[
+            "The guarantee replication is VIOLATED",
+            "quorum acknowledgements durable VIOLATED in takeover",
+        ],
+    );
 }
 
 #[test]
@@ -356,10 +419,25 @@ fn a_stopped_second_search_shows_no_guarantee() {
 #[test]
 fn a_variant_of_a_scope_beside_its_guarantee_has_its_own_figures() {
     let mut args = vec!["check", "replication", "reordered with epochs=1"];
-    let others = GUARANTEES[0].scopes.iter().filter(|name| **name != "reordered");
+    let others = GUARANTEES[0].scope_names().filter(|name| *name != "reordered");
     args.extend(others.flat_map(|name| ["--except", name]));
     let (_, text, _) = output(&args);
     assert_says(&text, &["n0 leads 2 1 2 epochs", "n0 leads 1 1 1 epoch"]);
+}
+
+#[test]
+fn other_bounds_leave_out_the_shared_scopes_unless_they_are_named() {
+    let names = |bounds| {
+        let scopes = scopes::all_chosen(&["replication", "move"].map(String::from), bounds).unwrap();
+        Vec::from_iter(scopes.iter().map(|it| it.root_name()))
+    };
+    let named = [GUARANTEES[0].scopes, &["move"]].concat();
+    assert_eq!(names("crashes=0"), named);
+    assert!(names("").starts_with(&named) && names("").contains(&"expiry-backlog"));
+    let text = check_in("replication", &["reordered", "tiny"], "--with levels=[all]", 3);
+    assert_says(&text, &["the guarantees share, which are left out"]);
+    let text = check_in("replication", &["tiny"], "--with crashes=0", 2);
+    assert_says(&text, &["leaves no scope"]);
 }
 
 #[test]
@@ -398,9 +476,14 @@ fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
     assert_eq!(searched("replication"), GUARANTEES[0].scopes);
     assert_eq!(searched("--guarantee=failover"), GUARANTEES[1].scopes);
     assert_eq!(searched("failover"), ["failover"]);
+    let text = run(&["check", "failover", "--with", "epochs=1,crashes=0"], 0);
     assert_says(
-        &run(&["check", "failover", "--with", "epochs=1,crashes=0"], 0),
-        &["`katakv-model check --guarantee failover`"],
+        text.lines().last().unwrap(),
+        &[
+            "No property is violated",
+            "`failover` alone is one scope",
+            "`katakv-model check --guarantee failover`",
+        ],
     );
     for name in ["read-your-writes", "--guarantee=read-your-writes"] {
         let text = run(&["liveness", name, "--with", "epochs=1"], 0);

@@ -25,8 +25,12 @@ pub(super) struct Results<'a> {
     /// The constraints of `--only` and `--from`, as the end of a sentence.
     pub(super) restriction: String,
     pub(super) unused_bounds: Vec<String>,
+    /// A sentence for each scope whose counterexample may not be the shortest.
+    pub(super) long_paths: Vec<String>,
     /// A sentence on an expression that may not mean what the user expects.
     pub(super) hint: Option<String>,
+    /// The sentences for a user who has named a scope, and may have meant the guarantee of the same name.
+    pub(super) namesake: Option<String>,
     pub(super) mutant: Option<&'static Mutant>,
     /// The sentence that says so, if the search had a mutant that changed nothing.
     pub(super) never_triggered: Option<String>,
@@ -69,12 +73,16 @@ impl Results<'_> {
             .iter()
             .chain(&self.unused_bounds)
             .chain(&self.hint)
-            .chain(&self.never_triggered);
+            .chain(&self.never_triggered)
+            .chain(&self.long_paths);
         blocks.extend(remarks.map(|remark| format!("{remark}.\n")));
         // A guarantee and the user's own properties end with verdicts of their own.
         if self.verdict() == Verdict::Holds && self.guarantees.is_empty() && self.outcomes.is_empty() {
             let states = grouped(self.reports.iter().map(|report| report.unique).sum());
-            blocks.push(format!("No property is violated in any of {states} states.\n"));
+            let namesake = String::from_iter(self.namesake.iter().map(|hint| format!(" {hint}")));
+            blocks.push(format!(
+                "No property is violated in any of {states} states.{namesake}\n"
+            ));
         }
         if let Some(Mutant {
             name,
