@@ -45,6 +45,8 @@ pub struct Network {
     received: Received,
     /// Once a firewall has forgotten its connections: those that were opened since. It drops the packets of all others.
     tracked: Option<BTreeSet<Connection>>,
+    /// If set, that firewall sees only the connections that this machine opens.
+    behind_firewall: Option<IpAddr>,
 }
 
 impl Network {
@@ -71,6 +73,7 @@ impl Network {
             held: BTreeMap::new(),
             received: Received::default(),
             tracked: None,
+            behind_firewall: None,
         };
         (network, machines)
     }
@@ -78,6 +81,13 @@ impl Network {
     /// From now on nothing gets through on the connections that exist, and neither end is told. New ones work.
     pub fn forget_connections(&mut self) {
         self.tracked = Some(BTreeSet::new());
+        self.behind_firewall = None;
+    }
+
+    /// The same for the connections that the machine `client` has opened.
+    pub fn forget_connections_of(&mut self, client: IpAddr) {
+        self.forget_connections();
+        self.behind_firewall = Some(client);
     }
 
     fn is_tracked(&mut self, packet: &Packet) -> bool {
@@ -87,7 +97,10 @@ impl Network {
         if segment.flags.syn {
             tracked.insert(connection(packet));
         }
-        packet.src == packet.dst || tracked.contains(&connection(packet))
+        let is_of = |client| [packet.src, packet.dst].contains(&client) && server(packet) != client;
+        packet.src == packet.dst
+            || !self.behind_firewall.is_none_or(is_of)
+            || tracked.contains(&connection(packet))
     }
 
     /// Puts `packet` on its way.

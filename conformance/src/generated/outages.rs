@@ -50,10 +50,9 @@ fn goals(outage: &Outage) -> Vec<Goal> {
             Goal::Load(load),
         ];
     };
-    // Each kind of work reads the tables in its own way.
-    let with_work = kind
-        .fails_reads()
-        .then_some(Goal::LastingFaultAndWork(kind, work));
+    // Each kind of work reads the tables, and needs space, in its own way.
+    let depends_on_work = kind.fails_reads() || kind == FaultKind::FullDisk;
+    let with_work = depends_on_work.then_some(Goal::LastingFaultAndWork(kind, work));
     with_work
         .into_iter()
         .chain([Goal::LastingFaultAndTimeouts(kind, timeouts)])
@@ -101,13 +100,20 @@ fn is_in_main_job(goal: Goal) -> bool {
         }
         Goal::WorkAndLoad(SnapshotInstall, load) => matches!(load, Load::Deletes | Load::Scans),
         Goal::FaultAndWork(..) | Goal::FaultAndLoad(..) | Goal::WorkAndLoad(..) => false,
+        Goal::LastingFaultAndWork(FullDisk, work) => work == Flush,
         // Only clients meet the fault of an idle node.
         Goal::LastingFaultAndWork(kind, work) => {
             kind == UnreadableTable && matches!(work, Idleness | SnapshotTransfer)
         }
         Goal::LastingFaultAndTimeouts(kind, 1) => matches!(
             kind,
-            UnreadableTable | ReadErrors | DamagedTable | FullDisk | OnlyReceives | DeadConnections
+            UnreadableTable
+                | ReadErrors
+                | DamagedTable
+                | FullDisk
+                | HungDisk
+                | OnlyReceives
+                | DeadConnections
         ),
         // A node must find out about these by a timeout of its own, before an election can begin.
         Goal::LastingFaultAndTimeouts(kind, 10) => kind == HungDisk,

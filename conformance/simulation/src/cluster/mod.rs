@@ -268,6 +268,9 @@ impl<'a> Cluster<'a> {
                 self.hosts[fault.other].kill();
                 self.hosts[fault.third].kill();
             }
+            FaultKind::DeadConnections if fault.variant() == 0 => {
+                self.network.forget_connections_of(host.machine.address())
+            }
             FaultKind::DeadConnections => self.network.forget_connections(),
             FaultKind::Stop => host.stop(),
             FaultKind::LostDisk => {

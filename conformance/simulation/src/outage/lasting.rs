@@ -253,9 +253,10 @@ impl Striker {
             },
             Op::Delete { key: new },
             Op::Increment { key: count, by: 1 },
+            // These values fill the memtable of a node whose flush hangs.
             Op::Put {
                 key: bulk,
-                value: vec![0; BULK_BYTES / 4].into(),
+                value: vec![0; BULK_BYTES / 2].into(),
             },
         ];
         let commands: &[_] = match requests {

@@ -151,7 +151,7 @@ impl Outage {
     /// How often the fault strikes. It hits a leader and a follower in turn, and each time a later disk call.
     pub(crate) fn rounds(self) -> u32 {
         match self.kind {
-            kind if self.timeouts.is_some() => 2 + u32::from(kind.fails_reads()),
+            kind if self.timeouts.is_some() => 2 + u32::from(kind.fails_reads() || kind.slows_disk()),
             _ if self.work == Work::Idleness || self.load == Load::ManySessions => 1,
             kind if kind.is_momentary() => 5,
             FaultKind::LostSegment => 3,

@@ -210,6 +210,10 @@ impl Striker {
             }
         };
         cluster.add_fault(self.fault(kind, node, UNTIL_HEALED));
+        if matches!(self.outage.work, Work::SnapshotTransfer | Work::SnapshotInstall) {
+            // A leader keeps its log for a follower until that has been silent for an election timeout.
+            cluster.run_until(cluster.plan.settings.timeout_extension(), || false)?;
+        }
         for left in (0..writes).rev() {
             let leader = finish(cluster, self.probe.write(bytes, AckLevel::Quorum))?;
             self.replicas.sort_by_key(|node| *node != leader);
@@ -261,8 +265,10 @@ impl Striker {
 
     fn main_fault(&mut self, victim: usize, round: u32) -> Fault {
         let mut fault = self.fault(self.outage.kind, victim, NOTICED);
-        // Each round has the next `Fault::variant`.
-        fault.severity = (f64::from(3 * self.rng.random_range(20..100) + round % 3) + 0.5) / 300.0;
+        // Each round has the next `Fault::variant`. A disk that stays slow or hung has the second one on a leader, too.
+        let is_repeated = self.outage.timeouts.is_some() && fault.kind.slows_disk() && round == 2;
+        let variant = if is_repeated { 1 } else { round % 3 };
+        fault.severity = (f64::from(3 * self.rng.random_range(20..100) + variant) + 0.5) / 300.0;
         match fault.kind {
             // The power has failed already.
             FaultKind::AimedPowerFailure => return self.fault(FaultKind::PowerFailure, victim, STEP),

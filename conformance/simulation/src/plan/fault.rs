@@ -85,7 +85,7 @@ pub enum FaultKind {
     OnlySends,
     /// A firewall drops the connections that a node opens. Those to the node work.
     OnlyReceives,
-    /// A firewall forgets all open connections, and drops their packets without a word. New ones work.
+    /// A firewall forgets the connections that one node has opened, or all, and drops their packets without a word. New ones work.
     DeadConnections,
 }
 
@@ -177,8 +177,17 @@ impl FaultKind {
 
     /// Whether the fault is one of a node's disk that may stay.
     pub(crate) fn is_of_disk(self) -> bool {
-        use FaultKind::{CrawlingSyncs, FailingDisk, FullDisk, HungDisk, SlowDisk};
-        self.fails_reads() || matches!(self, CrawlingSyncs | FailingDisk | FullDisk | HungDisk | SlowDisk)
+        self.fails_reads()
+            || self.slows_disk()
+            || matches!(self, FaultKind::FailingDisk | FaultKind::FullDisk)
+    }
+
+    /// Whether the fault makes writes or syncs take long.
+    pub(crate) fn slows_disk(self) -> bool {
+        matches!(
+            self,
+            FaultKind::CrawlingSyncs | FaultKind::HungDisk | FaultKind::SlowDisk
+        )
     }
 
     /// Whether the fault makes reads of the tables fail.
@@ -436,6 +445,9 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
         FaultKind::CrawlingSyncs => format!("each sync of {machine} takes {:?}", fault.sync_takes()),
         FaultKind::OnlySends => format!("nobody can connect to {machine}"),
         FaultKind::OnlyReceives => format!("{machine} can connect to nobody"),
+        FaultKind::DeadConnections if fault.variant() == 0 => {
+            format!("the connections that {machine} has opened die without a word")
+        }
         FaultKind::DeadConnections => "all open connections die without a word".into(),
         FaultKind::ConnectionReset => format!("some connections of {machine} are reset"),
         FaultKind::DiskError => {

@@ -71,8 +71,13 @@ impl Settings {
         }
     }
 
+    /// How much longer than by default the longest election timeout is.
+    pub(crate) fn timeout_extension(&self) -> Duration {
+        self.timing().election_max - Timing::default().election_max
+    }
+
     /// How much longer than by default an election may take, if its first vote is split.
     pub(crate) fn election_delay(&self) -> Duration {
-        2 * (self.timing().election_max - Timing::default().election_max)
+        2 * self.timeout_extension()
     }
 }

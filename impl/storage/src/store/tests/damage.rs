@@ -94,6 +94,23 @@ fn where_halts_are_allowed_that_damage_halts_the_partition_until_it_installs_a_s
     assert!(!store.has_halted() && stores.failure().is_none());
 }
 
+#[test]
+fn a_store_stays_halted_until_it_has_the_clock_of_its_new_generation() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let (stores, mut partitions) = open(&data_dir);
+    stores.damage().allow_halts();
+    let (mut store, generation) = (partitions.remove(P.0.into()), stores.staging().begin());
+    let clock = layout::row_key(P, generation, layout::CLOCK, &[]);
+    let set_clock = |row: &[u8]| test_support::write_row(&*stores.shared.engine.tree, &clock, row);
+    set_clock(b"");
+    store.install(id(5), &katakv_core::SnapshotData::Stored(generation));
+    store.resume();
+    assert!(store.has_halted());
+    set_clock(&7_u64.to_be_bytes());
+    store.resume();
+    assert!(!store.has_halted() && store.clock_ms() == 7);
+}
+
 /// A read of the table `id` has failed with `error`.
 fn failed_read(id: u64, error: io::Error) -> StoreError {
     StoreError::engine("read", "store".as_ref())(read_error(id, "table".as_ref(), error))
