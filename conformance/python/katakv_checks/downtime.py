@@ -58,6 +58,7 @@ CASES = (
     Case("leader_dies", kill_leader),
     Case("one_read_fails_on_each_node", fail_one_read_on_each_node),
     Case("leader_cannot_read", lambda ward, _: ward.give(0, "unread", EUCLEAN), writes=False),
+    Case("leader_reads_take_0.3_s", lambda ward, _: ward.give(0, "crawl", 300_000), writes=False),
     Case("leader_syncs_take_2_s", lambda ward, _: ward.give(0, "slow", 2_000_000)),
     Case("leader_log_hangs", lambda ward, _: ward.give(0, "hang", "/wal/")),
     Case("leader_hears_no_peer", lambda _, link: link.is_cut.set()),

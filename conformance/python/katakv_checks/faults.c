@@ -7,6 +7,7 @@
  *   ruin    the next write to the log ruins the blocks that it covers, and the power fails
  *   unread  reads of the tables fail with this errno
  *   once    the same for one read
+ *   crawl   each read of a block of the tables takes so many microseconds more
  *   clock   the time of day is wrong by so many seconds
  */
 #define _GNU_SOURCE
@@ -70,6 +71,8 @@ ssize_t read(int file, void *bytes, size_t count) {
 }
 
 ssize_t pread64(int file, void *bytes, size_t count, off64_t at) {
+    char text[TEXT];
+    if (is_on("crawl", text) && path_has(file, "/tables/")) usleep(atoi(text));
     return is_unreadable(file) ? -1 : syscall(SYS_pread64, file, bytes, count, at);
 }
 

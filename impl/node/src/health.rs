@@ -15,6 +15,7 @@ use katakv_core::takeover::Obstacle;
 use katakv_core::{Ailment, Delays, Diagnosis, Node, NodeId, Timer, Vitals};
 use katakv_platform::{self as platform, Mechanism};
 use katakv_storage::stopwatch::Stopwatch;
+use katakv_storage::store::SlowReads;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -29,6 +30,10 @@ const CLOCK_ERROR_MAX_MS: u64 = 1000;
 const SLOW_US: u64 = 100_000;
 const SLOW_REPORTED_EVERY: Duration = Duration::from_secs(60);
 
+/// For how long after the store of a peer has hung, crawling reads do not make this node sick. Peers do not say how long their
+/// reads take. So if all disks are slow, only one node is sick at a time, and leaders change at most this often.
+const PEER_STORE_HUNG_FOR: Duration = Duration::from_secs(60);
+
 #[derive(Debug, Default)]
 pub struct Health {
     peers: Peers,
@@ -40,6 +45,9 @@ pub struct Health {
     pub scrub: Arc<Scrub>,
     /// Of the log and the store, once they are open.
     stopwatches: OnceLock<[Arc<Stopwatch>; 2]>,
+    pub(crate) slow_reads: OnceLock<Arc<SlowReads>>,
+    /// When a peer has last said that its store hangs.
+    peer_store_hung_at: Mutex<Option<Instant>>,
     store_is_full: AtomicBool,
     /// How many keys with a TTL each partition has here.
     pub(crate) ttl_keys: [AtomicU32; katakv_core::PARTITIONS as usize],
@@ -80,6 +88,25 @@ impl Health {
     pub(crate) fn log_hangs(&self) -> bool {
         let Diagnosis { ailment, symptom, .. } = *self.diagnosis.lock();
         [ailment, symptom] == [Some(Ailment::LogHangs); 2]
+    }
+
+    /// Whether it is sick, and its reads of the tables crawl at this moment.
+    pub(crate) fn reads_crawl(&self) -> bool {
+        self.ailment() == Some(Ailment::StoreHangs)
+            && self.slow_reads.get().is_some_and(|reads| reads.crawl())
+    }
+
+    /// Whether reads of the tables crawl here, and no peer is known to have had the same trouble.
+    fn reads_crawl_alone(&self) -> bool {
+        let mut hung_at = self.peer_store_hung_at.lock();
+        if self
+            .peers()
+            .any(|(_, health)| health == PeerHealth::Sick(Ailment::StoreHangs))
+        {
+            *hung_at = Some(Instant::now());
+        }
+        hung_at.is_none_or(|at| at.elapsed() >= PEER_STORE_HUNG_FOR)
+            && self.slow_reads.get().is_some_and(|reads| reads.crawl())
     }
 
     /// For how long the log has waited for its current write.
@@ -318,6 +345,7 @@ impl Health {
             .into_iter()
             .filter_map(|peer| Some(peer.last_answer()?.vitals));
         let symptom = self.vitals().symptom(&peers.collect::<Vec<_>>());
+        let symptom = symptom.or(self.reads_crawl_alone().then_some(Ailment::StoreHangs));
         let before = self.ailment();
         self.diagnosis.lock().add(symptom);
         match self.ailment() {
@@ -354,6 +382,16 @@ mod tests {
         pub(crate) async fn hang(&self, part: usize, time: Duration) {
             self.stopwatches.get().unwrap()[part].hang();
             advance(time).await;
+            (0..2).for_each(|_| self.examine());
+        }
+
+        /// Reads of the tables take four seconds, and the node then examines itself.
+        pub(crate) async fn read_slowly(&self) {
+            for _ in 0..4 {
+                let began = Instant::now();
+                advance(Duration::from_secs(1)).await;
+                self.slow_reads.get_or_init(Arc::default).note(began);
+            }
             (0..2).for_each(|_| self.examine());
         }
 
@@ -399,6 +437,20 @@ mod tests {
         PEERS.into_iter().for_each(|peer| own.hears(peer, &other));
         own.hang(0, Duration::ZERO).await;
         assert!(own.ailment().is_none() && !own.has_hung_for_long());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn crawling_reads_make_a_node_sick_unless_a_peer_has_just_been_so() {
+        let (first, second) = (health(), health());
+        first.read_slowly().await;
+        assert!(first.ailment() == Some(Ailment::StoreHangs) && first.reads_crawl());
+        second.hears(PEERS[0], &first);
+        second.examine();
+        second.read_slowly().await;
+        assert!(second.ailment().is_none() && !second.reads_crawl());
+        advance(PEER_STORE_HUNG_FOR).await;
+        second.read_slowly().await;
+        assert!(second.reads_crawl() && !first.reads_crawl());
     }
 
     #[tokio::test(start_paused = true)]

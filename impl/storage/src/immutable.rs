@@ -2,6 +2,7 @@
 //! without a lock, one at a time. A compaction or a purge may delete one at any moment.
 
 pub use crate::disk::lsm::corrections::Correction;
+use crate::disk::lsm::error::is_of_content;
 use crate::disk::{Mismatch, TableFile, disk};
 use crate::wal::{self, Identity, WalError};
 use serde::{Deserialize, Serialize};
@@ -40,11 +41,15 @@ pub fn list(dir: &Path) -> io::Result<Vec<ImmutableFile>> {
 }
 
 /// Reads the table `id` of the data directory `dir` from the disk, unless a compaction has removed it. Only a damaged
-/// block gives an error of the kind `InvalidData`.
+/// file gives an error of the kind `InvalidData`.
 pub fn read_table(dir: &Path, id: u64) -> io::Result<()> {
     let tables = disk().tables(&dir.join("store")).map_err(io::Error::other)?;
     let table = tables.iter().find(|table| table.id == id);
-    table.map_or(Ok(()), |table| disk().verify_table(table).map(drop))
+    match table.map(|table| disk().verify_table(table)) {
+        Some(Err(error)) if is_of_content(&error) => Err(ErrorKind::InvalidData.into()),
+        Some(Err(error)) => Err(error),
+        _ => Ok(()),
+    }
 }
 
 impl ImmutableFile {

@@ -68,7 +68,7 @@ impl Worker {
                 && !self.has_just_failed(partition, *peer)
         });
         if let Some(to) = successor {
-            tracing::info!(%partition, %to, "transferring leadership, because this node has a damaged file");
+            tracing::info!(%partition, %to, "transferring leadership, because this node has reported a fault of a file");
             self.begin_transfer(partition, Some(to))?;
         }
         Ok(())

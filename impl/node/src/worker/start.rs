@@ -217,6 +217,7 @@ pub(super) fn open(
     };
     let wal = Arc::new(WalHandle::start(wal, count, notify)?);
     health.watch(wal.stopwatch(), driver.stores().stopwatch());
+    health.slow_reads.get_or_init(|| driver.stores().slow_reads());
     health
         .scrub
         .of_store

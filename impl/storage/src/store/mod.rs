@@ -31,7 +31,7 @@
 //! rows, `format_3.rs` an earlier one. `snapshot.rs` reads the data of one moment, `scan.rs` a page of it.
 //! `staging.rs` takes in a snapshot of another node. `garbage_collector.rs` removes the data that it replaces,
 //! and compacts the tables. `space.rs` decides when all of them are rewritten.
-//! `salvage.rs` copies the intact partitions of a damaged store.
+//! `salvage.rs` copies the intact partitions of a damaged store. `slow_reads.rs` notices a disk whose reads crawl.
 
 mod changes;
 mod damage;
@@ -46,6 +46,7 @@ mod partition;
 mod recent_reads;
 mod salvage;
 mod scan;
+mod slow_reads;
 mod snapshot;
 mod space;
 mod staging;
@@ -69,6 +70,8 @@ pub use layout::{ItemKind, deadline_item_key, decode_deadline_item};
 pub use memtable::SyncTicket;
 pub use partition::PartitionStore;
 pub use scan::ScanView;
+#[doc(hidden)]
+pub use slow_reads::SlowReads;
 pub use snapshot::{Page, SnapshotCheck, StoreSnapshot};
 pub use staging::Staging;
 
@@ -134,6 +137,7 @@ struct Shared {
     space: Space,
     /// How long flushes take.
     stopwatch: Arc<Stopwatch>,
+    slow_reads: Arc<SlowReads>,
     gathering: Gathering,
     /// The last number that a generation got.
     last_generation: AtomicU64,
@@ -235,6 +239,7 @@ impl Stores {
             has_removed_keys: AtomicBool::new(false),
             space: Space::default(),
             stopwatch: Arc::default(),
+            slow_reads: Arc::default(),
             gathering: Gathering::default(),
             last_generation: AtomicU64::new(last_generation),
             held: Mutex::default(),
@@ -333,6 +338,12 @@ impl Stores {
     #[doc(hidden)]
     pub fn stopwatch(&self) -> Arc<Stopwatch> {
         Arc::clone(&self.shared.stopwatch)
+    }
+
+    /// How long the replicas wait for the tables.
+    #[doc(hidden)]
+    pub fn slow_reads(&self) -> Arc<SlowReads> {
+        Arc::clone(&self.shared.slow_reads)
     }
 
     /// Holds `lock` until the engine has closed its files. Snapshots and [`Staging`] keep the engine open

@@ -59,13 +59,19 @@ async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_log_hangs_steps_down_once_a_transfer_has_failed() {
-    let mut single = SingleWorker::leading().await;
-    single.worker.health.hang(0, Duration::from_secs(1)).await;
-    single.iterate([]);
-    assert!(single.worker.driver.node(P).transfer_target().is_some());
-    single.input(P, Input::Transfer { to: Some(NodeId(0)) });
-    assert_eq!(single.worker.driver.node(P).leader(), None);
+async fn a_leader_whose_log_hangs_or_whose_reads_crawl_steps_down_once_a_transfer_has_failed() {
+    for log_hangs in [true, false] {
+        let mut single = SingleWorker::leading().await;
+        if log_hangs {
+            single.worker.health.hang(0, Duration::from_secs(1)).await;
+        } else {
+            single.worker.health.read_slowly().await;
+        }
+        single.iterate([]);
+        assert!(single.worker.driver.node(P).transfer_target().is_some());
+        single.input(P, Input::Transfer { to: Some(NodeId(0)) });
+        assert_eq!(single.worker.driver.node(P).leader(), None);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,16 +4,20 @@ use crate::disk::tree::UnreadableTable;
 use lsm_tree::Table;
 use rustix::io::Errno;
 use std::fmt::Display;
-use std::io;
 use std::io::ErrorKind::{InvalidData, InvalidInput, IsADirectory, NotADirectory, NotFound, UnexpectedEof};
 use std::path::Path;
+use std::{fs, io};
 
 /// Whether a read error means that the file is lost or damaged. Other errors may be transient.
 pub(super) fn is_damage(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        InvalidData | InvalidInput | UnexpectedEof | NotFound | IsADirectory | NotADirectory
-    )
+    matches!(error.kind(), NotFound | IsADirectory | NotADirectory) || is_of_content(error)
+}
+
+/// Whether the bytes that were read have caused `error`, and not the operating system.
+pub(crate) fn is_of_content(error: &io::Error) -> bool {
+    let is_of_system =
+        error.raw_os_error().is_some() || unreadable_table(error).is_some_and(|it| it.errno.is_some());
+    matches!(error.kind(), InvalidData | InvalidInput | UnexpectedEof) && !is_of_system
 }
 
 /// For `map_err`: puts the name of `file` into an error that shows damage.
@@ -41,6 +45,10 @@ pub(crate) fn is_unreadable(error: &io::Error) -> bool {
 pub(super) fn in_table(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
     |error| {
         let error = match error {
+            // Linux cuts a read short before a page that it cannot read, and `lsm-tree` takes that for the end of the file.
+            lsm_tree::Error::Io(error) if error.kind() == UnexpectedEof && has_all_rows(table) => {
+                Errno::IO.into()
+            }
             lsm_tree::Error::Io(error) => error,
             damage => io_error(damage),
         };
@@ -48,10 +56,15 @@ pub(super) fn in_table(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
     }
 }
 
+/// Whether the file of `table` is long enough for its rows.
+fn has_all_rows(table: &Table) -> bool {
+    fs::metadata(&*table.path).is_ok_and(|file| file.len() >= table.metadata.file_size)
+}
+
 /// Names the table `id` in the `error` of a read. Only damage asks for a rebuild: any other error may pass.
 pub fn read_error(id: u64, path: &Path, error: io::Error) -> io::Error {
     let kind = match error.kind() {
-        _ if is_damage(&error) && error.raw_os_error().is_none() => InvalidData,
+        _ if is_of_content(&error) => InvalidData,
         // To the store, this kind means a file of a later program.
         io::ErrorKind::Unsupported => io::ErrorKind::Other,
         kind => kind,
@@ -71,8 +84,8 @@ pub(super) fn ensure(is_intact: bool) -> io::Result<()> {
 
 pub(super) fn io_error(error: lsm_tree::Error) -> io::Error {
     match error {
-        // A damaged offset points behind the end of its file, or to where no file can reach.
-        lsm_tree::Error::Io(error) if !matches!(error.kind(), UnexpectedEof | InvalidInput) => error,
+        // A damaged offset points behind the end of its file.
+        lsm_tree::Error::Io(error) if error.kind() == InvalidData || !is_of_content(&error) => error,
         damage => io::Error::new(InvalidData, damage),
     }
 }

@@ -30,7 +30,7 @@ mod version;
 
 use super::tree::{Slice, Tree, Version, Write};
 use super::{Depth, Lock, directory, disk};
-use error::io_error;
+use error::{io_error, unreadable_table};
 use lsm_tree::compaction::Leveled;
 use lsm_tree::config::CompressionPolicy;
 use lsm_tree::{
@@ -40,7 +40,7 @@ use lsm_tree::{
 use new_tables::{Digest, Merged, Unchecked};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::collections::BTreeMap;
-use std::io::ErrorKind::{InvalidData, ResourceBusy};
+use std::io::ErrorKind::{InvalidData, ResourceBusy, UnexpectedEof};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -250,7 +250,7 @@ impl Tree for LsmTree {
         });
         let mut rows = rows.peekable();
         if rows.peek().is_some()
-            && let Some((tables, _)) = self.tree.flush_to_tables(rows).map_err(io_error)?
+            && let Some((tables, _)) = self.tree.flush_to_tables(rows).map_err(in_new_table)?
         {
             self.register(&new_tables::check_flushed(&self.tree, tables, &written)?)?;
         }
@@ -297,12 +297,28 @@ impl Tree for LsmTree {
     }
 }
 
+/// Converts an error of a flush. Its new tables are in no manifest, and the log has their rows, so no error in them asks for a
+/// rebuild.
+fn in_new_table(error: lsm_tree::Error) -> io::Error {
+    let error = io_error(error);
+    if error.kind() == InvalidData && unreadable_table(&error).is_none() {
+        return io::Error::other(error);
+    }
+    error
+}
+
 /// Converts an error from opening the tree, and names the damaged file. `lsm-tree` does not say which table
 /// is damaged, so this function finds it by verifying the files' checksums.
 fn with_damaged_file(dir: &Path, error: lsm_tree::Error) -> io::Error {
+    let may_have_passed = matches!(&error, lsm_tree::Error::Io(error) if error.kind() == UnexpectedEof);
     let error = io_error(error);
     if error.kind() != InvalidData {
         return error;
     }
-    files::check(dir, Depth::Contents).err().unwrap_or(error)
+    match files::check(dir, Depth::Contents) {
+        Err(damage) => damage,
+        // Every file is intact, so the disk has cut a read short.
+        Ok(()) if may_have_passed => io::Error::other(error),
+        Ok(()) => error,
+    }
 }

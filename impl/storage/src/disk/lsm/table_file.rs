@@ -82,11 +82,13 @@ impl TableFile {
 }
 
 fn check_trailer(mut file: impl Read + Seek) -> io::Result<()> {
-    file.seek(SeekFrom::End(-TRAILER_BYTES))?;
+    // A seek fails only if it leads to where no file can reach.
+    file.seek(SeekFrom::End(-TRAILER_BYTES))
+        .map_err(|_| InvalidData)?;
     let checksum = u128::from_le_bytes(next(&mut file)?);
     let offset = u64::from_le_bytes(next(&mut file)?);
     let length = u64::from_le_bytes(next(&mut file)?);
-    file.seek(SeekFrom::Start(offset))?;
+    file.seek(SeekFrom::Start(offset)).map_err(|_| InvalidData)?;
     ensure(checksum_of(BufReader::new(file.take(length)))? == checksum)
 }
 

@@ -344,3 +344,28 @@ fn a_lost_table_costs_only_the_keys_between_its_neighbours() {
         [Some(1), None, None, Some(2)]
     );
 }
+
+#[test]
+fn a_short_read_is_damage_only_in_a_truncated_table_and_an_errno_never_is() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
+    write(&tree, [(1, Some(1))]);
+    let version = tree.tree.current_version();
+    let table = version.iter_tables().next().unwrap();
+    let short = || lsm_tree::Error::Io(UnexpectedEof.into());
+    let invalid = || lsm_tree::Error::Io(io::Error::from_raw_os_error(22));
+    let harmless = [
+        error::in_table(table)(short()),
+        error::in_table(table)(invalid()),
+        io_error(invalid()),
+        in_new_table(short()),
+        with_damaged_file(dir.path(), short()),
+    ];
+    for error in harmless {
+        assert!(!error::is_damage(&error), "{error}");
+    }
+    fs::write(&*table.path, "short").unwrap();
+    let truncated = error::in_table(table)(short());
+    assert_eq!(in_new_table(truncated.into()).kind(), InvalidData);
+    assert_eq!(with_damaged_file(dir.path(), short()).kind(), InvalidData);
+}

@@ -1,0 +1,71 @@
+//! Notices that reads of the tables crawl. A replica waits for each of its reads, so such a node serves hardly anybody,
+//! although its heartbeats still leave in between.
+
+use parking_lot::Mutex;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A read counts as slow from this time on. No busy processor explains that.
+const SLOW: Duration = Duration::from_millis(100);
+/// One read counts for no more, because the whole process may have been paused.
+const COUNTED_MAX: Duration = Duration::from_secs(1);
+/// Reads crawl once the slow ones have taken so much longer than the time between them.
+const EXCESS: Duration = Duration::from_secs(2);
+
+/// By how much the slow reads have exceeded the time between them, and when the last one has ended.
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct SlowReads(Mutex<Option<(Duration, Instant)>>);
+
+impl SlowReads {
+    /// A read that `began` then has just ended.
+    pub fn note(&self, began: Instant) {
+        let now = Instant::now();
+        if now - began >= SLOW {
+            let mut state = self.0.lock();
+            let excess = excess_at(*state, began) + COUNTED_MAX.min(now - began);
+            *state = Some((excess.min(2 * EXCESS), now));
+        }
+    }
+
+    pub fn crawl(&self) -> bool {
+        excess_at(*self.0.lock(), Instant::now()) >= EXCESS
+    }
+}
+
+fn excess_at(state: Option<(Duration, Instant)>, time: Instant) -> Duration {
+    state.map_or(Duration::ZERO, |(excess, ended)| {
+        excess.saturating_sub(time - ended)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::advance;
+
+    #[tokio::test(start_paused = true)]
+    async fn reads_crawl_while_slow_ones_take_most_of_the_time() {
+        // How long each read takes, the time between two, and after how many the reads crawl.
+        for (read_ms, between_ms, crawl_after) in [
+            (100, 0, Some(20)),
+            (99, 0, None),
+            (9000, 0, Some(2)),
+            (600, 600, None),
+        ] {
+            let (reads, mut first) = (SlowReads::default(), None);
+            for count in 1..=100 {
+                advance(Duration::from_millis(between_ms)).await;
+                let began = Instant::now();
+                advance(Duration::from_millis(read_ms)).await;
+                reads.note(began);
+                first = first.or(reads.crawl().then_some(count));
+            }
+            assert_eq!(first, crawl_after, "{read_ms}");
+            advance(EXCESS).await;
+            assert_eq!(reads.crawl(), first.is_some());
+            advance(Duration::from_millis(1)).await;
+            assert!(!reads.crawl());
+        }
+    }
+}
