@@ -4,7 +4,6 @@
 use super::bounds;
 use super::capacity::budget::Share;
 use super::capacity::{Capacity, Place};
-use super::closing::linger;
 use super::handle::ConnectionHandle;
 use super::replies::{self, Permits, Replies, ReplyPermit, Signs};
 use crate::error::ConnectionError;
@@ -66,7 +65,7 @@ pub async fn serve<S: Service>(
             let leaving = capacity.places.leave();
             drop(share);
             if leaving.is_some() {
-                send_go_away(reader, writer, bounds::GO_AWAY_TIMEOUT).await?;
+                send_go_away(reader, writer).await?;
             }
             return Err(ConnectionError::TooManyConnections);
         }
@@ -77,20 +76,19 @@ pub async fn serve<S: Service>(
     tokio::pin!(writing);
     let mut leaving = None;
     let signs = permits.signs();
-    // If the client gets a `GoAway`: for how long it may be silent afterwards.
-    let go_away_silence = tokio::select! {
+    let sends_go_away = tokio::select! {
         biased;
         read = read(&mut reader, permits, (connection, &place), capacity, service, &mut tasks) => {
-            read.map(|()| None)?
+            read.map(|()| false)?
         }
         // A request that it has begun to read is not executed.
-        () = seldom(service.closing()) => Some(bounds::LINGER_SILENCE),
+        () = seldom(service.closing()) => true,
         closed = seldom(connection.closing()) => {
             leaving = capacity.places.leave();
             if !matches!(closed, ConnectionError::Idle) || leaving.is_none() {
                 return Err(closed);
             }
-            Some(bounds::GO_AWAY_TIMEOUT)
+            true
         }
         never = seldom(send_signs(signs, connection, service)) => match never {},
         written = &mut writing => return written.map(drop),
@@ -102,10 +100,10 @@ pub async fn serve<S: Service>(
         closed = connection.closing(), if leaving.is_none() => return Err(closed),
         stalled = connection.stalled() => return Err(stalled),
     };
-    let ended = match (written, go_away_silence) {
-        (Ok(Ok(writer)), Some(silence)) => send_go_away(reader, writer, silence).await,
-        (Ok(written), _) => written.map(drop),
-        (Err(_), _) => Ok(()),
+    let ended = match written {
+        Ok(Ok(writer)) if sends_go_away => send_go_away(reader, writer).await,
+        Ok(written) => written.map(drop),
+        Err(_) => Ok(()),
     };
     drop(leaving);
     ended
@@ -124,21 +122,20 @@ async fn send_signs(signs: Signs, connection: &ConnectionHandle, service: &impl 
 
 /// Sends `GoAway` once every request is answered. So the client knows that nothing else was executed, and
 /// asks another node, or connects again.
-async fn send_go_away(
-    mut reader: Reader,
-    mut writer: WriteHalf,
-    silence: Duration,
-) -> Result<(), ConnectionError> {
+async fn send_go_away(mut reader: Reader, mut writer: WriteHalf) -> Result<(), ConnectionError> {
     let mut buffer = Vec::new();
     let reply = ClientReply::GoAway;
     frame::encode(&mut buffer, &ServerFrame { id: 0, reply });
-    // The client closes the connection when it has read the `GoAway`.
+    // The client closes the connection when it has read the `GoAway`. If this end closed first, while the
+    // client still sends, the system would reset the connection, and the `GoAway` might be lost.
     let said = async {
         writer.write_all(&buffer).await?;
-        linger(&mut reader, silence).await;
-        Ok(())
+        tokio::io::copy(&mut reader, &mut tokio::io::sink()).await
     };
-    timeout(bounds::GO_AWAY_TIMEOUT, said).await.unwrap_or(Ok(()))
+    match timeout(bounds::GO_AWAY_TIMEOUT, said).await {
+        Ok(said) => Ok(said.map(drop)?),
+        Err(_) => Ok(()),
+    }
 }
 
 async fn read(

@@ -6,7 +6,6 @@ use katakv_common::Address;
 use katakv_common::placement::Nodes;
 use katakv_common::wire::{ClientRequest, ClusterId, Response, ServerFrame, frame};
 use katakv_core::{EntryId, NodeId, Refusal, Reply, RequestBody};
-use katakv_net::bounds::LINGER_SILENCE;
 use katakv_net::capacity::ConnectionBounds;
 use katakv_net::capacity::counters::BoundCounters;
 use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
@@ -193,14 +192,15 @@ async fn a_backlog_ends_at_the_deadline_of_its_reads() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_router_that_stops_answers_what_it_has_begun_and_does_not_wait_for_a_silent_client() {
+async fn a_router_that_stops_answers_what_it_has_begun_and_waits_for_the_client_to_close() {
     let (router, _) = router(2, 16);
     let mut client = send_reads(&router, 1, 2).await;
     sleep(READ_TAKES / 2).await;
     router.closing.begin();
     assert_values(&mut client, 2, 16).await;
     assert_eq!(next_reply(&mut client).await, ClientReply::GoAway);
-    let answered = Instant::now();
-    assert!(frame::read::<ServerFrame>(&mut client).await.unwrap().is_none());
-    assert_eq!(answered.elapsed(), LINGER_SILENCE);
+    // On a slow link the replies are still on their way, however silent the client is.
+    let closed = frame::read::<ServerFrame>(&mut client);
+    let patience = katakv_node::bounds::DRAIN_TIMEOUT;
+    assert!(tokio::time::timeout(patience, closed).await.is_err());
 }
