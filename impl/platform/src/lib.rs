@@ -3,7 +3,7 @@
 //! Each thread has a [`Platform`]. It is the operating system, unless the thread was given another one with [`enter`].
 //! `katakv-conformance simulate` does that, so it runs the very code of the server.
 //!
-//! - `os`: the operating system; `keepalive` is one of its settings
+//! - `os`: the operating system; `keepalive` is one of its settings; `sending`: how its connections end
 //! - `tcp`: connections and listeners
 //! - `threads`: where work is done that blocks; `outlet`: output that must not block
 //! - `tasks`: one task for each of some things that come and go
@@ -17,6 +17,7 @@ pub mod loopback;
 mod mechanism;
 mod os;
 mod outlet;
+mod sending;
 mod tasks;
 pub mod tcp;
 mod threads;

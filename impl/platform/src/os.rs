@@ -1,5 +1,6 @@
 //! The operating system, real time and real randomness.
 
+use super::sending::Sending;
 use super::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
 use super::{DiskWork, Platform, Sizes, keepalive};
 use rand::RngCore;
@@ -51,12 +52,19 @@ impl TcpStream for net::TcpStream {
     }
 
     fn into_halves(self: Box<Self>) -> (ReadHalf, WriteHalf) {
-        let (reader, writer) = self.into_split();
+        let (reader, stream) = self.into_split();
+        let writer = Sending {
+            stream,
+            socket: AsRef::as_ref,
+        };
         (Box::new(reader), Box::new(writer))
     }
 
     fn into_duplex(self: Box<Self>) -> Box<dyn Duplex> {
-        self
+        Box::new(Sending {
+            stream: *self,
+            socket: |stream| stream,
+        })
     }
 }
 
@@ -70,5 +78,39 @@ impl TcpListener for net::TcpListener {
 
     fn local_addr(&self) -> io::Result<SocketAddr> {
         self.local_addr()
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+    use std::future::poll_fn;
+    use std::pin::Pin;
+    use std::task::Poll;
+    use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+    #[tokio::test]
+    async fn a_shutdown_ends_only_when_the_system_has_sent_everything() {
+        for is_split in [true, false] {
+            let listener = net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let client = net::TcpSocket::new_v4().unwrap();
+            client.set_recv_buffer_size(4 << 10).unwrap();
+            let mut client = client.connect(listener.local_addr().unwrap()).await.unwrap();
+            let server = Box::new(listener.accept().await.unwrap().0);
+            // The server's buffer takes all bytes, and the client's does not.
+            let bytes = [7; 32 << 10];
+            let socket = socket2::SockRef::from(&*server);
+            socket.set_send_buffer_size(4 * bytes.len()).unwrap();
+            let mut writer: WriteHalf = match is_split {
+                true => server.into_halves().1,
+                false => Box::new(server.into_duplex()),
+            };
+            writer.write_all(&bytes).await.unwrap();
+            let first = poll_fn(|cx| Poll::Ready(Pin::new(&mut writer).poll_shutdown(cx))).await;
+            assert!(first.is_pending(), "{first:?}");
+            let mut received = Vec::new();
+            tokio::try_join!(writer.shutdown(), client.read_to_end(&mut received)).unwrap();
+            assert_eq!(received, bytes);
+        }
     }
 }

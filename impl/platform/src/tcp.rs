@@ -10,7 +10,8 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The reading half of a connection.
 pub type ReadHalf = Box<dyn AsyncRead + Send + Unpin>;
-/// The writing half. The connection closes when both halves are dropped.
+/// The writing half. The connection closes when both halves are dropped. A shutdown may wait until the other
+/// end has room for all that was written, so its caller needs a deadline.
 pub type WriteHalf = Box<dyn AsyncWrite + Send + Unpin>;
 
 /// Both directions in one.
