@@ -31,8 +31,8 @@ pub const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a client may take to close its connection after a `GoAway`.
 pub(crate) const GO_AWAY_TIMEOUT: Duration = Duration::from_secs(3);
-/// A server that stops waits for a client to close its connection only until the client has been silent for
-/// so long.
+/// A server that stops, and has sent all answers to a client of Redis, waits for that client to close the
+/// connection only until it has been silent for so long.
 pub const LINGER_SILENCE: Duration = Duration::from_millis(200);
 
 /// How long a client's frame may be. It is more than any valid one, so that a value which is slightly too

@@ -54,6 +54,13 @@ const RESET_AFTER_STALL_WITHIN: Duration = Duration::from_millis(200);
 /// whole, so it is better finished. But a client may never pause.
 const PIPELINE_GRACE: Duration = Duration::from_millis(500);
 
+impl Gateway {
+    /// Whether the server has been stopping for so long that no command may begin.
+    pub(crate) fn is_grace_over(&self) -> bool {
+        self.closing.elapsed().is_some_and(|it| it >= PIPELINE_GRACE)
+    }
+}
+
 /// Serves a client until it closes the connection, or sends something that ends it.
 pub(super) async fn serve(
     socket: Socket,
@@ -112,7 +119,7 @@ impl Connection {
         let mut closing = pin!(wait::seldom(gateway.closing.begun()));
         let mut grace_is_over = pin!(wait::seldom(async {
             gateway.closing.begun().await;
-            sleep(PIPELINE_GRACE).await;
+            sleep(PIPELINE_GRACE.saturating_sub(gateway.closing.elapsed().unwrap_or_default())).await;
         }));
         loop {
             let has_more = !reader.buffer().is_empty();
@@ -129,7 +136,7 @@ impl Connection {
                 let most = if must_authenticate { 1 } else { together };
                 request::read_together(first, most, &mut reader, &self.handle, &gateway.capacity).await
             };
-            let (requests, end) = tokio::select! {
+            let (mut requests, end) = tokio::select! {
                 biased;
                 () = &mut closing, if !has_more => break,
                 () = &mut grace_is_over => break,
@@ -148,8 +155,18 @@ impl Connection {
                 .commands
                 .fetch_add(requests.len() as u64, Ordering::Relaxed);
             let is_large = self
-                .answer_all(requests, &mut outbox, &mut output, &mut reader, &mut silent_since)
+                .answer_all(
+                    &mut requests,
+                    &mut outbox,
+                    &mut output,
+                    &mut reader,
+                    &mut silent_since,
+                )
                 .await;
+            if !requests.is_empty() && !self.quits {
+                // The grace period is over.
+                break;
+            }
             // The pipeline ends where nothing more has arrived.
             if self
                 .timeouts
@@ -188,11 +205,11 @@ impl Connection {
         Ok(())
     }
 
-    /// Answers requests until the client ends the connection. Returns whether the answers were large: then the first
-    /// part of them is on its way.
+    /// Answers requests until the client ends the connection, or the grace period of a server that stops is
+    /// over. Returns whether the answers were large: then the first part of them is on its way.
     async fn answer_all(
         &mut self,
-        mut requests: VecDeque<Request>,
+        requests: &mut VecDeque<Request>,
         outbox: &mut Outbox,
         output: &mut Vec<u8>,
         reader: &mut Reader,
@@ -207,7 +224,7 @@ impl Connection {
                 self.place.keep();
             }
             self.has_unread = outbox.unread() > 0;
-            let may_begin = tokens(&requests).any(|token| self.may_be_other_user(token));
+            let may_begin = tokens(requests).any(|token| self.may_be_other_user(token));
             if may_begin && self.timeouts.is_some() {
                 Box::pin(self.survey_partitions()).await;
             }
@@ -215,7 +232,14 @@ impl Connection {
                 self.probe(outbox, output, reader).await;
                 *silent_since = Instant::now();
             }
-            let answers = self.answer_and_watch(&mut requests, reader).await;
+            if self.gateway.closing.elapsed().is_some() {
+                // The process may end before the next command does.
+                self.flush(outbox, output, reader).await;
+            }
+            if self.gateway.is_grace_over() {
+                break;
+            }
+            let answers = self.answer_and_watch(requests, reader).await;
             self.end_if_revoked(&answers).await;
             if !counts_as_idle {
                 self.place.progress();

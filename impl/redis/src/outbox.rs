@@ -35,7 +35,7 @@ struct Part {
 pub(super) struct Outbox {
     /// `None` tells the client that no more answers come.
     parts: mpsc::UnboundedSender<Option<Part>>,
-    /// How many bytes it has taken, and how many of them are written.
+    /// How many bytes it has taken, and how many of them are written. The end counts as one byte.
     taken: usize,
     written: watch::Receiver<usize>,
     /// How many were written when the client last read nothing for a while.
@@ -68,9 +68,16 @@ impl Outbox {
 
     /// Closes this end after the answers that are queued, and waits until the connection can be dropped
     /// without losing them. Further requests are discarded.
-    pub(super) async fn close(self, requests: &mut Reader) {
+    pub(super) async fn close(mut self, requests: &mut Reader) {
+        self.taken += 1;
         let _ = self.parts.send(None);
-        while !linger(requests, LINGER_SILENCE).await && self.unread() > 0 {}
+        let mut discarded = tokio::io::sink();
+        tokio::select! {
+            biased;
+            _ = self.written.wait_for(|written| *written == self.taken) => {}
+            _ = tokio::io::copy_buf(requests, &mut discarded) => return,
+        }
+        linger(requests, LINGER_SILENCE).await;
     }
 
     /// How many bytes are not written.
@@ -130,8 +137,9 @@ async fn write(
 ) -> Result<(), ConnectionError> {
     while let Some(part) = queue.recv().await {
         let Some(Part { bytes, memory }) = part else {
-            // It fails if the client has left.
+            // It waits until the system has sent the answers, and fails if the client has left.
             let _ = writer.shutdown().await;
+            progress.send_modify(|total| *total += 1);
             continue;
         };
         let mut rest = &bytes[..];

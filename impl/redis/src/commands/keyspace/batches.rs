@@ -30,12 +30,22 @@ impl Batches {
     }
 }
 
+/// What some calls belong to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Whole {
+    /// A server that stops may leave out the last calls.
+    Pipeline,
+    /// It has begun, so a server that stops executes all its parts.
+    Command,
+}
+
 impl Connection {
-    /// Executes commands that have keys, each of one partition. If that takes long, the last ones stay in `calls`.
+    /// Executes commands that have keys, each of one partition. If that takes long, or the server stops, the
+    /// last ones stay in `calls`.
     pub(crate) async fn execute_pipeline(&mut self, calls: &mut Vec<Call>) -> Vec<Answer> {
         if !self.splits_pipelines {
             let answers = self
-                .execute_in_order(calls, SILENCE_MAX.min(self.client.timeout()))
+                .execute_in_order(calls, SILENCE_MAX.min(self.client.timeout()), Whole::Pipeline)
                 .await;
             calls.drain(..answers.len());
             return answers;
@@ -44,21 +54,23 @@ impl Connection {
         for (place, call) in calls.drain(..).enumerate() {
             batches.push(call.partition().expect("it has a key"), place, call);
         }
-        self.execute_batches(batches).await
+        self.execute_batches(batches, Whole::Pipeline).await
     }
 
     /// Executes the commands of all partitions at the same time. Returns their answers in the order of their places.
-    pub(crate) async fn execute_batches(&mut self, Batches(mut batches): Batches) -> Vec<Answer> {
+    pub(super) async fn execute_batches(
+        &mut self,
+        Batches(mut batches): Batches,
+        whole: Whole,
+    ) -> Vec<Answer> {
         if batches.len() == 1
             && let Some((_, (_, calls))) = batches.pop_first()
         {
-            return self.execute_in_order(&calls, Duration::MAX).await;
+            return self.execute_batch(&calls, whole).await;
         }
         let execute = |mut fork: Connection, (places, calls): (Vec<usize>, Vec<Call>)| async move {
             (
-                places
-                    .into_iter()
-                    .zip(fork.execute_in_order(&calls, Duration::MAX).await),
+                places.into_iter().zip(fork.execute_batch(&calls, whole).await),
                 fork,
             )
         };
@@ -67,6 +79,14 @@ impl Connection {
             .map(|(partition, batch)| (Some(partition), batch));
         let answers = self.in_forks(batches, execute).await.into_iter().flatten();
         BTreeMap::from_iter(answers).into_values().collect()
+    }
+
+    /// Answers all commands of one partition. Those that a stopping server leaves out get an error, because
+    /// later commands of other partitions may have been executed, and answers come in order.
+    async fn execute_batch(&mut self, calls: &[Call], whole: Whole) -> Vec<Answer> {
+        let mut answers = self.execute_in_order(calls, Duration::MAX, whole).await;
+        answers.resize_with(calls.len(), || Answer::Failed(Failure::not_begun()));
+        answers
     }
 
     /// Does the work of several partitions at the same time, each in a fork. Returns the results in the same order.
@@ -104,9 +124,17 @@ impl Connection {
     }
 
     /// Answers the first commands: those that it gets to `within` this time.
-    pub(super) async fn execute_in_order(&mut self, calls: &[Call], within: Duration) -> Vec<Answer> {
+    pub(super) async fn execute_in_order(
+        &mut self,
+        calls: &[Call],
+        within: Duration,
+        whole: Whole,
+    ) -> Vec<Answer> {
         let (mut answers, began) = (Vec::with_capacity(calls.len()), Instant::now());
         while let left @ [next, ..] = &calls[answers.len()..] {
+            if whole == Whole::Pipeline && self.gateway.is_grace_over() {
+                break;
+            }
             match left.iter().take_while(|call| call.reads_one_key()).count() {
                 count @ 2.. => answers.extend(Box::pin(self.read_several(&left[..count])).await),
                 _ if next.command.access != Access::Writes || self.one_by_one > 0 => {

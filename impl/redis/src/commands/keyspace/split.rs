@@ -1,6 +1,7 @@
 //! Commands with many keys, which may be in several partitions. Each partition gets its part of the command as
 //! one transaction, or several if there are many keys. There is no moment at which all of them are executed.
 
+use super::batches::Whole;
 use super::{Batches, Call, one_partition};
 use crate::answer::Answer;
 use crate::commands::scripts::Allowance;
@@ -59,7 +60,12 @@ impl Connection {
             batches.push(*partition, place, part.of(call));
         }
         let mut answers = Vec::new();
-        for (mut answer, (_, part)) in self.execute_batches(batches).await.into_iter().zip(parts) {
+        for (mut answer, (_, part)) in self
+            .execute_batches(batches, Whole::Command)
+            .await
+            .into_iter()
+            .zip(parts)
+        {
             // The part is within the limits of this release, so only an older leader refuses it.
             if part.places.len() > FORMER_PARTS_MAX
                 && matches!(&answer, Answer::Failed(failure) if failure.is_refused())

@@ -316,7 +316,9 @@ async fn the_rest_of_a_pipeline_is_left_out_only_after_a_timeout() {
         let (mut connection, _) = connect(None);
         connection.may_have_left.store(may_have_left, Ordering::Relaxed);
         let calls = [first, "SET b 1 NO"].map(call);
-        let answers = connection.execute_in_order(&calls, Duration::MAX).await;
+        let answers = connection
+            .execute_in_order(&calls, Duration::MAX, batches::Whole::Pipeline)
+            .await;
         assert!(answers[1].as_sent().starts_with(second), "{first}: {answers:?}");
     }
 }
