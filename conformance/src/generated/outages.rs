@@ -50,8 +50,8 @@ fn goals(outage: &Outage) -> Vec<Goal> {
             Goal::Load(load),
         ];
     };
-    // Each kind of work reads the tables, and needs space, in its own way.
-    let depends_on_work = kind.fails_reads() || kind == FaultKind::FullDisk;
+    // Each kind of work reads the tables, needs space, and leaves the followers' logs apart in its own way.
+    let depends_on_work = kind.fails_reads() || matches!(kind, FaultKind::FullDisk | FaultKind::OnlySends);
     let with_work = depends_on_work.then_some(Goal::LastingFaultAndWork(kind, work));
     with_work
         .into_iter()
@@ -101,6 +101,8 @@ fn is_in_main_job(goal: Goal) -> bool {
         Goal::WorkAndLoad(SnapshotInstall, load) => matches!(load, Load::Deletes | Load::Scans),
         Goal::FaultAndWork(..) | Goal::FaultAndLoad(..) | Goal::WorkAndLoad(..) => false,
         Goal::LastingFaultAndWork(FullDisk, work) => work == Flush,
+        // The follower that times out first may lack the log to win.
+        Goal::LastingFaultAndWork(OnlySends, work) => work == SnapshotTransfer,
         // Only clients meet the fault of an idle node.
         Goal::LastingFaultAndWork(kind, work) => {
             kind == UnreadableTable && matches!(work, Idleness | SnapshotTransfer)
