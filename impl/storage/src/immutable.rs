@@ -3,6 +3,7 @@
 
 pub use crate::disk::lsm::corrections::Correction;
 use crate::disk::lsm::error::is_of_content;
+pub use crate::disk::lsm::error::is_transient;
 use crate::disk::{Mismatch, TableFile, disk};
 use crate::wal::{self, Identity, WalError};
 use serde::{Deserialize, Serialize};
@@ -73,13 +74,6 @@ impl ImmutableFile {
             }
         }
     }
-}
-
-/// Whether `error` says nothing about a file: the process lacks memory or descriptors, or is still checking a new table.
-pub fn is_transient(error: &io::Error) -> bool {
-    use rustix::io::Errno;
-    matches!(error.kind(), ErrorKind::OutOfMemory | ErrorKind::ResourceBusy)
-        || matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
 }
 
 fn io_error(error: WalError) -> io::Error {

@@ -20,6 +20,14 @@ pub(crate) fn is_of_content(error: &io::Error) -> bool {
     matches!(error.kind(), InvalidData | InvalidInput | UnexpectedEof) && !is_of_system
 }
 
+/// Whether `error` says nothing about a file: the process lacks memory or descriptors, or is still checking a new table.
+pub fn is_transient(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::OutOfMemory | io::ErrorKind::ResourceBusy
+    ) || matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
+}
+
 /// For `map_err`: puts the name of `file` into an error that shows damage.
 pub(super) fn in_file(file: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| {

@@ -4,9 +4,8 @@
 //! damaged table, every compaction of that table would fail. But new tables still have to be merged, or reads would get
 //! slower with each flush. So they are merged in a level above the damaged table, and the levels below stay as they are.
 
-use super::error::{in_table, unreadable_table};
+use super::error::{in_table, is_transient, unreadable_table};
 use super::{LsmTree, NEW_TABLES, NO_READERS, TABLE_BYTES};
-use crate::immutable::is_transient;
 use lsm_tree::compaction::{CompactionStrategy, MoveDown, PullDown};
 use lsm_tree::{AbstractTree, Table};
 use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};

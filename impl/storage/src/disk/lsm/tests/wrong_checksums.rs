@@ -216,7 +216,7 @@ fn the_scrub_postpones_only_the_tables_that_a_compaction_may_still_correct() {
     let new = list(&tree, table_with(&tree, 2, ONE_CUT));
     assert!(!old.manifest.exists());
     assert!(files::verify(&old).unwrap().unwrap().prove().is_some());
-    assert!(crate::immutable::is_transient(&files::verify(&new).unwrap_err()));
+    assert!(error::is_transient(&files::verify(&new).unwrap_err()));
     drop(compaction);
     assert!(files::verify(&new).unwrap().is_some());
 }
