@@ -76,8 +76,8 @@ impl Model for System {
     }
 }
 
-/// One property that holds where all do, which is fastest. `Observed` knows which of them was violated. For the guarantees
-/// and the Explorer, `model/search/src/named.rs` gives Stateright the properties by name.
+/// One property that holds where all do, which is fastest. `Observed` knows which of them was violated. For the guarantees,
+/// `model/search/src/named.rs` gives Stateright the properties by name.
 pub(crate) fn listed<M: SystemModel>() -> Vec<Property<M>> {
     let holds = |model: &M, state: &M::State| properties::observe(model.system(), M::view(state)) == 0;
     vec![Property::always("every property holds", holds)]

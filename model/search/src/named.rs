@@ -7,7 +7,6 @@ use katakv_model_lib::model::SystemModel;
 use katakv_model_lib::properties::witnesses::{self, Seen};
 use katakv_model_lib::{Action, State, System, properties};
 use stateright::{Model, Property};
-use std::borrow::Borrow;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::OnceLock;
@@ -19,7 +18,7 @@ const OWN: u64 = 1 << 63;
 /// Stateright takes plain function pointers, so each property needs a function of its own.
 macro_rules! conditions {
     ($condition:ident: $($index:literal)*) => {
-        [$(|outer, state| Borrow::<Named<M>>::borrow(outer).$condition($index, state)),*]
+        [$(|model, state| model.$condition($index, state)),*]
     };
 }
 
@@ -32,6 +31,7 @@ pub struct Named<M> {
     /// Each name, and the bits of [`properties::observe`] that it stands for.
     always: Vec<(&'static str, u64)>,
     sometimes: Vec<Example>,
+    /// After a violation, the checker's remaining states are neither judged nor expanded.
     has_stopped: AtomicBool,
 }
 
@@ -83,30 +83,8 @@ impl<M: SystemModel> Named<M> {
         }
     }
 
-    /// The properties, for this model or for one that wraps it.
-    pub fn properties_of<Outer>(&self) -> Vec<Property<Outer>>
-    where
-        Outer: Model<State = Judged<M::State>> + Borrow<Named<M>>,
-    {
-        let holds: [fn(&Outer, &Outer::State) -> bool; ALWAYS_MAX] =
-            conditions!(holds: 0 1 2 3 4 5 6 7 8 9 10 11);
-        let shows: [fn(&Outer, &Outer::State) -> bool; SOMETIMES_MAX] =
-            conditions!(is_first_example: 0 1 2 3 4 5 6 7);
-        let always = self.always.iter().zip(holds);
-        let sometimes = self.sometimes.iter().zip(shows);
-        always
-            .map(|((name, _), holds)| Property::always(name, holds))
-            .chain(sometimes.map(|(example, shows)| Property::sometimes(example.name, shows)))
-            .collect()
-    }
-
-    /// Ends the search: the checker's remaining states are neither judged nor expanded.
-    pub fn stop(&self) {
-        self.has_stopped.store(true, Ordering::Relaxed);
-    }
-
     /// Judges `state` unless that is done, and returns whether the search goes on from there.
-    pub fn goes_on_from(&self, state: &Judged<M::State>) -> bool {
+    fn goes_on_from(&self, state: &Judged<M::State>) -> bool {
         self.violated(state) == 0 && !self.has_stopped.load(Ordering::Relaxed)
     }
 
@@ -117,7 +95,7 @@ impl<M: SystemModel> Named<M> {
             }
             let violated = properties::observe(self.system(), Self::view(state));
             if violated != 0 {
-                self.stop();
+                self.has_stopped.store(true, Ordering::Relaxed);
             }
             violated
         })
@@ -157,11 +135,16 @@ impl<M: SystemModel> Model for Named<M> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        self.properties_of()
-    }
-
-    fn format_action(&self, action: &Action) -> String {
-        self.model.format_action(action)
+        let holds: [fn(&Self, &Self::State) -> bool; ALWAYS_MAX] =
+            conditions!(holds: 0 1 2 3 4 5 6 7 8 9 10 11);
+        let shows: [fn(&Self, &Self::State) -> bool; SOMETIMES_MAX] =
+            conditions!(is_first_example: 0 1 2 3 4 5 6 7);
+        let always = self.always.iter().zip(holds);
+        let sometimes = self.sometimes.iter().zip(shows);
+        always
+            .map(|((name, _), holds)| Property::always(name, holds))
+            .chain(sometimes.map(|(example, shows)| Property::sometimes(example.name, shows)))
+            .collect()
     }
 }
 

@@ -59,18 +59,13 @@ impl Drop for Served {
     }
 }
 
-/// The properties of this `kind` that have a discovery, each with the number of its steps.
-fn discoveries(status: &Value, kind: &str) -> Value {
-    let properties = status["properties"].as_array().expect("they are listed").iter();
-    let steps = |it: &Value| Some((it[1].as_str()?.to_owned(), it[2].as_str()?.matches('/').count()));
-    properties.filter(|it| it[0] == kind).filter_map(steps).collect()
-}
-
 #[test]
-fn run_to_completion_ends_at_the_first_counterexample() -> io::Result<()> {
+fn run_to_completion_ends_at_the_shortest_counterexample() -> io::Result<()> {
     let found = |args: &[&str]| {
         let status = Served::start(args)?.run_to_completion()?;
-        io::Result::Ok(discoveries(&status, "Always"))
+        let properties = status["properties"].as_array().unwrap().iter();
+        let steps = properties.filter_map(|it| Some((it[1].as_str()?, it[2].as_str()?.matches('/').count())));
+        io::Result::Ok(Value::from_iter(steps))
     };
     let with_bug = found(&[
         "replication",
@@ -99,10 +94,9 @@ fn the_routes_of_stateright_count_as_its_checker_does() -> io::Result<()> {
     assert!(status["recent_path"].is_string());
 
     let cut_off = Served::start(&["tiny", "--states=100"])?.run_to_completion()?;
-    // Stateright looks at the limit after each level of its search.
-    assert!((Some(100)..Some(500)).contains(&cut_off["state_count"].as_u64()));
-    assert_eq!(discoveries(&cut_off, "Always"), json!({}));
-    assert!(discoveries(&status, "Sometimes")["a leader serves"].is_number());
+    assert_eq!(cut_off["state_count"], 100);
+    assert!(cut_off["unique_state_count"].as_u64() < Some(100));
+    assert_eq!(cut_off["properties"], status["properties"]);
 
     let served = Served::start(&["tiny", "--always=n1.epoch == 0"])?;
     let violated = served.run_to_completion()?;
@@ -119,7 +113,11 @@ fn both_searches_of_the_explorer_stop_at_each_limit() -> io::Result<()> {
     let scope = "tiny with writes=2";
     for limit in ["--seconds=0", "--memory-mib=1"] {
         let status = Served::start(&[scope, limit])?.run_to_completion()?;
-        assert_eq!(discoveries(&status, "Always"), json!({"the search can go on": 0}));
+        let last = status["properties"]
+            .as_array()
+            .and_then(|all| all.last())
+            .unwrap();
+        assert!(last[1] == "the search can go on" && last[2].is_string(), "{last}");
 
         let find =
             json!({"ask": "find", "text": "", "renews": false, "setting": {"scope": scope}, "path": [0]});

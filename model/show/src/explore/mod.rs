@@ -14,13 +14,15 @@
 //! | `terms` | the meanings of our own words |
 //! | `listed` | which properties are listed by name |
 //! | `sandbox/` | games of high-level actions, the lessons, and "Run on to the harm" |
-//! | `search` | "Find from here" and "Run to completion" |
+//! | `search`, `completion` | "Find from here" and "Run to completion" |
 //! | `server`, `explored` | the server in front of Stateright's, and the model that Stateright's gets |
 //! | `http`, `upload`, `json_size` | requests and files of bounded size |
 //! | `page/` | the scripts and styles that are added to Stateright's page |
 
 mod address;
 mod banner;
+#[cfg(not(target_family = "wasm"))]
+mod completion;
 mod context;
 mod divergence;
 #[cfg(not(target_family = "wasm"))]

@@ -1,12 +1,12 @@
 //! The server of the Explorer.
 //!
 //! Stateright's server takes no further routes. So it listens on a port of its own, and this one passes on
-//! what is Stateright's: the files of its page, `/.states`, and its checker's `/.runtocompletion` and `/.status`.
+//! what is Stateright's: the files of its page, `/.states`, and the search of any model but the protocol's.
 
 use super::banner::Banner;
+use super::completion::Completion;
 use super::explored::Explored;
 use super::http::{self, Request};
-use super::listed::properties_of;
 use super::{ExploreError, Explorer, Setting};
 use crate::trace_source;
 use katakv_model_lib::Scope;
@@ -19,6 +19,7 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, thread};
 
@@ -72,20 +73,26 @@ impl<F: FnOnce(&str)> Server<F> {
         } else {
             world.setting.address(&path)
         };
-        let names = properties_of(&world.plain, world.walk(&path).map_err(impossible)?.end());
-        let ours = Some(Explorer { language, saved });
+        let completion = Completion::new(&world, &path).map_err(impossible)?;
+        let ours = Some((Explorer { language, saved }, Arc::new(completion)));
         let banner = Banner::new(&world, &path).map_err(impossible)?;
         let model = world.system(&world.own).map_err(impossible)?;
         if world.setting.actors {
-            self.serve(Explored::new(Actors::new(model), &names, banner), &address, ours)
+            let model = Actors::new(model);
+            self.serve(Explored { model, banner }, &address, ours)
         } else {
-            self.serve(Explored::new(model, &names, banner), &address, ours)
+            self.serve(Explored { model, banner }, &address, ours)
         }
     }
 
     /// Serves any model, opened at `address`, which begins with `#`. Without `ours`, the page shows the
     /// model's own pictures, and takes no questions.
-    pub fn serve<M>(self, model: M, address: &str, ours: Option<Explorer>) -> Result<(), ExploreError>
+    pub fn serve<M>(
+        self,
+        model: M,
+        address: &str,
+        ours: Option<(Explorer, Arc<Completion>)>,
+    ) -> Result<(), ExploreError>
     where
         M: Model + Send + Sync + 'static,
         M::Action: Debug + Send + Sync + Clone + PartialEq,
@@ -114,15 +121,23 @@ impl<F: FnOnce(&str)> Server<F> {
         ));
         let served = json!({"address": address, "statesMax": states_max, "answers": ours.is_some()});
         for stream in server.incoming().flatten() {
-            let served = served.to_string();
+            let (served, ours) = (served.to_string(), ours.clone());
             // A request fails if its page has gone, so there is nobody to tell.
             thread::spawn(move || match (http::read(&stream), ours) {
                 (Err(refusal), _) => http::refuse(&stream, refusal),
                 (Ok(request), _) if request.url == "/.served" => http::respond(&stream, "200 OK", &served),
-                (Ok(request), Some(explorer)) if request.url == "/.ask" => {
+                (Ok(request), Some((explorer, _))) if request.url == "/.ask" => {
                     answer(&stream, &request, explorer)
                 }
-                (Ok(request), _) => pass_on(&stream, &request, stateright),
+                (Ok(request), Some((explorer, completion)))
+                    if request.url == "/.runtocompletion" && request.method == "POST" =>
+                {
+                    thread::spawn(move || completion.run(explorer.language, states_max));
+                    http::respond(&stream, "200 OK", "")
+                }
+                (Ok(request), ours) => {
+                    pass_on(&stream, &request, stateright, ours.as_ref().map(|(_, it)| &**it))
+                }
             });
         }
         Ok(())
@@ -146,7 +161,12 @@ fn answer(mut stream: &TcpStream, request: &Request, explorer: Explorer) -> io::
     send("0\r\n\r\n")
 }
 
-fn pass_on(client: &TcpStream, request: &Request, stateright: SocketAddr) -> io::Result<()> {
+fn pass_on(
+    client: &TcpStream,
+    request: &Request,
+    stateright: SocketAddr,
+    completion: Option<&Completion>,
+) -> io::Result<()> {
     let mut stream = TcpStream::connect(stateright)?;
     stream.write_all(format!("{} {} HTTP/1.0\r\n\r\n", request.method, request.url).as_bytes())?;
     let response = io::read_to_string(stream)?;
@@ -158,6 +178,9 @@ fn pass_on(client: &TcpStream, request: &Request, stateright: SocketAddr) -> io:
             &[ADDITIONS, STATERIGHTS_SCRIPT].concat(),
             1,
         ),
+        url if url == "/.status" || url.starts_with("/.states") => completion
+            .and_then(|it| it.amend(body))
+            .unwrap_or_else(|| body.to_owned()),
         _ => body.to_owned(),
     };
     http::respond(client, status.unwrap_or("502 Bad Gateway"), &body)
