@@ -157,6 +157,9 @@ impl Args {
             .scopes
             .retain(|scope| !except.contains(&self.with.name_of(scope)));
         let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
+        if !self.own.only.is_empty() {
+            selection.leave_out_shared_scopes("--only");
+        }
         if selection.scopes.is_empty() {
             return Err(error(
                 USAGE,

@@ -441,6 +441,28 @@ fn other_bounds_leave_out_the_shared_scopes_unless_they_are_named() {
 }
 
 #[test]
+fn a_constraint_leaves_out_the_shared_scopes_unless_they_are_named() {
+    // The first state of `move-joint` has a longer log.
+    let only = "--only=n0.last<=2";
+    let text = check_in(
+        "replication",
+        &["server-restart", "reordered", "move-joint"],
+        only,
+        0,
+    );
+    assert_says(
+        &text,
+        &[
+            "`--only` is not applied to the scopes that the guarantees share, which are left out",
+            "name that scope alone",
+        ],
+    );
+    run(&["check", "replication", "--seconds=0", only], 3);
+    let named = run(&["check", "replication", "move-joint", "--seconds=0", only], 2);
+    assert_says(&named, &["leaves no state"]);
+}
+
+#[test]
 fn the_order_of_the_guarantees_changes_no_bound() {
     for names in [
         ["replication", "read-your-writes"],

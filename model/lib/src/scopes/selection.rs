@@ -159,21 +159,24 @@ impl Selection {
         Ok(self)
     }
 
-    /// Each shared scope just fits its feature. One more epoch or crash can make it too large to search.
-    fn leave_out_shared_scopes(&mut self) {
+    /// Removes the shared scopes that the user has not named, and remarks that `flag` is the reason. Each shared scope
+    /// just fits its feature. One more epoch or crash can make it too large to search, and a constraint that suits a
+    /// guarantee's own scopes can exclude its first state.
+    pub fn leave_out_shared_scopes(&mut self, flag: &str) {
         let all = self.scopes.len();
         self.scopes.retain(|scope| !self.shared.contains(&scope.name));
         if self.scopes.len() < all {
-            let remark = "`--with` is not applied to the scopes that the guarantees share, which are left out. \
-                          Name one to search it with your bounds";
-            self.remarks.push(remark.to_owned());
+            self.remarks.push(format!(
+                "`{flag}` is not applied to the scopes that the guarantees share, which are left out. \
+                 To apply it to one of them, name that scope alone, without the guarantee"
+            ));
         }
     }
 
     /// Changes the bounds. Returns the scopes that have accepted them.
     fn apply(&mut self, bounds: &str) -> Result<Vec<Scope>, ScopeError> {
         if !bounds.trim().is_empty() {
-            self.leave_out_shared_scopes();
+            self.leave_out_shared_scopes("--with");
         }
         let mut changed = Vec::new();
         let mut refusals = BTreeMap::<String, Vec<&str>>::new();
