@@ -33,6 +33,7 @@ const SHARED: &[&str] = &[
     "slow-disks",
     "quorum-disks",
     "snapshot-contents",
+    "server-compaction",
     "small-refusals",
     "merge",
     // Retries and transactions
