@@ -283,7 +283,10 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         );
     }
     let long_paths = own.with_long_path.iter().map(|scope| {
-        format!("A shorter path may exist in {scope}: a limit or Ctrl-C has stopped the search for one")
+        format!(
+            "A shorter path may exist in {scope}: the search for one was stopped by its fixed cap on states, \
+             by a limit of time or memory, or by Ctrl-C"
+        )
     });
     let results = Results {
         reports: &reports,
