@@ -157,6 +157,9 @@ impl Args {
             .scopes
             .retain(|scope| !except.contains(&self.with.name_of(scope)));
         let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
+        if !self.own.only.is_empty() {
+            selection.leave_out_shared_scopes("--only");
+        }
         if selection.scopes.is_empty() {
             return Err(error(
                 USAGE,
@@ -280,7 +283,10 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         );
     }
     let long_paths = own.with_long_path.iter().map(|scope| {
-        format!("A shorter path may exist in {scope}: a limit or Ctrl-C has stopped the search for one")
+        format!(
+            "A shorter path may exist in {scope}: the search for one was stopped by its fixed cap on states, \
+             by a limit of time or memory, or by Ctrl-C"
+        )
     });
     let results = Results {
         reports: &reports,
