@@ -160,6 +160,12 @@ impl Args {
         if !self.own.only.is_empty() {
             selection.leave_out_shared_scopes("--only");
         }
+        if !self.own.always.is_empty() {
+            selection.leave_out_shared_scopes("--always");
+        }
+        if self.liveness.texts().next().is_some() {
+            selection.leave_out_shared_scopes("--eventually");
+        }
         if selection.scopes.is_empty() {
             return Err(error(
                 USAGE,

@@ -457,7 +457,10 @@ fn a_constraint_leaves_out_the_shared_scopes_unless_they_are_named() {
             "name that scope alone",
         ],
     );
-    run(&["check", "replication", "--seconds=0", only], 3);
+    for own in [only, "--always=nodes.size()==3", "--eventually=true"] {
+        let text = run(&["check", "replication", "--seconds=0", own], 3);
+        assert_says(&text, &["the guarantees share, which are left out"]);
+    }
     let named = run(&["check", "replication", "move-joint", "--seconds=0", only], 2);
     assert_says(&named, &["leaves no state"]);
 }
