@@ -84,7 +84,14 @@ fn an_older_copy_is_never_taken_without_a_warning() {
 
 #[test]
 fn a_missing_partition_costs_the_later_ones_none_of_their_warnings() {
-    let [older, newer] = older_and_newer(|node| node.write(5));
+    // The node has p0 to p4, and then p8.
+    let mut newer = directories::make(Kind::Original);
+    newer.run(|node| {
+        node.join(Partition(8));
+        node.write(1);
+    });
+    let older = newer.copy();
+    fs::rename(older.path().join("origin"), older.path().join("origin.set-aside")).unwrap();
     fs::write(newer.path().join("store/current"), "damaged").unwrap();
     let to = tempfile::tempdir().unwrap();
     let mut lines = Vec::new();
