@@ -31,7 +31,7 @@ const SLOW_US: u64 = 100_000;
 const SLOW_REPORTED_EVERY: Duration = Duration::from_secs(60);
 
 /// For how long after the store of a peer has hung, crawling reads do not make this node sick. Peers do not say how long their
-/// reads take. So if all disks are slow, only one node is sick at a time, and leaders change at most this often.
+/// reads take. So if all disks are slow, nodes hand their partitions over at most this often.
 const PEER_STORE_HUNG_FOR: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]

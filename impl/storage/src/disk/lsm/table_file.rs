@@ -82,14 +82,20 @@ impl TableFile {
 }
 
 fn check_trailer(mut file: impl Read + Seek) -> io::Result<()> {
-    // A seek fails only if it leads to where no file can reach.
-    file.seek(SeekFrom::End(-TRAILER_BYTES))
-        .map_err(|_| InvalidData)?;
+    seek(&mut file, SeekFrom::End(-TRAILER_BYTES))?;
     let checksum = u128::from_le_bytes(next(&mut file)?);
     let offset = u64::from_le_bytes(next(&mut file)?);
     let length = u64::from_le_bytes(next(&mut file)?);
-    file.seek(SeekFrom::Start(offset)).map_err(|_| InvalidData)?;
+    seek(&mut file, SeekFrom::Start(offset))?;
     ensure(checksum_of(BufReader::new(file.take(length)))? == checksum)
+}
+
+/// A position that no file can have shows damage. Any other error of a seek may pass.
+fn seek(file: &mut impl Seek, to: SeekFrom) -> io::Result<()> {
+    match file.seek(to) {
+        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Err(InvalidData.into()),
+        sought => sought.map(drop),
+    }
 }
 
 /// Verifies each block in a table's `content`. Returns the byte ranges that `lsm-tree` has passed to the file in
@@ -145,4 +151,26 @@ pub(super) fn next<const N: usize>(from: &mut impl Read) -> io::Result<[u8; N]> 
     let mut bytes = [0; N];
     from.read_exact(&mut bytes)?;
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Failing(io::ErrorKind);
+
+    impl Seek for Failing {
+        fn seek(&mut self, _: SeekFrom) -> io::Result<u64> {
+            Err(self.0.into())
+        }
+    }
+
+    #[test]
+    fn only_an_impossible_position_makes_a_failed_seek_damage() {
+        use io::ErrorKind::{InvalidInput, TimedOut};
+        for (error, expected) in [(InvalidInput, InvalidData), (TimedOut, TimedOut)] {
+            let failed = seek(&mut Failing(error), SeekFrom::Start(0)).unwrap_err();
+            assert_eq!(failed.kind(), expected);
+        }
+    }
 }
