@@ -84,7 +84,7 @@ impl Network {
         self.behind_firewall = None;
     }
 
-    /// The same for the connections that the machine `client` has opened.
+    /// As [`Network::forget_connections`], but only for the connections that the machine `client` has opened.
     pub fn forget_connections_of(&mut self, client: IpAddr) {
         self.forget_connections();
         self.behind_firewall = Some(client);

@@ -137,7 +137,7 @@ async fn write(
 ) -> Result<(), ConnectionError> {
     while let Some(part) = queue.recv().await {
         let Some(Part { bytes, memory }) = part else {
-            // It waits until the system has sent the answers, and fails if the client has left.
+            // The shutdown waits until the system has sent the answers, and fails if the client has left.
             let _ = writer.shutdown().await;
             progress.send_modify(|total| *total += 1);
             continue;

@@ -77,7 +77,7 @@ pub enum FaultKind {
     LostQuorum,
     /// Every read of a node's tables fails, although no byte is wrong.
     UnreadableTable,
-    /// The same on all nodes, for a moment.
+    /// For a moment, every read of the tables fails on all nodes.
     ReadErrors,
     /// Each sync of a node's log takes long, and then succeeds.
     CrawlingSyncs,

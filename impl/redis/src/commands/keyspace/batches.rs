@@ -35,7 +35,7 @@ impl Batches {
 pub(super) enum Whole {
     /// A server that stops may leave out the last calls.
     Pipeline,
-    /// It has begun, so a server that stops executes all its parts.
+    /// One command, which has begun. So a server that stops executes all its parts.
     Command,
 }
 
