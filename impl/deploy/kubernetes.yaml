@@ -1,4 +1,4 @@
-# A cluster of three nodes with TLS, and two routers. specs/deployment.md says how to make the secrets, how to
+# A cluster of three nodes with TLS, and two routers. specs/running/deployment.md says how to make the secrets, how to
 # restart the nodes, and how to scale.
 apiVersion: v1
 kind: ConfigMap

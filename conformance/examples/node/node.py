@@ -5,7 +5,7 @@
 
 The replica has no socket, clock or file. It reads one input a line and answers with what
 it wants done: records to append, messages to send, replies to clients, a timer to start.
-specs/your-node.md describes those lines. The sections below follow specs/protocol.md.
+specs/your-code/your-node.md describes those lines. The sections below follow specs/protocol.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Counts what operations and background work cost. It checks nothing: see specs/performance.md.
+"""Counts what operations and background work cost. It checks nothing: see specs/running/performance.md.
 
 Usage: run -m katakv_checks.cost [CASE...] KATAKV... Each KATAKV is a release build. Without a CASE, all of them run.
 

@@ -1,4 +1,4 @@
-"""Measures what the move of a partition costs its clients. It checks nothing: see specs/performance.md.
+"""Measures what the move of a partition costs its clients. It checks nothing: see specs/running/performance.md.
 
 Usage: run -m katakv_checks.moves KATAKV. It needs 10 GiB of disk.
 """

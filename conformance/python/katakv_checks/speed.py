@@ -1,4 +1,4 @@
-"""Measures this store against Redis and etcd, in interleaved runs. It checks nothing: see specs/performance.md.
+"""Measures this store against Redis and etcd, in interleaved runs. It checks nothing: see specs/running/performance.md.
 
 Usage: run -m katakv_checks.speed KATAKV [ROUNDS]. KATAKV is a build with the feature `against`.
 It needs redis-server, redis-benchmark and etcd.

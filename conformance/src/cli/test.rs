@@ -14,12 +14,12 @@ use std::time::{Duration, Instant};
 
 const HELP: &str = "\
 The program reads one JSON object a line from stdin, and answers each with one on stdout. The suite \
-is its network, its clock and its disk. specs/your-node.md describes the lines. There are two modes:
+is its network, its clock and its disk. specs/your-code/your-node.md describes the lines. There are two modes:
 
   exact       The program is one replica of our protocol, and must do what the model does. The
               first stage that fails ends the run.
   --promises  The program is all replicas of any protocol. Random walks with crashes and lost
-              messages look for a broken guarantee: see specs/promises.md.
+              messages look for a broken guarantee: see specs/your-code/promises.md.
 
 The exit code is 0 if nothing was found, 1 after a finding, an undecided wait or an error, and 2 for wrong usage.
 

@@ -26,7 +26,8 @@ pub fn serve(mut input: impl BufRead, mut output: impl Write) -> anyhow::Result<
             LINE_BYTES_MAX >> 20
         );
         let answer = adapter.answer(line.trim_ascii_end());
-        let answer = answer.with_context(|| format!("line {number} is no input of specs/your-node.md"))?;
+        let answer =
+            answer.with_context(|| format!("line {number} is no input of specs/your-code/your-node.md"))?;
         output.write_all((answer + "\n").as_bytes())?;
         output.flush()?;
     }

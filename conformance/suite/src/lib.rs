@@ -1,4 +1,4 @@
-//! Tests any program as one replica of a partition: `katakv-conformance test`, described in `specs/your-node.md`.
+//! Tests any program as one replica of a partition: `katakv-conformance test`, described in `specs/your-code/your-node.md`.
 //!
 //! A case is a path of the model, as one replica sees it. The program takes the place of that replica, and the model
 //! plays the other two. Only outputs are compared, so the program's state and records are its own.

@@ -44,7 +44,7 @@ pub enum Broken {
     #[error("floods stdout, with more than {} MiB", PRINTED_BYTES_MAX >> 20)]
     Floods,
     #[error(
-        "has printed a line that is no answer: {0}. Print one answer for each input, as in specs/your-node.md, and log to stderr"
+        "has printed a line that is no answer: {0}. Print one answer for each input, as in specs/your-code/your-node.md, and log to stderr"
     )]
     Garbles(String),
 }

@@ -66,7 +66,7 @@ rules! {
         TRUNCATES "The new leader's probe finds where the two logs differ. The old leader truncates its log there and appends what \
             the new one sends, as one record."
     }
-    "specs/your-node.md#what-is-not-left-to-you" {
+    "specs/your-code/your-node.md#what-is-not-left-to-you" {
         OWN_SYNC "A write at level `leader` waits for the leader's own sync, even if both followers \
             have it before."
         STILL_TRUSTS "A follower whose leader asks for a pre-vote answers it like any other, as if it \

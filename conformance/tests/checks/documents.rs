@@ -19,7 +19,15 @@ fn root() -> PathBuf {
 /// Every document, with its name. The change log also has what was.
 fn documents() -> Vec<(String, String)> {
     let of = |dir: PathBuf| std::fs::read_dir(dir).expect("the sources are here");
-    let folders = [".", "specs", "conformance", "impl", "impl/convert"];
+    let folders = [
+        ".",
+        "specs",
+        "specs/running",
+        "specs/your-code",
+        "conformance",
+        "impl",
+        "impl/convert",
+    ];
     let files = folders.iter().flat_map(|folder| of(root().join(folder)));
     let files = files.map(|file| file.expect("it can be read").path());
     let documents = files.filter(|file| file.extension().is_some_and(|kind| kind == "md"));

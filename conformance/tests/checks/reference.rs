@@ -1,4 +1,4 @@
-//! `specs/reference.md` says what the code says. Its metrics are checked beside those of a node.
+//! `specs/running/reference.md` says what the code says. Its metrics are checked beside those of a node.
 
 use katakv::placement::NODES_MAX;
 use katakv_core::{PARTITIONS, REPLICAS, limits};
@@ -9,7 +9,7 @@ use std::process::Command;
 
 /// The rows of the table in a section.
 fn table(section: &str) -> BTreeMap<String, String> {
-    let page = include_str!("../../../specs/reference.md");
+    let page = include_str!("../../../specs/running/reference.md");
     let section = page.split("\n## ").find(|text| text.starts_with(section));
     let lines = section.expect("the page has this section").lines();
     let rows = lines.filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |")?.split_once(" | "));

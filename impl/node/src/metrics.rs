@@ -328,7 +328,7 @@ mod tests {
         let text = metrics.text(&[PartitionStatus::example(Partition(0), Epoch(1))]);
         let current = text.lines().filter(|line| !line.contains("Deprecated"));
         let served = current.filter_map(|line| line.strip_prefix("# HELP katakv_")?.split(' ').next());
-        let rows = include_str!("../../../specs/reference.md").lines();
+        let rows = include_str!("../../../specs/running/reference.md").lines();
         let listed = rows.filter_map(|row| row.strip_prefix("| `katakv_")?.split('`').next());
         let listed = BTreeSet::from_iter(listed.map(|name| name.trim_end_matches("_total")));
         assert!(!listed.is_empty());

@@ -11,7 +11,7 @@
 //!   commands of a transaction, and `topology.rs`, which server has which slots
 //! - `commands/keyspace/`: reads the keys that commands need, and makes their changes as one transaction
 //!
-//! What differs from Redis is in `specs/redis.md`.
+//! What differs from Redis is in `specs/running/redis.md`.
 
 #![allow(missing_docs, reason = "for the other crates of the store alone")]
 

@@ -157,14 +157,14 @@ PARTS = (
     ),
     Part(
         "documents",
-        "every command of specs/operations.md and specs/redis.md",
+        "every command of specs/running/operations.md and specs/running/redis.md",
         "waiting",
         (
             'KATAKV_PROGRAMS="$PWD/target/debug" conformance/operators/runbooks',
-            'KATAKV_PROGRAMS="$PWD/target/debug" bash .ci/follow specs/redis.md',
+            'KATAKV_PROGRAMS="$PWD/target/debug" bash .ci/follow specs/running/redis.md',
         ),
         needs=("install", "build"),
-        paths=r"specs/(operations|redis)\.md|conformance/operators/runbooks|impl/(src|examples|server/src|redis/src)/",
+        paths=r"specs/running/(operations|redis)\.md|conformance/operators/runbooks|impl/(src|examples|server/src|redis/src)/",
         seconds=200,
     ),
     Part(

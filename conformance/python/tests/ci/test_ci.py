@@ -39,7 +39,7 @@ def chosen(*paths, commits=0):
     ("path", "parts"),
     [
         ("specs/model.md", set()),
-        ("specs/redis.md", {"documents"}),
+        ("specs/running/redis.md", {"documents"}),
         ("impl/redis/src/request.rs", {"redis", "documents", "long", "mutate"}),
         ("impl/storage/src/wal/log.rs", {"upgrades", "faults", "operators", "guarantees", "long", "mutate"}),
         (

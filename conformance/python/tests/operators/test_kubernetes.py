@@ -1,4 +1,4 @@
-"""The commands of specs/deployment.md, on a real API server with its controllers."""
+"""The commands of specs/running/deployment.md, on a real API server with its controllers."""
 
 import os
 import re
@@ -23,7 +23,7 @@ from service import Service
 NETWORK = os.environ.get("POD_NETWORK")
 pytestmark = pytest.mark.skipif(not (NETWORK and shutil.which("kube-apiserver")), reason="no kube-apiserver, or no network namespace")
 
-MANUAL = (ROOT / "specs/deployment.md").read_text()
+MANUAL = (ROOT / "specs/running/deployment.md").read_text()
 DEPLOY, ROLL, REPLACE_SECRETS, SCALE, LOST_VOLUME, LOST_MACHINE = re.findall(r"```sh\n(.*?)```", MANUAL, re.DOTALL)
 ALL = ["katakv-0", "katakv-1", "katakv-2"]
 #: Gives kubectl what it has inside a pod: a service account, and no kubeconfig. It needs a mount namespace.

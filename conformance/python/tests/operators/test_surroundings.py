@@ -67,7 +67,7 @@ def test_dev_answers_every_command_that_it_executes_while_it_stops(start, tmp_pa
 
 
 def test_each_unit_may_write_the_socket_that_is_suggested():
-    suggested = re.findall(r"unix:/run/([\w-]+)/(\w+)\.sock", (ROOT / "specs/deployment.md").read_text())
+    suggested = re.findall(r"unix:/run/([\w-]+)/(\w+)\.sock", (ROOT / "specs/running/deployment.md").read_text())
     assert len(suggested) == 2
     for folder, unit in suggested:
         assert f"\nRuntimeDirectory={folder}\n" in (ROOT / f"impl/deploy/katakv-{unit}.service").read_text()

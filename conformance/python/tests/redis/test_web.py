@@ -57,7 +57,7 @@ class User:
 
 def test_the_manuals_recipe_for_cluster_clients_works_whichever_node_leads(processes: Processes, tmp_path: Path) -> None:
     cluster = Cluster(processes, 'redis.reads = "session"', host="127.0.0.1")
-    manual = (Path(__file__).parents[4] / "specs/redis.md").read_text()
+    manual = (Path(__file__).parents[4] / "specs/running/redis.md").read_text()
     recipe = tmp_path / "recipe.py"
     recipe.write_text(manual.partition("### Redis Cluster clients")[2].split("```")[1].removeprefix("python"))
     cluster.lead(lambda _: 0)

@@ -1,4 +1,4 @@
-//! Outages whose fault stays. They check the promises of `specs/health.md` by what clients see while it does:
+//! Outages whose fault stays. They check the promises of `specs/running/health.md` by what clients see while it does:
 //!
 //! 1. With one faulty replica, reads and quorum writes succeed again in time.
 //! 2. If that replica can still vote and log, they do so again after a second fault.

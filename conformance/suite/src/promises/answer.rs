@@ -1,4 +1,4 @@
-//! A node's line. Beside the keys of `specs/your-node.md` it may say who leads, which timers run, and what
+//! A node's line. Beside the keys of `specs/your-code/your-node.md` it may say who leads, which timers run, and what
 //! the node offers.
 
 use super::offers::{Offers, REPLICAS_MAX};

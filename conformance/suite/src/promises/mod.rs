@@ -1,4 +1,4 @@
-//! Tests any design by its promises: `katakv-conformance test --promises`, described in `specs/promises.md`.
+//! Tests any design by its promises: `katakv-conformance test --promises`, described in `specs/your-code/promises.md`.
 //!
 //! The program runs once for each replica. The suite is their network, clock, disks and clients.
 //! Messages and records are opaque, so the judge knows only what clients are told, who says that it leads,

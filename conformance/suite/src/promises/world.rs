@@ -114,7 +114,7 @@ pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Resul
         let why = printable(&why);
         Alarm::new(
             Kind::InvalidOffer,
-            format!("cannot replace an offer: {why}. See specs/promises.md"),
+            format!("cannot replace an offer: {why}. See specs/your-code/promises.md"),
         )
     })?;
     nodes.forget();

@@ -23,7 +23,7 @@ pub const FOUNDINGS: WireVersion = WireVersion(14);
 #[doc(hidden)]
 pub const BOOTSTRAPS: WireVersion = WireVersion(15);
 
-/// What this program speaks. A new message, entry or file format gets a new version: see `specs/upgrades.md`.
+/// What this program speaks. A new message, entry or file format gets a new version: see `specs/running/upgrades.md`.
 pub const SPOKEN: WireVersions = WireVersions {
     oldest: FIRST,
     newest: BOOTSTRAPS,
@@ -145,7 +145,7 @@ impl fmt::Display for VersionMismatch {
         let VersionMismatch { own, other, release } = self;
         let program = release.map_or("older than 0.1.0".to_owned(), |release| release.to_string());
         let next = match release {
-            None => "Use that program, or convert its data: see specs/upgrades.md",
+            None => "Use that program, or convert its data: see specs/running/upgrades.md",
             Some(_) if other.newest < own.oldest => "Upgrade the other end",
             Some(_) => "Upgrade this end",
         };

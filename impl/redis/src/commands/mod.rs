@@ -1,4 +1,4 @@
-//! Every command, with what `COMMAND` and `specs/redis.md` say about it. To add one, add it to the list of its
+//! Every command, with what `COMMAND` and `specs/running/redis.md` say about it. To add one, add it to the list of its
 //! file.
 
 mod cluster;
@@ -254,7 +254,7 @@ fn capitals(word: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    /// The commands as `specs/redis.md` has them.
+    /// The commands as `specs/running/redis.md` has them.
     fn documented() -> String {
         let shown = |command: &Command| {
             let line = format!("{} {}", command.name, command.syntax);
@@ -269,11 +269,11 @@ mod tests {
 
     #[test]
     fn the_specification_has_every_command() {
-        let specification = include_str!("../../../../specs/redis.md");
+        let specification = include_str!("../../../../specs/running/redis.md");
         let commands = documented();
         assert!(
             specification.contains(commands.trim_end()),
-            "specs/redis.md must have this:\n\n{commands}"
+            "specs/running/redis.md must have this:\n\n{commands}"
         );
     }
 

@@ -51,7 +51,7 @@ pub enum StoreError {
 
     /// Another version of the program wrote this store, in another format.
     #[error(
-        "{}: the store has another format than this version's. Start the version of the program that wrote it, or see specs/upgrades.md",
+        "{}: the store has another format than this version's. Start the version of the program that wrote it, or see specs/running/upgrades.md",
         dir.display()
     )]
     UnknownFormat { dir: PathBuf },

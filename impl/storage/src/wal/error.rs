@@ -94,7 +94,7 @@ pub enum WalError {
         file.display(),
         env!("CARGO_PKG_VERSION"),
         match found {
-            1 => "Convert the data of the cluster with `katakv-convert`: see specs/upgrades.md",
+            1 => "Convert the data of the cluster with `katakv-convert`: see specs/running/upgrades.md",
             _ => "Start the version of the program that wrote it",
         }
     )]

@@ -1,4 +1,4 @@
-//! Both sides of the limits in `specs/reference.md`, on real nodes: at a limit the request works, and beyond
+//! Both sides of the limits in `specs/running/reference.md`, on real nodes: at a limit the request works, and beyond
 //! it nothing changes.
 
 use super::*;

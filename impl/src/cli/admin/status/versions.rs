@@ -50,7 +50,7 @@ fn waits_for(versions: &ClusterVersions) -> Option<String> {
     };
     let open = match version {
         BOOTSTRAPS => {
-            "\nuntil then: a node with an older program can join, and may lose writes after a lost disk or a rollback; see specs/upgrades.md"
+            "\nuntil then: a node with an older program can join, and may lose writes after a lost disk or a rollback; see specs/running/upgrades.md"
         }
         _ => "",
     };
