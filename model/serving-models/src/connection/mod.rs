@@ -1,0 +1,1 @@
+//! Two users on one Redis connection.

@@ -1,0 +1,1 @@
+//! Three replicas whose disks fail.

@@ -1,0 +1,1 @@
+//! What the users of one Redis connection may see.

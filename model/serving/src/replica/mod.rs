@@ -1,0 +1,1 @@
+//! What a replica with a fault may serve, and who leads in its place.
