@@ -69,8 +69,7 @@ CASES = (
 def start_cluster(ward: Ward) -> Link:
     link = Link(ward.host, 7100)
     for node in NODES[1:]:
-        addresses = [link.address, *(ward.address(7100 + peer) for peer in NODES[1:])]
-        ward.start_node(node, *[word for address in addresses for word in ("--node", address)])
+        ward.start_behind(node, {0: link})
     ward.start_all(leader=None)
     ward.lead(0, 0)
     connection, last = ward.redis(), b"the last cold value"

@@ -116,9 +116,7 @@ def process_stands_still(ward: Ward) -> str:
 def peers_are_unreachable(ward: Ward) -> str:
     links = [Link(ward.host, 7100 + node) for node in NODES]
     for node in NODES:
-        through = [(node == 0) != (peer == 0) for peer in NODES]
-        addresses = [links[peer].address if through[peer] else ward.address(7100 + peer) for peer in NODES]
-        ward.start_node(node, *[word for address in addresses for word in ("--node", address)])
+        ward.start_behind(node, {peer: links[peer] for peer in NODES if (node == 0) != (peer == 0)})
     ward.start_all(leader=1)
     ward.until_service()
     for link in links:

@@ -46,6 +46,11 @@ class Ward(Cluster):
         faults.mkdir(exist_ok=True)
         self.start(node, *more, environment={**os.environ, "LD_PRELOAD": str(self.library), "FAULTS": str(faults)})
 
+    def start_behind(self, node: int, links: "dict[int, Link]") -> None:
+        """Starts a node that reaches some of its peers through links."""
+        addresses = [links[peer].address if peer in links else self.address(7100 + peer) for peer in NODES]
+        self.start_node(node, *[word for address in addresses for word in ("--node", address)])
+
     def start_all(self, leader: int | None = 0) -> None:
         """Starts what does not run yet, and gives all partitions to one node."""
         for node in NODES:
