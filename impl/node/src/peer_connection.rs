@@ -6,7 +6,7 @@
 use super::bounds;
 use super::peer_link::{Link, UNANSWERED_MAX, UNANSWERED_MAX_OF_OLDER};
 use katakv_common::placement::{Layout, WholeLayout};
-use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, UPGRADES};
+use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, Release, UPGRADES};
 use katakv_common::wire::health::{HealthAnswer, HealthQuestion};
 use katakv_common::wire::{
     Introduction, NodeFrame, PeerFrame, PeerNews, PeerNote, SnapshotFrame, Starts, frame,
@@ -19,6 +19,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+/// From this release on, the followers of a sick leader shorten their election timeouts.
+const FIRST_THAT_HURRIES: Release = Release([0, 9, 0]);
+
 /// The queue of messages to one peer.
 #[derive(Debug)]
 pub struct PeerConnection {
@@ -26,6 +29,8 @@ pub struct PeerConnection {
     queue: Mutex<Queue>,
     /// The peer has said that its disk is nearly full.
     pub(crate) has_low_disk: AtomicBool,
+    /// The peer's release waits a whole election timeout even for a leader that is sick.
+    pub(crate) never_hurries: AtomicBool,
     /// The latest layout, once that has changed. Each connection begins with it.
     layout: Mutex<Option<Layout>>,
     wake: Notify,
@@ -88,6 +93,7 @@ impl PeerConnection {
             peer,
             queue: Mutex::default(),
             has_low_disk: AtomicBool::new(false),
+            never_hurries: AtomicBool::new(false),
             layout: Mutex::default(),
             wake: Notify::new(),
             reachable: Notify::new(),
@@ -102,6 +108,12 @@ impl PeerConnection {
     pub(crate) fn notify_reachable(&self) {
         self.queue.lock().connections += 1;
         self.reachable.notify_one();
+    }
+
+    /// The peer has said which release it runs.
+    pub(crate) fn note_release(&self, release: Release) {
+        self.never_hurries
+            .store(release < FIRST_THAT_HURRIES, Ordering::Relaxed);
     }
 
     /// Queues the messages of one iteration, and drops those that do not fit. It never waits.

@@ -70,7 +70,7 @@ impl fmt::Display for Release {
 pub struct Greeting {
     /// The versions that it speaks on this connection.
     pub speaks: WireVersions,
-    /// For people. Nothing is decided by it.
+    /// The program's release. Only `speaks` decides what is sent.
     pub release: Release,
 }
 

@@ -130,7 +130,10 @@ pub async fn serve(
                 id: from,
                 uses: greeting.speaks.oldest,
             };
-            peer_connection.inspect(|peer| peer.notify_reachable());
+            if let Some(peer) = peer_connection {
+                peer.note_release(greeting.release);
+                peer.notify_reachable();
+            }
             let _permit =
                 try_acquire(&shared.admission.peers, 1).ok_or(ConnectionError::TooManyConnections)?;
             // Clients cannot take the places of peers.

@@ -2,6 +2,7 @@
 
 use super::*;
 use katakv_common::wire::Starts;
+use katakv_common::wire::greeting::Release;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_core::Ailment;
 use katakv_core::Incarnation;
@@ -72,6 +73,16 @@ async fn a_leader_whose_log_hangs_or_whose_reads_crawl_steps_down_once_a_transfe
         single.input(P, Input::Transfer { to: Some(NodeId(0)) });
         assert_eq!(single.worker.driver.node(P).leader(), None);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_keeps_trying_transfers_while_a_follower_would_wait_a_whole_election_timeout() {
+    let mut single = SingleWorker::leading().await;
+    single.worker.peer_connections.all()[1].note_release(Release([0, 8, 0]));
+    single.worker.health.hang(0, Duration::from_secs(1)).await;
+    single.iterate([]);
+    single.input(P, Input::Transfer { to: Some(NodeId(0)) });
+    assert!(single.worker.driver.node(P).transfer_target().is_some());
 }
 
 #[tokio::test(start_paused = true)]
