@@ -3,10 +3,12 @@
 //!
 //! A worker must not wait for the network, so a background task polls the nodes whenever the balancer asks.
 
+use crate::peers::Peers;
 use katakv_client::client::Cluster;
 use katakv_common::wire::Outlook;
 use katakv_core::NodeId;
 use katakv_core::takeover::Obstacle;
+use katakv_serving::replica::Files;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,16 +24,26 @@ const VALID_FOR: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub struct PeerOutlooks {
     latest: Mutex<Option<(Instant, Arc<[Outlook]>)>>,
-    /// Whether each node suspected old values in its store when it last answered.
-    pub(crate) suspicions: Mutex<BTreeMap<NodeId, bool>>,
+    /// The nodes that suspected old values in their stores when they last answered, each with its count of
+    /// [connections](crate::peer_connection::PeerConnection::connections) before that question.
+    suspects: Mutex<BTreeMap<NodeId, u64>>,
+    peers: Peers,
     wanted: Notify,
 }
 
 impl PeerOutlooks {
+    pub(crate) fn new(peers: Peers) -> PeerOutlooks {
+        PeerOutlooks {
+            peers,
+            ..PeerOutlooks::default()
+        }
+    }
+
     /// Returns the bad links of `node`, keyed by the peer at the other end, or `None` if there are no recent
     /// reports. Each call triggers a new poll. A link is bad if either end says so, because a firewall may
     /// block only one direction, and releases before 0.5.0 report nothing.
     pub(crate) fn links_of(&self, node: NodeId) -> Option<BTreeMap<NodeId, Obstacle>> {
+        self.poll();
         let mut links = BTreeMap::new();
         for outlook in self.recent()?.iter() {
             for &(peer, obstacle) in &outlook.peers {
@@ -45,16 +57,28 @@ impl PeerOutlooks {
         Some(links)
     }
 
-    /// Whether there are recent reports, and they show no damaged file on `node`. Each call triggers a new poll.
-    pub(crate) fn is_intact(&self, node: NodeId) -> bool {
+    /// What `node` has reported of its files, and whether it has connected anew since it was last suspect. The caller has to
+    /// keep polling.
+    pub(crate) fn files_of(&self, node: NodeId) -> (Files, bool) {
         let shows_damage = |outlook: &Outlook| outlook.node == node && outlook.is_damaged();
-        self.recent()
-            .is_some_and(|outlooks| !outlooks.iter().any(shows_damage))
+        match (self.suspects.lock().get(&node), self.recent()) {
+            (Some(connections), _) => (Files::Suspect, *connections != self.connections(node)),
+            (None, Some(outlooks)) if !outlooks.iter().any(shows_damage) => (Files::Intact, false),
+            (None, _) => (Files::Faulty, false),
+        }
     }
 
-    /// Whether `node` had damage that no read notices when it last answered. The caller has to keep polling.
-    pub(crate) fn suspects_old_values(&self, node: NodeId) -> bool {
-        self.suspicions.lock().get(&node) == Some(&true)
+    fn connections(&self, node: NodeId) -> u64 {
+        self.peers.get(node).map_or(0, |peer| peer.connections())
+    }
+
+    /// Notes the answer of `node` to whether it is suspect.
+    pub(crate) async fn note_suspicion(&self, node: NodeId, answer: impl Future<Output = bool>) {
+        let connections = self.connections(node);
+        match answer.await {
+            true => self.suspects.lock().insert(node, connections),
+            false => self.suspects.lock().remove(&node),
+        };
     }
 
     pub(crate) fn poll(&self) {
@@ -62,7 +86,6 @@ impl PeerOutlooks {
     }
 
     fn recent(&self) -> Option<Arc<[Outlook]>> {
-        self.poll();
         let (at, outlooks) = self.latest.lock().clone()?;
         (at.elapsed() < VALID_FOR).then_some(outlooks)
     }
@@ -77,8 +100,9 @@ impl PeerOutlooks {
             self.wanted.notified().await;
             let outlooks = cluster.outlooks().await;
             for outlook in outlooks.iter().filter(|it| **it != Outlook::of_silent(it.node)) {
-                let suspects = outlook.is_damaged() && cluster.suspects_old_values(outlook.node).await;
-                self.suspicions.lock().insert(outlook.node, suspects);
+                let answer =
+                    async { outlook.is_damaged() && cluster.suspects_old_values(outlook.node).await };
+                self.note_suspicion(outlook.node, answer).await;
             }
             self.set(outlooks);
             sleep(PAUSE).await;

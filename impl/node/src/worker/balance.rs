@@ -8,9 +8,10 @@
 
 use super::Worker;
 use crate::error::ServeError;
-use katakv_core::takeover::has_worse_link;
-use katakv_core::{NodeId, Partition};
+use katakv_core::takeover::{Obstacle, has_worse_link};
+use katakv_core::{NodeId, Partition, Sound};
 use katakv_platform::Mechanism;
+use katakv_serving::replica::{Reason, ReplicaRules};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -59,21 +60,22 @@ impl Balance {
             backoffs: BTreeMap::new(),
         }
     }
+
+    /// Whether it is time to reconsider the worker's leaderships. If so, the next pause begins.
+    pub(super) fn begin_review(&mut self) -> bool {
+        let now = Instant::now();
+        let is_due = now >= self.next;
+        if is_due {
+            self.next = now + PAUSE.min(self.after.unwrap_or(PAUSE));
+        }
+        is_due
+    }
 }
 
 impl Worker {
     /// Transfers a partition that another node should lead, and can.
     pub(super) fn balance_leaders(&mut self) -> Result<(), ServeError> {
         let now = Instant::now();
-        if now < self.balance.next {
-            return Ok(());
-        }
-        self.balance.next = now + PAUSE.min(self.balance.after.unwrap_or(PAUSE));
-        let damage = self.driver.stores().damage();
-        let failed = Vec::from_iter(self.driver.partitions().filter(|of| damage.take_failed_read(*of)));
-        if self.health.scrub.has_findings() {
-            return self.hand_over_for_damage(&failed);
-        }
         let Some(after) = self.balance.after else {
             return Ok(());
         };
@@ -92,7 +94,13 @@ impl Worker {
             // Start watching the target's links `STABLE_FOR` before the transfer is due, to catch a link that
             // flaps.
             let is_watched = is_free && due <= now + STABLE_FOR;
-            if !is_watched || !self.obstacles(partition, to).is_empty() {
+            if !is_watched {
+                continue;
+            }
+            let replica = self.leader(partition).replica;
+            let objection = Sound.objection(&replica, Reason::Balance, &self.peer(partition, to));
+            // A target also counts as damaged for lack of a report. `links_of` asks for one.
+            if objection.is_some_and(|obstacle| obstacle != Obstacle::Damaged) {
                 continue;
             }
             let links = [to, self.driver.id()].map(|node| self.health.peer_outlooks.links_of(node));
@@ -102,7 +110,7 @@ impl Worker {
             let of_target = |peer| target_links.get(&peer).copied();
             let of_leader = |peer| own_links.get(&peer).copied();
             let backoff = self.balance.backoffs.entry(to).or_default();
-            if has_worse_link(members, of_target, of_leader) || !self.health.peer_outlooks.is_intact(to) {
+            if has_worse_link(members, of_target, of_leader) || objection.is_some() {
                 backoff.note_trouble(now, after);
             } else if due <= now && backoff.until <= Some(now) {
                 self.balance.given.insert(partition, (to, now));

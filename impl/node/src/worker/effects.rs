@@ -7,6 +7,7 @@ use crate::error::ServeError;
 use crate::metrics::Kind;
 use katakv_common::wire::PeerFrame;
 use katakv_core::{NodeId, Refusal, Reply, RequestId};
+use katakv_serving::replica::Data;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::mem;
@@ -71,7 +72,7 @@ impl Worker {
             frames.clear();
         }
         FRAMES.set(frames);
-        snapshots.retain(|outgoing| !self.withholds_values(outgoing.partition));
+        snapshots.retain(|outgoing| self.may_serve(outgoing.partition, Data::Values));
         for outgoing in snapshots {
             self.snapshots.start(outgoing);
         }

@@ -20,6 +20,7 @@ use katakv_core::{
 };
 use katakv_net::handle::{CloseReason, ConnectionHandle};
 use katakv_platform::Mechanism;
+use katakv_serving::replica::Data;
 use katakv_storage::wal::WalError;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -200,11 +201,11 @@ impl Worker {
             }
             ClientRequest::Quarantine { partition, from, .. } => {
                 let page = self.driver.quarantine(partition, from);
-                // The page may lack entries.
-                if self.driver.stores().damage().has_failed_read(partition) {
-                    reply_slot.reply(Refusal::Busy);
-                } else {
+                // Only the read itself shows whether the page lacks entries.
+                if self.may_serve(partition, Data::LostWrites) {
                     reply_slot.send(ClientReply::Quarantine(page));
+                } else {
+                    reply_slot.reply(Refusal::Busy);
                 }
             }
             ClientRequest::SnapshotPage {
@@ -253,7 +254,7 @@ impl Worker {
             _ => Kind::Other,
         };
         // A follower still has to send clients to its leader.
-        if self.withholds_values(partition)
+        if !self.may_serve(partition, Data::Values)
             && body.reads_keys()
             && (!body.needs_leader() || self.driver.node(partition).leader() == Some(self.driver.id()))
         {
@@ -289,7 +290,7 @@ impl Worker {
         after: Option<Bytes>,
         reply_slot: ReplySlot,
     ) {
-        if self.withholds_values(partition) {
+        if !self.may_serve(partition, Data::Values) {
             return reply_slot.reply(Refusal::Busy);
         }
         let page = match snapshot {

@@ -148,8 +148,7 @@ impl Worker {
     }
 
     /// All that keeps `peer` from leading `partition` in place of this node, the worst first.
-    pub(super) fn obstacles(&mut self, partition: Partition, peer: NodeId) -> Vec<Obstacle> {
-        self.note_lags_of_followers(partition);
+    pub(super) fn obstacles(&self, partition: Partition, peer: NodeId) -> Vec<Obstacle> {
         let of_replica = self.obstacles_of_replica(partition, peer);
         let mut obstacles = Vec::from_iter(of_replica.chain(self.health.obstacle(peer)));
         obstacles.sort();

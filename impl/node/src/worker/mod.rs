@@ -18,7 +18,7 @@
 //! `retention.rs` keeps entries for followers that are away.
 //! `lag.rs` knows which replicas are far behind. `stretch.rs` lengthens timeouts on slow disks and links.
 //! `failover.rs` keeps long election timeouts from adding up.
-//! `lives.rs` holds back replicas that may not go on. `damage.rs` leaves the work of a damaged node to others.
+//! `lives.rs` holds back replicas that may not go on. `condition.rs` keeps the data of a faulty replica from leaving.
 //! `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit of that.
 //! `wrong_copies.rs` corrects damaged copies of the layout.
 //! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
@@ -29,7 +29,7 @@ mod backpressure;
 mod balance;
 pub(crate) mod batches;
 mod compaction;
-mod damage;
+mod condition;
 pub(crate) mod deferred;
 mod effects;
 mod events;
@@ -71,6 +71,7 @@ use balance::Balance;
 use compaction::CompactionProgress;
 use idle::PacedTimers;
 use katakv_core::{Input, PARTITIONS, Partition, Request, Role};
+use katakv_serving::replica::Condition;
 use katakv_storage::wal::WalHandle;
 use leaders::Leaders;
 use repeated_acks::RepeatedAcks;
@@ -109,6 +110,8 @@ struct Worker {
     compaction: CompactionProgress,
     disk_space: Arc<DiskSpace>,
     health: Arc<Health>,
+    /// What was wrong with the whole node when this iteration began.
+    node_condition: Condition,
     /// How many keys of a partition may have a TTL.
     ttl_keys_max: usize,
     backpressure: Backpressure,
@@ -139,6 +142,7 @@ impl Worker {
     /// One iteration. It ends early if the worker has to stop.
     fn iterate(&mut self, events: impl Iterator<Item = Event>) -> Result<ControlFlow<()>, ServeError> {
         self.backpressure.begin_iteration();
+        self.node_condition = self.health.condition();
         self.follow_standing()?;
         // Messages and synced records are inputs at once, requests join a batch.
         for event in events {
@@ -158,11 +162,7 @@ impl Worker {
         self.retry_deferred()?;
         self.expire_keys()?;
         self.report_ttl_keys();
-        self.transfer_leadership()?;
-        self.hand_over_if_sick()?;
-        self.resume_halted()?;
-        self.hand_over_if_halted()?;
-        self.balance_leaders()?;
+        self.look_after_replicas()?;
         self.note_marks()?;
         if has_fired {
             self.outrank_wrong_copies()?;

@@ -255,6 +255,7 @@ pub(super) fn open(
         compaction: CompactionProgress::new(Arc::clone(&usage)),
         disk_space: Arc::clone(&disk_space),
         health: Arc::clone(&health),
+        node_condition: health.condition(),
         ttl_keys_max: config.ttl_keys_max as usize,
         backpressure: Backpressure::new(metrics.bounds.clone()),
         stopping: None,

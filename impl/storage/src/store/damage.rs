@@ -9,11 +9,12 @@
 //! | *unreadable* | any error of the operating system | once the table can be [read again](Damage::reread) |
 
 use super::StoreError;
-use katakv_core::Partition;
+use katakv_core::{PARTITIONS, Partition};
 use katakv_platform::Mechanism;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::Notify;
 
 /// For how many calls of [`Damage::reread`] a table is still reported after it was read again. So a disk that fails
@@ -24,6 +25,8 @@ const PROBATION: u32 = 5;
 #[doc(hidden)]
 pub struct Damage {
     notes: Mutex<Notes>,
+    /// For each partition, whether a read of it has failed. Every request asks that, so it takes no lock.
+    failed_reads: [AtomicBool; PARTITIONS as usize],
     /// Notified when a table has become unreadable.
     pub needs_reread: Notify,
     /// Notified when such a table was read again.
@@ -38,8 +41,6 @@ struct Notes {
     unreadable: BTreeMap<u64, Option<u32>>,
     /// With the unreadable table that each partition waits for, unless it has met damage.
     halted: BTreeMap<Partition, Option<u64>>,
-    /// The partitions in which a read has failed.
-    partitions: BTreeSet<Partition>,
     allows_halts: bool,
 }
 
@@ -75,7 +76,7 @@ impl Damage {
 
     /// Notes why a read of `partition`, for a client or a peer, has failed.
     pub(super) fn note_read(&self, partition: Partition, error: &StoreError) {
-        self.notes.lock().partitions.insert(partition);
+        self.failed_reads[usize::from(partition.0)].store(true, Ordering::Relaxed);
         self.note(error);
     }
 
@@ -145,14 +146,19 @@ impl Damage {
         self.notes.lock().damaged.remove(&Some(table));
     }
 
-    /// Whether a read of `partition` has failed since [`Damage::take_failed_read`].
-    pub fn has_failed_read(&self, partition: Partition) -> bool {
-        self.notes.lock().partitions.contains(&partition)
+    /// Whether no table is damaged or unreadable, and no partition has halted.
+    pub fn is_empty(&self) -> bool {
+        let notes = self.notes.lock();
+        notes.damaged.is_empty() && notes.unreadable.is_empty() && notes.halted.is_empty()
     }
 
-    /// Like [`Damage::has_failed_read`], but forgets that read.
-    pub fn take_failed_read(&self, partition: Partition) -> bool {
-        self.notes.lock().partitions.remove(&partition)
+    /// Whether a read of `partition` has failed since [`Damage::forget_failed_read`].
+    pub fn has_failed_read(&self, partition: Partition) -> bool {
+        self.failed_reads[usize::from(partition.0)].load(Ordering::Relaxed)
+    }
+
+    pub fn forget_failed_read(&self, partition: Partition) {
+        self.failed_reads[usize::from(partition.0)].store(false, Ordering::Relaxed);
     }
 }
 

@@ -1,1 +1,72 @@
 //! What a replica with a fault may serve, and who leads in its place.
+//!
+//! A replica with a fault keeps voting and logging, because a majority may need it. These rules decide only what it
+//! gives out, and whether it leads. [`Condition`] describes the fault, [`ReplicaRules::may_serve`] guards all data that
+//! leaves the store, and [`ReplicaRules::hand_over`] moves the leadership.
+
+mod condition;
+mod facts;
+mod hand_over;
+#[cfg(test)]
+mod tests;
+
+pub use condition::{Condition, Files, Halt, Sickness};
+pub use facts::{Attempt, Leader, Peer, Replica};
+pub use hand_over::{Decision, Reason};
+
+use katakv_core::Sound;
+use katakv_core::takeover::Obstacle;
+
+/// What a request or a peer wants from a replica's store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Data {
+    /// Anything that depends on what keys hold: a read, a scan, a conditional write, a backup or a snapshot.
+    Values,
+    /// A list of the writes that a failover has truncated, or the answer that this list lacks a write.
+    LostWrites,
+}
+
+/// The default methods are the correct rules.
+pub trait ReplicaRules {
+    /// Whether `data` may leave the replica. If not, the client asks another replica, and a peer gets no snapshot.
+    fn may_serve(&self, replica: &Replica, data: Data) -> bool {
+        let Replica { condition, peers, .. } = replica;
+        match (data, condition.files) {
+            // A list that cannot be read looks empty.
+            (Data::LostWrites, _) => !condition.has_failed_read,
+            (Data::Values, _) if condition.halt.is_some() => false,
+            // A read that meets the fault fails by itself.
+            (Data::Values, Files::Intact | Files::Faulty) => true,
+            // The risk is small, so the replica avoids it only if an intact leader can answer instead.
+            (Data::Values, Files::FaultyTable) => {
+                let is_intact_leader =
+                    |peer: &Peer| Some(peer.id) == replica.leader && peer.files == Files::Intact;
+                !peers.iter().any(is_intact_leader)
+            }
+            // If every replica is suspect, there is no better copy to wait for. A rebuilt replica counts as a better one:
+            // a snapshot would fill it with outdated values under correct checksums.
+            (Data::Values, Files::Suspect) => {
+                let is_still_suspect = |peer: &Peer| peer.files == Files::Suspect && !peer.has_reconnected;
+                replica.leader == Some(replica.id) && peers.iter().all(is_still_suspect)
+            }
+        }
+    }
+
+    /// Whether a halted replica tries its next entry again. A failed read shows only that the disk failed then.
+    fn resumes(&self, condition: Condition) -> bool {
+        condition.halt == Some(Halt::HasPassed)
+    }
+
+    /// Whether a leader keeps its partition, transfers it, or steps down. The caller asks after every batch of inputs.
+    fn hand_over(&self, leader: &Leader) -> Decision {
+        hand_over::decide(leader)
+    }
+
+    /// The worst thing that keeps `peer` from taking over for this `reason`. The balancer and the operator choose their
+    /// own target, and ask only this.
+    fn objection(&self, replica: &Replica, reason: Reason, peer: &Peer) -> Option<Obstacle> {
+        hand_over::objection(replica.condition, reason, peer)
+    }
+}
+
+impl ReplicaRules for Sound {}

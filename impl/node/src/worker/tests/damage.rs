@@ -4,6 +4,7 @@ use super::*;
 use crate::driver::scrub::State;
 use katakv_common::wire::Outlook;
 use katakv_core::Store;
+use katakv_serving::replica::Files;
 
 impl SingleWorker {
     fn damage_tables(&self) {
@@ -40,7 +41,7 @@ impl SingleWorker {
 
     async fn successor_for_damage(&mut self) -> Option<NodeId> {
         advance(Duration::from_secs(1)).await;
-        self.worker.balance_leaders().unwrap();
+        self.iterate([]);
         self.worker.driver.node(P).transfer_target()
     }
 }
@@ -52,7 +53,7 @@ async fn a_read_that_meets_damage_is_refused_and_moves_the_partition_even_to_a_d
         single.write(put(P, 10)).await;
         single.damage_tables();
         assert!(single.is_read_refused(P, 0));
-        assert!(single.worker.health.scrub.has_findings());
+        assert_eq!(single.worker.health.scrub.files(), Files::Faulty);
         single.hear_of_damage_at(damaged);
         assert_eq!(single.successor_for_damage().await, Some(successor));
     }
@@ -70,7 +71,7 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     single.worker.health.scrub.publish(&mut scrub);
     single.hear_of_damage_at(&FOLLOWERS);
     let outlooks = Arc::clone(&single.worker.health.peer_outlooks);
-    outlooks.suspicions.lock().insert(FOLLOWERS[0], true);
+    outlooks.note_suspicion(FOLLOWERS[0], ready(true)).await;
     for (event, mut answer) in [
         request(P, read(P, EntryId::ZERO)),
         request(P, RequestBody::LinearizableRead { key: key(P) }),
@@ -86,10 +87,15 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     }
     single.write(put(P, 1)).await;
 
-    outlooks.suspicions.lock().insert(FOLLOWERS[1], true);
+    outlooks.note_suspicion(FOLLOWERS[1], ready(true)).await;
     single.hear_of_damage_at(&FOLLOWERS);
     assert!(!single.is_read_refused(P, 0) && single.is_read_refused(Partition(4), 0));
     assert_eq!(single.successor_for_damage().await, None);
+
+    single.worker.peer_connections.all()[1].notify_reachable();
+    assert!(single.is_read_refused(P, 0), "the peer may have been rebuilt");
+    outlooks.note_suspicion(FOLLOWERS[1], ready(true)).await;
+    assert!(!single.is_read_refused(P, 0));
 }
 
 #[tokio::test(start_paused = true)]

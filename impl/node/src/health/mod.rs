@@ -1,6 +1,10 @@
 //! Whether this node and its peers can do their duty. The core's [`Diagnosis`] decides. This measures, asks the peers,
 //! and answers all who depend on it: the workers, the connections, probes, `status` and metrics.
 
+mod delays;
+#[cfg(test)]
+mod tests;
+
 use super::bounds;
 use super::disk_space::DiskSpace;
 use super::metrics::Metrics;
@@ -12,8 +16,9 @@ use super::standing::Standing;
 use katakv_common::clock::Clock;
 use katakv_common::wire::health::{HealthAnswer, HealthQuestion};
 use katakv_core::takeover::Obstacle;
-use katakv_core::{Ailment, Delays, Diagnosis, Node, NodeId, Timer, Vitals};
+use katakv_core::{Ailment, Diagnosis, NodeId, Vitals};
 use katakv_platform::{self as platform, Mechanism};
+use katakv_serving::replica::{Condition, Sickness};
 use katakv_storage::stopwatch::Stopwatch;
 use katakv_storage::store::SlowReads;
 use parking_lot::Mutex;
@@ -25,10 +30,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 /// From how wrong on a clock is reported.
 const CLOCK_ERROR_MAX_MS: u64 = 1000;
-
-/// From how slow on a quorum is reported, and how often.
-const SLOW_US: u64 = 100_000;
-const SLOW_REPORTED_EVERY: Duration = Duration::from_secs(60);
 
 /// For how long after the store of a peer has hung, crawling reads do not make this node sick. Peers do not say how long their
 /// reads take. So if all disks are slow, nodes hand their partitions over at most this often.
@@ -64,6 +65,7 @@ pub struct Health {
 impl Health {
     pub fn new(peers: Peers, disk_space: Arc<DiskSpace>) -> Health {
         Health {
+            peer_outlooks: Arc::new(PeerOutlooks::new(peers.clone())),
             peers,
             disk_space,
             ..Health::default()
@@ -84,34 +86,25 @@ impl Health {
         self.diagnosis.lock().ailment
     }
 
-    /// Whether its log hangs at this moment.
-    pub(crate) fn log_hangs(&self) -> bool {
+    /// What is wrong with the whole node.
+    pub(crate) fn condition(&self) -> Condition {
         let Diagnosis { ailment, symptom, .. } = *self.diagnosis.lock();
-        [ailment, symptom] == [Some(Ailment::LogHangs); 2]
-    }
-
-    /// Whether it is sick, and its reads of the tables crawl at this moment.
-    pub(crate) fn reads_crawl(&self) -> bool {
-        self.ailment() == Some(Ailment::StoreHangs)
-            && self.slow_reads.get().is_some_and(|reads| reads.crawl())
-    }
-
-    /// Whether reads of the tables crawl here, and no peer is known to have had the same trouble.
-    fn reads_crawl_alone(&self) -> bool {
-        let mut hung_at = self.peer_store_hung_at.lock();
-        if self
-            .peers()
-            .any(|(_, health)| health == PeerHealth::Sick(Ailment::StoreHangs))
-        {
-            *hung_at = Some(Instant::now());
+        let sickness = ailment.map(|ailment| match ailment {
+            Ailment::LogHangs if symptom == Some(ailment) => {
+                Sickness::LogHangs(Duration::from_micros(self.vitals().log.waiting_us))
+            }
+            Ailment::StoreHangs if self.reads_crawl() => Sickness::ReadsCrawl,
+            _ => Sickness::Slow,
+        });
+        Condition {
+            sickness,
+            files: self.scrub.files(),
+            ..Condition::SOUND
         }
-        hung_at.is_none_or(|at| at.elapsed() >= PEER_STORE_HUNG_FOR)
-            && self.slow_reads.get().is_some_and(|reads| reads.crawl())
     }
 
-    /// For how long the log has waited for its current write.
-    pub(crate) fn log_has_waited(&self) -> Duration {
-        Duration::from_micros(self.vitals().log.waiting_us)
+    fn reads_crawl(&self) -> bool {
+        self.slow_reads.get().is_some_and(|reads| reads.crawl())
     }
 
     /// Whether it is sick, and has waited for its disk for as long as a worker may take.
@@ -210,73 +203,6 @@ impl Health {
         connection.is_some_and(|connection| connection.link.lock().is_quiet(bounds::HEALTH_KNOWN_FOR))
     }
 
-    /// How long the timer of `replica` has to run at least, with the disks and links that its members have now.
-    pub(crate) fn time_needed<L, S>(&self, replica: &Node<L, S>, timer: Timer) -> Duration {
-        let sync = self
-            .stopwatches
-            .get()
-            .map_or(0, |[log, _]| log.latest().as_micros() as u64);
-        let quorum = Delays::of_quorum(replica.members(), |member| {
-            if member == replica.id() {
-                return Some(Delays { sync, round_trip: 0 });
-            }
-            let peer = self.peers.get(member)?;
-            let round_trip = peer.link.lock().round_trips.latest_ms().saturating_mul(1000);
-            Some(Delays::of_peer(peer.last_answer()?.vitals.log, round_trip, sync))
-        });
-        self.warn_if_slow(quorum);
-        Duration::from_micros(match timer {
-            Timer::Heartbeat => quorum.of_heartbeat(),
-            Timer::Election => {
-                let place = replica.members().all().position(|member| member == replica.id());
-                quorum.of_election(replica.awaits_votes().then_some(sync), place.unwrap_or_default())
-            }
-        })
-    }
-
-    /// Whether the message that `timer` waits for may be queued behind large ones on a slow link. A follower waits for its
-    /// leader's heartbeat, and a leader for any follower's answer. `since` is when the wait began. A link counts only if it
-    /// has worked on a backlog less than `within` ago.
-    pub(crate) fn waits_for_link<L, S>(
-        &self,
-        replica: &Node<L, S>,
-        timer: Timer,
-        since: Instant,
-        within: Duration,
-    ) -> bool {
-        match timer {
-            Timer::Heartbeat => {
-                let mut followers = replica
-                    .members()
-                    .all()
-                    .filter_map(|member| self.peers.get(member));
-                followers.any(|follower| follower.link.lock().is_busy(within))
-            }
-            Timer::Election => {
-                let leader = replica.leader().and_then(|leader| self.peers.get(leader));
-                leader.is_some_and(|leader| leader.link.lock().may_hold_heartbeat(since, within))
-            }
-        }
-    }
-
-    fn warn_if_slow(&self, Delays { sync, round_trip }: Delays) {
-        let cause = match (sync, round_trip) {
-            (SLOW_US.., _) => "disks",
-            (_, SLOW_US..) => "links",
-            _ => return,
-        };
-        let mut warned = self.warned.lock();
-        if warned.is_none_or(|warned| warned.elapsed() >= SLOW_REPORTED_EVERY) {
-            *warned = Some(Instant::now());
-            let [sync, round_trip] = [sync, round_trip].map(Duration::from_micros);
-            tracing::warn!(
-                ?sync,
-                ?round_trip,
-                "the {cause} of a majority are slow: writes and elections take longer"
-            );
-        }
-    }
-
     fn vitals(&self) -> Vitals {
         let times = |of: &[Arc<Stopwatch>; 2]| of.each_ref().map(|stopwatch| stopwatch.times());
         let [log, store] = self.stopwatches.get().map(times).unwrap_or_default();
@@ -351,7 +277,12 @@ impl Health {
             .into_iter()
             .filter_map(|peer| Some(peer.last_answer()?.vitals));
         let symptom = self.vitals().symptom(&peers.collect::<Vec<_>>());
-        let symptom = symptom.or(self.reads_crawl_alone().then_some(Ailment::StoreHangs));
+        let mut hung_at = self.peer_store_hung_at.lock();
+        if (self.peers()).any(|(_, health)| health == PeerHealth::Sick(Ailment::StoreHangs)) {
+            *hung_at = Some(Instant::now());
+        }
+        let crawls_alone = self.reads_crawl() && hung_at.is_none_or(|at| at.elapsed() >= PEER_STORE_HUNG_FOR);
+        let symptom = symptom.or(crawls_alone.then_some(Ailment::StoreHangs));
         let before = self.ailment();
         self.diagnosis.lock().add(symptom);
         match self.ailment() {
@@ -360,153 +291,6 @@ impl Health {
                 tracing::error!(%ailment, "this node is sick: fit nodes take its leaderships and reads")
             }
             None => tracing::info!("this node is fit again"),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::peer_connection::PeerConnection;
-    use katakv_common::wire::greeting::UPGRADES;
-    use katakv_core::{Config, Limits, MemLog, MemStore, recover};
-    use tokio::time::advance;
-
-    const PEERS: [NodeId; 2] = [NodeId(1), NodeId(2)];
-
-    /// Its peers are connected, and have said nothing.
-    fn health() -> Health {
-        let peers = PEERS.map(|peer| Arc::new(PeerConnection::connected(peer, false)));
-        peers.iter().for_each(|peer| peer.agreed(UPGRADES));
-        let health = Health::new(Peers::from_iter(peers), Arc::default());
-        health.watch(Arc::default(), Arc::default());
-        health
-    }
-
-    impl Health {
-        /// A write begins, of the log (0) or of the store (1), and the node examines itself after `time`.
-        pub(crate) async fn hang(&self, part: usize, time: Duration) {
-            self.stopwatches.get().unwrap()[part].hang();
-            advance(time).await;
-            (0..2).for_each(|_| self.examine());
-        }
-
-        /// Reads of the tables take four seconds, and the node then examines itself.
-        pub(crate) async fn read_slowly(&self) {
-            for _ in 0..4 {
-                let began = Instant::now();
-                advance(Duration::from_secs(1)).await;
-                self.slow_reads.get_or_init(Arc::default).note(began);
-            }
-            (0..2).for_each(|_| self.examine());
-        }
-
-        fn hears(&self, peer: NodeId, of: &Health) {
-            self.peers.get(peer).unwrap().answered(of.answer(self.question()));
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_disk_that_hangs_makes_a_node_sick_and_after_ten_seconds_not_alive() {
-        for (part, is_full, seconds, ailment) in [
-            (0, false, 0, None),
-            (0, false, 9, Some(Ailment::LogHangs)),
-            (0, false, 10, Some(Ailment::LogHangs)),
-            (1, false, 9, None),
-            (1, true, 2, Some(Ailment::StoreHangs)),
-            (1, false, 10, Some(Ailment::StoreHangs)),
-        ] {
-            let health = health();
-            health.set_store_is_full(is_full);
-            health.hang(part, Duration::from_secs(seconds)).await;
-            assert_eq!(health.ailment(), ailment, "{part} for {seconds} s");
-            assert_eq!(health.log_hangs(), ailment == Some(Ailment::LogHangs));
-            assert_eq!(health.has_hung_for_long(), seconds == 10);
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_pause_is_known_at_once_and_for_a_second() {
-        let health = health();
-        for (ms, was_paused) in [(5000, false), (999, false), (1000, true), (999, true), (1, false)] {
-            advance(Duration::from_millis(ms)).await;
-            assert_eq!(health.was_just_paused(), was_paused, "after {ms} ms");
-            health.examine();
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn nobody_is_sick_if_all_disks_hang() {
-        let (own, other) = (health(), health());
-        own.hang(0, Duration::ZERO).await;
-        other.hang(0, Duration::from_secs(20)).await;
-        PEERS.into_iter().for_each(|peer| own.hears(peer, &other));
-        own.hang(0, Duration::ZERO).await;
-        assert!(own.ailment().is_none() && !own.has_hung_for_long());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn crawling_reads_make_a_node_sick_unless_a_peer_has_just_been_so() {
-        let (first, second) = (health(), health());
-        first.read_slowly().await;
-        assert!(first.ailment() == Some(Ailment::StoreHangs) && first.reads_crawl());
-        second.hears(PEERS[0], &first);
-        second.examine();
-        second.read_slowly().await;
-        assert!(second.ailment().is_none() && !second.reads_crawl());
-        advance(PEER_STORE_HUNG_FOR).await;
-        second.read_slowly().await;
-        assert!(second.reads_crawl() && !first.reads_crawl());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn work_is_left_only_to_a_peer_that_has_lately_said_that_it_is_fit() {
-        let (sick, fit) = (health(), health());
-        sick.hang(0, Duration::from_secs(1)).await;
-        let found = || (sick.leaves_work_to(PEERS), sick.may_have_fit_peer(&PEERS));
-        sick.hears(PEERS[0], &sick);
-        assert_eq!(sick.of(PEERS[0]), PeerHealth::Sick(Ailment::LogHangs));
-        assert_eq!(found(), (false, false));
-        sick.hears(PEERS[1], &fit);
-        assert_eq!(found(), (true, true));
-        fit.hears(PEERS[1], &fit);
-        assert!(!fit.leaves_work_to(PEERS));
-        advance(bounds::HEALTH_KNOWN_FOR).await;
-        assert_eq!(found(), (false, true));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn timeouts_wait_for_the_one_peer_that_answers_and_a_slow_one_is_reported_each_minute() {
-        let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId), Limits::default());
-        let replica = recover(
-            config,
-            [],
-            MemLog::default(),
-            MemStore::default(),
-            &mut Vec::new(),
-        )
-        .unwrap();
-        for (sync_ms, round_trip_ms, heartbeat_ms, is_slow) in
-            [(0, 99, 99, false), (0, 100, 100, true), (100, 0, 100, true)]
-        {
-            let (own, peer) = (health(), health());
-            peer.hang(0, Duration::from_millis(sync_ms)).await;
-            let needed = |timer| {
-                own.hears(PEERS[0], &peer);
-                own.peers
-                    .get(PEERS[0])
-                    .unwrap()
-                    .link
-                    .lock()
-                    .note_answer(0, round_trip_ms);
-                own.time_needed(&replica, timer).as_millis() as u64
-            };
-            assert_eq!(needed(Timer::Heartbeat), heartbeat_ms);
-            assert_eq!(needed(Timer::Election), 4 * sync_ms + 2 * round_trip_ms);
-            assert_eq!(own.warned.lock().is_some(), is_slow);
-            advance(SLOW_REPORTED_EVERY).await;
-            needed(Timer::Heartbeat);
-            assert_eq!(*own.warned.lock(), Some(Instant::now()));
         }
     }
 }

@@ -1,0 +1,135 @@
+//! When a leader gives its partition away, and to whom.
+//!
+//! A leader accepts no writes during a transfer. So the more a leader can still serve, the more it demands of a successor.
+
+use super::{Condition, Files, Leader, Peer, Sickness};
+use core::cmp::Reverse;
+use core::time::Duration;
+use katakv_core::NodeId;
+use katakv_core::takeover::Obstacle;
+
+/// While transfers to a peer fail again and again, writes pause for at most one in so many parts of the time.
+const PAUSE_SHARE: u32 = 4;
+/// Two halted replicas may give a partition to each other. Each waits this long before it does so again.
+const HAND_BACK_PAUSE: Duration = Duration::from_millis(500);
+
+/// Why the leadership should move.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    /// The node is about to stop.
+    Stop,
+    /// The node's disk is slow, hangs or is full.
+    Sickness,
+    /// The leader has halted, and serves nobody.
+    Halt,
+    /// The node has a faulty file, and a leader must be able to read every key.
+    Damage,
+    /// Another node leads too few partitions.
+    Balance,
+    /// An operator has asked for it.
+    Operator,
+}
+
+/// What a leader does next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decision {
+    /// The leader goes on, and so does any transfer.
+    Stay,
+    /// The leader begins a transfer. Without a target, the core chooses the follower with most of the log.
+    Transfer(Option<NodeId>, Reason),
+    /// The leader resigns. Unlike a transfer, that does not wait for the disk, but it leaves the outcome of writes unknown.
+    StepDown,
+}
+
+pub(super) fn decide(leader: &Leader) -> Decision {
+    let condition = leader.replica.condition;
+    if leader.is_stopping && leader.is_free {
+        return Decision::Transfer(readiest(leader, Reason::Stop), Reason::Stop);
+    }
+    // A sick leader without a fit follower stays. One whose transfer has failed begins the next at once, because further
+    // writes would only lengthen the queue of its disk.
+    if let Some(sickness) = condition.sickness
+        && let Some(to) = readiest(leader, Reason::Sickness)
+    {
+        return match leader.is_free {
+            _ if cannot_transfer(leader, sickness) => Decision::StepDown,
+            true => Decision::Transfer(Some(to), Reason::Sickness),
+            false => Decision::Stay,
+        };
+    }
+    let (reason, is_due) = if condition.halt.is_some() {
+        let has_paused = leader.attempt.is_none_or(|it| it.age >= HAND_BACK_PAUSE);
+        (Reason::Halt, has_paused)
+    } else {
+        let has_fault = condition.files != Files::Intact || condition.has_failed_read;
+        (Reason::Damage, has_fault && leader.is_review)
+    };
+    match next_in_turn(leader, reason) {
+        Some(to) if is_due && leader.is_free => Decision::Transfer(Some(to), reason),
+        _ => Decision::Stay,
+    }
+}
+
+/// Whether an election is likely to end sooner than a transfer, which waits for the sick disk.
+fn cannot_transfer(leader: &Leader, sickness: Sickness) -> bool {
+    // After a failed transfer the followers have heard of the sickness, so they will not wait a whole election timeout.
+    let followers_hurry = leader.replica.peers.iter().all(|peer| peer.hurries);
+    let failed = (leader.attempt).filter(|it| it.is_of_this_epoch && leader.is_free && followers_hurry);
+    match sickness {
+        Sickness::Slow => false,
+        Sickness::ReadsCrawl => failed.is_some(),
+        Sickness::LogHangs(time) => time >= leader.election_min || failed.is_some_and(|it| it.age < time),
+    }
+}
+
+pub(super) fn objection(own: Condition, reason: Reason, peer: &Peer) -> Option<Obstacle> {
+    let is_stuck = matches!(own.sickness, Some(Sickness::ReadsCrawl | Sickness::LogHangs(_)));
+    let is_bearable = |obstacle: Obstacle| match (reason, obstacle) {
+        // This leader serves nobody, so a slow successor is better than none.
+        (Reason::Stop | Reason::Halt, _) => !obstacle.rules_out(),
+        (Reason::Sickness | Reason::Operator, Obstacle::Lossy) => true,
+        (Reason::Sickness, Obstacle::Behind { .. } | Obstacle::Congested) => is_stuck,
+        (Reason::Operator, Obstacle::Sick(_)) => own.sickness.is_some(),
+        _ => false,
+    };
+    let are_files_bearable = match reason {
+        _ if peer.files == Files::Intact => true,
+        Reason::Stop | Reason::Sickness | Reason::Halt | Reason::Operator => true,
+        // After a failed read, another faulty node will do: its fault is probably in another block.
+        Reason::Damage => own.has_failed_read || own.files == Files::Suspect && peer.files != Files::Suspect,
+        Reason::Balance => false,
+    };
+    let obstacle = peer.obstacles.iter().copied().find(|it| !is_bearable(*it));
+    obstacle.or((!are_files_bearable).then_some(Obstacle::Damaged))
+}
+
+fn acceptable(leader: &Leader, reason: Reason) -> impl Iterator<Item = &Peer> {
+    let peers = leader.replica.peers.iter();
+    peers.filter(move |peer| objection(leader.replica.condition, reason, peer).is_none())
+}
+
+/// The follower with the fewest obstacles, and then with most of the log.
+fn readiest(leader: &Leader, reason: Reason) -> Option<NodeId> {
+    let rank = |peer: &&Peer| (Reverse(peer.obstacles.len()), peer.matched);
+    acceptable(leader, reason).max_by_key(rank).map(|peer| peer.id)
+}
+
+/// A follower without any fault, or else one with intact files. Among equals, the next id after the leader's own comes
+/// first. So faulty nodes take turns, until the partition reaches the one that can read the key.
+fn next_in_turn(leader: &Leader, reason: Reason) -> Option<NodeId> {
+    let rank = |peer: &&Peer| {
+        let is_intact = peer.files == Files::Intact;
+        let is_sound = is_intact && peer.obstacles.is_empty();
+        (!is_sound, !is_intact, peer.id < leader.replica.id, peer.id)
+    };
+    let peers = acceptable(leader, reason).filter(|peer| !leader.has_just_failed(peer.id));
+    peers.min_by_key(rank).map(|peer| peer.id)
+}
+
+impl Leader {
+    /// Whether a transfer to `peer` has begun so recently that writes should go on before the next one.
+    pub fn has_just_failed(&self, peer: NodeId) -> bool {
+        let attempt = self.attempt.filter(|it| it.is_of_this_epoch && it.to == peer);
+        attempt.is_some_and(|it| it.age / PAUSE_SHARE < self.pause_max)
+    }
+}

@@ -1,0 +1,117 @@
+//! The cases that the model leaves out: stops, operators, bad links and the lengths of pauses.
+
+use super::*;
+use core::time::Duration;
+use katakv_core::{Ailment, Index, NodeId};
+
+const SICK: Obstacle = Obstacle::Sick(Ailment::LogIsSlow);
+const BEHIND: Obstacle = Obstacle::Behind { bytes: 0 };
+
+/// n0 leads, and its followers n1 and n2 have these obstacles.
+fn leader(condition: Condition, obstacles: [&[Obstacle]; 2]) -> Leader {
+    let peer = |(id, obstacles): (u8, &[Obstacle])| Peer {
+        id: NodeId(id),
+        files: Files::Intact,
+        has_reconnected: false,
+        obstacles: obstacles.to_vec(),
+        matched: Index(1),
+        hurries: true,
+    };
+    Leader {
+        replica: Replica {
+            id: NodeId(0),
+            leader: Some(NodeId(0)),
+            condition,
+            peers: (1..).zip(obstacles).map(peer).collect(),
+        },
+        is_free: true,
+        is_stopping: false,
+        is_review: true,
+        attempt: None,
+        pause_max: Duration::from_millis(100),
+        election_min: Duration::from_secs(10),
+    }
+}
+
+fn sick(sickness: Sickness) -> Condition {
+    Condition {
+        sickness: Some(sickness),
+        ..Condition::SOUND
+    }
+}
+
+#[test]
+fn a_stopping_leader_takes_a_slow_successor_and_otherwise_lets_the_core_choose() {
+    for (obstacles, to) in [
+        ([&[][..], &[BEHIND]], Some(NodeId(1))),
+        ([&[Obstacle::Silent], &[SICK, BEHIND]], Some(NodeId(2))),
+        ([&[Obstacle::Silent], &[Obstacle::Learner]], None),
+    ] {
+        let mut leader = leader(Condition::SOUND, obstacles);
+        assert_eq!(Sound.hand_over(&leader), Decision::Stay);
+        leader.is_stopping = true;
+        assert_eq!(Sound.hand_over(&leader), Decision::Transfer(to, Reason::Stop));
+    }
+}
+
+#[test]
+fn each_reason_bears_its_own_obstacles() {
+    let (slow, crawling) = (sick(Sickness::Slow), sick(Sickness::ReadsCrawl));
+    let obstacles = [
+        Obstacle::Silent,
+        SICK,
+        BEHIND,
+        Obstacle::Congested,
+        Obstacle::Lossy,
+    ];
+    for (reason, own, borne) in [
+        (Reason::Halt, Condition::SOUND, &obstacles[1..]),
+        (Reason::Sickness, crawling, &obstacles[2..]),
+        (Reason::Sickness, slow, &[Obstacle::Lossy]),
+        (Reason::Operator, slow, &[SICK, Obstacle::Lossy]),
+        (Reason::Operator, Condition::SOUND, &[Obstacle::Lossy]),
+        (Reason::Damage, Condition::SOUND, &[]),
+        (Reason::Balance, Condition::SOUND, &[]),
+    ] {
+        for obstacle in obstacles {
+            let replica = leader(own, [&[obstacle], &[]]).replica;
+            let objection = Sound.objection(&replica, reason, &replica.peers[0]);
+            assert_eq!(
+                objection,
+                (!borne.contains(&obstacle)).then_some(obstacle),
+                "{reason:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_failed_transfer_from_before_the_hang_makes_no_leader_step_down() {
+    for (age_ms, steps_down) in [(999, true), (1000, false)] {
+        let mut leader = leader(sick(Sickness::LogHangs(Duration::from_secs(1))), [&[], &[]]);
+        leader.attempt = Some(Attempt {
+            to: NodeId(1),
+            is_of_this_epoch: true,
+            age: Duration::from_millis(age_ms),
+        });
+        assert_eq!(Sound.hand_over(&leader) == Decision::StepDown, steps_down);
+    }
+}
+
+#[test]
+fn a_damaged_leader_waits_for_its_review_and_for_four_pauses_after_a_failed_transfer() {
+    let damaged = Condition {
+        files: Files::Faulty,
+        ..Condition::SOUND
+    };
+    for (is_review, age_ms, transfers) in [(true, 400, true), (true, 399, false), (false, 400, false)] {
+        let mut leader = leader(damaged, [&[], &[SICK]]);
+        leader.is_review = is_review;
+        leader.attempt = Some(Attempt {
+            to: NodeId(1),
+            is_of_this_epoch: true,
+            age: Duration::from_millis(age_ms),
+        });
+        assert_eq!(Sound.hand_over(&leader) != Decision::Stay, transfers);
+    }
+}
