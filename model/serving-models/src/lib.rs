@@ -1,9 +1,14 @@
-//! Two plain Stateright actor models of the rules in `katakv-serving`.
+//! Two plain Stateright actor models of the rules in `katakv-serving`. `katakv-model serving` and the main job search them.
 //!
 //! No path of this crate is stable.
 
 pub mod connection;
 pub mod replica;
+mod search;
+
+pub use search::{Counterexample, Finding, Outcome};
+
+use katakv_core::Sound;
 
 /// A deliberate bug in the rules `R`, which the model must find.
 pub struct Mutant<R: ?Sized + 'static> {
@@ -15,4 +20,94 @@ pub struct Mutant<R: ?Sized + 'static> {
     pub violates: &'static str,
     /// The wrong rules.
     pub rules: &'static R,
+}
+
+/// One of the two models.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// See [`replica`].
+    Replica,
+}
+
+impl Subject {
+    /// Both.
+    pub const ALL: [Subject; 1] = [Subject::Replica];
+
+    /// The name on the command line.
+    pub fn name(self) -> &'static str {
+        match self {
+            Subject::Replica => "replica",
+        }
+    }
+
+    /// The guarantee that the model is a part of.
+    pub fn guarantee(self) -> &'static str {
+        match self {
+            Subject::Replica => "failover",
+        }
+    }
+
+    /// What the model is about.
+    pub fn description(self) -> &'static str {
+        match self {
+            Subject::Replica => "replicas with faulty disks",
+        }
+    }
+
+    /// The model's mutants, without their rules.
+    pub fn mutants(self) -> Vec<Mutant<()>> {
+        match self {
+            Subject::Replica => replica::MUTANTS.iter().map(Mutant::without_rules).collect(),
+        }
+    }
+
+    /// Searches every state under the correct rules, or under those of a `mutant`. `progress` gets the number of states so far.
+    pub fn check(self, mutant: Option<&str>, progress: &mut dyn FnMut(usize)) -> Outcome {
+        match self {
+            Subject::Replica => search::check(
+                || replica::model(rules(replica::MUTANTS, mutant, &Sound)),
+                progress,
+            ),
+        }
+    }
+}
+
+impl<R: ?Sized> Mutant<R> {
+    fn without_rules(&self) -> Mutant<()> {
+        Mutant {
+            name: self.name,
+            description: self.description,
+            violates: self.violates,
+            rules: &(),
+        }
+    }
+}
+
+/// The rules of the mutant called `name`, or without a name the `sound` ones.
+///
+/// # Panics
+/// If there is no such mutant.
+pub fn rules<R: ?Sized>(mutants: &[Mutant<R>], name: Option<&str>, sound: &'static R) -> &'static R {
+    let find = |name| mutants.iter().find(|mutant| mutant.name == name);
+    name.map_or(sound, |name| {
+        find(name).expect("the mutant is of this model").rules
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The main job checks the correct rules.
+    #[test]
+    fn each_mutant_violates_its_property() {
+        for subject in Subject::ALL {
+            for Mutant { name, violates, .. } in subject.mutants() {
+                match subject.check(Some(name), &mut |_| {}).finding {
+                    Finding::Violated(found) => assert_eq!(found.property, violates, "{name}"),
+                    other => panic!("{name}: {other}"),
+                }
+            }
+        }
+    }
 }

@@ -1,4 +1,3 @@
-
 use super::delays::SLOW_REPORTED_EVERY;
 use super::*;
 use crate::peer_connection::PeerConnection;

@@ -20,6 +20,7 @@ mod own_args;
 mod prove;
 mod report;
 mod scope_args;
+mod serving;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use katakv_model::mutants::Mutant;
@@ -37,7 +38,10 @@ const NOT_EXHAUSTED: u8 = 3;
 
 /// The headings in `--help`, each with its commands.
 const GROUPS: [(&str, &[&str]); 4] = [
-    ("Checking commands", &["check", "liveness", "mix", "prove"]),
+    (
+        "Checking commands",
+        &["check", "liveness", "serving", "mix", "prove"],
+    ),
     (
         "Counterexample commands",
         &["explore", "mutants", "find", "diagram"],
@@ -87,6 +91,8 @@ enum Command {
     Check(check::Args),
     /// Check that failovers, replication, reads and moves finish in every fair run.
     Liveness(liveness::Args),
+    /// Check the server's own rules: who serves despite a fault, and what a Redis connection may see.
+    Serving(serving::Args),
     /// Check features and faults together, in scopes that it draws by itself.
     Mix(mix::Args),
     /// Find the shortest path to a state that you describe, or show that there is none.
@@ -122,6 +128,7 @@ pub(crate) fn run() -> ExitCode {
     let ended = match args.command {
         Command::Check(args) => check::run(&args),
         Command::Liveness(args) => liveness::run(&args),
+        Command::Serving(args) => serving::run(&args),
         Command::Mix(args) => mix::run(&args),
         Command::Find(args) => find::run(&args),
         Command::Mutants(args) => mutants::run(&args),

@@ -42,6 +42,8 @@ pub struct Leader {
     pub replica: Replica,
     /// Whether the leader can begin a transfer: its first entry is committed, and no transfer is under way.
     pub is_free: bool,
+    /// Whether the replica was elected less than a heartbeat ago.
+    pub is_new: bool,
     /// Whether the node was told to stop.
     pub is_stopping: bool,
     /// True about once a second. A leader with a faulty file still serves most keys, so it acts only then.

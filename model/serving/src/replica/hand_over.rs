@@ -5,8 +5,8 @@
 use super::{Condition, Files, Leader, Peer, Sickness};
 use core::cmp::Reverse;
 use core::time::Duration;
-use katakv_core::NodeId;
 use katakv_core::takeover::Obstacle;
+use katakv_core::{Index, NodeId};
 
 /// While transfers to a peer fail again and again, writes pause for at most one in so many parts of the time.
 const PAUSE_SHARE: u32 = 4;
@@ -45,6 +45,17 @@ pub(super) fn decide(leader: &Leader) -> Decision {
     let condition = leader.replica.condition;
     if leader.is_stopping && leader.is_free {
         return Decision::Transfer(readiest(leader, Reason::Stop), Reason::Stop);
+    }
+    // A learner's first answer makes the leader append a promotion. If that followed `TimeoutNow`, the target's log would be
+    // too short to win, and this replica would be elected again.
+    if leader.is_new
+        && leader
+            .replica
+            .peers
+            .iter()
+            .any(|peer| peer.matched == Index::ZERO)
+    {
+        return Decision::Stay;
     }
     // A sick leader without a fit follower stays. One whose transfer has failed begins the next at once, because further
     // writes would only lengthen the queue of its disk.

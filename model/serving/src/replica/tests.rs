@@ -25,6 +25,7 @@ fn leader(condition: Condition, obstacles: [&[Obstacle]; 2]) -> Leader {
             peers: (1..).zip(obstacles).map(peer).collect(),
         },
         is_free: true,
+        is_new: false,
         is_stopping: false,
         is_review: true,
         attempt: None,

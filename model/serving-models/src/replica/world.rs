@@ -1,0 +1,120 @@
+//! The actor that chooses what happens next: a fault begins or ends, or time passes.
+
+use katakv_core::NodeId;
+use std::fmt;
+
+pub(super) const REPLICAS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
+
+/// How many faults strike in a run.
+const STRIKES: u8 = 2;
+/// How many faults pass, or are cured by a rebuild.
+const CURES: u8 = 1;
+/// So many ticks after the last other event, the leadership must have settled. Each replica gets one tick a second.
+const TICKS_TO_SETTLE: u8 = 3 * 7;
+/// The run ends after so many. Until then the leader must stay.
+const TICKS_MAX: u8 = TICKS_TO_SETTLE + 3;
+
+/// Why a replica cannot serve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Fault {
+    /// The syncs of its log crawl, but they end.
+    Slow,
+    /// Its log syncs nothing any more. A client then increments a key, so that a write is waiting.
+    Hung,
+    /// Every read of its store fails.
+    Unreadable,
+    /// The same, and a client then increments a key. The replica halts at that entry.
+    Halted,
+    /// The scrub finds that its store may hold outdated values.
+    Suspect,
+}
+
+/// What the world does to the replicas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Event {
+    /// A second has passed on this node.
+    Tick(NodeId),
+    /// A fault begins.
+    Strike(NodeId, Fault),
+    /// Every store becomes suspect, as after a bug of the storage engine.
+    SuspectAll,
+    /// The node's fault passes.
+    Recover(NodeId),
+    /// An operator gives the node an empty disk.
+    Rebuild(NodeId),
+}
+
+/// What has happened so far.
+#[derive(Clone, Default, PartialEq, Hash)]
+pub struct World {
+    /// Whether the next step is an event.
+    pub(super) is_choosing: bool,
+    /// The truth, by which the properties judge. The replicas know only their own fault.
+    pub(super) faults: [Option<Fault>; 3],
+    strikes: u8,
+    cures: u8,
+    /// The replica that gets the next tick.
+    turn: u8,
+    /// How many ticks have followed the last other event.
+    ticks: u8,
+}
+
+impl World {
+    pub(super) fn has_settled(&self) -> bool {
+        self.ticks >= TICKS_TO_SETTLE
+    }
+
+    /// The events that can come next.
+    pub(super) fn events(&self) -> Vec<Event> {
+        let mut events = Vec::from_iter((self.ticks < TICKS_MAX).then_some(Event::Tick(NodeId(self.turn))));
+        let (may_strike, may_cure) = (self.strikes < STRIKES, self.cures < CURES);
+        for (node, fault) in REPLICAS.into_iter().zip(self.faults) {
+            if may_strike && fault.is_none() {
+                use Fault::*;
+                events.extend([Slow, Hung, Unreadable, Halted, Suspect].map(|it| Event::Strike(node, it)));
+            }
+            if may_cure && fault.is_some_and(|it| it != Fault::Suspect) {
+                events.push(Event::Recover(node));
+            }
+            // The operator may rebuild the wrong node.
+            if may_cure && self.faults.contains(&Some(Fault::Suspect)) {
+                events.push(Event::Rebuild(node));
+            }
+        }
+        events.extend((self.strikes == 0).then_some(Event::SuspectAll));
+        events
+    }
+
+    /// Records `event`, and returns the replicas that it concerns.
+    pub(super) fn record(&mut self, event: Event) -> Vec<NodeId> {
+        self.is_choosing = false;
+        let ticks = std::mem::take(&mut self.ticks);
+        match event {
+            Event::Tick(node) => {
+                (self.ticks, self.turn) = (ticks + 1, (self.turn + 1) % 3);
+                vec![node]
+            }
+            Event::Strike(node, fault) => {
+                self.strikes += 1;
+                self.faults[usize::from(node.0)] = Some(fault);
+                vec![node]
+            }
+            Event::SuspectAll => {
+                self.strikes = STRIKES;
+                self.faults = [Some(Fault::Suspect); 3];
+                REPLICAS.to_vec()
+            }
+            Event::Recover(node) | Event::Rebuild(node) => {
+                self.cures += 1;
+                self.faults[usize::from(node.0)] = None;
+                vec![node]
+            }
+        }
+    }
+}
+
+impl fmt::Debug for World {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} seconds since the last fault or cure", self.ticks / 3)
+    }
+}

@@ -1,0 +1,161 @@
+//! Runs Stateright's checker on an actor model, and puts the result into words.
+
+use stateright::actor::{Actor, ActorModel};
+use stateright::{Checker, Expectation, HasDiscoveries, Model, Path};
+use std::fmt::{self, Debug, Write};
+use std::hash::Hash;
+use std::thread;
+use std::time::Duration;
+
+/// Wrong rules may have infinitely many states. A search ends after so many transitions, far more than the correct rules have.
+const TRANSITIONS_MAX: usize = 10_000_000;
+
+/// The result of a search.
+pub struct Outcome {
+    /// How many different states the search has seen.
+    pub states: usize,
+    /// The properties that must be true in every state.
+    pub properties: Vec<&'static str>,
+    /// The verdict.
+    pub finding: Finding,
+}
+
+/// What a search has found.
+pub enum Finding {
+    /// Every `Always` property is true in every state, and every `Sometimes` property in some state.
+    Holds,
+    /// An `Always` property is false in some state.
+    Violated(Counterexample),
+    /// This `Sometimes` property is true in no state, so the others may hold only because nothing happens.
+    Unreached(&'static str),
+    /// An assertion has failed, and its message is printed.
+    Panicked,
+    /// The search has reached its limit.
+    NotExhausted,
+}
+
+/// A shortest path to a violation.
+pub struct Counterexample {
+    /// The violated property.
+    pub property: &'static str,
+    /// How many steps the path has.
+    pub steps: usize,
+    /// The steps that visibly change an actor, and the state at the end.
+    pub text: String,
+    /// The address of the last state in Stateright's Explorer.
+    pub address: String,
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Finding::Holds => f.write_str("every property holds"),
+            Finding::Violated(found) => {
+                write!(f, "“{}” is VIOLATED after {} steps", found.property, found.steps)
+            }
+            Finding::Unreached(name) => write!(f, "NOT SHOWN: “{name}” never happens"),
+            Finding::Panicked => f.write_str("an assertion has FAILED"),
+            Finding::NotExhausted => write!(f, "NOT SHOWN: the model has over {TRANSITIONS_MAX} transitions"),
+        }
+    }
+}
+
+/// Searches the model that `model` builds.
+pub(crate) fn check<A, C, H>(
+    model: impl Fn() -> ActorModel<A, C, H>,
+    progress: &mut dyn FnMut(usize),
+) -> Outcome
+where
+    A: Actor<Msg: Ord, Timer: Ord>,
+    H: Clone + Debug + Hash + PartialEq,
+    ActorModel<A, C, H>: Send + Sync + 'static,
+    <ActorModel<A, C, H> as Model>::State: Send + Sync,
+    <ActorModel<A, C, H> as Model>::Action: Send + Sync,
+{
+    let named = |expectation| {
+        let properties = model().properties.into_iter();
+        Vec::from_iter(
+            properties
+                .filter(|it| it.expectation == expectation)
+                .map(|it| it.name),
+        )
+    };
+    let limited = |model: ActorModel<A, C, H>| {
+        let checker = model.checker().target_state_count(TRANSITIONS_MAX);
+        checker.finish_when(HasDiscoveries::AnyFailures)
+    };
+    let properties = named(Expectation::Always);
+    let mut checker = limited(model()).spawn_dfs();
+    let finding = if wait(&mut checker, progress) {
+        let mut found = checker.discoveries();
+        if let Some((property, path)) = properties.iter().find_map(|name| found.remove_entry(name)) {
+            // While any other property is undecided, Stateright overwrites a discovery with later, longer ones.
+            let mut alone = model();
+            alone.properties.retain(|it| it.name == property);
+            let mut shortest = limited(alone).spawn_bfs();
+            wait(&mut shortest, progress);
+            let path = shortest.discovery(property).unwrap_or(path);
+            Finding::Violated(describe(checker.model(), property, path))
+        } else if checker.state_count() >= TRANSITIONS_MAX {
+            Finding::NotExhausted
+        } else {
+            let mut sometimes = named(Expectation::Sometimes).into_iter();
+            (sometimes.find(|name| !found.contains_key(name))).map_or(Finding::Holds, Finding::Unreached)
+        }
+    } else {
+        Finding::Panicked
+    };
+    Outcome {
+        states: checker.unique_state_count(),
+        properties,
+        finding,
+    }
+}
+
+/// Waits for the end of a search. Returns `false` if it has panicked.
+fn wait<M: Model>(checker: &mut impl Checker<M>, progress: &mut dyn FnMut(usize)) -> bool {
+    checker.handles().into_iter().all(|handle| {
+        while !handle.is_finished() {
+            progress(checker.unique_state_count());
+            thread::sleep(Duration::from_millis(10));
+        }
+        handle.join().is_ok()
+    })
+}
+
+fn describe<A, C, H>(
+    model: &ActorModel<A, C, H>,
+    property: &'static str,
+    path: Path<<ActorModel<A, C, H> as Model>::State, <ActorModel<A, C, H> as Model>::Action>,
+) -> Counterexample
+where
+    A: Actor<Msg: Ord, Timer: Ord>,
+    H: Clone + Debug + Hash + PartialEq,
+{
+    let address = format!("#/steps/{}", path.encode(model));
+    let (mut text, mut actors) = (String::new(), Vec::new());
+    let mut last_action = None;
+    let path = path.into_vec();
+    for (number, (state, action)) in path.iter().enumerate() {
+        let now = Vec::from_iter(state.actor_states.iter().map(|actor| format!("{actor:?}")));
+        let changed = now.iter().zip(&actors).find(|(now, before)| now != before);
+        if let (Some(action), Some((actor, _))) = (last_action, changed) {
+            let _ = writeln!(
+                text,
+                "{number:>4}  {}\n        {actor}",
+                model.format_action(action)
+            );
+        }
+        (actors, last_action) = (now, action.as_ref());
+    }
+    text += "At the end:\n";
+    for (id, actor) in actors.iter().enumerate() {
+        let _ = writeln!(text, "  Id({id})  {actor}");
+    }
+    Counterexample {
+        property,
+        steps: path.len() - 1,
+        text,
+        address,
+    }
+}
