@@ -1,1 +1,176 @@
-//! What the users of one Redis connection may see.
+//! What the users of one Redis connection may see of one partition.
+//!
+//! A request with a token (`KATAKV WITH`) has a session of its own, and all other requests have the connection's. Either
+//! is a [`User`]. A token alone is not enough, because it knows nothing of the requests before it in a pipeline. So
+//! the connection keeps [`Positions`], which all its users share.
+//!
+//! The server reports each reply of a node to [`ConnectionRules::observe`]. Nothing else changes them.
+
+mod floor;
+
+pub use floor::{Floor, Name};
+
+use katakv_core::session::Token;
+use katakv_core::{Bytes, EntryId, LostRange, Sound};
+
+/// How the connection tells its users apart.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Identity {
+    /// The request has no token.
+    #[default]
+    Connection,
+    /// The token has seen nothing. All new users send that one.
+    New,
+    /// Requests with the same token count as one user.
+    Token(Name),
+}
+
+/// The sender of a request.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct User {
+    /// Who it is.
+    pub identity: Identity,
+    /// What its session has seen of the partition.
+    pub seen: Token,
+}
+
+/// What a connection remembers of one partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Positions {
+    /// The oldest state that a read may return.
+    pub floor: Floor,
+    /// The newest write without a token.
+    pub written: Option<EntryId>,
+    /// The newest write with a token in each epoch, oldest first. A write says nothing about those of other epochs.
+    pub written_with_tokens: Vec<EntryId>,
+}
+
+/// What a reply of a node means for the connection.
+#[derive(Clone, Copy, Debug)]
+pub enum Observation<'a> {
+    /// A read, or a condition that failed, has seen this committed state.
+    Read(EntryId),
+    /// A write was acknowledged at this position, which is committed.
+    Committed(EntryId),
+    /// A write of these keys was acknowledged at level `leader`. A failover may truncate it.
+    Uncommitted(EntryId, &'a [Name]),
+    /// The user is told that these entries are lost.
+    Lost(LostRange),
+    /// A read at the floor has found these entries lost. Nobody is told: the writer's own session will report them.
+    FloorLost(LostRange),
+    /// `WAIT` has found these entries lost.
+    AwaitedLost(LostRange),
+    /// `WAIT` has found all writes committed.
+    AwaitedCommitted,
+    /// The cluster has never written the floor, so it was recreated while the connection stayed open.
+    Recreated,
+}
+
+/// The rules of a connection. The default methods are the correct ones.
+pub trait ConnectionRules {
+    /// Records a reply that `user` has got.
+    fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
+        match observation {
+            Observation::Read(at) => {
+                user.seen.record_read(at);
+                positions.floor.raise(at);
+            }
+            Observation::Committed(at) => {
+                positions.record_write(user, at);
+                positions.floor.raise(at);
+            }
+            // The write may never commit, so other users wait for it only if they read its keys.
+            Observation::Uncommitted(at, keys) => {
+                positions.record_write(user, at);
+                positions
+                    .floor
+                    .raise_for(keys.iter().copied().chain(user.token_name()), at);
+            }
+            // `written_with_tokens` keeps the lost writes, because some may be those of other users.
+            Observation::Lost(range) => {
+                user.seen.forget(&range);
+                positions.floor.forget(&range);
+                positions
+                    .written
+                    .take_if(|at| user.identity == Identity::Connection && range.contains(*at));
+            }
+            Observation::FloorLost(range) => positions.floor.forget(&range),
+            Observation::AwaitedLost(range) => {
+                positions.written_with_tokens.retain(|at| !range.contains(*at));
+                self.observe(positions, user, Observation::Lost(range));
+            }
+            // From now on the newest write includes the others.
+            Observation::AwaitedCommitted => {
+                positions.written_with_tokens = Vec::from_iter(positions.written_with_tokens.pop());
+            }
+            Observation::Recreated => positions.floor = Floor::default(),
+        }
+    }
+
+    /// The oldest state from which `user` may read `key`. A scan has no `key`. The read must also include the user's
+    /// session, which [`katakv_core::session`] ensures.
+    fn floor(&self, positions: &Positions, user: &User, key: Option<&Bytes>) -> EntryId {
+        match key {
+            Some(key) => positions.floor.of(user.token_name(), key),
+            None => positions.floor.highest(),
+        }
+    }
+
+    /// Whether a command of `user` may share a log entry with others. Such an entry is written without a session, so it
+    /// cannot find out first whether the position in doubt is lost.
+    fn may_share_entry(&self, user: &User) -> bool {
+        user.seen.in_doubt.is_none()
+    }
+
+    /// Whether a command of `user` may use what was read for a shared entry, without a session, from the state at `at`.
+    fn may_share_read(&self, positions: &Positions, user: &User, at: EntryId) -> bool {
+        at >= self.floor(positions, user, None) && user.seen.is_included_in(at)
+    }
+
+    /// Whether a read that was answered from a shared entry must still ask a replica. If the entry began a new epoch
+    /// for `user`, an earlier write may be lost.
+    fn must_check_shared_read(&self, user: &User) -> bool {
+        user.seen.in_doubt.is_some()
+    }
+
+    /// The writes that `WAIT` covers: the newest of each epoch. `WAIT` takes no token, so `user` is the connection.
+    fn awaited(&self, positions: &Positions, user: &User) -> Vec<EntryId> {
+        let in_doubt = positions.written.and(user.seen.in_doubt);
+        let own = in_doubt.into_iter().chain(positions.written);
+        own.chain(positions.written_with_tokens.iter().copied()).collect()
+    }
+
+    /// How many followers `WAIT` counts for a write that is on so many disks. A loss is an error: after a count of 0,
+    /// the client would ask again, and by then the write is forgotten.
+    fn followers(&self, copies: Result<u8, LostRange>) -> Result<u8, LostRange> {
+        copies.map(|copies| copies.saturating_sub(1))
+    }
+}
+
+impl ConnectionRules for Sound {}
+
+impl User {
+    /// The name of the user's token, which the floor treats as one more key.
+    fn token_name(&self) -> Option<Name> {
+        match self.identity {
+            Identity::Token(name) => Some(name),
+            Identity::Connection | Identity::New => None,
+        }
+    }
+}
+
+impl Positions {
+    /// A deposed leader may acknowledge a write after the new leader has, so `at` need not be the newest one.
+    fn record_write(&mut self, user: &mut User, at: EntryId) {
+        user.seen.record_write(at);
+        let writes = &mut self.written_with_tokens;
+        if user.identity == Identity::Connection {
+            self.written = self.written.max(Some(at));
+        } else {
+            match writes.binary_search_by_key(&at.epoch, |write| write.epoch) {
+                Ok(place) => writes[place] = writes[place].max(at),
+                Err(place) => writes.insert(place, at),
+            }
+        }
+    }
+}

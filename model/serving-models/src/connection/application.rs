@@ -1,0 +1,137 @@
+//! The application: which pipelines it sends, and what it has been told.
+
+use super::vocabulary::{A, Answer, B, Call, Command, Msg, Pipeline, Seen, Who};
+use Command::{Exec, Get, GetSet, Set, Wait, Watch};
+use katakv_core::AckLevel::{Leader, Quorum};
+use katakv_core::session::Token;
+use katakv_core::{EntryId, Epoch, Index};
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// The application follows one of these scripts. Either user may send each command, the script may be cut into pipelines
+/// anywhere, and each pipeline reads at the leader or at any replica. `GETSET` comes only last, because the port
+/// here lacks the server's retries of commands that have failed together.
+pub(super) const SCRIPTS: [&[Command]; 12] = [
+    &[Set(Leader), Get(A), Get(B)],
+    &[Set(Leader), Get(B), Get(A)],
+    &[Set(Quorum), Get(B), Get(A)],
+    &[Set(Leader), GetSet],
+    &[Set(Leader), Set(Quorum), GetSet],
+    &[Set(Leader), Set(Quorum), Get(A), Get(A)],
+    &[Set(Leader), Set(Leader), Set(Leader), Wait],
+    &[Set(Leader), Set(Leader), Wait, Wait],
+    &[Set(Leader), Set(Leader), Get(A), Wait],
+    &[Watch, Get(A), Exec],
+    &[Watch, Set(Leader), Exec],
+    &[Set(Leader), Watch, Get(A), Exec],
+];
+
+/// The application's state.
+#[derive(Clone, PartialEq, Hash)]
+pub struct Application {
+    pub(super) history: Vec<Finished>,
+    /// The calls that wait for their answers.
+    sent: Vec<Call>,
+    /// Ann's token.
+    token: Token,
+}
+
+/// A call and its answer.
+#[derive(Clone, PartialEq, Hash)]
+pub(super) struct Finished {
+    pub call: Call,
+    pub answer: Answer,
+    /// How many calls had been answered when this one was sent.
+    pub sent_after: usize,
+}
+
+impl Application {
+    /// Ann has been here before: her token has the partition's first entry.
+    pub(super) fn new() -> Application {
+        Application {
+            history: Vec::new(),
+            sent: Vec::new(),
+            token: Token::new(EntryId::new(Epoch(1), Index(1)), None),
+        }
+    }
+
+    /// Every pipeline that continues a script.
+    pub(super) fn next_pipelines(&self) -> BTreeSet<Pipeline> {
+        let done = Vec::from_iter(self.history.iter().map(|it| it.call.command));
+        let mut pipelines = BTreeSet::new();
+        for rest in SCRIPTS.iter().filter_map(|script| script.strip_prefix(&done[..])) {
+            let mut beginnings = vec![Vec::new()];
+            for (number, &command) in (done.len() + 1..).zip(rest) {
+                let users = if command == Wait {
+                    &[Who::Bob][..]
+                } else {
+                    &[Who::Ann, Who::Bob]
+                };
+                let longer = |calls: &Vec<Call>, who| [&calls[..], &[Call { who, command, number }]].concat();
+                beginnings = Vec::from_iter(
+                    beginnings
+                        .iter()
+                        .flat_map(|calls| users.iter().map(move |who| longer(calls, *who))),
+                );
+                pipelines.extend(beginnings.iter().flat_map(|calls| with_settings(calls)));
+            }
+        }
+        pipelines
+    }
+
+    pub(super) fn send(&mut self, pipeline: &Pipeline) -> Msg {
+        self.sent.clone_from(&pipeline.calls);
+        Msg::Pipeline(pipeline.clone(), Seen::of(self.token))
+    }
+
+    pub(super) fn receive(&mut self, answers: Vec<(Answer, Option<Seen>)>) {
+        let tokens = answers.iter().filter_map(|(_, seen)| seen.map(Seen::token));
+        let merged = tokens.reduce(|one, other| one.merge(&other).expect("there are two epochs"));
+        self.token = merged.unwrap_or(self.token);
+        let sent_after = self.history.len();
+        for (call, (answer, _)) in self.sent.drain(..).zip(answers) {
+            self.history.push(Finished {
+                call,
+                answer,
+                sent_after,
+            });
+        }
+    }
+}
+
+/// The pipelines of `calls`, one for each setting that matters to them. A pipeline has only one level.
+fn with_settings(calls: &[Call]) -> Vec<Pipeline> {
+    let has = |command| calls.iter().any(|call| call.command == command);
+    let level = match (has(Set(Leader)), has(Set(Quorum))) {
+        (true, true) => return Vec::new(),
+        (true, false) => Leader,
+        (false, _) => Quorum,
+    };
+    let modes = if has(Get(A)) || has(Get(B)) {
+        &[false, true][..]
+    } else {
+        &[false]
+    };
+    let pipeline = |&reads_at_leader| Pipeline {
+        calls: calls.to_vec(),
+        level,
+        reads_at_leader,
+    };
+    modes.iter().map(pipeline).collect()
+}
+
+impl fmt::Debug for Application {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Application")
+            .field("history", &self.history)
+            .field("sent", &self.sent)
+            .field("token", &Seen::of(self.token))
+            .finish()
+    }
+}
+
+impl fmt::Debug for Finished {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} → {:?}", self.call, self.answer)
+    }
+}

@@ -1,0 +1,198 @@
+//! An abstract partition: one log, whose committed part never changes.
+//!
+//! The port learns of the partition only through replies. So the partition takes its steps only while a request waits,
+//! which loses no behaviour.
+
+use super::vocabulary::list;
+use katakv_core::{
+    AckLevel, Bytes, EntryId, Epoch, Index, LostRange, Op, Outcome, Reply, RequestBody, Transaction,
+};
+use std::fmt;
+
+/// What can happen while a request waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Event {
+    /// A follower gets the next entry, which commits it.
+    Commit,
+    /// The leader is cut off. The next one truncates the uncommitted entries, and commits an entry of its own.
+    Failover,
+    /// The leader answers the request.
+    LeaderAnswers,
+    /// A follower answers, which has applied only so many entries.
+    FollowerAnswersAt(usize),
+    /// The leader that was cut off acknowledges a write at level `leader`, which will never be committed.
+    DeposedLeaderAnswers,
+}
+
+/// The partition's state.
+#[derive(Clone, PartialEq, Hash)]
+pub struct Partition {
+    /// The leader's log. An entry with a value writes it. To keep the log small, all keys have that value.
+    log: Vec<(EntryId, Option<Bytes>)>,
+    /// How many entries are committed.
+    committed: usize,
+    /// After the failover: the last entry of the deposed leader.
+    deposed: Option<EntryId>,
+    request: Option<RequestBody>,
+}
+
+impl Partition {
+    /// Another connection has just written the value 0, which a follower may still lack.
+    pub(super) fn new() -> Partition {
+        let at = |index| EntryId::new(Epoch(1), Index(index));
+        Partition {
+            log: vec![(at(1), None), (at(2), Some("0".into()))],
+            committed: 2,
+            deposed: None,
+            request: None,
+        }
+    }
+
+    pub(super) fn receive(&mut self, request: RequestBody) {
+        self.request = Some(request);
+    }
+
+    pub(super) fn events(&self) -> Vec<Event> {
+        let Some(request) = &self.request else {
+            return Vec::new();
+        };
+        let mut events = Vec::new();
+        events.extend((self.committed < self.log.len()).then_some(Event::Commit));
+        events.extend(self.deposed.is_none().then_some(Event::Failover));
+        match *request {
+            RequestBody::Read { seen: at, .. } | RequestBody::AwaitLevel { at, .. }
+                if self.is_pending(at) => {}
+            RequestBody::Read { seen, .. } if !self.is_lost(seen) => {
+                let applied = (seen.index.0 as usize).max(1)..self.committed;
+                events.extend(applied.map(Event::FollowerAnswersAt));
+                events.push(Event::LeaderAnswers);
+            }
+            _ if self.deposed.is_some() && !needs_commit(request) => {
+                events.extend([Event::LeaderAnswers, Event::DeposedLeaderAnswers]);
+            }
+            _ => events.push(Event::LeaderAnswers),
+        }
+        events
+    }
+
+    /// Returns the reply, if the event answers the request.
+    pub(super) fn step(&mut self, event: Event) -> Option<Reply> {
+        match event {
+            Event::Commit => self.committed += 1,
+            Event::Failover => {
+                self.deposed = Some(self.last());
+                self.log.truncate(self.committed);
+                self.log
+                    .push((EntryId::new(Epoch(2), self.last().index.next()), None));
+                self.committed += 1;
+            }
+            Event::LeaderAnswers => return self.answer(self.committed),
+            Event::FollowerAnswersAt(applied) => return self.answer(applied),
+            Event::DeposedLeaderAnswers => {
+                self.request = None;
+                let last = self.deposed.as_mut()?;
+                last.index = last.index.next();
+                return Some(written(*last, 1, Outcome::Done));
+            }
+        }
+        None
+    }
+
+    /// The reply of a replica that has applied so many entries.
+    fn answer(&mut self, applied: usize) -> Option<Reply> {
+        let request = self.request.take()?;
+        Some(match &request {
+            RequestBody::Read { seen: at, .. } | RequestBody::AwaitLevel { at, .. } if self.is_lost(*at) => {
+                let survivors = self.log.iter().filter(|(it, _)| it.epoch == at.epoch).count();
+                let first = Index(survivors as u64 + 1);
+                Reply::Lost(LostRange {
+                    epoch: at.epoch,
+                    first,
+                    last: at.index,
+                })
+            }
+            RequestBody::AwaitLevel { at, .. } => written(*at, 2, Outcome::Done),
+            RequestBody::Transact { transaction, .. } => self.append(transaction, needs_commit(&request)),
+            _ => {
+                let (version, value) = self.last_write(applied).unzip();
+                let at = self.log[applied - 1].0;
+                Reply::Value {
+                    value,
+                    version,
+                    expires_ms: None,
+                    at,
+                }
+            }
+        })
+    }
+
+    fn append(&mut self, transaction: &Transaction, commits: bool) -> Reply {
+        let version = self.last_write(self.log.len()).map(|(at, _)| at);
+        let (outcome, value) = match &transaction.ops[..] {
+            _ if transaction.conditions.iter().any(|it| it.version != version) => (
+                Outcome::Conflict {
+                    condition: 0,
+                    version,
+                },
+                None,
+            ),
+            [Op::Put { value, .. }] => (Outcome::Done, Some(value.clone())),
+            _ => unreachable!("each entry of the port has one put"),
+        };
+        let at = EntryId::new(self.last().epoch, self.last().index.next());
+        self.log.push((at, value));
+        if commits {
+            self.committed = self.log.len();
+        }
+        written(at, if commits { 2 } else { 1 }, outcome)
+    }
+
+    fn last(&self) -> EntryId {
+        self.log[self.log.len() - 1].0
+    }
+
+    /// The version and the value after the first `entries` of the log.
+    pub(super) fn last_write(&self, entries: usize) -> Option<(EntryId, Bytes)> {
+        self.log[..entries]
+            .iter()
+            .rev()
+            .find_map(|(at, value)| Some((*at, value.clone()?)))
+    }
+
+    /// The last committed entry.
+    pub(super) fn commit(&self) -> EntryId {
+        self.log[self.committed - 1].0
+    }
+
+    /// Whether the entry `at` is in the log, and not committed yet.
+    pub(super) fn is_pending(&self, at: EntryId) -> bool {
+        self.log[self.committed..].iter().any(|(it, _)| *it == at)
+    }
+
+    pub(super) fn is_lost(&self, at: EntryId) -> bool {
+        at != EntryId::ZERO && self.log.iter().all(|(it, _)| *it != at)
+    }
+}
+
+/// Only a write at level `leader` without a condition is answered before it is committed.
+fn needs_commit(request: &RequestBody) -> bool {
+    !matches!(request, RequestBody::Transact { transaction, level: AckLevel::Leader } if transaction.conditions.is_empty())
+}
+
+fn written(at: EntryId, copies: u8, outcome: Outcome) -> Reply {
+    Reply::Written { at, copies, outcome }
+}
+
+impl fmt::Debug for Partition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let entries = self.log.iter().map(|(at, value)| match value {
+            Some(value) => format!("{at} a={value}"),
+            None => at.to_string(),
+        });
+        f.debug_struct("Partition")
+            .field("log", &format_args!("{}", list(entries)))
+            .field("committed", &format_args!("{}", self.commit()))
+            .field("request", &format_args!("{}", list(&self.request)))
+            .finish()
+    }
+}

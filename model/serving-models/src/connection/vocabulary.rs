@@ -1,0 +1,180 @@
+//! The messages of the model. Their `Debug` texts are the lines of a counterexample.
+
+use katakv_core::session::Token;
+use katakv_core::{AckLevel, Bytes, EntryId, LostRange, Reply, RequestBody};
+use std::fmt::{self, Debug, Formatter};
+
+/// The key that commands write.
+pub(super) const A: &str = "{k}a";
+/// Another key of the same partition, which commands only read.
+pub(super) const B: &str = "{k}b";
+
+/// The two users.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Who {
+    /// Sends each command as `KATAKV WITH token command`, and merges the tokens that come back.
+    Ann,
+    /// Sends plain commands, which use the connection's session.
+    Bob,
+}
+
+/// A Redis command.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Command {
+    /// `GET` of this key.
+    Get(&'static str),
+    /// `SET`, acknowledged at this level.
+    Set(AckLevel),
+    /// `GETSET`, which stands for every command that reads before it writes.
+    GetSet,
+    /// `WATCH`.
+    Watch,
+    /// `MULTI`, `SET` and `EXEC`.
+    Exec,
+    /// `WAIT 1`. It takes no token.
+    Wait,
+}
+
+/// A command of a user.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Call {
+    /// The user.
+    pub who: Who,
+    /// The command.
+    pub command: Command,
+    /// The call's place in the history, from 1. A write uses it as its value.
+    pub number: usize,
+}
+
+/// Calls that are sent together, with the connection's settings for them.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Pipeline {
+    /// The calls, in order.
+    pub calls: Vec<Call>,
+    /// `KATAKV LEVEL`.
+    pub level: AckLevel,
+    /// `KATAKV READS leader`, or else `session`.
+    pub reads_at_leader: bool,
+}
+
+/// The answer to a call.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Answer {
+    /// The position of the state that was read or of the entry that was written, and the value if the command returns one.
+    Done(EntryId, Option<Bytes>),
+    /// `EXEC` has found the watched key changed.
+    Aborted,
+    /// `WAIT` counts so many followers.
+    Followers(u8),
+    /// The error `LOST`.
+    Lost(LostRange),
+}
+
+/// A message between two actors.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Msg {
+    /// To the port, with the token that all of Ann's calls have.
+    Pipeline(Pipeline, Seen),
+    /// To the partition.
+    Request(RequestBody),
+    /// From the partition.
+    Reply(Reply),
+    /// To the application: each answer with the token that comes with it for Ann, and the connection's own token.
+    Answers(Vec<(Answer, Option<Seen>)>, Seen),
+}
+
+/// A [`Token`] in a message, which Stateright must be able to sort.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Seen(EntryId, Option<EntryId>);
+
+impl Seen {
+    pub(super) fn of(token: Token) -> Seen {
+        Seen(token.newest, token.in_doubt)
+    }
+
+    /// The token.
+    pub fn token(self) -> Token {
+        Token::new(self.0, self.1)
+    }
+}
+
+impl Call {
+    /// The key that the call names.
+    pub fn key(&self) -> &'static str {
+        match self.command {
+            Command::Get(key) => key,
+            _ => A,
+        }
+    }
+
+    /// The value that the call writes, if it is a write.
+    pub fn value(&self) -> Option<Bytes> {
+        let is_write = matches!(self.command, Command::Set(_) | Command::GetSet | Command::Exec);
+        is_write.then(|| self.number.to_string().into())
+    }
+}
+
+impl Debug for Command {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Command::Get(key) => write!(f, "GET {}", key.trim_start_matches("{k}")),
+            Command::Set(level) => write!(f, "SET a at {level}"),
+            Command::GetSet => write!(f, "GETSET a"),
+            Command::Watch => write!(f, "WATCH a"),
+            Command::Exec => write!(f, "EXEC"),
+            Command::Wait => write!(f, "WAIT"),
+        }
+    }
+}
+
+impl Debug for Call {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}: {:?}", self.who, self.command)?;
+        self.value().map_or(Ok(()), |value| write!(f, " (a={value})"))
+    }
+}
+
+impl Debug for Pipeline {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let reads = if self.reads_at_leader {
+            " with reads at the leader"
+        } else {
+            ""
+        };
+        write!(f, "{:?}{reads}", self.calls)
+    }
+}
+
+impl Debug for Answer {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Answer::Done(at, Some(value)) => write!(f, "value {value} at {at}"),
+            Answer::Done(at, None) => write!(f, "done at {at}"),
+            Answer::Aborted => write!(f, "aborted"),
+            Answer::Followers(count) => write!(f, "followers: {count}"),
+            Answer::Lost(range) => write!(f, "LOST {range}"),
+        }
+    }
+}
+
+impl Debug for Msg {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Msg::Pipeline(pipeline, token) => write!(f, "{pipeline:?}, Ann's token {token:?}"),
+            Msg::Request(request) => write!(f, "{request}"),
+            Msg::Reply(reply) => write!(f, "{reply}"),
+            Msg::Answers(answers, _) => write!(f, "{:?}", Vec::from_iter(answers.iter().map(|(it, _)| it))),
+        }
+    }
+}
+
+impl Debug for Seen {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str(&list(self.token().positions()))
+    }
+}
+
+pub(super) fn list(items: impl IntoIterator<Item = impl ToString>) -> String {
+    let texts = Vec::from_iter(items.into_iter().map(|item| item.to_string()));
+    format!("[{}]", texts.join(", "))
+}
