@@ -3,6 +3,7 @@
 
 use super::model::{self, liveness, liveness_summary, unless_cut_off, worst_of};
 use super::part::{Part, number};
+use super::serving::Searched;
 use katakv_core::Sound;
 use katakv_model_lib::scopes::{Guarantee, Selection};
 use katakv_model_search::check::Verdict;
@@ -47,19 +48,27 @@ fn cell(verdict: Verdict, is_violated: bool, states: &str) -> String {
     }
 }
 
-/// Checks safety and liveness exhaustively, and reports them together with the `replayed` tests.
+/// Checks safety and liveness exhaustively, and reports them together with the model of the `serving` rules and the
+/// `replayed` tests.
 ///
 /// `--long` searches every scope as Stateright actors. The short run does so only for the scope with a server's
 /// settings, and otherwise uses the plain model, which has the same states and is twice as fast.
-pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part, report: &mut Report) -> (Part, Verdicts) {
+pub fn check(
+    guarantee: &Guarantee,
+    is_long: bool,
+    serving: Option<&Searched>,
+    replayed: Part,
+    report: &mut Report,
+) -> (Part, Verdicts) {
     let scopes = guarantee.all_scopes();
     model::search(&scopes[..1], true, report, false);
     model::search(&scopes[1..], is_long, report, false);
     let safety = GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Sound);
-    let states = number(safety.scopes.iter().map(|report| report.unique).sum());
+    let states: usize = safety.scopes.iter().map(|report| report.unique).sum();
     let summary = if safety.verdict() == Verdict::Holds {
         format!(
-            "In the model, safety holds in all {states} states of {} scopes, and its {} scenarios occur.",
+            "In the model, safety holds in all {} states of {} scopes, and its {} scenarios occur.",
+            number(states),
             safety.scopes.len(),
             safety.scenarios.len()
         )
@@ -67,15 +76,25 @@ pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part, report: &mut 
         show::conclusion(&safety)
     };
     let live = liveness(guarantee.liveness);
-    let worst = safety.verdict().max(worst_of(&live));
+    let of_serving = serving.map_or(Verdict::Holds, Searched::verdict);
+    let worst = safety.verdict().max(worst_of(&live)).max(of_serving);
+    let serving_violates = |liveness| serving.is_some_and(|it| it.violates(liveness));
+    let all_states = states + serving.map_or(0, |it| it.outcome.states);
     let verdicts = Verdicts {
         name: guarantee.name,
-        safety: cell(safety.verdict(), safety.violated().is_some(), &states),
-        liveness: cell(
-            worst_of(&live),
-            worst_of(&live) == Verdict::Fails,
-            &model::states(&live),
+        safety: cell(
+            safety.verdict().max(of_serving),
+            safety.violated().is_some() || serving_violates(false),
+            &number(all_states),
         ),
+        liveness: match serving_violates(true) {
+            true => cell(Verdict::Fails, true, ""),
+            false => cell(
+                worst_of(&live),
+                worst_of(&live) == Verdict::Fails,
+                &model::states(&live),
+            ),
+        },
         tests: if replayed.holds {
             format!("{} pass", replayed.brief)
         } else {
@@ -85,14 +104,25 @@ pub fn check(guarantee: &Guarantee, is_long: bool, replayed: Part, report: &mut 
     let mut json = json::check_report_of(&safety.scopes);
     json["guarantees"] = json!([show::json(&safety)]);
     json["eventually"] = outcomes::json(&live);
+    json["serving"] = json!(serving.map(Searched::json));
     json["replay"] = replayed.json;
+    let of_serving = |words: fn(&Searched) -> String| serving.map(words).unwrap_or_default();
     let path = safety.violated().and_then(model::path).unwrap_or_default();
     let part = Part {
-        text: show::text(&safety) + &path + &outcomes::text(&live) + &replayed.text,
-        summary: format!("{summary}\n{}\n{}", liveness_summary(&live), replayed.summary),
+        text: show::text(&safety)
+            + &path
+            + &outcomes::text(&live)
+            + &of_serving(Searched::text)
+            + &replayed.text,
+        summary: format!(
+            "{summary}\n{}\n{}{}",
+            liveness_summary(&live),
+            of_serving(Searched::summary),
+            replayed.summary
+        ),
         brief: format!(
             "every state of {} scopes, liveness, and {} on the real code",
-            safety.scopes.len(),
+            safety.scopes.len() + usize::from(serving.is_some()),
             replayed.brief
         ),
         holds: worst == Verdict::Holds && replayed.holds,
@@ -138,6 +168,7 @@ mod tests {
     use super::*;
     use crate::cli::generated;
     use katakv_model_lib::scopes::GUARANTEES;
+    use katakv_model_serving::Subject;
     use katakv_model_show::report::PartResult;
 
     #[test]
@@ -152,7 +183,7 @@ mod tests {
         let tests = generated::named(Some(&guarantee), "a read passes a stale follower", false).unwrap();
         let replayed = || generated::replay(&tests, data_dir.path()).unwrap();
         let report = &mut Report::default();
-        let (mut part, verdicts) = check(&guarantee, false, replayed(), report);
+        let (mut part, verdicts) = check(&guarantee, false, None, replayed(), report);
         assert!(verdicts.safety.starts_with("holds in ") && verdicts.liveness.starts_with("holds in "));
         assert_eq!(verdicts.tests, format!("{} tests pass", tests.len()));
         assert!(part.holds, "{}", part.text);
@@ -163,18 +194,34 @@ mod tests {
             holds: false,
             ..replayed()
         };
-        let (diverged, of_diverged) = check(&guarantee, false, diverged, report);
+        let (diverged, of_diverged) = check(&guarantee, false, None, diverged, report);
         assert!(!diverged.holds);
         assert_eq!(
             [&of_diverged.safety, &of_diverged.tests],
             [&verdicts.safety, "FAIL"]
         );
         assert_eq!(report.checked.len(), 1, "no scope is searched twice");
+        for (mutant, safety, liveness) in [
+            ("suspect-follower-serves", "VIOLATED", &*verdicts.liveness),
+            ("unreadable-leader-stays", "NOT SHOWN", "VIOLATED"),
+        ] {
+            let subject = Subject::Replica;
+            let outcome = subject.check(Some(mutant), &mut |_| {});
+            let (part, row) = check(
+                &guarantee,
+                false,
+                Some(&Searched { subject, outcome }),
+                replayed(),
+                report,
+            );
+            assert_eq!([&row.safety, &row.liveness], [safety, liveness]);
+            assert!(!part.holds && part.text.contains("serving replica --explore"));
+        }
         let unexercised = Guarantee {
             properties: &["linearizable"],
             ..guarantee
         };
-        let (unexercised, verdicts) = check(&unexercised, false, replayed(), report);
+        let (unexercised, verdicts) = check(&unexercised, false, None, replayed(), report);
         assert_eq!(verdicts.safety, "NOT SHOWN");
         assert!(!unexercised.holds);
         assert!(

@@ -35,6 +35,7 @@ mod replay;
 mod server_page;
 mod server_steps;
 mod servers;
+mod serving;
 mod simulate;
 mod test;
 mod visited_edges;

@@ -27,16 +27,19 @@ pub struct Mutant<R: ?Sized + 'static> {
 pub enum Subject {
     /// See [`replica`].
     Replica,
+    /// See [`connection`].
+    Connection,
 }
 
 impl Subject {
     /// Both.
-    pub const ALL: [Subject; 1] = [Subject::Replica];
+    pub const ALL: [Subject; 2] = [Subject::Replica, Subject::Connection];
 
     /// The name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Subject::Replica => "replica",
+            Subject::Connection => "connection",
         }
     }
 
@@ -44,6 +47,7 @@ impl Subject {
     pub fn guarantee(self) -> &'static str {
         match self {
             Subject::Replica => "failover",
+            Subject::Connection => "read-your-writes",
         }
     }
 
@@ -51,6 +55,15 @@ impl Subject {
     pub fn description(self) -> &'static str {
         match self {
             Subject::Replica => "replicas with faulty disks",
+            Subject::Connection => "two users on one Redis connection",
+        }
+    }
+
+    /// Those properties that are about liveness.
+    pub fn liveness(self) -> &'static [&'static str] {
+        match self {
+            Subject::Replica => &replica::LIVENESS,
+            Subject::Connection => &[],
         }
     }
 
@@ -58,16 +71,24 @@ impl Subject {
     pub fn mutants(self) -> Vec<Mutant<()>> {
         match self {
             Subject::Replica => replica::MUTANTS.iter().map(Mutant::without_rules).collect(),
+            Subject::Connection => connection::MUTANTS.iter().map(Mutant::without_rules).collect(),
         }
     }
 
-    /// Searches every state under the correct rules, or under those of a `mutant`. `progress` gets the number of states so far.
+    /// Searches every state. Under a `mutant`, the search looks only at the property that this one must violate. `progress`
+    /// gets the number of states so far.
     pub fn check(self, mutant: Option<&str>, progress: &mut dyn FnMut(usize)) -> Outcome {
+        let listed = self.mutants().into_iter().find(|it| Some(it.name) == mutant);
+        let only = listed.map(|it| it.violates);
         match self {
-            Subject::Replica => search::check(
-                || replica::model(rules(replica::MUTANTS, mutant, &Sound)),
-                progress,
-            ),
+            Subject::Replica => {
+                let rules = rules(replica::MUTANTS, mutant, &Sound);
+                search::check(|| replica::model(rules), &replica::SIMPLER, only, progress)
+            }
+            Subject::Connection => {
+                let rules = rules(connection::MUTANTS, mutant, &Sound);
+                search::check(|| connection::model(rules), &[], only, progress)
+            }
         }
     }
 }
@@ -92,22 +113,4 @@ pub fn rules<R: ?Sized>(mutants: &[Mutant<R>], name: Option<&str>, sound: &'stat
     name.map_or(sound, |name| {
         find(name).expect("the mutant is of this model").rules
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The main job checks the correct rules.
-    #[test]
-    fn each_mutant_violates_its_property() {
-        for subject in Subject::ALL {
-            for Mutant { name, violates, .. } in subject.mutants() {
-                match subject.check(Some(name), &mut |_| {}).finding {
-                    Finding::Violated(found) => assert_eq!(found.property, violates, "{name}"),
-                    other => panic!("{name}: {other}"),
-                }
-            }
-        }
-    }
 }

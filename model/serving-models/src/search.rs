@@ -1,6 +1,6 @@
 //! Runs Stateright's checker on an actor model, and puts the result into words.
 
-use stateright::actor::{Actor, ActorModel};
+use stateright::actor::{Actor, ActorModel, ActorModelState};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Path};
 use std::fmt::{self, Debug, Write};
 use std::hash::Hash;
@@ -34,7 +34,7 @@ pub enum Finding {
     NotExhausted,
 }
 
-/// A shortest path to a violation.
+/// A path to a violation.
 pub struct Counterexample {
     /// The violated property.
     pub property: &'static str,
@@ -60,50 +60,58 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Searches the model that `model` builds.
+/// Says which states of a model are searched.
+type Boundary<A, C, H> = fn(&C, &ActorModelState<A, H>) -> bool;
+
+/// Searches the model that `model` builds, for all properties or `only` one. A counterexample is a shortest one within the
+/// first of the `simpler` boundaries that has any, or else within the model's own.
 pub(crate) fn check<A, C, H>(
     model: impl Fn() -> ActorModel<A, C, H>,
+    simpler: &[Boundary<A, C, H>],
+    only: Option<&str>,
     progress: &mut dyn FnMut(usize),
 ) -> Outcome
 where
     A: Actor<Msg: Ord, Timer: Ord>,
     H: Clone + Debug + Hash + PartialEq,
     ActorModel<A, C, H>: Send + Sync + 'static,
-    <ActorModel<A, C, H> as Model>::State: Send + Sync,
+    ActorModelState<A, H>: Send + Sync,
     <ActorModel<A, C, H> as Model>::Action: Send + Sync,
 {
+    let checker_of = |mut model: ActorModel<A, C, H>, only: Option<&str>| {
+        model
+            .properties
+            .retain(|it| only.is_none_or(|name| it.name == name));
+        let checker = model.checker().target_state_count(TRANSITIONS_MAX);
+        checker.finish_when(HasDiscoveries::AnyFailures)
+    };
+    let mut checker = checker_of(model(), only).spawn_dfs();
+    let has_ended = wait(&mut checker, progress);
     let named = |expectation| {
-        let properties = model().properties.into_iter();
+        let properties = checker.model().properties.iter();
         Vec::from_iter(
             properties
                 .filter(|it| it.expectation == expectation)
                 .map(|it| it.name),
         )
     };
-    let limited = |model: ActorModel<A, C, H>| {
-        let checker = model.checker().target_state_count(TRANSITIONS_MAX);
-        checker.finish_when(HasDiscoveries::AnyFailures)
-    };
-    let properties = named(Expectation::Always);
-    let mut checker = limited(model()).spawn_dfs();
-    let finding = if wait(&mut checker, progress) {
-        let mut found = checker.discoveries();
-        if let Some((property, path)) = properties.iter().find_map(|name| found.remove_entry(name)) {
-            // While any other property is undecided, Stateright overwrites a discovery with later, longer ones.
-            let mut alone = model();
-            alone.properties.retain(|it| it.name == property);
-            let mut shortest = limited(alone).spawn_bfs();
-            wait(&mut shortest, progress);
-            let path = shortest.discovery(property).unwrap_or(path);
-            Finding::Violated(describe(checker.model(), property, path))
-        } else if checker.state_count() >= TRANSITIONS_MAX {
-            Finding::NotExhausted
-        } else {
-            let mut sometimes = named(Expectation::Sometimes).into_iter();
-            (sometimes.find(|name| !found.contains_key(name))).map_or(Finding::Holds, Finding::Unreached)
-        }
-    } else {
+    let (properties, mut found) = (named(Expectation::Always), checker.discoveries());
+    let finding = if !has_ended {
         Finding::Panicked
+    } else if let Some((property, path)) = properties.iter().find_map(|name| found.remove_entry(name)) {
+        // While any other property is undecided, Stateright overwrites a discovery with later, longer ones.
+        let mut boundaries = simpler.iter().chain([&checker.model().within_boundary]);
+        let shortest = boundaries.find_map(|boundary| {
+            let mut checker = checker_of(model().within_boundary(*boundary), Some(property)).spawn_bfs();
+            wait(&mut checker, progress);
+            checker.discovery(property)
+        });
+        Finding::Violated(describe(checker.model(), property, shortest.unwrap_or(path)))
+    } else if checker.state_count() >= TRANSITIONS_MAX {
+        Finding::NotExhausted
+    } else {
+        let mut sometimes = named(Expectation::Sometimes).into_iter();
+        (sometimes.find(|name| !found.contains_key(name))).map_or(Finding::Holds, Finding::Unreached)
     };
     Outcome {
         states: checker.unique_state_count(),

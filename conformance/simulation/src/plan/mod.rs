@@ -2,6 +2,7 @@
 //!
 //! No cluster is damaged beyond what the specification promises to survive: see `Fault::goes_with`.
 
+mod describe;
 mod failovers;
 mod fault;
 mod lasting;
@@ -10,7 +11,8 @@ mod moves;
 mod seed;
 mod settings;
 
-pub use fault::{Fault, FaultKind, describe};
+pub use describe::describe;
+pub use fault::{Fault, FaultKind};
 pub use left_out::{LeftOut, Part};
 pub use seed::Seed;
 pub use settings::Settings;

@@ -1,8 +1,13 @@
+use super::runner::Finished;
 use super::verdict::{conclusion, of_part};
 use super::*;
+use crate::machine::Failure;
 use crate::seeded_bugs::catalog::ALL;
 use crate::seeded_bugs::layers::Layer;
 use crate::seeded_bugs::matrix::Row;
+use katakv_model_search::check::Verdict;
+use katakv_model_show::report::PartResult;
+use serde_json::json;
 
 fn runner(is_long: bool) -> Runner {
     Runner::new(JobFlags {

@@ -1,6 +1,7 @@
 //! The text of the main job. Its reader knows Raft, and has not read the manual.
 
-use super::{Finished, MATRIX, NO_PROOF, Task};
+use super::runner::{Finished, Task};
+use super::{MATRIX, NO_PROOF};
 use crate::cli::guarantee::{self, Verdicts};
 use crate::machine::SYNCS_NOT_CHECKED;
 use katakv_model_lib::scopes::Guarantee;

@@ -1,18 +1,18 @@
-//! `check`: its flags and its searches. `check/results.rs` prints what they have found.
+//! The searches of `check`. `check/args.rs` has its flags, and `check/results.rs` prints what they have found.
 
+mod args;
 mod results;
 
+pub(crate) use args::Args;
+
 use super::onward::Prefix;
-use super::output::Then;
-use super::own_args::{LivenessArgs, OwnArgs, client_steps_hint};
-use super::scope_args::{Limits, With};
+use super::own_args::client_steps_hint;
 use super::{FAILURE, USAGE, code, error, interrupt};
 use katakv_core::Sound;
 use katakv_model::process::terminal::{Progress, note, say};
 use katakv_model::search::check::{ScopeReport, SearchOptions, Stage};
-use katakv_model::search::shard::Shard;
 use katakv_model::search::{coverage, recoverability};
-use katakv_model::{Scope, ScopeSet, scopes};
+use katakv_model::{Scope, scopes};
 use katakv_model_lib::scopes::{Guarantee, Selection};
 use katakv_model_search::check_own::{self, OwnReport};
 use katakv_model_search::guarantee::GuaranteeReport;
@@ -22,181 +22,8 @@ use katakv_model_search::trigger::Trigger;
 use katakv_model_show::{junit, live_check, table};
 use katakv_model_trace::{Claimed, Question, comment};
 use results::Results;
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
-
-#[derive(clap::Args)]
-#[command(after_help = "\
-Examples:
-  katakv-model check                                  the quick scopes
-  katakv-model check read-your-writes                 one guarantee; `replication` is another
-  katakv-model check --guarantee failover             the third; plain `failover` is one scope
-  katakv-model check standard                         what CI checks: some minutes
-  katakv-model check tiny votes --coverage            two scopes, and the branches, messages and
-                                                      faults that they cover
-  katakv-model check tiny --with writes=2,crashes=1   other bounds
-  katakv-model check mine.toml                        your own scope; start from `scopes --keys`
-  katakv-model check tiny --always 'n0.applied <= n0.commit'
-                                                      your own property; see `find --help`
-  katakv-model check tiny --whenever 'crashes > 0' \\
-      --eventually 'nodes.exists(n, n.serves)'
-                                                      something that must happen in every fair run
-  katakv-model check tiny --always 'n0.commit <= n0.synced' \\
-      --show n0.disk.last -o why.html
-                                                      a counterexample as a page; or try --explore
-  katakv-model check main --only 'n2.epoch < 2'       a part of a scope
-  katakv-model check --from lost.trace                what can follow this trace, with fresh budgets
-  katakv-model check votes --always 'n0.disk.epoch >= before.n0.disk.epoch'
-                                                      a property of each step
-  katakv-model check --actors                         as Stateright actors: twice as long
-  katakv-model check full --seconds 60                every exhaustive scope, a minute each at most
-  katakv-model check full --shard 2/8                 the second of eight shares
-  katakv-model check full --except standard           only the largest scopes
-  katakv-model check storm --seconds 600 --seed 7     random walks in a large scope; exit code 3
-
-Exit codes:
-  0    no property is violated in any state; the output says what was not exercised, and what
-       --with, --only or --except has left out
-  1    a property is violated, or a witness or a scenario is missing, or --with leaves a guarantee
-       no failover at all
-  2    wrong usage, or an expression cannot be evaluated
-  3    nothing was found, but not every state was seen, or --whenever was never true, or no node had
-       to stay away, or the mutant was never triggered, or a guarantee's own property was not
-       exercised
-  130  ended with Ctrl-C, after printing what was found so far")]
-pub(crate) struct Args {
-    /// What to check: a guarantee, a set (quick, standard, full, deep), scopes by name, or TOML files
-    /// [default: quick, or the scope of the trace of --from].
-    #[arg(value_name = "SET|SCOPE")]
-    what: Vec<String>,
-    /// Check the scopes of a guarantee, as Stateright actors: replication, failover or read-your-writes.
-    #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with_all = ["what"])]
-    guarantee: Option<&'static Guarantee>,
-    #[command(flatten)]
-    with: With,
-    /// Leave out this set or scope. May be repeated.
-    #[arg(long, value_name = "SET|SCOPE")]
-    except: Vec<String>,
-    #[command(flatten)]
-    own: OwnArgs,
-    #[command(flatten)]
-    liveness: LivenessArgs,
-    /// Check this wrong protocol, to see whether a property catches it.
-    #[arg(long, value_name = "NAME", conflicts_with = "coverage")]
-    mutant: Option<String>,
-    /// Search the Stateright actors instead of the faster model. Both have the same states and properties.
-    #[arg(long)]
-    actors: bool,
-    /// Threads to search with. Scopes of the sets quick and standard are searched side by side, and share them.
-    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
-    threads: u8,
-    #[command(flatten)]
-    limits: Limits,
-    /// The seed of the random walks through deep scopes.
-    #[arg(long, default_value_t = 0)]
-    seed: u64,
-    /// The number of the first random walk: where an earlier search with this seed ended [default: 0].
-    #[arg(long, value_name = "N")]
-    first_walk: Option<u64>,
-    /// Begin at the end of this trace: a file, or a mutant for its counterexample. The budgets of the scope
-    /// count from there, and the result is the whole path. A number here is the older form of --first-walk.
-    #[arg(long, value_name = "TRACE")]
-    from: Vec<String>,
-    /// Only share K of N, to divide the work among machines: every N-th exhaustive scope, and walks of its own through each deep one.
-    #[arg(long, value_name = "K/N")]
-    shard: Option<Shard>,
-    /// Also print what is covered: branches of the core, messages, replies, faults, witnesses. After `full`,
-    /// fail if something is never covered and has no documented reason.
-    #[arg(long)]
-    coverage: bool,
-    /// List every property, also those that were not exercised. For a guarantee, also print the statistics and all
-    /// bounds of each scope, and search the remaining scopes after a violation.
-    #[arg(long)]
-    verbose: bool,
-    /// Print the result as JSON.
-    #[arg(long, conflicts_with = "coverage")]
-    json: bool,
-    #[command(flatten)]
-    then: Then,
-    /// Also write the result to FILE as JUnit XML.
-    #[arg(long, value_name = "FILE")]
-    junit: Option<PathBuf>,
-}
-
-impl Args {
-    /// The number of the first random walk, and the trace of `--from`.
-    fn beginnings(&self) -> Result<(u64, Option<&str>), ExitCode> {
-        let numbers = self.from.iter().filter_map(|from| from.parse::<u64>().ok());
-        let walks = Vec::from_iter(numbers.chain(self.first_walk));
-        let traces = Vec::from_iter(self.from.iter().filter(|from| from.parse::<u64>().is_err()));
-        if walks.len() > 1 || traces.len() > 1 {
-            return Err(error(
-                USAGE,
-                "give at most one trace with --from, and one number with --first-walk",
-            ));
-        }
-        Ok((
-            walks.first().copied().unwrap_or(0),
-            traces.first().map(|trace| trace.as_str()),
-        ))
-    }
-
-    /// The scopes to search, before `--from` raises their budgets.
-    fn selection(&self, prefix: &Prefix) -> Result<Selection, ExitCode> {
-        let default = [prefix.scope_name().unwrap_or("quick").to_owned()];
-        let names = if self.what.is_empty() {
-            &default
-        } else {
-            &self.what[..]
-        };
-        let mut selection = Selection::new(self.guarantee, names).map_err(|problem| error(USAGE, problem))?;
-        let except = scopes::all_chosen(&self.except, "").map_err(|problem| error(USAGE, problem))?;
-        let except = Vec::from_iter(except.iter().map(|scope| self.with.name_of(scope)));
-        selection
-            .scopes
-            .retain(|scope| !except.contains(&self.with.name_of(scope)));
-        let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
-        if !self.own.only.is_empty() {
-            selection.leave_out_shared_scopes("--only");
-        }
-        if !self.own.always.is_empty() {
-            selection.leave_out_shared_scopes("--always");
-        }
-        if self.liveness.texts().next().is_some() {
-            selection.leave_out_shared_scopes("--eventually");
-        }
-        if selection.scopes.is_empty() {
-            return Err(error(
-                USAGE,
-                "`--except` leaves no scope: nothing would be checked",
-            ));
-        }
-        if let Some(scope) = prefix.scope_name().filter(|_| !selection.guarantees.is_empty()) {
-            let problem =
-                format!("a trace belongs to one scope. Leave out the guarantee, to search `{scope}`");
-            return Err(error(USAGE, problem));
-        }
-        if let Some(shard) = self.shard {
-            selection.scopes = share(selection.scopes, shard).map_err(|problem| error(USAGE, problem))?;
-        }
-        selection.scopes = selection
-            .scopes
-            .into_iter()
-            .map(|scope| self.limits.on(scope))
-            .collect();
-        Ok(selection)
-    }
-
-    fn namesake_hint(&self) -> Option<String> {
-        Guarantee::namesake_hint(&self.what, "katakv-model check")
-    }
-
-    /// Whether the screens of the guarantees take the place of the tables of all scopes and properties.
-    fn is_brief(&self, selection: &Selection) -> bool {
-        !self.verbose && selection.has_only_guarantees()
-    }
-}
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let (first_walk, trace) = args.beginnings()?;
@@ -344,15 +171,6 @@ fn claimed(report: &ScopeReport) -> Option<Claimed> {
         ));
     }
     Some(trace.into())
-}
-
-fn share(scopes: Vec<Scope>, shard: Shard) -> Result<Vec<Scope>, String> {
-    let (deep, exhaustive): (Vec<Scope>, _) =
-        scopes.into_iter().partition(|scope| scope.set == ScopeSet::Deep);
-    match shard.of(exhaustive) {
-        Err(problem) if deep.is_empty() => Err(problem.to_string()),
-        own => Ok([own.unwrap_or_default(), deep].concat()),
-    }
 }
 
 /// Prints a violation while the search goes on with other properties. The path is in comments, because the

@@ -169,6 +169,19 @@ fn golden_does_not_begin_a_specification_in_another_folder() {
 }
 
 #[test]
+fn serving_prints_a_counterexample_and_how_to_open_it() {
+    let text = run(&["serving", "--mutant", "suspect-follower-serves"], 1);
+    let open = "katakv-model serving replica --mutant suspect-follower-serves --explore";
+    assert!(
+        text.contains(", and its store is suspect\n") && text.contains(open),
+        "{text}"
+    );
+    let error = run(&["serving", "connection", "--mutant", "halt-never-ends"], 2);
+    assert!(error.contains("halt-never-ends"), "{error}");
+    assert!(run(&["serving", "--explore"], 2).contains("required"));
+}
+
+#[test]
 fn explore_names_a_port_that_is_in_use() {
     let taken = TcpListener::bind("127.0.0.1:0").expect("there is a free port");
     let port = taken.local_addr().expect("it is bound").port().to_string();

@@ -10,6 +10,7 @@ mod guarantees;
 mod keys;
 mod mix;
 mod mutants;
+mod narrowed;
 mod proof;
 mod raised;
 mod reached;

@@ -19,6 +19,7 @@ mod reference;
 mod renaming;
 mod salvage;
 mod scopes;
+mod serving;
 mod shared_scopes;
 mod upgrade;
 

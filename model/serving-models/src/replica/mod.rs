@@ -29,6 +29,7 @@ const NO_SUSPECT_VALUE: &str = "no value comes from a suspect store while a bett
 const NO_SUSPECT_SNAPSHOT: &str = "no snapshot comes from a suspect store while a better one exists";
 const ABLE_REPLICA_LEADS: &str = "a replica that can serve ends up leading, and stays the leader";
 const HALT_ENDS: &str = "a halt ends with its fault";
+pub(crate) const LIVENESS: [&str; 2] = [ABLE_REPLICA_LEADS, HALT_ENDS];
 
 /// An actor.
 #[derive(Clone)]
@@ -100,7 +101,7 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
         .actors(Server::cluster().map(|server| Process::Server(rules, Box::new(server))))
         .actor(Process::World)
         .init_network(Network::new_ordered([]))
-        .within_boundary(|_, state| !world(state).is_choosing || state.network.len() == 0)
+        .within_boundary(|_, state| is_timely(state))
         // Only a state at rest counts, because a node cannot know of a rebuild before the news has reached it.
         .property(Always, NO_SUSPECT_VALUE, |model, state| {
             let answers = |node| has_worse_store(state, node) && server(state, node).would_answer(model.cfg);
@@ -151,6 +152,17 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
 }
 
 type System = ActorModelState<Process>;
+
+/// Boundaries that allow only one fault or cure, and only two. The simplest counterexample lies in the first that has one.
+pub(crate) const SIMPLER: [fn(&Rules, &System) -> bool; 2] = [
+    |_, state| is_timely(state) && world(state).faults_and_cures() <= 1,
+    |_, state| is_timely(state) && world(state).faults_and_cures() <= 2,
+];
+
+/// Whether the world has waited for an empty network.
+fn is_timely(state: &System) -> bool {
+    !world(state).is_choosing || state.network.len() == 0
+}
 
 /// Whether the node's store is suspect, and another node's is not.
 fn has_worse_store(state: &System, node: NodeId) -> bool {

@@ -64,10 +64,15 @@ impl World {
         self.ticks >= TICKS_TO_SETTLE
     }
 
+    pub(super) fn faults_and_cures(&self) -> u8 {
+        self.strikes + self.cures
+    }
+
     /// The events that can come next.
     pub(super) fn events(&self) -> Vec<Event> {
         let mut events = Vec::from_iter((self.ticks < TICKS_MAX).then_some(Event::Tick(NodeId(self.turn))));
-        let (may_strike, may_cure) = (self.strikes < STRIKES, self.cures < CURES);
+        // A fault may strike before any tick. A cure comes only at a whole second, which keeps the search short.
+        let (may_strike, may_cure) = (self.strikes < STRIKES, self.cures < CURES && self.turn == 0);
         for (node, fault) in REPLICAS.into_iter().zip(self.faults) {
             if may_strike && fault.is_none() {
                 use Fault::*;
@@ -115,6 +120,6 @@ impl World {
 
 impl fmt::Debug for World {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} seconds since the last fault or cure", self.ticks / 3)
+        write!(f, "{} s since the last fault or cure", self.ticks / 3)
     }
 }

@@ -179,6 +179,20 @@ async fn a_halted_replica_that_comes_to_lead_hands_over_at_once_but_not_in_a_tig
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_leader_waits_one_heartbeat_for_a_follower_that_has_not_answered() {
+    let mut single = SingleWorker::leading().await;
+    let halted = Partition(4);
+    single.halt_follower(halted).await;
+    advance(Duration::from_secs(1)).await;
+    single.win(halted).await;
+    single.acknowledge(halted, &FOLLOWERS[..1]).await;
+    assert_eq!(single.worker.driver.node(halted).transfer_target(), None);
+    advance(single.worker.timers.timing().heartbeat).await;
+    single.iterate([]);
+    assert!(single.worker.driver.node(halted).transfer_target().is_some());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_halted_log_is_written_again_only_if_that_frees_space_and_fits() {
     // Free bytes, the bytes of another partition that a checkpoint would free, and whether there is one.
     for (free, other, has_checkpoint) in [

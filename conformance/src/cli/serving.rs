@@ -1,0 +1,75 @@
+//! The model of the server's own rules that belongs to a guarantee.
+
+use super::part::number;
+use katakv_model_lib::process::terminal::Progress;
+use katakv_model_lib::scopes::Guarantee;
+use katakv_model_search::check::Verdict;
+use katakv_model_serving::{Finding, Outcome, Subject};
+use serde_json::{Value, json};
+
+/// The result of one such model.
+pub struct Searched {
+    pub subject: Subject,
+    pub outcome: Outcome,
+}
+
+/// Searches every state of the guarantee's model, if it has one.
+pub fn search(guarantee: &Guarantee) -> Option<Searched> {
+    let subject = Subject::ALL
+        .into_iter()
+        .find(|it| it.guarantee() == guarantee.name)?;
+    let mut progress = Progress::new();
+    let outcome = subject.check(None, &mut |states| {
+        progress.show(|| format!("{}: {} states", subject.description(), number(states)));
+    });
+    progress.clear();
+    Some(Searched { subject, outcome })
+}
+
+impl Searched {
+    pub fn verdict(&self) -> Verdict {
+        match self.outcome.finding {
+            Finding::Holds => Verdict::Holds,
+            Finding::NotExhausted => Verdict::NotExhausted,
+            Finding::Violated(_) | Finding::Unreached(_) | Finding::Panicked => Verdict::Fails,
+        }
+    }
+
+    /// Whether the model has broken a rule that is about `liveness`, or else one that is about safety.
+    pub fn violates(&self, liveness: bool) -> bool {
+        match &self.outcome.finding {
+            Finding::Violated(found) => self.subject.liveness().contains(&found.property) == liveness,
+            finding => matches!(finding, Finding::Panicked) && !liveness,
+        }
+    }
+
+    pub fn summary(&self) -> String {
+        let (about, Outcome { states, finding, .. }) = (self.subject.description(), &self.outcome);
+        format!(
+            "In the model of {about} ({} states), {finding}.\n",
+            number(*states)
+        )
+    }
+
+    /// The counterexample, if there is one, and the summary.
+    pub fn text(&self) -> String {
+        let Finding::Violated(found) = &self.outcome.finding else {
+            return self.summary();
+        };
+        let open = format!(
+            "To open it: katakv-model serving {} --explore",
+            self.subject.name()
+        );
+        format!("\n{}{}{open}\n", found.text, self.summary())
+    }
+
+    pub fn json(&self) -> Value {
+        json!({
+            "model": self.subject.name(),
+            "states": self.outcome.states,
+            "properties": self.outcome.properties,
+            "holds": self.verdict() == Verdict::Holds,
+            "result": self.outcome.finding.to_string(),
+        })
+    }
+}
