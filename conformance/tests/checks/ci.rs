@@ -16,7 +16,7 @@ printf 'katakv-core v1\nserde v1\n'
 
 /// Makes the project. Only the script `$2` is the real one, which is in `$1`.
 const PROJECT: &str = r#"
-mkdir -p programs project/.ci project/conformance/{python,redis,releases} project/model/core/src project/target/release
+mkdir -p programs project/.ci project/conformance/{python,redis,releases} project/model/{core,serving}/src project/target/release
 printf %s "$PROGRAM" > program
 chmod +x program
 for name in programs/{actionlint,apt-get,cargo,git,lychee,tclsh} project/target/release/katakv \

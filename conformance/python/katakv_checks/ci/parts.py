@@ -28,7 +28,7 @@ class Part:
 BUILD_SECONDS = 470
 
 PROTOCOL = r"model/core/src/"
-STORE = rf"{PROTOCOL}|impl/(platform|codec|storage|common|client|net|driver|node|server)/src/"
+STORE = rf"{PROTOCOL}|model/serving/src/|impl/(platform|codec|storage|common|client|net|driver|node|server)/src/"
 PYTHON = r"conformance/python/(katakv_checks/\w+\.|req|run)"
 
 #: What these change may break anything.
