@@ -28,7 +28,24 @@ struct RangeRequest {
 #[derive(Clone, PartialEq, prost::Message)]
 struct Response {}
 
-/// A client with one connection.
+#[derive(Clone, PartialEq, prost::Message)]
+struct StatusRequest {}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct StatusResponse {
+    #[prost(message, optional, tag = "1")]
+    header: Option<ResponseHeader>,
+    #[prost(uint64, tag = "4")]
+    leader: u64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct ResponseHeader {
+    #[prost(uint64, tag = "2")]
+    member_id: u64,
+}
+
+/// A client with one connection, which its clones share.
 #[derive(Clone)]
 pub struct Etcd {
     grpc: Grpc<Channel>,
@@ -47,22 +64,40 @@ impl Etcd {
         Ok(Etcd { grpc, serializable })
     }
 
-    async fn call<Q>(&mut self, path: &'static str, request: Q) -> Result<(), String>
+    /// Whether the member at the other end says that it is the leader.
+    #[doc(hidden)]
+    pub async fn leads(&mut self) -> Result<bool, String> {
+        let status: StatusResponse = self
+            .call("/etcdserverpb.Maintenance/Status", StatusRequest {})
+            .await?;
+        Ok(status
+            .header
+            .is_some_and(|header| header.member_id == status.leader))
+    }
+
+    async fn call<Q, R>(&mut self, path: &'static str, request: Q) -> Result<R, String>
     where
         Q: prost::Message + Send + Sync + 'static,
+        R: prost::Message + Default + Send + Sync + 'static,
     {
         self.grpc.ready().await.map_err(|error| error.to_string())?;
-        let codec = ProstCodec::<Q, Response>::default();
+        let codec = ProstCodec::<Q, R>::default();
         let request = tonic::Request::new(request);
         let response = self.grpc.unary(request, PathAndQuery::from_static(path), codec);
-        response.await.map(drop).map_err(|status| status.to_string())
+        response
+            .await
+            .map(tonic::Response::into_inner)
+            .map_err(|status| status.to_string())
     }
 }
 
 impl StoreClient for Etcd {
     async fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), String> {
         let (key, value) = (key.to_vec(), value.to_vec());
-        self.call("/etcdserverpb.KV/Put", PutRequest { key, value }).await
+        let Response {} = self
+            .call("/etcdserverpb.KV/Put", PutRequest { key, value })
+            .await?;
+        Ok(())
     }
 
     async fn get(&mut self, key: &[u8]) -> Result<(), String> {
@@ -70,6 +105,7 @@ impl StoreClient for Etcd {
             key: key.to_vec(),
             serializable: self.serializable,
         };
-        self.call("/etcdserverpb.KV/Range", request).await
+        let Response {} = self.call("/etcdserverpb.KV/Range", request).await?;
+        Ok(())
     }
 }

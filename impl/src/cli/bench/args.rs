@@ -157,7 +157,7 @@ pub(crate) struct Args {
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(super) enum OtherStore {
-    /// Three members, with etcd's defaults
+    /// Three members, with etcd's defaults. All clients share one connection to the leader
     Etcd,
     /// A primary that syncs its log before it answers, and two replicas
     Redis,

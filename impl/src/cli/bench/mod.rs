@@ -129,15 +129,18 @@ async fn bench_other(args: &Args, store: OtherStore, dir: &Path) -> Result<Vec<R
         OtherStore::Etcd => {
             let servers = Servers::etcd(dir).map_err(CliError::failed)?;
             let serializable = args.read == ReadLevel::Session;
-            let members = servers.addresses();
-            let connect = async |client: usize| {
-                Etcd::connect(
-                    format!("http://{}", members[client % members.len()]),
-                    serializable,
-                )
-                .await
+            let connect_to_leader = async |_| {
+                for member in servers.addresses() {
+                    let mut client = Etcd::connect(format!("http://{member}"), serializable).await?;
+                    if client.leads().await? {
+                        return Ok(client);
+                    }
+                }
+                Err("etcd has no leader".to_owned())
             };
-            run_loads(args, &args.workloads(), "etcd", members.len(), connect).await
+            // Of the configurations that were measured, etcd takes the most puts over one connection to its leader.
+            let leader = connect_all(1, connect_to_leader).await?.remove(0);
+            run_loads(args, &args.workloads(), "etcd", 1, async |_| Ok(leader.clone())).await
         }
         OtherStore::Redis => {
             let servers = Servers::redis(dir).map_err(CliError::failed)?;
