@@ -65,10 +65,10 @@ def steps_to_bugs(search: Search, seed: int, steps: int) -> dict[str, int]:
         with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as run:
             for line in run.stdout or ():
                 notes += line
-                finding = re.match(r"Found after ([\d ]+) steps", line)
+                finding = re.match(r"Found after ([\d,]+) steps", line)
                 for name, symptom in search.symptoms.items():
                     if finding and re.search(symptom, line):
-                        found.setdefault(name, int(finding[1].replace(" ", "")))
+                        found.setdefault(name, int(finding[1].replace(",", "")))
                 if len(found) == len(search.symptoms) or line.startswith("Shrinking"):
                     run.terminate()
                     return found

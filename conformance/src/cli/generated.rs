@@ -120,7 +120,12 @@ pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
         number(tests.len()),
         tests.len() - on_servers
     );
+    let mut reasons = String::new();
     if let traces @ 1.. = not_followed.values().sum::<usize>() {
+        reasons = format!(
+            "Some traces ran only on Lockstep. How many, and why whole servers cannot follow them:\n{}\n",
+            servers::lines(&not_followed)
+        );
         summary += &format!(" Whole servers cannot follow {traces} of the selected traces.");
     }
     // The tests' disks are simulated, so they cannot tell whether a sync reaches the kernel.
@@ -130,7 +135,7 @@ pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
     }
     let names: String = tests.iter().map(|test| format!("ok  {}\n", test.name)).collect();
     Ok(Part {
-        text: format!("{names}\n{summary}\n{}", servers::lines(&not_followed)),
+        text: format!("{names}\n{reasons}{summary}\n"),
         summary,
         brief: format!("{} tests", number(tests.len())),
         holds: syncs.is_ok(),
@@ -138,7 +143,7 @@ pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
             "traces": tests.len(),
             "tests": by_name,
             "on_servers": on_servers,
-            "not_followed": not_followed,
+            "not_followed": servers::json(&not_followed),
             "transitions": coverage.edges().values().sum::<usize>(),
             "client_requests": coverage.client_requests,
             "seconds": started.elapsed().as_secs_f64(),

@@ -2,15 +2,16 @@
 
 use crate::seeded_bugs::matrix::Matrix;
 use katakv_model_lib::process::terminal::say;
-use katakv_model_lib::process::text::grouped;
+pub(super) use katakv_model_lib::process::text::grouped as number;
 use katakv_model_search::check::Verdict;
 use katakv_model_show::junit::Case;
 use serde_json::{Value, json};
 use std::path::Path;
 
-/// `1234567` as `1,234,567`, which stays together when a summary is wrapped.
-pub(super) fn number(number: usize) -> String {
-    grouped(number).replace(' ', ",")
+/// `1 trace`, or `1,234 traces`.
+pub(super) fn counted(count: usize, noun: &str) -> String {
+    let ending = if count == 1 { "" } else { "s" };
+    format!("{} {noun}{ending}", number(count))
 }
 
 /// The last lines of a failure that is saved in `file`, and drawn in `page`. `flags` are those that its replay needs.

@@ -2,7 +2,7 @@
 
 use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
-use super::part::{Part, next_steps, number};
+use super::part::{Part, counted, next_steps, number};
 use super::{generated, server_steps, servers};
 use crate::data_dir::free_bytes;
 use crate::machine::{self, ensure_no_trouble};
@@ -325,11 +325,15 @@ fn result(
     let seconds = took.as_secs_f64();
     text += "The nodes ran as Lockstep: driver, log and store, without tasks, timers or sockets.\n";
     text += &format!(
-        "{traces} traces, {steps} steps, all nodes compared after each new one, in {seconds:.1} s\n"
+        "{}, {}, all nodes compared after each new step, in {seconds:.1} s\n",
+        counted(*traces, "trace"),
+        counted(*steps, "step")
     );
     if let requests @ 1.. = coverage.client_requests {
-        text +=
-            &format!("{requests} requests of the real client and router compared, with results and tokens\n");
+        text += &format!(
+            "{} of the real client and router compared, with results and tokens\n",
+            counted(requests, "request")
+        );
     }
     if let Some([median, p99]) = coverage.forty_steps_ms() {
         text += &format!("a trace of forty steps takes {median:.1} ms (median), {p99:.1} ms (p99)\n");

@@ -8,7 +8,7 @@ use anyhow::{Context, ensure};
 use katakv_model_lib::process::terminal::{ParallelProgress, note};
 use katakv_model_proof::threads::side_by_side;
 use katakv_simulation::replay::{Divergence, Obstacle, Verdict};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -59,21 +59,32 @@ pub fn replay(traces: &[ServerTrace], file: &Path) -> anyhow::Result<Part> {
         text: format!("{summary}\n{}", lines(&reasons)),
         summary,
         holds: passed > 0,
-        json: json!({"engine": "servers", "traces": passed, "steps": steps, "not_followed": reasons, "seconds": seconds}),
+        json: json!({"engine": "servers", "traces": passed, "steps": steps, "not_followed": json(&reasons), "seconds": seconds}),
         ..Part::default()
     })
 }
 
 /// How many traces have each obstacle.
-pub fn count(obstacles: impl IntoIterator<Item = Obstacle>) -> BTreeMap<String, usize> {
+pub fn count(obstacles: impl IntoIterator<Item = Obstacle>) -> BTreeMap<Obstacle, usize> {
     let mut counts = BTreeMap::new();
     for obstacle in obstacles {
-        *counts.entry(obstacle.to_string()).or_default() += 1;
+        *counts.entry(obstacle).or_default() += 1;
     }
     counts
 }
 
-pub fn lines(counts: &BTreeMap<String, usize>) -> String {
+/// The counts by the JSON key of each obstacle, which is its text in 0.8.0.
+pub fn json(counts: &BTreeMap<Obstacle, usize>) -> Value {
+    let key = |obstacle: &Obstacle| match obstacle {
+        Obstacle::NeedlessInput => {
+            "a server gives its replica no late timeout, and the time only when a key is due".to_owned()
+        }
+        other => other.to_string(),
+    };
+    Value::from_iter(counts.iter().map(|(obstacle, traces)| (key(obstacle), *traces)))
+}
+
+pub fn lines(counts: &BTreeMap<Obstacle, usize>) -> String {
     counts
         .iter()
         .map(|(reason, traces)| format!("{traces:>7}  {reason}\n"))

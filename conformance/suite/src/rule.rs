@@ -69,9 +69,9 @@ rules! {
     "specs/your-code/your-node.md#what-is-not-left-to-you" {
         OWN_SYNC "A write at level `leader` waits for the leader's own sync, even if both followers \
             have it before."
-        STILL_TRUSTS "A follower whose leader asks for a pre-vote answers it like any other, as if it \
-            trusted nobody. That changes nothing: the follower still trusts that leader, and its timer \
-            runs on."
+        STILL_TRUSTS "If a follower's own leader asks it for a pre-vote, the follower answers as if it \
+            had no leader. Its state does not change: it still trusts that leader, and its election timer \
+            keeps running."
         LATE_VOTE "A candidate that times out into a pre-vote is no candidate any more. It ignores a \
             late vote."
     }

@@ -25,8 +25,11 @@ fn documents() -> Vec<(String, String)> {
         "specs/running",
         "specs/your-code",
         "conformance",
+        "conformance/simulation",
         "impl",
         "impl/convert",
+        "impl/storage",
+        "model",
     ];
     let files = folders.iter().flat_map(|folder| of(root().join(folder)));
     let files = files.map(|file| file.expect("it can be read").path());
@@ -297,7 +300,6 @@ fn the_protocol_lists_every_message_with_its_fields_and_whether_it_is_held() {
 
 #[test]
 fn figures_are_those_of_the_code() {
-    let number = |number: usize| grouped(number).replace(' ', ",");
     let (bounds, timing) = (Limits::default(), Timing::default());
     let [heartbeat, election_min, election_max] =
         [timing.heartbeat, timing.election_min, timing.election_max].map(|time| time.as_millis());
@@ -318,7 +320,7 @@ fn figures_are_those_of_the_code() {
         format!("after {} missed heartbeats", bounds.quorum_heartbeats),
         format!("`Limits::transfer_heartbeats` ({}", bounds.transfer_heartbeats),
         format!("{WRITES_IN_FLIGHT_MAX} (`WRITES_IN_FLIGHT_MAX`)"),
-        format!("{} (`Limits::clients_max`)", number(bounds.clients_max as usize)),
+        format!("{} (`Limits::clients_max`)", grouped(bounds.clients_max as usize)),
         format!("| `limits.ttl_keys_max` | `{TTL_KEYS_MAX}` |"),
         format!("| `wal.checkpoint_bytes` | `{CHECKPOINT_BYTES}` |"),
         format!("| `disk.reserve_bytes` | `{DISK_RESERVE_BYTES}` |"),

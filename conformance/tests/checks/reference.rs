@@ -39,7 +39,7 @@ fn the_limits_are_those_of_the_code() {
         ("bytes of a page of a scan", limits::SCAN_BYTES_MAX as usize),
         ("days of a TTL", (limits::TTL_MS_MAX / 86_400_000) as usize),
     ];
-    let rows = limits.map(|(name, limit)| (name.to_owned(), grouped(limit).replace(' ', ",")));
+    let rows = limits.map(|(name, limit)| (name.to_owned(), grouped(limit)));
     assert_eq!(table("Limits"), rows.into());
 }
 

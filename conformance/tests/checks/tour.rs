@@ -27,10 +27,12 @@ fn masked(line: &str) -> String {
             .map(mask)
             .collect::<String>()
     });
-    let mut masked: Vec<String> = pieces.collect();
-    // `1 234 567` is one number.
-    masked.dedup_by(|word, before| word == "0" && before == "0");
-    masked.join(" ")
+    let mut masked = pieces.collect::<Vec<_>>().join(" ");
+    // `1,234,567` is one number.
+    while masked.contains("0,0") {
+        masked = masked.replace("0,0", "0");
+    }
+    masked
 }
 
 fn mask(piece: &str) -> String {
@@ -100,7 +102,11 @@ fn every_command_prints_what_the_tour_says() {
         programs().display(),
         std::env::var("PATH").unwrap_or_default()
     );
-    for (commands, expected) in blocks(tour) {
+    for (mut commands, expected) in blocks(tour) {
+        // The Explorer runs until the reader presses Ctrl-C.
+        if commands.starts_with("katakv-model explore ") {
+            commands = format!("timeout --signal=INT 5 {commands} || true");
+        }
         let output = Command::new("bash")
             // Stdout and stderr together, as on a terminal.
             .args(["-ec", &format!("exec 2>&1\n{commands}")])
@@ -124,8 +130,8 @@ fn every_command_prints_what_the_tour_says() {
 #[test]
 fn numbers_are_masked_and_words_are_not() {
     assert_eq!(
-        masked("tiny   54 000   13 607  0.1 5e-12  all hold"),
-        "tiny 0 0.0 0e-0 all hold"
+        masked("tiny   1,054,000   607  0.1 5e-12  all hold"),
+        "tiny 0 0 0.0 0e-0 all hold"
     );
     assert_eq!(
         masked("token kv1:ee57510222fb8c86:p8=e1.2:4cf54862"),

@@ -15,8 +15,8 @@ use tabular::{Table, row};
 
 const COLUMNS: usize = 110;
 
-const LEGEND: &str = "leaders, commits: the most successive leaders and the most writes in one committed \
-    log, which only `katakv-model check` records. An exhausted search has reached each bound, unless it says \"1 of 2\". \
+const LEGEND: &str = "leaders, commits: the most leaders and the most committed writes in any one run, or a \
+    dash if they were not counted. An exhausted search has reached each bound, unless it says \"1 of 2\". \
     Where n0 leads at the start, its election has spent the first epoch and the first pre-vote.";
 
 /// The guarantee, each scope with its bounds, the properties, the scenarios, and the verdict. A violation comes

@@ -1,7 +1,9 @@
 //! The verdicts on a user's own properties, and on liveness.
 
+use crate::guarantee::bounds;
 use crate::json::verdict_text;
 use crate::junit::Case;
+use katakv_model_lib::Scope;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::own::Outcome;
 use serde_json::{Value, json};
@@ -14,6 +16,36 @@ pub fn text(outcomes: &[Outcome]) -> String {
         .chain(&failed)
         .map(|outcome| format!("\n{}: {}\n", outcome.name, outcome.with_path()))
         .collect()
+}
+
+/// The name of a search for people: `property`, and the bounds of `scope` in words.
+pub fn title(property: &str, scope: &Scope) -> String {
+    // Otherwise `bounds` repeats the keys in which the scope differs from its root.
+    let name = scope.root_name();
+    format!("{property} ({})", bounds(&Scope { name, ..*scope }, None))
+}
+
+/// The verdict on all searches for liveness, in a sentence. After a path it is a comment, so that the text stays a
+/// file of traces.
+pub fn conclusion(outcomes: &[Outcome]) -> String {
+    let count = |verdict| outcomes.iter().filter(|it| it.verdict == verdict).count();
+    let all = outcomes.len();
+    let sentence = match (count(Verdict::Fails), count(Verdict::NotExhausted)) {
+        (0, 0) => {
+            "Liveness holds within these bounds: every fair run reaches the goal of each property.".to_owned()
+        }
+        (0, open) => {
+            format!("Liveness is NOT SHOWN: some searches above are inconclusive ({open} of {all}).")
+        }
+        (failed, _) => format!(
+            "Liveness is VIOLATED: some searches above have found a counterexample ({failed} of {all})."
+        ),
+    };
+    if outcomes.iter().any(|it| it.path.is_some()) {
+        format!("# {sentence}")
+    } else {
+        sentence
+    }
 }
 
 /// A list with an object for each.

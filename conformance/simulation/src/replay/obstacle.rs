@@ -11,7 +11,9 @@ use katakv_model_lib::{Action, Loss, MEMBERS, Msg, State, StoreAfterCrash, Syste
 pub enum Obstacle {
     #[error("a server decides by itself when it takes such a step, for example when it expires keys")]
     OwnDecision,
-    #[error("a server gives its replica no late timeout, and the time only when a key is due")]
+    #[error(
+        "the trace fires an outdated timer, or looks at the clock while no key is due; a server does neither"
+    )]
     NeedlessInput,
     #[error("the replay cannot remove single records from a server's log")]
     OldDisk,

@@ -63,7 +63,7 @@ fn a_part_has_one_line_unless_it_fails_or_is_to_be_explained() {
 }
 
 #[test]
-fn the_conclusion_begins_with_the_guarantees_and_fits_on_one_screen() {
+fn the_conclusion_ends_with_the_guarantees_and_fits_on_one_screen() {
     let guarantees = GUARANTEES.each_ref().map(|it| Verdicts {
         name: it.name,
         safety: "safe".to_owned(),
@@ -83,7 +83,7 @@ fn the_conclusion_begins_with_the_guarantees_and_fits_on_one_screen() {
         "{text}"
     );
     assert!(
-        lines[2]
+        lines[lines.len() - 4]
             .split_whitespace()
             .eq(["failover", "safe", "live", "tested"]),
         "{text}"

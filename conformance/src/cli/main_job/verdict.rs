@@ -58,18 +58,19 @@ pub fn title(task: &Task) -> String {
     format!("== {}\n", task.name)
 }
 
-/// The last screen: the guarantees, and then either what has failed, or what was left out and what to try next.
+/// The last screen: what was left out, what to try next unless a part has failed, the guarantees, and the verdict.
 pub fn conclusion(guarantees: &[Verdicts], parts: &[PartResult], is_long: bool, has_proof: bool) -> String {
     let failed = Vec::from_iter(parts.iter().filter(|part| !part.holds));
-    let mut blocks = vec![table(guarantees)];
-    if failed.is_empty() {
-        blocks.push("No part has failed. `cargo run -- --verbose` explains each one.\n".to_owned());
+    let mut blocks = Vec::new();
+    let verdict = if failed.is_empty() {
         blocks.extend(left_out(parts, has_proof).map(|list| list + &how_to_run_the_rest(parts, is_long)));
         blocks.push(NEXT.to_owned());
+        "No part has failed. `cargo run -- --verbose` explains each one.\n".to_owned()
     } else {
         blocks.extend(left_out(parts, has_proof));
-        blocks.push(failures(&failed));
-    }
+        failures(&failed)
+    };
+    blocks.extend([table(guarantees), verdict]);
     format!("\n{}", blocks.join("\n").trim_end())
 }
 

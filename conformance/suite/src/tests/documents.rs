@@ -55,8 +55,7 @@ fn each_rule_is_quoted_from_its_section() {
 #[test]
 fn the_page_has_the_sizes_of_the_stages() {
     let page = read("specs/your-code/your-node.md").replace('\n', " ");
-    let sum =
-        |size: fn(&Cases) -> usize| grouped(Stage::ALL.map(cases).map(size).iter().sum()).replace(' ', ",");
+    let sum = |size: fn(&Cases) -> usize| grouped(Stage::ALL.map(cases).map(size).iter().sum());
     let sizes = format!(
         "{} edges and {} walks make {} cases",
         sum(|cases| cases.edges),

@@ -118,6 +118,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             .path
             .iter_mut()
             .for_each(|path| keep_budgets(path, original));
+        if !args.json {
+            outcome.name = outcomes::title(property.name, &scope);
+        }
         found.push(outcome);
     }
     progress.clear();
@@ -134,7 +137,11 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             "{:#}",
             json!({"verdict": verdict_text(worst), "eventually": outcomes::json(&found)})
         )),
-        false => say(outcomes::text(&found).trim()),
+        false => say(format_args!(
+            "{}\n\n{}",
+            outcomes::text(&found).trim(),
+            outcomes::conclusion(&found)
+        )),
     }
     args.then.with_first(paths, &own)?;
     Ok(interrupt::code().unwrap_or(code(worst)))

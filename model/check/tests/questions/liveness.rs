@@ -88,6 +88,24 @@ fn each_built_in_property_alone_catches_a_mutant_where_it_holds_for_the_sound_ru
 }
 
 #[test]
+fn liveness_names_its_bounds_in_words_and_ends_with_a_verdict() {
+    for (flags, code, verdict) in [
+        (["--with", "epochs=1"], 0, "Liveness holds "),
+        (["--with", "writes=0"], 3, "Liveness is NOT SHOWN: "),
+        (
+            ["--mutant", "token-must-be-passed"],
+            1,
+            "# Liveness is VIOLATED: ",
+        ),
+    ] {
+        let text = run(&[&["liveness", "read-your-writes"], &flags[..]].concat(), code);
+        let title = text.lines().next().unwrap().split_once("): ").unwrap().0;
+        assert!(title.contains(" epoch") && !title.contains('='), "{text}");
+        assert!(text.lines().last().unwrap().starts_with(verdict), "{text}");
+    }
+}
+
+#[test]
 fn a_run_without_a_majority_is_beyond_the_assumptions() {
     let lost = "base with disks=immediate,start=leading,losses=1";
     let printed = run(

@@ -80,7 +80,7 @@ fn progress_reports_the_rate_and_the_time_left() {
     };
     assert_eq!(
         search.to_string(),
-        "6 000 states, 2 000 unique, 500/s, queue 1 234, depth 12, 30 MiB, 4 s, at most 56 s more"
+        "6,000 states, 2,000 unique, 500/s, queue 1,234, depth 12, 30 MiB, 4 s, at most 56 s more"
     );
     let recoverability = Stage::Recoverability {
         unique: 1_000,
@@ -90,7 +90,7 @@ fn progress_reports_the_rate_and_the_time_left() {
     };
     assert_eq!(
         recoverability.to_string(),
-        "recoverability: 1 000 of 4 000 states, 500/s, 30 MiB, 2 s, about 6 s more"
+        "recoverability: 1,000 of 4,000 states, 500/s, 30 MiB, 2 s, about 6 s more"
     );
 }
 

@@ -141,8 +141,8 @@ mod tests {
     #[test]
     fn time_left_follows_from_the_rate() {
         for (done, of, text) in [
-            (0, 1_500, "0 of 1 500 pieces"),
-            (500, 1_500, "500 of 1 500 pieces, 50/s, about 20 s left"),
+            (0, 1_500, "0 of 1,500 pieces"),
+            (500, 1_500, "500 of 1,500 pieces, 50/s, about 20 s left"),
             (5, 79, "5 of 79 pieces, 0.5/s, about 148 s left"),
         ] {
             assert_eq!(progress_text(done, of, "pieces", Duration::from_secs(10)), text);

@@ -1,10 +1,10 @@
 //! Numbers and lists as text.
 
-/// `1234567` as `1 234 567`.
+/// `1234567` as `1,234,567`.
 pub fn grouped(number: usize) -> String {
     let digits = number.to_string();
     let groups = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy);
-    groups.collect::<Vec<_>>().join(" ")
+    groups.collect::<Vec<_>>().join(",")
 }
 
 /// The texts of `items`, with `separator` between them.
