@@ -1,8 +1,8 @@
 """Measures this store against Redis and etcd, in interleaved runs. It checks nothing: see specs/running/performance.md.
 
 Usage: run -m katakv_checks.speed KATAKV [ROUNDS]. KATAKV is a build with the feature `against`.
-It needs redis-server, redis-benchmark and etcd. All clients of etcd share one connection to its leader, because that gives
-etcd its highest rate of puts.
+It needs redis-server, redis-benchmark and etcd. All clients of etcd share one connection to its leader,
+because that gives etcd its highest rate of puts.
 """
 
 import csv
