@@ -46,7 +46,13 @@ fn the_crates_are_as_they_are_drawn() {
     let mut imports = Imports::new();
     for manifest in members().iter().map(|folder| manifest(folder)) {
         let name = short(manifest["package"]["name"].as_str().unwrap());
-        let all = manifest["dependencies"].as_table().unwrap().keys();
+        let targets = manifest.get("target").and_then(toml::Value::as_table);
+        let of_targets = targets
+            .into_iter()
+            .flatten()
+            .filter_map(|(_, target)| target.get("dependencies"));
+        let tables = of_targets.chain([&manifest["dependencies"]]);
+        let all = tables.flat_map(|table| table.as_table().unwrap().keys());
         let ours = all.filter(|other| other.starts_with("katakv"));
         imports.extend(ours.map(|other| (name.clone(), short(other))));
     }
