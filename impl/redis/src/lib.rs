@@ -7,8 +7,8 @@
 //! - `request.rs`: bytes to commands; `answer.rs` and `failure.rs`: answers to bytes
 //! - `connection.rs`: the loop of a connection; `outbox.rs`: answers that the client has yet to read
 //! - `settings.rs`: what an operator chooses
-//! - `commands/`: every command, each in one place. They work on `state.rs`, what a connection remembers, `queue.rs`, the
-//!   commands of a transaction, and `topology.rs`, which server has which slots
+//! - `commands/`: every command, each in one place. They work on `state.rs`, what a connection remembers, `user.rs`, who
+//!   has sent a command, `queue.rs`, the commands of a transaction, and `topology.rs`, which server has which slots
 //! - `commands/keyspace/`: reads the keys that commands need, and makes their changes as one transaction
 //!
 //! What differs from Redis is in `specs/running/redis.md`.

@@ -18,7 +18,7 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "SLOTS | SHARDS | NODES | INFO | MYID | KEYSLOT key",
         summary: "which server has which slots",
         arity: -2,
-        run: Run::Cluster(|connection, words| Box::pin(describe(connection, words))),
+        run: Run::Cluster(|connection, _, words| Box::pin(describe(connection, words))),
         ..Command::BASE
     },
     Command {

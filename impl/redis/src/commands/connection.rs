@@ -44,7 +44,7 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "chooses the version of the protocol",
         arity: -1,
         access: Access::Anybody,
-        run: Run::Cluster(|connection, words| Box::pin(greet(connection, words))),
+        run: Run::Cluster(|connection, _, words| Box::pin(greet(connection, words))),
         ..Command::BASE
     },
     Command {
@@ -54,7 +54,7 @@ pub(super) const COMMANDS: &[Command] = &[
                   user does not matter",
         arity: -2,
         access: Access::Anybody,
-        run: Run::Cluster(|connection, words| {
+        run: Run::Cluster(|connection, _, words| {
             Box::pin(async move {
                 match &words[1..] {
                     [token] => authenticate(connection, None, token).await,
@@ -161,7 +161,7 @@ impl Connection {
         }
         let (transaction, level) = (Transaction::default(), self.level);
         let (cluster, empty) = (
-            self.gateway.cluster.for_client(self.token),
+            self.gateway.cluster.for_client(self.access_token),
             RequestBody::Transact { transaction, level },
         );
         let checked = match Box::pin(cluster.request(Partition(0), &empty, 0)).await {

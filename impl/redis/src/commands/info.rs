@@ -4,6 +4,7 @@ use super::server::REDIS_VERSION;
 use super::{AnswerFuture, capitals, scans};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
+use crate::commands::user::User;
 use katakv_core::{Bytes, Partition};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -60,7 +61,7 @@ impl Counted {
     }
 }
 
-pub(super) fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+pub(super) fn run<'a>(connection: &'a mut Connection, _: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         let wanted: Vec<String> = words[1..].iter().map(|section| capitals(section)).collect();
         let is_wanted = |title: &str| {
@@ -133,10 +134,10 @@ async fn keyspace(connection: &Connection) -> Option<String> {
         let counting = Arc::clone(&figures.counting).lock_owned().await;
         if !figures.counted.lock().is_some_and(Counted::is_recent) {
             let mut fork = connection.fork();
-            // A loss is for the client's own commands to find.
-            fork.session = Default::default();
+            // The count goes on in the background, so it must not raise the connection's floor.
+            fork.positions = Arc::new(Mutex::new(connection.positions.lock().clone()));
             let count = async move {
-                let counted = count(&mut fork).await;
+                let counted = count(&fork).await;
                 *fork.gateway.statistics.counted.lock() = counted;
                 drop(counting);
             };
@@ -154,10 +155,13 @@ async fn keyspace(connection: &Connection) -> Option<String> {
     ))
 }
 
-async fn count(connection: &mut Connection) -> Option<Counted> {
+async fn count(connection: &Connection) -> Option<Counted> {
     let started = Instant::now();
     let partitions = connection.own_partitions().await.ok()?;
-    let keys = scans::count(connection, partitions.clone()).await.ok()?;
+    // A loss is for the client's own commands to find.
+    let keys = scans::count(connection, &User::default(), partitions.clone())
+        .await
+        .ok()?;
     let nodes = connection.gateway.cluster.versions().await.nodes;
     let of = |partition: &Partition| {
         let counts = nodes.iter().flatten().filter_map(|node| node.ttl_keys);

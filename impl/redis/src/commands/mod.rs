@@ -4,7 +4,6 @@
 mod cluster;
 mod connection;
 mod expiry;
-mod floor;
 pub(crate) mod info;
 mod keys;
 pub(crate) mod keyspace;
@@ -19,9 +18,9 @@ pub(crate) mod sessions;
 pub(crate) mod state;
 mod strings;
 mod timeouts;
-pub(crate) mod token_session;
 pub(crate) mod topology;
 mod transactions;
+pub(crate) mod user;
 
 use super::answer::Answer;
 use super::failure::Failure;
@@ -29,13 +28,14 @@ use katakv_core::{Bytes, decimal};
 use keyspace::{Combine, Stop, View};
 use state::Connection;
 use std::pin::Pin;
+use user::User;
 
 /// What a command on keys does. The first word is its name.
 pub(super) type OnKeys = fn(&mut View<'_>, &[Bytes]) -> Result<Answer, Stop>;
 /// What a command does that concerns only its connection.
 pub(super) type OnConnection = fn(&mut Connection, &[Bytes]) -> Result<Answer, Failure>;
 /// What a command does that asks the cluster in its own way.
-pub(super) type OnCluster = for<'a> fn(&'a mut Connection, &'a [Bytes]) -> AnswerFuture<'a>;
+pub(super) type OnCluster = for<'a> fn(&'a mut Connection, &'a User, &'a [Bytes]) -> AnswerFuture<'a>;
 /// Its answer.
 pub(super) type AnswerFuture<'a> = Pin<Box<dyn Future<Output = Result<Answer, Failure>> + Send + 'a>>;
 

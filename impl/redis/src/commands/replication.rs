@@ -3,9 +3,11 @@
 use super::{AnswerFuture, Command, Run};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
+use crate::commands::user::User;
 use crate::failure::Failure;
-use katakv_client::client::{AckLevel, EntryId, Error, Partition};
-use katakv_core::{Bytes, REPLICAS, decimal};
+use katakv_client::client::{AckLevel, Error, Partition};
+use katakv_core::{Bytes, REPLICAS, Sound, decimal};
+use katakv_serving::connection::{ConnectionRules, Observation};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
@@ -16,10 +18,11 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "waits until the last writes of this connection are on the disks of so many followers; returns \
                   how many have them",
         arity: 3,
-        run: Run::Cluster(|connection, words| {
+        run: Run::Cluster(|connection, user, words| {
             Box::pin(async move {
-                let copies = wait(connection, &words[1], &words[2]).await?;
-                Ok(Answer::Integer(copies - 1))
+                Ok(Answer::Integer(
+                    wait(connection, user, &words[1], &words[2]).await?.into(),
+                ))
             })
         }),
         ..Command::BASE
@@ -34,82 +37,75 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
+const FOLLOWERS: u8 = REPLICAS as u8 - 1;
+
 /// In less time no leader could say how many copies there are.
 const ANSWER_TIME: Duration = Duration::from_millis(20);
 
-fn wait_for_logs<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+fn wait_for_logs<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         // Every write is on its leader's disk when it is acknowledged.
         if !matches!(decimal(&words[1]), Some(0 | 1)) {
             return Err(Failure::error("value is out of range, must be between 0 and 1"));
         }
-        let copies = wait(connection, &words[2], &words[3]).await?;
-        Ok(Answer::List(vec![
-            Answer::Integer(1),
-            Answer::Integer(copies - 1),
-        ]))
+        let followers = wait(connection, user, &words[2], &words[3]).await?;
+        Ok(Answer::List([1, followers.into()].map(Answer::Integer).into()))
     })
 }
 
-/// Waits for so many followers, and returns on how many disks every write is.
-async fn wait(connection: &mut Connection, followers: &Bytes, milliseconds: &Bytes) -> Result<i64, Failure> {
-    let wanted = |word| decimal(word).and_then(|number| u64::try_from(number).ok());
-    let followers = wanted(followers).ok_or_else(Failure::not_an_integer)?;
-    let level = match followers {
+/// Waits for so many followers, and returns how many have every write.
+async fn wait(
+    connection: &Connection,
+    user: &User,
+    followers: &Bytes,
+    milliseconds: &Bytes,
+) -> Result<u8, Failure> {
+    let number = |word| decimal(word).and_then(|number| u64::try_from(number).ok());
+    let wanted = number(followers)
+        .ok_or_else(Failure::not_an_integer)?
+        .min(FOLLOWERS.into()) as u8;
+    let level = match wanted {
         0 => AckLevel::Leader,
         1 => AckLevel::Quorum,
         _ => AckLevel::All,
     };
     // 0 is for ever in Redis. Here it ends when an idle connection would.
-    let timeout = match wanted(milliseconds).ok_or_else(Failure::not_an_integer)? {
+    let timeout = match number(milliseconds).ok_or_else(Failure::not_an_integer)? {
         0 => connection.gateway.capacity.idle_timeout,
         ms => Duration::from_millis(ms).min(connection.gateway.capacity.idle_timeout),
     };
     // The client may have gone. So this connection may have to make room, like one without requests.
     connection.place.progress();
-    let gateway = connection.gateway.clone();
-    let _blocked = super::info::Member::of(&gateway.statistics.waiting);
+    let _blocked = super::info::Member::of(&connection.gateway.statistics.waiting);
     let mut waiting = JoinSet::new();
-    for (partition, at) in awaited(connection) {
-        let client = connection.client.with_timeout(timeout.max(ANSWER_TIME));
-        waiting.spawn(async move { client.await_level(partition, at, level).await });
-    }
-    let mut copies = REPLICAS as u8;
-    while let Some(reached) = waiting.join_next().await {
-        copies = copies.min(match reached.expect("it does not panic") {
-            Ok(written) => written.copies,
-            Err(Error::NotYet { copies, .. }) => copies.max(1),
-            // Only its leader could say more.
-            Err(Error::Unavailable { .. }) => 1,
-            Err(error) => {
-                // Only WAIT may forget these. Another command's LOST may have gone to another user.
-                if let Error::Lost { partition, range } = &error
-                    && let Some(writes) = connection.written_with_tokens.get_mut(partition)
-                {
-                    writes.retain(|at| !range.contains(*at));
-                }
-                return Err(connection.failed(error));
-            }
-        });
-    }
-    if level != AckLevel::Leader && copies > followers.min(2) as u8 {
-        // All are committed, so each partition's last write speaks for the earlier ones from now on.
-        for writes in connection.written_with_tokens.values_mut() {
-            writes.drain(..writes.len().saturating_sub(1));
+    for partition in Partition::all() {
+        for at in Sound.awaited(&connection.positions(partition), &user.in_partition(partition)) {
+            let client = connection.client.with_timeout(timeout.max(ANSWER_TIME));
+            waiting.spawn(async move { (partition, client.await_level(partition, at, level).await) });
         }
     }
-    Ok(copies.into())
-}
-
-/// The connection's last writes, and the earlier ones that a failover may have truncated.
-fn awaited(connection: &Connection) -> Vec<(Partition, EntryId)> {
-    let mut all = Vec::new();
-    for (&partition, &last) in &connection.written {
-        all.extend(connection.session.in_doubt(partition).map(|at| (partition, at)));
-        all.push((partition, last));
+    let mut followers = FOLLOWERS;
+    while let Some(joined) = waiting.join_next().await {
+        let (partition, reached) = joined.expect("it does not panic");
+        let copies = match reached {
+            Ok(written) => Ok(written.copies),
+            Err(Error::NotYet { copies, .. }) => Ok(copies),
+            // Only its leader could say more.
+            Err(Error::Unavailable { .. }) => Ok(1),
+            Err(Error::Lost { range, .. }) => {
+                connection.observe(user, partition, Observation::AwaitedLost(range));
+                Err(range)
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let counted = Sound
+            .followers(copies)
+            .map_err(|range| Error::Lost { partition, range })?;
+        followers = followers.min(counted);
     }
-    for (&partition, writes) in &connection.written_with_tokens {
-        all.extend(writes.iter().map(|at| (partition, *at)));
+    if (1..=followers).contains(&wanted) {
+        Partition::all()
+            .for_each(|partition| connection.observe(user, partition, Observation::AwaitedCommitted));
     }
-    all
+    Ok(followers)
 }

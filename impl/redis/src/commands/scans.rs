@@ -5,12 +5,14 @@ use super::{Access, AnswerFuture, Command, Keys, Run, capitals};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Call, Combine};
 use crate::commands::state::Connection;
+use crate::commands::user::User;
 use crate::cursors::Position;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use katakv_client::client::{Cursor, EntryId, Partition};
 use katakv_core::limits::{KEY_BYTES_MAX, SCAN_KEYS_MAX};
 use katakv_core::{Bytes, decimal};
+use katakv_serving::connection::Observation;
 use std::collections::VecDeque;
 
 /// How many keys SCAN looks at, as in Redis.
@@ -33,7 +35,7 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "keys, page by page. What the pattern begins with is looked up, and not searched for",
         arity: -2,
         access: Access::Reads,
-        run: Run::Cluster(|connection, words| Box::pin(scan(connection, words))),
+        run: Run::Cluster(|connection, user, words| Box::pin(scan(connection, user, words))),
         ..Command::BASE
     },
     Command {
@@ -60,7 +62,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
-async fn scan(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
+async fn scan(connection: &Connection, user: &User, words: &[Bytes]) -> Result<Answer, Failure> {
     let (mut pattern, mut count, mut has_type) = (Bytes::from("*"), COUNT, true);
     let (options, []) = words[2..].as_chunks::<2>() else {
         return Err(Failure::syntax());
@@ -77,7 +79,7 @@ async fn scan(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Fa
             _ => return Err(Failure::syntax()),
         }
     }
-    let gateway = connection.gateway.clone();
+    let gateway = &connection.gateway;
     let mut position = match String::from_utf8_lossy(&words[1]).parse::<u64>().ok() {
         Some(0) => beginning(connection.own_partitions().await?),
         number => {
@@ -89,6 +91,7 @@ async fn scan(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Fa
     check_pattern(&pattern)?;
     let keys = page(
         connection,
+        user,
         literal_prefix(&pattern),
         &mut position,
         count,
@@ -140,7 +143,8 @@ fn beginning(partitions: VecDeque<Partition>) -> Position {
 
 /// The keys of the next page. `position` goes on.
 async fn page(
-    connection: &mut Connection,
+    connection: &Connection,
+    user: &User,
     prefix: &[u8],
     position: &mut Position,
     count: u32,
@@ -149,31 +153,27 @@ async fn page(
     let Some(partition) = position.partitions.front().copied() else {
         return Ok(Vec::new());
     };
-    let page = async {
-        // A page comes from any replica that has what the session has seen. And a cursor has to name its cluster.
-        let is_behind = connection.session.seen(partition) < connection.floor.get(partition, None);
-        if reads == Reads::Leader || is_behind || connection.session.cluster().is_none() {
-            connection.get(partition, None, reads).await?;
-        }
-        let (client, session) = (&connection.client, &mut connection.session);
-        let (after, at) = (None, EntryId::ZERO);
-        let first = session.cluster().map(|cluster| Cursor {
-            cluster,
-            partition,
-            after,
-            at,
-        });
-        client
-            .scan(
-                session,
-                prefix,
-                position.cursor.as_ref().or(first.as_ref()),
-                count,
-            )
-            .await
-    };
-    let page = page.await.map_err(|error| connection.failed(error))?;
-    connection.floor.raise(page.partition, page.at);
+    // A page comes from any replica that has what the session has seen. And a cursor has to name its cluster.
+    let is_behind = user.in_partition(partition).seen.newest < connection.floor(user, partition, None);
+    if reads == Reads::Leader || is_behind || user.cluster().is_none() {
+        connection.get(user, partition, None, reads).await?;
+    }
+    let (after, at) = (None, EntryId::ZERO);
+    let first = user.cluster().map(|cluster| Cursor {
+        cluster,
+        partition,
+        after,
+        at,
+    });
+    let cursor = position.cursor.as_ref().or(first.as_ref());
+    let mut session = user.session();
+    let page = connection
+        .client_of(user)
+        .scan(&mut session, prefix, cursor, count)
+        .await;
+    user.take_over(partition, &session);
+    let page = page.map_err(|error| connection.failed(user, error))?;
+    connection.observe(user, partition, Observation::Read(page.at));
     position.cursor = page.next.filter(|next| next.partition == partition);
     if position.cursor.is_none() {
         position.partitions.pop_front();
@@ -181,7 +181,7 @@ async fn page(
     Ok(page.items.into_iter().map(|(key, _)| key).collect())
 }
 
-fn list<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+fn list<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         let pattern = &words[1];
         check_pattern(pattern)?;
@@ -189,6 +189,7 @@ fn list<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<
         while !position.partitions.is_empty() {
             let keys = page(
                 connection,
+                user,
                 literal_prefix(pattern),
                 &mut position,
                 SCAN_KEYS_MAX,
@@ -203,28 +204,36 @@ fn list<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<
     })
 }
 
-fn size<'a>(connection: &'a mut Connection, _: &'a [Bytes]) -> AnswerFuture<'a> {
+fn size<'a>(connection: &'a mut Connection, user: &'a User, _: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         let partitions = connection.own_partitions().await?;
-        Ok(Answer::Integer(count(connection, partitions).await? as i64))
+        Ok(Answer::Integer(count(connection, user, partitions).await? as i64))
     })
 }
 
 /// How many keys these partitions have.
 pub(super) async fn count(
-    connection: &mut Connection,
+    connection: &Connection,
+    user: &User,
     partitions: VecDeque<Partition>,
 ) -> Result<usize, Failure> {
     let (mut position, mut count) = (beginning(partitions), 0);
     while !position.partitions.is_empty() {
-        count += page(connection, b"", &mut position, SCAN_KEYS_MAX, connection.reads)
-            .await?
-            .len();
+        count += page(
+            connection,
+            user,
+            b"",
+            &mut position,
+            SCAN_KEYS_MAX,
+            connection.reads,
+        )
+        .await?
+        .len();
     }
     Ok(count)
 }
 
-fn remove_all<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+fn remove_all<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         match &words[1..] {
             [] => {}
@@ -233,11 +242,11 @@ fn remove_all<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerF
         }
         // An error such as `LOST` says that nothing was done, which is true of its page only.
         let partly = |Failure(text)| Failure(text + ". The keys of earlier pages may have been removed");
-        remove_pages(connection).await.map_err(partly)
+        remove_pages(connection, user).await.map_err(partly)
     })
 }
 
-async fn remove_pages(connection: &mut Connection) -> Result<Answer, Failure> {
+async fn remove_pages(connection: &mut Connection, user: &User) -> Result<Answer, Failure> {
     /// The removal does not read the keys first, so its transaction has no conditions.
     const REMOVE: &Command = &Command {
         keys: Keys::ALL,
@@ -245,7 +254,7 @@ async fn remove_pages(connection: &mut Connection) -> Result<Answer, Failure> {
     };
     let mut position = beginning(Partition::all().collect());
     while !position.partitions.is_empty() {
-        let keys = page(connection, b"", &mut position, SCAN_KEYS_MAX, Reads::Leader).await?;
+        let keys = page(connection, user, b"", &mut position, SCAN_KEYS_MAX, Reads::Leader).await?;
         let call = Call {
             command: REMOVE,
             run: |view, words| {
@@ -253,7 +262,7 @@ async fn remove_pages(connection: &mut Connection) -> Result<Answer, Failure> {
                 Ok(Answer::OK)
             },
             words: std::iter::once(FLUSH.name.into()).chain(keys).collect(),
-            session: None,
+            user: user.clone(),
         };
         if let Answer::Failed(failure) = connection.execute_split(call, Combine::Ok).await? {
             return Err(failure);

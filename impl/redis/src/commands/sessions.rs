@@ -3,10 +3,12 @@
 use super::{Access, AnswerFuture, Command, Run, capitals, unknown_subcommand};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
+use crate::commands::user::User;
 use crate::failure::Failure;
 use crate::settings::{Reads, level_named};
 use katakv_client::client::{EntryId, Error, Partition, Session};
 use katakv_core::{Bytes, Fate};
+use katakv_serving::connection::Observation;
 use std::str::FromStr;
 
 pub(super) const COMMANDS: &[Command] = &[Command {
@@ -46,15 +48,15 @@ pub(crate) fn takes_token(command: &Command, words: &[Bytes]) -> bool {
     }
 }
 
-fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+fn run<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         match (capitals(&words[1]).as_str(), &words[2..]) {
-            ("TOKEN", []) => Ok(Answer::text(connection.session.to_string())),
+            ("TOKEN", []) => Ok(Answer::text(user.session().to_string())),
             // As for `KATAKV WITH`, an empty token has seen nothing.
             ("SESSION", [token]) if token.is_empty() => Ok(Answer::OK),
-            ("SESSION", [token]) => merge(connection, &parse(token)?).await,
-            ("CONFIRM", []) | ("FATE", [_, _]) if is_too_late(connection) => Err(Failure::not_begun()),
-            ("CONFIRM", []) => confirm(connection).await,
+            ("SESSION", [token]) => merge(connection, user, &parse(token)?).await,
+            ("CONFIRM", []) | ("FATE", [_, _]) if is_too_late(connection, user) => Err(Failure::not_begun()),
+            ("CONFIRM", []) => confirm(connection, user).await,
             ("FATE", [partition, entry]) => {
                 let (partition, at): (Partition, EntryId) = (parse(partition)?, parse(entry)?);
                 let report = connection.client.fate(partition, at).await?;
@@ -97,25 +99,30 @@ fn run<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'
 }
 
 /// Whether a question about the session's positions must not begin, because of a timeout in this pipeline.
-fn is_too_late(connection: &Connection) -> bool {
-    connection.has_timed_out || connection.is_unavailable(Access::Reads, connection.session.positions())
+fn is_too_late(connection: &Connection, user: &User) -> bool {
+    connection.has_session_timed_out(user.token())
+        || connection.is_unavailable(Access::Reads, user.session().positions())
 }
 
 /// After a timeout in the pipeline, only a merge that asks no replica may begin.
-async fn merge(connection: &mut Connection, other: &Session) -> Result<Answer, Failure> {
-    if is_too_late(connection) && connection.session.clone().merge(other).is_err() {
+async fn merge(connection: &Connection, user: &User, other: &Session) -> Result<Answer, Failure> {
+    if is_too_late(connection, user) && user.session().merge(other).is_err() {
         return Err(Failure::not_begun());
     }
-    let lost = connection.client.merge(&mut connection.session, other).await?;
-    let report = |(partition, range)| connection.failed(Error::Lost { partition, range });
+    let mut session = user.session();
+    let lost = connection.client_of(user).merge(&mut session, other).await?;
+    Partition::all().for_each(|partition| user.take_over(partition, &session));
+    let report = |(partition, range)| connection.failed(user, Error::Lost { partition, range });
     Failure::of_parts(lost.into_iter().map(report).collect()).map_or(Ok(Answer::OK), Err)
 }
 
 /// Each lost range is reported once, as with the error LOST.
-async fn confirm(connection: &mut Connection) -> Result<Answer, Failure> {
-    let lost = connection.client.confirm(&mut connection.session).await?;
-    let reported = lost.iter().map(|(partition, range)| {
-        connection.forget(*partition, range);
+async fn confirm(connection: &Connection, user: &User) -> Result<Answer, Failure> {
+    let mut session = user.session();
+    let lost = connection.client_of(user).confirm(&mut session).await?;
+    Partition::all().for_each(|partition| user.take_over(partition, &session));
+    let reported = lost.into_iter().map(|(partition, range)| {
+        connection.observe(user, partition, Observation::Lost(range));
         Answer::text(format!("{partition} {range}"))
     });
     Ok(Answer::List(reported.collect()))

@@ -1,24 +1,28 @@
 //! What a connection remembers for the next command. Commands read and change it.
 
-use super::floor::Floor;
 use super::queue::Queue;
 use super::timeouts::Timeouts;
+use super::user::User;
 use crate::Gateway;
 use crate::answer::Protocol;
 use crate::commands::keyspace::READS_MAX;
 use crate::failure::Failure;
 use crate::settings::Reads;
-use katakv_client::client::{AckLevel, Client, Condition, EntryId, Error, Partition, Session};
+use katakv_client::client::{AckLevel, Client, Condition, Session};
 use katakv_common::wire::AccessToken;
-use katakv_core::{Bytes, LostRange};
+use katakv_core::{Bytes, PARTITIONS};
 use katakv_net::capacity::budget::Share;
 use katakv_net::handle::ConnectionHandle;
-use std::collections::BTreeMap;
+use katakv_serving::connection::{Floor, Positions};
+use parking_lot::Mutex;
 use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use tokio::time::Instant;
+
+/// What a connection's users have read and written in each partition. Its forks share that.
+type SharedPositions = Arc<Mutex<[Positions; PARTITIONS as usize]>>;
 
 /// What a connection remembers.
 pub(crate) struct Connection {
@@ -32,13 +36,12 @@ pub(crate) struct Connection {
     pub(crate) own_name: Option<String>,
     /// Sends requests with the client's access token.
     pub(crate) client: Client,
-    pub(crate) token: Option<AccessToken>,
+    pub(crate) access_token: Option<AccessToken>,
     /// Whether that token has the role `write`, once a node has said so.
     pub(crate) is_writer: Option<bool>,
-    pub(crate) session: Session,
-    pub(crate) floor: Floor,
-    /// The token that the session in use has begun with. All new users have the same one, so theirs is left out.
-    pub(crate) session_token: Option<Bytes>,
+    /// The user of the requests without a token.
+    pub(crate) user: User,
+    pub(crate) positions: SharedPositions,
     /// When its access token was last checked. `None` before it has shown a valid one.
     pub(crate) token_checked: Option<Instant>,
     pub(crate) protocol: Protocol,
@@ -56,18 +59,12 @@ pub(crate) struct Connection {
     pub(crate) one_by_one: usize,
     /// The last commands have taken long.
     pub(crate) has_stalled: bool,
-    /// A command of the session has timed out. What the session has sent before it could know that is not executed.
-    pub(crate) has_timed_out: bool,
     /// A request has had a token, so several users may share the connection.
     pub(crate) is_shared: bool,
     /// `None` unless a command of any session has timed out in this pipeline.
     pub(crate) timeouts: Option<Timeouts>,
     /// The present commands take long, and the client has closed its end, or unread requests may hide that.
     pub(crate) may_have_left: Arc<AtomicBool>,
-    /// The session's last write in each partition.
-    pub(crate) written: BTreeMap<Partition, EntryId>,
-    /// For each partition, the last write of `KATAKV WITH` in each epoch. A write says nothing about those of earlier epochs.
-    pub(crate) written_with_tokens: BTreeMap<Partition, Vec<EntryId>>,
     /// The versions that keys had when they were watched.
     pub(crate) watched: Vec<Condition>,
     /// A `WATCH` has timed out in this pipeline. The next `EXEC` must fail, whichever token it has.
@@ -91,6 +88,24 @@ impl Connection {
         own_address: SocketAddr,
         place: Arc<Share>,
     ) -> Connection {
+        Connection::with_history(
+            gateway,
+            handle,
+            own_address,
+            place,
+            User::default(),
+            Arc::default(),
+        )
+    }
+
+    fn with_history(
+        gateway: Arc<Gateway>,
+        handle: Arc<ConnectionHandle>,
+        own_address: SocketAddr,
+        place: Arc<Share>,
+        user: User,
+        positions: SharedPositions,
+    ) -> Connection {
         Connection {
             client: gateway.client.clone(),
             level: gateway.settings.level,
@@ -100,25 +115,21 @@ impl Connection {
             splits_pipelines: gateway.settings.split_pipelines,
             one_by_one: 0,
             has_stalled: false,
-            has_timed_out: false,
             is_shared: false,
             timeouts: None,
             may_have_left: Arc::default(),
-            token: None,
+            access_token: None,
             is_writer: None,
             gateway,
             handle,
             place,
             own_address,
             own_name: None,
-            session: Session::default(),
-            floor: Floor::default(),
-            session_token: None,
+            user,
+            positions,
             token_checked: None,
             protocol: Protocol::default(),
             name: Bytes::default(),
-            written: BTreeMap::new(),
-            written_with_tokens: BTreeMap::new(),
             watched: Vec::new(),
             has_missed_watch: false,
             queue: None,
@@ -129,21 +140,26 @@ impl Connection {
         }
     }
 
-    /// A copy that can execute commands at the same time, in the same session.
+    /// A copy that can execute commands at the same time. What it reads and writes counts for this connection.
     pub(crate) fn fork(&self) -> Connection {
+        let (gateway, handle) = (Arc::clone(&self.gateway), Arc::clone(&self.handle));
+        let (place, positions) = (Arc::clone(&self.place), Arc::clone(&self.positions));
         Connection {
             client: self.client.clone(),
-            token: self.token,
+            access_token: self.access_token,
             may_have_left: Arc::clone(&self.may_have_left),
-            session: self.session.clone(),
-            floor: self.floor.clone(),
-            session_token: self.session_token.clone(),
-            written: self.written.clone(),
             level: self.level,
             reads: self.reads,
             has_unread: self.has_unread,
             writes_together: self.writes_together,
-            ..self.fresh()
+            ..Connection::with_history(
+                gateway,
+                handle,
+                self.own_address,
+                place,
+                self.user.clone(),
+                positions,
+            )
         }
     }
 
@@ -152,7 +168,6 @@ impl Connection {
         *self = Connection {
             reply_memory: mem::take(&mut self.reply_memory),
             own_name: self.own_name.take(),
-            has_timed_out: self.has_timed_out,
             timeouts: self.timeouts.take(),
             ..self.fresh()
         };
@@ -167,11 +182,17 @@ impl Connection {
     /// Whether a new connection would do something else. Libraries connect again in silence, so this one is not closed
     /// when it is idle.
     pub(crate) fn has_something_to_lose(&self) -> bool {
-        let (settings, session) = (&self.gateway.settings, &self.session);
+        let settings = &self.gateway.settings;
+        let has_floor = || {
+            self.positions
+                .lock()
+                .iter()
+                .any(|it| it.floor != Floor::default())
+        };
         (self.level, self.reads, self.splits_pipelines)
             != (settings.level, settings.reads, settings.split_pipelines)
             || (self.level == AckLevel::Leader || self.reads == Reads::Session)
-                && (*session != Session::default() || self.floor != Floor::default())
+                && (self.user.session() != Session::default() || has_floor())
             || self.queue.is_some()
             || !self.watched.is_empty()
     }
@@ -216,24 +237,7 @@ impl Connection {
     /// Sends further requests with this access token.
     pub(crate) fn authenticate(&mut self, token: AccessToken) {
         self.client = self.gateway.client.with_token(token);
-        (self.token, self.is_writer) = (Some(token), None);
+        (self.access_token, self.is_writer) = (Some(token), None);
         self.token_checked = Some(Instant::now());
-    }
-
-    /// What to answer if an operation failed. The client learns of a loss once: the session goes on
-    /// without what is lost.
-    pub(crate) fn failed(&mut self, error: Error) -> Failure {
-        if let Error::Lost { partition, range } = &error {
-            self.forget(*partition, range);
-        }
-        error.into()
-    }
-
-    /// The client learns that this is lost.
-    pub(crate) fn forget(&mut self, partition: Partition, range: &LostRange) {
-        self.session.forget(partition, range);
-        self.floor.forget(partition, range);
-        self.written
-            .retain(|of, at| *of != partition || !range.contains(*at));
     }
 }

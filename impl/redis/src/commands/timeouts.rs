@@ -7,14 +7,14 @@
 //! after a further one all requests fail that are waiting by then.
 
 use super::cluster::PROBE_TIMEOUT;
-use super::floor::hash;
 use super::state::Connection;
-use super::token_session::parse_token;
+use super::user::User;
 use super::{Access, Command};
 use crate::answer::Answer;
 use futures_util::future::join_all;
 use katakv_client::client::{EntryId, Error, Partition, Session, any_key_in};
 use katakv_core::Bytes;
+use katakv_serving::connection::Name;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -28,8 +28,8 @@ pub(crate) struct Timeouts {
     since: Instant,
     /// Whether all requests have been read that had arrived by then.
     pub(crate) is_drained: bool,
-    /// The hashes of the tokens whose requests have timed out, or were refused.
-    tokens: BTreeSet<u64>,
+    /// The tokens whose requests have timed out, or were refused. `None` stands for the requests without one.
+    tokens: BTreeSet<Option<Name>>,
     /// When the partitions were asked, and what each one serves. `None` until another session has a request.
     survey: Option<(Instant, Vec<Service>)>,
 }
@@ -69,26 +69,19 @@ impl Connection {
             return;
         };
         for (token, _) in tokens.iter().zip(answers).filter(|(_, it)| it.may_be_timeout()) {
-            match token {
-                None => self.has_timed_out = true,
-                Some(token) => drop(timeouts.tokens.insert(hash(token))),
-            }
+            timeouts.tokens.insert(token.as_deref().map(Name::of));
         }
     }
 
     pub(crate) fn forget_timeouts(&mut self) {
-        self.has_timed_out = false;
         self.has_missed_watch = false;
         self.timeouts = None;
     }
 
-    /// Whether the session of `token` has had a timeout in this pipeline. `None` stands for the session in use.
+    /// Whether the session of `token`, or the connection's, has had a timeout in this pipeline.
     pub(crate) fn has_session_timed_out(&self, token: Option<&Bytes>) -> bool {
-        match (token, &self.timeouts) {
-            (None, _) => self.has_timed_out,
-            (Some(_), None) => false,
-            (Some(token), Some(timeouts)) => timeouts.tokens.contains(&hash(token)),
-        }
+        let has_token = |it: &Timeouts| it.tokens.contains(&token.map(|token| Name::of(token)));
+        self.timeouts.as_ref().is_some_and(has_token)
     }
 
     /// Whether a request with `token` may be that of a user who has had no timeout. All new users have the empty token.
@@ -106,9 +99,10 @@ impl Connection {
         if is_left_to_exec || !matches!(command.access, Access::Reads | Access::Writes) {
             return false;
         }
-        let of_token = token.map(|token| parse_token(token).unwrap_or_default());
-        let session = of_token.as_ref().unwrap_or(&self.session);
-        let needed = |partition, key| self.needed_position(session, token, partition, key);
+        let user = token.map_or(self.user.clone(), |token| {
+            User::of_token(token).unwrap_or_default()
+        });
+        let needed = |partition, key| self.needed_position(&user, partition, key);
         let keys = command.keys.among(words);
         let mut positions = Vec::from_iter(keys.map(|key| needed(Partition::of_key(key), Some(key))));
         // Scans have no keys.
@@ -127,16 +121,15 @@ impl Connection {
             || self.has_session_timed_out(token) && !is_harmless
     }
 
-    /// The position in `partition` that a read of `session` needs, which came with `token`. A scan has no `key`.
+    /// The position in `partition` that a read of `user` needs. A scan has no `key`.
     pub(crate) fn needed_position(
         &self,
-        session: &Session,
-        token: Option<&Bytes>,
+        user: &User,
         partition: Partition,
         key: Option<&Bytes>,
     ) -> (Partition, EntryId) {
-        let floor = self.floor.get_with(partition, key, token);
-        (partition, session.seen(partition).max(floor))
+        let seen = user.in_partition(partition).seen.newest;
+        (partition, seen.max(self.floor(user, partition, key)))
     }
 
     /// Whether the survey has found that one of these partitions would let such a command time out. Each comes with the
@@ -182,12 +175,12 @@ impl Connection {
     async fn service_of(&self, partition: Partition) -> Service {
         let client = self.client.with_timeout(PROBE_TIMEOUT.min(self.client.timeout()));
         let key = any_key_in(partition);
-        let mut reader = Connection {
+        let reader = Connection {
             client: client.clone(),
-            session: Session::default(),
             ..self.fork()
         };
-        let read = reader.get(partition, Some(&key), self.reads);
+        let mut session = Session::default();
+        let read = reader.fetch(&self.user, &mut session, partition, Some(&key), self.reads);
         let mut has_leader = false;
         let replicated = async {
             let committed = client.get_newest(&mut Session::default(), key.clone()).await?.at;

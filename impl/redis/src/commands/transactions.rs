@@ -5,6 +5,7 @@ use crate::answer::Answer;
 use crate::commands::keyspace::{Call, one_partition};
 use crate::commands::scripts::Allowance;
 use crate::commands::state::Connection;
+use crate::commands::user::User;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use katakv_client::client::{Condition, Partition};
@@ -73,7 +74,7 @@ fn discard(connection: &mut Connection, _: &[Bytes]) -> Result<Answer, Failure> 
     Ok(Answer::OK)
 }
 
-fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+fn execute<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         let queue = connection.queue.take();
         let queue = queue.ok_or_else(|| Failure::error("EXEC without MULTI"))?;
@@ -90,10 +91,9 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
         let keys = queue.calls.iter().flat_map(Call::keys);
         let keys = Vec::from_iter(keys.chain(watched.iter().map(|watched| &watched.key)));
         // Only now is it known whose transaction this is.
-        let (session, token) = (&connection.session, connection.session_token.as_ref());
         let positions = keys
             .iter()
-            .map(|key| connection.needed_position(session, token, Partition::of_key(key), Some(key)));
+            .map(|key| connection.needed_position(user, Partition::of_key(key), Some(key)));
         let writes = queue
             .calls
             .iter()
@@ -104,7 +104,8 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
         } else {
             Access::Reads
         };
-        let is_too_late = (connection.has_timed_out || has_missed_watch) && !keys.is_empty();
+        let is_too_late =
+            (connection.has_session_timed_out(user.token()) || has_missed_watch) && !keys.is_empty();
         if is_too_late || connection.is_unavailable(access, positions) {
             return Err(Failure::not_begun());
         }
@@ -112,7 +113,7 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
             // No part could wait for the conditions of another.
             return match (watched.is_empty(), connection.gateway.settings.split_transactions) {
                 (true, true) => connection
-                    .execute_by_partition(&queue.calls)
+                    .execute_by_partition(user, &queue.calls)
                     .await
                     .map(Answer::List),
                 (true, false) => Err(Failure(format!(
@@ -122,12 +123,12 @@ fn execute<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutu
             };
         }
         Ok(connection
-            .execute_atomically(queue.calls, watched, Allowance::WHOLE)
+            .execute_atomically(user, queue.calls, watched, Allowance::WHOLE)
             .await)
     })
 }
 
-fn watch<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+fn watch<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         if connection.queue.is_some() {
             return Err(Failure::error("WATCH inside MULTI is not allowed"));
@@ -141,10 +142,10 @@ fn watch<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture
         }
         let mut conditions = Vec::new();
         for key in new {
-            let found = connection
-                .get(Partition::of_key(&key), Some(&key), Reads::Leader)
-                .await;
-            let version = found.map_err(|error| connection.failed(error))?.version;
+            let version = connection
+                .get(user, Partition::of_key(&key), Some(&key), Reads::Leader)
+                .await?
+                .version;
             conditions.push(Condition { key, version });
         }
         connection.watched.extend(conditions);

@@ -3,7 +3,7 @@
 use super::Connection;
 use crate::answer::Answer;
 use crate::commands::keyspace::{Call, one_partition};
-use crate::commands::token_session::parse_token;
+use crate::commands::user::User;
 use crate::commands::{self, Access, Command, Run, sessions};
 use crate::failure::Failure;
 use crate::request::Request;
@@ -38,19 +38,12 @@ impl Connection {
             if let (Ok(command), None) = (&command, &self.queue)
                 && let Run::Keys(run) = command.run
                 && let Ok(Some(_)) = one_partition(command.keys.among(&words))
-                && let Ok(session) = token.map(parse_token).transpose()
-                && session.as_ref().is_none_or(|it| self.is_known_cluster(it))
+                && let Ok(of_token) = token.map(User::of_token).transpose()
+                && of_token.as_ref().is_none_or(|user| self.is_known_cluster(user))
             {
-                let session = token
-                    .zip(session)
-                    .map(|(token, it)| self.begin_session(token, it));
-                used.push((prefix, session.clone(), memory));
-                calls.push(Call {
-                    command,
-                    run,
-                    words,
-                    session,
-                });
+                let user = of_token.as_ref().unwrap_or(&self.user);
+                calls.push(Call::new(command, run, words, user));
+                used.push((prefix, of_token, memory));
             } else if !calls.is_empty() {
                 words.splice(..0, prefix);
                 requests.push_front(Request { words, memory });
@@ -58,7 +51,9 @@ impl Connection {
             } else {
                 let is_watch = words[0].eq_ignore_ascii_case(b"WATCH");
                 let answer = match (command, token.cloned()) {
-                    (Ok(command), None) => Box::pin(self.execute_next(command, words)).await,
+                    (Ok(command), None) => {
+                        Box::pin(self.execute_next(&self.user.clone(), command, words)).await
+                    }
                     (Ok(command), Some(token)) => {
                         Box::pin(self.execute_with_token(token, command, words)).await
                     }
@@ -81,8 +76,8 @@ impl Connection {
         let answers = replies
             .into_iter()
             .zip(used)
-            .map(|(reply, (_, session, _))| match session {
-                Some(session) => self.end_session(&session, reply),
+            .map(|(reply, (_, of_token, _))| match of_token {
+                Some(user) => user.answer(reply),
                 None => reply,
             });
         answers.collect()
@@ -110,6 +105,7 @@ impl Connection {
     /// Executes a command after all those before it.
     pub(super) async fn execute_next(
         &mut self,
+        user: &User,
         command: &'static Command,
         words: Vec<Bytes>,
     ) -> Result<Answer, Failure> {
@@ -122,7 +118,7 @@ impl Connection {
                 } else {
                     1
                 };
-                return queue.push(Call::new(command, run, words), memory, partitions.into());
+                return queue.push(Call::new(command, run, words, user), memory, partitions.into());
             }
             if !command.is_never_queued {
                 self.invalidate_transaction();
@@ -130,10 +126,13 @@ impl Connection {
             }
         }
         match command.run {
-            Run::Keys(run) => self.execute(&Call::new(command, run, words)).await,
-            Run::EachKey(run, combine) => self.execute_split(Call::new(command, run, words), combine).await,
+            Run::Keys(run) => self.execute(&Call::new(command, run, words, user)).await,
+            Run::EachKey(run, combine) => {
+                self.execute_split(Call::new(command, run, words, user), combine)
+                    .await
+            }
             Run::Connection(run) => run(self, &words),
-            Run::Cluster(run) => run(self, &words).await,
+            Run::Cluster(run) => run(self, user, &words).await,
         }
     }
 

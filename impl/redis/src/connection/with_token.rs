@@ -7,7 +7,7 @@ use super::Connection;
 use crate::answer::Answer;
 use crate::commands::Command;
 use crate::commands::sessions::{ignores_token, takes_token};
-use crate::commands::token_session::parse_token;
+use crate::commands::user::User;
 use crate::failure::Failure;
 use katakv_client::client::Error;
 use katakv_core::Bytes;
@@ -20,7 +20,7 @@ impl Connection {
         words: Vec<Bytes>,
     ) -> Result<Answer, Failure> {
         if ignores_token(command) {
-            let reply = self.execute_next(command, words).await;
+            let reply = self.execute_next(&self.user.clone(), command, words).await;
             return Ok(Answer::List(vec![reply.into(), Answer::text(token)]));
         }
         let answer = self.execute_in_session(&token, command, words).await;
@@ -50,15 +50,11 @@ impl Connection {
                 "a transaction has one token. Queue its commands without one, and send KATAKV WITH token EXEC",
             ));
         }
-        let session = parse_token(token)?;
-        match self.client.check_cluster(&session).await {
+        let user = User::of_token(token)?;
+        match self.client.check_cluster(&user.session()).await {
             Err(Error::WrongCluster(wrong)) => return Err(Failure::bad_token(wrong)),
             checked => checked?,
         }
-        let session = self.begin_session(token, session);
-        self.swap_session(Some(&session));
-        let reply = self.execute_next(command, words).await;
-        self.swap_session(Some(&session));
-        Ok(self.end_session(&session, reply.into()))
+        Ok(user.answer(self.execute_next(&user, command, words).await.into()))
     }
 }

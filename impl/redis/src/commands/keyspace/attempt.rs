@@ -5,11 +5,13 @@ use super::jobs::{self, Job, Plan};
 use super::moment::{Found, Moment};
 use super::{Connection, Detail, Known, Stop, one_partition};
 use crate::answer::Answer;
+use crate::commands::user::User;
 use crate::failure::Failure;
 use crate::settings::Reads;
-use katakv_client::client::{AckLevel, Error, Partition, WriteResponse};
+use katakv_client::client::{AckLevel, EntryId, Error, Partition};
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
 use katakv_core::{Bytes, Condition, Transaction};
+use katakv_serving::connection::{Name, Observation};
 use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;
@@ -49,11 +51,29 @@ impl Prepared {
     }
 }
 
+/// An entry that is acknowledged. The caller reports it for each user who has a part in it.
+#[derive(Debug)]
+pub(super) struct Written {
+    pub(super) partition: Partition,
+    pub(super) at: EntryId,
+    /// Its keys, unless it is committed.
+    pub(super) uncommitted: Option<Vec<Name>>,
+}
+
+impl Written {
+    pub(super) fn observation(&self) -> Observation<'_> {
+        match &self.uncommitted {
+            Some(keys) => Observation::Uncommitted(self.at, keys),
+            None => Observation::Committed(self.at),
+        }
+    }
+}
+
 /// How an attempt has ended. Only the first one can have changed anything.
 #[derive(Debug)]
 pub(super) enum Outcome {
     /// The answers of the first jobs. If nobody knows what became of the entry, they say so.
-    Answered(Vec<Answer>),
+    Answered(Vec<Answer>, Option<Written>),
     /// Somebody else has changed this key since it was read.
     Conflict(Bytes),
     /// It has tried to do without reading, and cannot.
@@ -64,7 +84,12 @@ pub(super) enum Outcome {
 
 impl Connection {
     /// Reads what the jobs need, and runs them. Unless it `must_read`, it leaves to the replicas what they can decide.
-    pub(super) async fn prepare(&mut self, jobs: &[Arc<Job>], must_read: bool) -> Result<Prepared, Failure> {
+    pub(super) async fn prepare(
+        &mut self,
+        user: &User,
+        jobs: &[Arc<Job>],
+        must_read: bool,
+    ) -> Result<Prepared, Failure> {
         let mut known = BTreeMap::new();
         if !must_read && let Some(plan) = jobs::add_up(jobs) {
             return Ok(Prepared::new(plan, known));
@@ -82,14 +107,15 @@ impl Connection {
         let keys = scripts.flat_map(|call| call.keys());
         let mut missing = Vec::from_iter(keys.map(|key| (key.clone(), Detail::Value)));
         // Without changes or watched keys, reads can show that what a script has seen was true at one moment.
-        let mut moment = (has_script && !may_write && watched.is_empty()).then(|| Moment::until(deadline));
+        let mut moment =
+            (has_script && !may_write && watched.is_empty()).then(|| Moment::until(deadline, user));
         let mut plan = loop {
             if !missing.is_empty() {
                 if has_script && (known.len() > SCRIPT_KEYS_MAX || Instant::now() >= deadline) {
                     let why = "the script keeps needing other keys. Name them in KEYS";
                     return Err(Failure::new("TRYAGAIN", why));
                 }
-                Box::pin(self.load(mem::take(&mut missing), reads, &mut known)).await?;
+                Box::pin(self.load(user, mem::take(&mut missing), reads, &mut known)).await?;
             }
             let now_ms = self.gateway.now_ms();
             let ran = if has_script {
@@ -97,7 +123,7 @@ impl Connection {
                 let run = move || jobs::run(&jobs, &known, is_alone, now_ms);
                 self.gateway
                     .script_threads
-                    .run(self.token, self.client.timeout(), run)
+                    .run(self.access_token, self.client.timeout(), run)
                     .await?
             } else {
                 jobs::run(jobs, &known, is_alone, now_ms)
@@ -136,42 +162,46 @@ impl Connection {
 
     /// Makes the changes that were prepared for these jobs.
     pub(super) async fn commit(
-        &mut self,
+        &self,
+        user: &User,
         jobs: &[Arc<Job>],
         Prepared { plan, known, .. }: Prepared,
     ) -> Outcome {
         let Plan { answers, transaction } = plan;
         let answers = Vec::from_iter(answers.into_iter().map(|(answer, _)| answer));
         let Some(partition) = transaction.keys().next().map(|key| Partition::of_key(key)) else {
-            return Outcome::Answered(answers);
+            return Outcome::Answered(answers, None);
         };
         let conditions = transaction.conditions.clone();
-        let may_stay_uncommitted = transaction
-            .keys()
-            .chain(&self.session_token)
-            .filter(|_| self.level == AckLevel::Leader);
-        let keys = Vec::from_iter(may_stay_uncommitted.cloned());
+        let keys =
+            (self.level == AckLevel::Leader).then(|| transaction.keys().map(|key| Name::of(key)).collect());
+        let mut session = user.session();
         let result = self
-            .client
-            .transact(&mut self.session, transaction, self.level)
+            .client_of(user)
+            .transact(&mut session, transaction, self.level)
             .await;
-        match result {
-            Ok(WriteResponse { at, copies: 1, .. }) if !keys.is_empty() => {
-                self.floor.raise_keys(partition, at, &keys)
-            }
-            Ok(WriteResponse { at, .. }) | Err(Error::Conflict { at, .. }) => self.floor.raise(partition, at),
-            Err(_) => {}
+        user.take_over(partition, &session);
+        if let Err(Error::Conflict { at, .. }) = result {
+            self.observe(user, partition, Observation::Read(at));
         }
         match result {
-            Ok(written) => {
-                self.written.insert(partition, written.at);
+            Ok(response) => {
+                let (at, uncommitted) = (response.at, keys.filter(|_| response.copies == 1));
                 self.gateway
                     .lanes
-                    .note_entry(partition, written.at, self.gateway.now_ms());
-                Outcome::Answered(written.value.map_or(answers, |last| jobs::sums(jobs, last)))
+                    .note_entry(partition, at, self.gateway.now_ms());
+                let answers = response.value.map_or(answers, |last| jobs::sums(jobs, last));
+                Outcome::Answered(
+                    answers,
+                    Some(Written {
+                        partition,
+                        at,
+                        uncommitted,
+                    }),
+                )
             }
             Err(Error::Conflict { condition, .. }) if (condition as usize) < jobs[0].watched.len() => {
-                Outcome::Answered(vec![Answer::NullList])
+                Outcome::Answered(vec![Answer::NullList], None)
             }
             Err(Error::Conflict { condition, .. })
                 if let Some(failed) = conditions.get(condition as usize)
@@ -192,9 +222,9 @@ impl Connection {
                 Outcome::MustRead
             }
             Err(error @ Error::OutcomeUnknown { .. }) => {
-                Outcome::Answered(vec![Answer::Failed(error.into()); answers.len()])
+                Outcome::Answered(vec![Answer::Failed(error.into()); answers.len()], None)
             }
-            Err(error) => Outcome::Failed(self.failed(error)),
+            Err(error) => Outcome::Failed(self.failed(user, error)),
         }
     }
 }

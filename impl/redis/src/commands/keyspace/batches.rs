@@ -8,6 +8,8 @@ use crate::commands::Access;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use katakv_client::client::{AckLevel, Partition};
+use katakv_core::Sound;
+use katakv_serving::connection::ConnectionRules;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -74,10 +76,11 @@ impl Connection {
                 fork,
             )
         };
-        let batches = batches
+        let answers = self
+            .in_forks(batches.into_values(), execute)
+            .await
             .into_iter()
-            .map(|(partition, batch)| (Some(partition), batch));
-        let answers = self.in_forks(batches, execute).await.into_iter().flatten();
+            .flatten();
         BTreeMap::from_iter(answers).into_values().collect()
     }
 
@@ -92,35 +95,23 @@ impl Connection {
     /// Does the work of several partitions at the same time, each in a fork. Returns the results in the same order.
     pub(super) async fn in_forks<W, T: Send + 'static, F>(
         &mut self,
-        work: impl IntoIterator<Item = (Option<Partition>, W)>,
+        work: impl IntoIterator<Item = W>,
         execute: impl Fn(Connection, W) -> F,
     ) -> Vec<T>
     where
         F: Future<Output = (T, Connection)> + Send + 'static,
     {
         let mut running = JoinSet::new();
-        for (place, (partition, work)) in work.into_iter().enumerate() {
+        for (place, work) in work.into_iter().enumerate() {
             let executing = execute(self.fork(), work);
-            running.spawn(async move { (place, (partition, executing.await)) });
+            running.spawn(async move { (place, executing.await) });
         }
         let mut results = Vec::new();
-        for (partition, (result, fork)) in BTreeMap::from_iter(running.join_all().await).into_values() {
-            if let Some(partition) = partition {
-                self.take_over(partition, &fork);
-            }
+        for (result, fork) in BTreeMap::from_iter(running.join_all().await).into_values() {
             self.reply_memory.extend(fork.reply_memory);
             results.push(result);
         }
         results
-    }
-
-    /// Goes on with what a fork has read and written in a partition, and without the losses that it has reported.
-    pub(super) fn take_over(&mut self, partition: Partition, fork: &Connection) {
-        self.session.take_over(partition, &fork.session);
-        self.floor.take_over(partition, &fork.floor);
-        self.written.remove(&partition);
-        self.written
-            .extend(fork.written.get(&partition).map(|at| (partition, *at)));
     }
 
     /// Answers the first commands: those that it gets to `within` this time.
@@ -144,7 +135,7 @@ impl Connection {
                     let partition = next.partition();
                     let may_share = |call: &&Call| {
                         call.partition() == partition
-                            && partition.is_some_and(|it| self.may_join_lane(call.session.as_ref(), it))
+                            && partition.is_some_and(|it| self.may_join_lane(&call.user, it))
                     };
                     let count = 1 + left[1..].iter().take_while(may_share).count();
                     let jobs = first_jobs(&left[..count], self.level, self.gateway.now_ms());
@@ -162,8 +153,11 @@ impl Connection {
             let is_abandoned = took >= self.client.timeout() && self.may_have_left.load(Ordering::Relaxed);
             if is_abandoned || self.is_timeout(took, &answers) {
                 // The rest is for the same partition, whose followers may still answer the reads of other users.
-                let may_read = self.reads == Reads::Session && took < 2 * self.client.timeout();
-                let is_late = |call: &&Call| !(may_read && call.session.is_some() && call.is_plain_read());
+                let may_read = whole == Whole::Pipeline
+                    && self.reads == Reads::Session
+                    && took < 2 * self.client.timeout();
+                let is_late =
+                    |call: &&Call| !(may_read && call.user.token().is_some() && call.is_plain_read());
                 let late = calls[answers.len()..].iter().take_while(is_late);
                 answers.extend(late.map(|_| Answer::Failed(Failure::not_begun())));
             }
@@ -176,8 +170,8 @@ impl Connection {
     async fn report_losses(&mut self, calls: &[Call], answers: &mut [Answer]) {
         let mut timeout = None;
         for (read, answer) in calls.iter().zip(answers) {
-            let is_in_doubt = |it| self.seen_by(read.session.as_ref(), it).in_doubt.is_some();
-            if read.command.access == Access::Writes || !read.partition().is_some_and(is_in_doubt) {
+            let must_check = |it| Sound.must_check_shared_read(&read.user.in_partition(it));
+            if read.command.access == Access::Writes || !read.partition().is_some_and(must_check) {
                 continue;
             }
             let failure = match timeout.clone() {

@@ -5,7 +5,7 @@ use super::{Call, Known, Stop, View};
 use crate::answer::Answer;
 use crate::commands::Access;
 use crate::commands::scripts::Allowance;
-use crate::commands::token_session::TokenSession;
+use crate::commands::user::User;
 use crate::failure::Failure;
 use katakv_core::{Bytes, Condition, Op, Transaction};
 use rand::Rng;
@@ -23,6 +23,7 @@ const HELD_BYTES_MAX: usize = 32 << 20;
 
 #[derive(Debug)]
 pub(super) struct Job {
+    pub(super) user: User,
     pub(super) calls: Vec<Call>,
     pub(super) watched: Vec<Condition>,
     pub(super) kind: Kind,
@@ -59,11 +60,18 @@ impl Job {
     pub(super) fn command(call: Call, now_ms: u64) -> Job {
         Job {
             is_transaction: false,
-            ..Job::transaction(vec![call], Vec::new(), Allowance::WHOLE, now_ms)
+            ..Job::transaction(
+                call.user.clone(),
+                vec![call],
+                Vec::new(),
+                Allowance::WHOLE,
+                now_ms,
+            )
         }
     }
 
     pub(super) fn transaction(
+        user: User,
         calls: Vec<Call>,
         watched: Vec<Condition>,
         allowance: Allowance,
@@ -72,6 +80,7 @@ impl Job {
         let scripts = calls.iter().filter(|call| call.command.is_script());
         let seeds = scripts.map(|_| katakv_platform::rng().random()).collect();
         let mut job = Job {
+            user,
             calls,
             seeds,
             watched,
@@ -92,11 +101,6 @@ impl Job {
 
     pub(super) fn keys(&self) -> impl Iterator<Item = &Bytes> {
         self.calls.iter().flat_map(Call::keys)
-    }
-
-    /// As [`Call::session`]. A transaction runs in the session that is in use at its `EXEC`.
-    pub(super) fn session(&self) -> Option<&TokenSession> {
-        self.calls.first()?.session.as_ref()
     }
 
     pub(super) fn has_script(&self) -> bool {

@@ -26,7 +26,7 @@ pub(crate) use split::Combine;
 pub(crate) use view::{Stop, View};
 
 use super::scripts::Allowance;
-use super::token_session::TokenSession;
+use super::user::User;
 use super::{Access, Command, OnKeys};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
@@ -35,8 +35,9 @@ use attempt::Outcome;
 use batches::Batches;
 use deadline::Deadline;
 use jobs::Job;
-use katakv_client::client::{Condition, Partition, Session};
-use katakv_core::Bytes;
+use katakv_client::client::{Condition, Partition};
+use katakv_core::{Bytes, Sound};
+use katakv_serving::connection::ConnectionRules;
 use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;
@@ -47,17 +48,17 @@ pub(crate) struct Call {
     pub(crate) command: &'static Command,
     pub(crate) run: OnKeys,
     pub(crate) words: Vec<Bytes>,
-    /// The session of its token. Without one, the command runs in the session that the connection is using.
-    pub(crate) session: Option<TokenSession>,
+    /// Who has sent it. A queued command runs as the user of its `EXEC` instead.
+    pub(crate) user: User,
 }
 
 impl Call {
-    pub(crate) fn new(command: &'static Command, run: OnKeys, words: Vec<Bytes>) -> Call {
+    pub(crate) fn new(command: &'static Command, run: OnKeys, words: Vec<Bytes>, user: &User) -> Call {
         Call {
             command,
             run,
             words,
-            session: None,
+            user: user.clone(),
         }
     }
 
@@ -93,12 +94,7 @@ impl Connection {
             match (call.run)(&mut View::new(&known, false, self.gateway.now_ms()), &call.words) {
                 Ok(answer) => return self.keep_answer(answer, known),
                 Err(Stop::Failed(failure)) => return Err(failure),
-                Err(Stop::Missing(keys)) => {
-                    self.swap_session(call.session.as_ref());
-                    let loaded = self.load(keys, self.reads, &mut known).await;
-                    self.swap_session(call.session.as_ref());
-                    loaded?;
-                }
+                Err(Stop::Missing(keys)) => self.load(&call.user, keys, self.reads, &mut known).await?,
             }
         }
     }
@@ -106,11 +102,12 @@ impl Connection {
     /// Executes commands as one transaction, and returns what `EXEC` does.
     pub(crate) async fn execute_atomically(
         &mut self,
+        user: &User,
         calls: Vec<Call>,
         watched: Vec<Condition>,
         allowance: Allowance,
     ) -> Answer {
-        let job = Job::transaction(calls, watched, allowance, self.gateway.now_ms());
+        let job = Job::transaction(user.clone(), calls, watched, allowance, self.gateway.now_ms());
         self.execute_first(&[Arc::new(job)]).await.swap_remove(0)
     }
 
@@ -124,7 +121,7 @@ impl Connection {
         loop {
             let mut cause = None;
             if let Some(key) =
-                key.filter(|key| joins && self.may_join_lane(first.session(), Partition::of_key(key)))
+                key.filter(|key| joins && self.may_join_lane(&first.user, Partition::of_key(key)))
             {
                 match self.join_lane(key, jobs, &mut deadline).await {
                     Ok(answers) => return answers,
@@ -135,7 +132,7 @@ impl Connection {
             } else {
                 jobs = &jobs[..1];
                 match Box::pin(self.attempt_alone(jobs, must_read, deadline)).await {
-                    Outcome::Answered(answers) => return answers,
+                    Outcome::Answered(answers, _) => return answers,
                     Outcome::Failed(failure) => return vec![Answer::Failed(failure)],
                     Outcome::Conflict(_) => (joins, deadline.is_contended) = (true, true),
                     Outcome::MustRead => must_read = true,
@@ -148,36 +145,32 @@ impl Connection {
     }
 
     /// A lane knows nothing of the session. So it cannot find out that this has lost a write, or is of another cluster.
-    fn may_join_lane(&self, session: Option<&TokenSession>, partition: Partition) -> bool {
-        self.seen_by(session, partition).in_doubt.is_none() && self.is_known_cluster(&self.session)
-    }
-
-    /// Whether `session` is new, or is known to be of this cluster.
-    pub(crate) fn is_known_cluster(&self, session: &Session) -> bool {
-        session
-            .cluster()
-            .is_none_or(|cluster| self.gateway.cluster.id() == Some(cluster))
+    fn may_join_lane(&self, user: &User, partition: Partition) -> bool {
+        Sound.may_share_entry(&user.in_partition(partition)) && self.is_known_cluster(user)
     }
 
     /// An attempt under the session of the only job.
     async fn attempt_alone(&mut self, jobs: &[Arc<Job>], must_read: bool, deadline: Deadline) -> Outcome {
-        self.swap_session(jobs[0].session());
+        let user = &jobs[0].user;
         let (hurried, shares) = (deadline.client(self), self.reply_memory.len());
         let client = mem::replace(&mut self.client, hurried);
         let outcome = async {
-            let prepared = self.prepare(jobs, must_read).await?;
+            let prepared = self.prepare(user, jobs, must_read).await?;
             self.take_reply_memory(prepared.memory_of(&prepared.plan.answers))?;
             if !prepared.plan.transaction.ops.is_empty() {
                 deadline.check(self)?;
             }
             self.client = deadline.client(self);
-            Ok(self.commit(jobs, prepared).await)
+            Ok(self.commit(user, jobs, prepared).await)
         };
         let outcome = outcome.await.unwrap_or_else(Outcome::Failed);
         self.client = client;
-        self.swap_session(jobs[0].session());
-        if !matches!(outcome, Outcome::Answered(_)) {
-            self.reply_memory.truncate(shares);
+        match &outcome {
+            Outcome::Answered(_, Some(written)) => {
+                self.observe(user, written.partition, written.observation())
+            }
+            Outcome::Answered(_, None) => {}
+            _ => self.reply_memory.truncate(shares),
         }
         outcome
     }

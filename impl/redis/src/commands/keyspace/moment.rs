@@ -6,11 +6,13 @@
 //! and a page of a scan, too.
 
 use super::{Connection, Detail, Known, READS_MAX};
+use crate::commands::user::User;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use katakv_client::client::{Cursor, Error};
 use katakv_core::limits::SCAN_KEYS_MAX;
 use katakv_core::{Bytes, Condition, EntryId, Partition};
+use katakv_serving::connection::Observation;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
@@ -20,6 +22,7 @@ const ROUNDS_BEFORE_ENTRY: usize = 32;
 
 /// The search for one request.
 pub(super) struct Moment {
+    user: User,
     deadline: Instant,
     rounds: usize,
     /// The keys that have changed between two reads.
@@ -38,8 +41,9 @@ pub(super) enum Found {
 }
 
 impl Moment {
-    pub(super) fn until(deadline: Instant) -> Moment {
+    pub(super) fn until(deadline: Instant, user: &User) -> Moment {
         Moment {
+            user: user.clone(),
             deadline,
             rounds: 0,
             restless: BTreeSet::new(),
@@ -76,7 +80,7 @@ impl Moment {
 
     async fn round(
         &mut self,
-        connection: &mut Connection,
+        connection: &Connection,
         keys: &[&Bytes],
         reads: Reads,
         known: &mut BTreeMap<Bytes, Known>,
@@ -112,7 +116,7 @@ impl Moment {
 
     async fn read_again(
         &mut self,
-        connection: &mut Connection,
+        connection: &Connection,
         keys: &[&Bytes],
         reads: Reads,
         known: &mut BTreeMap<Bytes, Known>,
@@ -136,7 +140,7 @@ impl Moment {
         // new enough.
         let reads = if absent > READS_MAX { Reads::Session } else { reads };
         connection
-            .load_together(again, READS_MAX + absent, reads, known)
+            .load_together(&self.user, again, READS_MAX + absent, reads, known)
             .await?;
         let changed = versions
             .into_iter()
@@ -149,11 +153,11 @@ impl Moment {
     /// known as of its state.
     async fn confirm_by_scan(
         &mut self,
-        connection: &mut Connection,
+        connection: &Connection,
         keys: &[&Bytes],
         known: &mut BTreeMap<Bytes, Known>,
     ) -> Result<(), Failure> {
-        let ([first, .., last], Some(cluster)) = (keys, connection.session.cluster()) else {
+        let ([first, .., last], Some(cluster)) = (keys, self.user.cluster()) else {
             self.fits_a_page = false;
             return Ok(());
         };
@@ -172,22 +176,21 @@ impl Moment {
         // A page waits for all overdue keys in its range. A client that may append an entry instead does not wait for those.
         let may_append = connection.gateway.credentials.is_none() || connection.is_writer == Some(true);
         let timeout = connection.client.timeout();
-        let client = connection
-            .client
-            .with_timeout(if may_append { timeout / 10 } else { timeout });
-        let scan = client.scan(
-            &mut connection.session,
-            &first[..common],
-            Some(&cursor),
-            SCAN_KEYS_MAX,
-        );
-        let page = scan.await;
+        let client =
+            connection
+                .client_of(&self.user)
+                .with_timeout(if may_append { timeout / 10 } else { timeout });
+        let mut session = self.user.session();
+        let page = client
+            .scan(&mut session, &first[..common], Some(&cursor), SCAN_KEYS_MAX)
+            .await;
+        self.user.take_over(cursor.partition, &session);
         if may_append && matches!(page, Err(Error::Unavailable { .. })) {
             self.fits_a_page = false;
             return Ok(());
         }
-        let page = page.map_err(|error| connection.failed(error))?;
-        connection.floor.raise(page.partition, page.at);
+        let page = page.map_err(|error| connection.failed(&self.user, error))?;
+        connection.observe(&self.user, page.partition, Observation::Read(page.at));
         let next = page.next.filter(|next| next.partition == page.partition);
         if next.and_then(|next| next.after).is_some_and(|end| end < **last) {
             self.fits_a_page = false;

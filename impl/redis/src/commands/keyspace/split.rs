@@ -6,6 +6,7 @@ use super::{Batches, Call, one_partition};
 use crate::answer::Answer;
 use crate::commands::scripts::Allowance;
 use crate::commands::state::Connection;
+use crate::commands::user::User;
 use crate::commands::{Access, Run};
 use crate::failure::Failure;
 use katakv_client::client::{Error, Partition};
@@ -81,7 +82,11 @@ impl Connection {
 
     /// Executes a transaction whose keys are in several partitions: each gets its commands, or its parts of them, as one
     /// transaction. If that fails, these commands have its error.
-    pub(crate) async fn execute_by_partition(&mut self, calls: &[Call]) -> Result<Vec<Answer>, Failure> {
+    pub(crate) async fn execute_by_partition(
+        &mut self,
+        user: &User,
+        calls: &[Call],
+    ) -> Result<Vec<Answer>, Failure> {
         // Each call with the place of the whole one, and of its keys in that.
         type Pieces = (Vec<Call>, Vec<(usize, Vec<usize>)>);
         let mut partitions: BTreeMap<Option<Partition>, Pieces> = BTreeMap::new();
@@ -109,16 +114,14 @@ impl Connection {
         let mut pieces = vec![Vec::new(); calls.len()];
         let has_script = |(calls, _): &&Pieces| calls.iter().any(|call| call.command.is_script());
         let allowance = Allowance::one_of(partitions.values().filter(has_script).count());
-        let execute = |mut fork: Connection, (calls, places): Pieces| async move {
-            (
-                (
-                    fork.execute_atomically(calls, Vec::new(), allowance).await,
-                    places,
-                ),
-                fork,
-            )
+        let execute = |mut fork: Connection, (calls, places): Pieces| {
+            let user = user.clone();
+            async move {
+                let answers = fork.execute_atomically(&user, calls, Vec::new(), allowance).await;
+                ((answers, places), fork)
+            }
         };
-        for (answers, places) in self.in_forks(partitions, execute).await {
+        for (answers, places) in self.in_forks(partitions.into_values(), execute).await {
             let answers = match answers {
                 Answer::List(answers) => answers,
                 failed => vec![failed; places.len()],
@@ -138,7 +141,7 @@ impl Connection {
 impl Part {
     fn of(&self, whole: &Call) -> Call {
         let words = self.words.clone();
-        Call::new(whole.command, whole.run, words)
+        Call::new(whole.command, whole.run, words, &whole.user)
     }
 }
 

@@ -20,13 +20,14 @@ fn call(text: &str) -> Call {
     let (Run::Keys(run) | Run::EachKey(run, _)) = command.run else {
         panic!("{text} is not a command on keys");
     };
-    Call::new(command, run, words)
+    Call::new(command, run, words, &User::default())
 }
 
 /// A `;` stands between two jobs, and a `&` between the commands of a transaction.
 pub(super) fn jobs(text: &str) -> Vec<Arc<Job>> {
     let job = |text: &str| match text.contains('&') {
         true => Job::transaction(
+            User::default(),
             text.split_terminator('&').map(call).collect(),
             Vec::new(),
             Allowance::WHOLE,
@@ -303,7 +304,7 @@ async fn a_late_job_is_answered_and_keeps_its_memory_only_if_it_writes_nothing()
     let began = Instant::now();
     for (text, is_answered) in [("EVAL return('a') 0", true), ("SET a 1&GET a", false)] {
         let outcome = connection.attempt_alone(&jobs(text), false, deadline).await;
-        assert_eq!(matches!(outcome, Outcome::Answered(_)), is_answered, "{text}");
+        assert_eq!(matches!(outcome, Outcome::Answered(..)), is_answered, "{text}");
         assert_eq!(connection.reply_memory.len(), 1, "{text}");
     }
     assert_eq!(Instant::now(), began, "no node was asked");

@@ -30,6 +30,7 @@ use super::{Access, AnswerFuture, Command, Keys, Run, capitals, unknown_subcomma
 use crate::answer::Answer;
 use crate::commands::keyspace::{Detail, Stop, View};
 use crate::commands::state::Connection;
+use crate::commands::user::User;
 use crate::failure::Failure;
 use katakv_client::client::Error;
 use katakv_core::{Bytes, decimal};
@@ -137,7 +138,7 @@ fn evaluate(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     interpreter::run(view, source, [keys, arguments], may_write)
 }
 
-fn manage<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFuture<'a> {
+fn manage<'a>(connection: &'a mut Connection, _: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         let gateway = connection.gateway.clone();
         let scripts = &gateway.scripts;
@@ -147,7 +148,7 @@ fn manage<'a>(connection: &'a mut Connection, words: &'a [Bytes]) -> AnswerFutur
                 let check = move || interpreter::check(shebang::read(&compiled)?.1);
                 gateway
                     .script_threads
-                    .run(connection.token, connection.client.timeout(), check)
+                    .run(connection.access_token, connection.client.timeout(), check)
                     .await??;
                 if !scripts.has(source) {
                     connection.check_writer().await?;

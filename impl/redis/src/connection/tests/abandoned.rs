@@ -55,8 +55,8 @@ async fn after_a_timeout_no_session_command_waits_for_a_node() {
         session
     };
     let (mut connection, _) = connect(None);
-    connection.has_timed_out = true;
     let refused = Answer::Failed(Failure::not_begun());
+    connection.note_timeouts(TIMEOUT, &[None], std::slice::from_ref(&refused));
     for (command, expected) in [
         (format!("KATAKV SESSION {}", wrote("e1:7")), &Answer::OK),
         (format!("KATAKV SESSION {}", wrote("e2:7")), &Answer::OK),

@@ -76,7 +76,7 @@ async fn watched_keys_are_something_to_lose_and_so_is_a_session_that_the_setting
         (settings.level, settings.reads) = (level, reads);
         connection.reset();
         assert!(!connection.has_something_to_lose());
-        connection.session = seen();
+        connection.user.take_over(Partition(0), &seen());
         assert_eq!(connection.has_something_to_lose(), relies, "{level} {reads:?}");
         let (key, version) = ("k".into(), None);
         connection.watched.push(Condition { key, version });
@@ -88,8 +88,9 @@ async fn watched_keys_are_something_to_lose_and_so_is_a_session_that_the_setting
 async fn a_fork_has_the_choices_of_its_connection_and_a_reset_keeps_only_the_name_of_the_host() {
     let (mut connection, _) = connect(None);
     (connection.level, connection.reads) = (AckLevel::All, Reads::Session);
-    (connection.session, connection.own_name) = (seen(), Some("db.example.com".into()));
-    let chosen = |of: &Connection| (of.level, of.reads, of.session.clone());
+    connection.user.take_over(Partition(0), &seen());
+    connection.own_name = Some("db.example.com".into());
+    let chosen = |of: &Connection| (of.level, of.reads, of.user.session());
     assert_eq!(chosen(&connection.fork()), chosen(&connection));
     connection.reset();
     assert_eq!(
@@ -106,12 +107,19 @@ async fn a_fork_has_the_choices_of_its_connection_and_a_reset_keeps_only_the_nam
 
 #[tokio::test]
 async fn only_the_write_that_is_lost_is_no_longer_waited_for() {
-    let (mut connection, _) = connect(None);
+    let (connection, _) = connect(None);
     let (epoch, first, last) = (Epoch(1), Index(5), Index(6));
-    let written = |(partition, index)| (Partition(partition), EntryId::new(epoch, Index(index)));
-    connection.written = [(0, 4), (1, 5), (2, 5)].map(written).into();
-    (0..2).for_each(|partition| connection.forget(Partition(partition), &LostRange { epoch, first, last }));
-    assert_eq!(connection.written, [(0, 4), (2, 5)].map(written).into());
+    let observe =
+        |partition, observation| connection.observe(&connection.user, Partition(partition), observation);
+    for (partition, index) in [(0, 4), (1, 5), (2, 5)] {
+        observe(
+            partition,
+            Observation::Uncommitted(EntryId::new(epoch, Index(index)), &[]),
+        );
+    }
+    (0..2).for_each(|partition| observe(partition, Observation::Lost(LostRange { epoch, first, last })));
+    let is_awaited = |partition| connection.positions(Partition(partition)).written.is_some();
+    assert_eq!([0, 1, 2].map(is_awaited), [true, false, true]);
 }
 
 #[tokio::test(start_paused = true)]

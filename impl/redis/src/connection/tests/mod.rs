@@ -15,6 +15,7 @@ use katakv_net::bounds::{MEMORY_KEPT_FOR, PLACE_KEPT_FOR};
 use katakv_net::capacity::counters::BoundCounters;
 use katakv_net::capacity::{Capacity, ConnectionBounds};
 use katakv_net::closing::Closing;
+use katakv_serving::connection::Observation;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -81,7 +82,9 @@ async fn the_patterns_of_settings_are_short_together() {
         let mut words: Vec<Bytes> = vec!["CONFIG".into(), "GET".into()];
         words.extend(vec![Bytes::from("a".repeat(600)); patterns]);
         let command = connection.find(&words).unwrap();
-        let answer = connection.execute_next(command, words).await;
+        let answer = connection
+            .execute_next(&connection.user.clone(), command, words)
+            .await;
         assert_eq!(answer.is_ok(), are_short, "{patterns}");
     }
 }
@@ -118,7 +121,7 @@ async fn only_a_client_at_work_keeps_its_place_from_others() {
     ] {
         let (mut connection, capacity) = connect(credentials);
         let written = EntryId::new(Epoch(1), Index(5));
-        connection.written.insert(Partition(0), written);
+        connection.observe(&connection.user, Partition(0), Observation::Committed(written));
         let (mut client, requests) = io::duplex(1 << 10);
         let (outbox, _writing) = outbox::open(Box::new(io::sink()));
         let sending = async {
@@ -264,14 +267,14 @@ async fn a_client_that_does_not_read_loses_the_memory_of_a_fork_too() {
     }
 }
 
-/// The connection takes over what its fork has written. `WAIT` would otherwise return at once after a read.
+/// `WAIT` would otherwise miss the writes of a split pipeline.
 #[tokio::test]
-async fn a_fork_knows_the_writes_that_are_still_to_be_waited_for() {
-    let (mut connection, _capacity) = connect(None);
-    connection
-        .written
-        .insert(Partition(0), EntryId::new(Epoch(1), Index(5)));
-    assert_eq!(connection.fork().written, connection.written);
+async fn what_a_fork_writes_counts_for_its_connection() {
+    let (connection, _capacity) = connect(None);
+    let (fork, at) = (connection.fork(), EntryId::new(Epoch(1), Index(5)));
+    fork.observe(&fork.user, Partition(0), Observation::Committed(at));
+    assert_eq!(connection.positions(Partition(0)).written, Some(at));
+    assert_eq!(connection.user.session().seen(Partition(0)), at);
 }
 
 /// The replies before `RESET` are not sent yet.

@@ -85,7 +85,7 @@ async fn commands_that_are_executed_together_do_not_begin_after_the_grace_period
         let words: Vec<Bytes> = vec!["INCR".into(), key.into()];
         let command = commands::find(&words).unwrap();
         let Run::Keys(run) = command.run else { panic!() };
-        Call::new(command, run, words)
+        Call::new(command, run, words, &Default::default())
     };
     for (is_split, keys, refused) in [
         (false, ["a", "b"], 0),

@@ -2,6 +2,7 @@ use super::*;
 use crate::commands::keyspace::jobs::run;
 use crate::commands::keyspace::tests::{id, jobs, known, read};
 use crate::connection::tests::connect;
+use katakv_core::session::Token;
 
 type Waiting = oneshot::Receiver<(Served, Box<Connection>, Deadline)>;
 
@@ -44,6 +45,20 @@ fn lane(texts: &[&str]) -> (Lane, Vec<Waiting>) {
     )
 }
 
+fn record_write(user: &User, partition: Partition, at: EntryId) {
+    let mut session = user.session();
+    session.record_write(partition, at);
+    user.take_over(partition, &session);
+}
+
+fn committed(partition: Partition, at: EntryId) -> Option<Written> {
+    Some(Written {
+        partition,
+        at,
+        uncommitted: None,
+    })
+}
+
 fn prepare(jobs: &[Arc<Job>]) -> Prepared {
     let known = known(id(2, 5));
     let plan = run(jobs, &known, false, 0).unwrap();
@@ -65,7 +80,7 @@ async fn jobs_share_a_lane_only_with_the_same_level_and_access_token() {
         ("SET a 1", AckLevel::Leader, None, &[2, 2, 1, 1, 1]),
         ("SET paused 1", AckLevel::Quorum, None, &[2, 2, 1, 1, 1, 1]),
     ] {
-        (connection.level, connection.token) = (level, token);
+        (connection.level, connection.access_token) = (level, token);
         let before = shared.open.len();
         let is_new = shared.enter(ticket(&connection, text).0, 30).is_some();
         assert_eq!(
@@ -88,9 +103,9 @@ async fn no_job_is_written_for_a_client_that_has_left_is_late_or_has_seen_more()
         (id(2, 5), false, 5, false),
     ] {
         let (mut lane, mut waiting) = lane(&["GETDEL a", "INCR a"]);
-        lane.tickets
-            .iter_mut()
-            .for_each(|ticket| ticket.fork.session.record_write(lane.partition, seen));
+        for ticket in &lane.tickets {
+            record_write(&ticket.jobs[0].user, lane.partition, seen);
+        }
         waiting.retain(|_| !has_left);
         sleep(Duration::from_secs(seconds)).await;
         assert_eq!(
@@ -106,18 +121,23 @@ async fn no_job_is_written_for_a_client_that_has_left_is_late_or_has_seen_more()
 #[tokio::test]
 async fn each_connection_gets_its_own_answers_and_remembers_the_entry() {
     let (mut lane, mut waiting) = lane(&["INCR a;INCR a", "INCR a;INCR a", "INCR a"]);
-    let (mut executor, partition) = (lane.tickets[0].fork.fresh(), lane.partition);
-    executor.written.insert(partition, id(2, 7));
-    lane.answer([1, 2, 3].map(Answer::Integer).into(), &executor, id(1, 5), 0);
+    let partition = lane.partition;
+    let users = Vec::from_iter(
+        lane.tickets
+            .iter()
+            .flat_map(|it| &it.jobs)
+            .map(|job| job.user.clone()),
+    );
+    let answers = [1, 2, 3].map(Answer::Integer).into();
+    lane.answer(answers, None, id(1, 5), committed(partition, id(2, 7)), 0);
     for (waiting, numbers) in waiting.iter_mut().zip([&[1, 2][..], &[3]]) {
         let (served, fork, _) = waiting.try_recv().unwrap();
         assert_eq!(served, Ok(numbers.iter().copied().map(Answer::Integer).collect()));
-        assert_eq!(
-            (fork.session.seen(partition), fork.session.in_doubt(partition)),
-            (id(2, 7), Some(id(1, 5)))
-        );
-        assert_eq!(fork.written, executor.written);
+        assert_eq!(fork.positions(partition).written, Some(id(2, 7)));
     }
+    let tokens = Vec::from_iter(users.iter().map(|user| user.in_partition(partition).seen));
+    assert_eq!(tokens[..3], [Token::new(id(2, 7), Some(id(1, 5))); 3]);
+    assert_eq!(tokens[3..], [Token::default(); 2]);
     assert_eq!(lane.tickets.len(), 1);
 }
 
@@ -253,13 +273,15 @@ async fn after_large_values_were_read_in_vain_an_attempt_tries_as_many_jobs_as_d
 
 #[tokio::test]
 async fn a_write_in_a_later_epoch_puts_the_connections_earlier_write_in_doubt() {
-    let (mut lane, mut waiting) = lane(&["SET a 1"]);
-    let partition = lane.partition;
-    lane.tickets[0].fork.session.record_write(partition, id(1, 5));
-    let (mut executor, _) = connect(None);
-    executor.written.insert(partition, id(2, 5));
-    let (answer, _) = prepare(&lane.tickets[0].jobs).plan.answers.remove(0);
-    lane.answer(vec![answer], &executor, EntryId::ZERO, 0);
-    let (_, connection, _) = waiting[0].try_recv().unwrap();
-    assert_eq!(connection.session.in_doubt(partition), Some(id(1, 5)));
+    let (mut lane, _waiting) = lane(&["SET a 1"]);
+    let (partition, user) = (lane.partition, lane.tickets[0].jobs[0].user.clone());
+    record_write(&user, partition, id(1, 5));
+    lane.answer(
+        vec![Answer::OK],
+        None,
+        EntryId::ZERO,
+        committed(partition, id(2, 5)),
+        0,
+    );
+    assert_eq!(user.session().in_doubt(partition), Some(id(1, 5)));
 }

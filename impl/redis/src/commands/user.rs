@@ -1,0 +1,139 @@
+//! Who has sent a request, and how the replies of nodes reach [`katakv_serving::connection`], which decides what a user
+//! may see. Every command gets its [`User`], and reports each reply to [`Connection::observe`].
+
+use super::state::Connection;
+use crate::answer::Answer;
+use crate::failure::Failure;
+use katakv_client::client::{Client, ClusterId, EntryId, Error, Partition, Session};
+use katakv_core::{Bytes, Sound};
+use katakv_serving::connection::{self as rules, ConnectionRules, Identity, Name, Observation, Positions};
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// A session: that of one `KATAKV WITH` request, or by default that of a connection. Clones are the same user.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct User(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    token: Option<Bytes>,
+    identity: Identity,
+    session: Mutex<Session>,
+    has_written: AtomicBool,
+}
+
+impl User {
+    /// The user of a request with `token`. An empty token starts a new session.
+    pub(crate) fn of_token(token: &Bytes) -> Result<User, Failure> {
+        let session = match str::from_utf8(token).map_err(Failure::bad_token)? {
+            "" => Session::default(),
+            text => text.parse().map_err(Failure::bad_token)?,
+        };
+        let is_new = session == Session::default();
+        Ok(User(Arc::new(Shared {
+            token: Some(token.clone()),
+            identity: if is_new {
+                Identity::New
+            } else {
+                Identity::Token(Name::of(token))
+            },
+            session: Mutex::new(session),
+            has_written: AtomicBool::new(false),
+        })))
+    }
+
+    pub(crate) fn token(&self) -> Option<&Bytes> {
+        self.0.token.as_ref()
+    }
+
+    pub(crate) fn is(&self, other: &User) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    /// A copy of the session, for the client library to advance.
+    pub(crate) fn session(&self) -> Session {
+        self.0.session.lock().clone()
+    }
+
+    /// Goes on with what such a `copy` has seen of `partition`.
+    pub(crate) fn take_over(&self, partition: Partition, copy: &Session) {
+        self.0.session.lock().take_over(partition, copy);
+    }
+
+    pub(crate) fn cluster(&self) -> Option<ClusterId> {
+        self.0.session.lock().cluster()
+    }
+
+    /// Binds a new session to `cluster`. The caller knows that the session is of no other one.
+    pub(crate) fn bind_cluster(&self, cluster: ClusterId) {
+        let _ = self.0.session.lock().bind_cluster(cluster);
+    }
+
+    /// This user as the rules see it.
+    pub(crate) fn in_partition(&self, partition: Partition) -> rules::User {
+        rules::User {
+            identity: self.0.identity,
+            seen: self.0.session.lock().token(partition),
+        }
+    }
+
+    /// The answer to a request with a token: the command's `reply` and the new token.
+    pub(crate) fn answer(&self, reply: Answer) -> Answer {
+        // A command with keys in several partitions may have written some of them.
+        let has_written = self.0.has_written.load(Ordering::Relaxed);
+        if !has_written && matches!(&reply, Answer::Failed(failure) if failure.is_bad_token()) {
+            return reply;
+        }
+        Answer::List(vec![reply, Answer::text(self.0.session.lock().to_string())])
+    }
+}
+
+impl Connection {
+    /// Records a reply that `user` has got from `partition`.
+    pub(crate) fn observe(&self, user: &User, partition: Partition, observation: Observation<'_>) {
+        let (mut positions, mut session) = (self.positions(partition), user.0.session.lock());
+        let mut observer = rules::User {
+            identity: user.0.identity,
+            seen: session.token(partition),
+        };
+        Sound.observe(&mut positions, &mut observer, observation);
+        *session.token_mut(partition) = observer.seen;
+        if let Observation::Committed(_) | Observation::Uncommitted(..) = observation {
+            user.0.has_written.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// What to answer if an operation failed. The user learns of a loss once: the session goes on without what is lost.
+    pub(crate) fn failed(&self, user: &User, error: Error) -> Failure {
+        if let Error::Lost { partition, range } = error {
+            self.observe(user, partition, Observation::Lost(range));
+        }
+        error.into()
+    }
+
+    /// The oldest state from which `user` may read `key`, or any key of the partition.
+    pub(crate) fn floor(&self, user: &User, partition: Partition, key: Option<&Bytes>) -> EntryId {
+        Sound.floor(&self.positions(partition), &user.in_partition(partition), key)
+    }
+
+    /// Take this lock before that of a user's session, never after it.
+    pub(crate) fn positions(&self, partition: Partition) -> MappedMutexGuard<'_, Positions> {
+        MutexGuard::map(self.positions.lock(), |all| &mut all[usize::from(partition.0)])
+    }
+
+    /// The client for the requests of `user`. A token may name a position that this cluster has never had.
+    pub(crate) fn client_of(&self, user: &User) -> Cow<'_, Client> {
+        match user.token() {
+            Some(_) => Cow::Owned(self.client.checking_positions()),
+            None => Cow::Borrowed(&self.client),
+        }
+    }
+
+    /// Whether the session of `user` is new, or is known to be of this cluster.
+    pub(crate) fn is_known_cluster(&self, user: &User) -> bool {
+        user.cluster()
+            .is_none_or(|cluster| self.gateway.cluster.id() == Some(cluster))
+    }
+}
