@@ -108,7 +108,7 @@ pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
     }
     let on_servers = tests
         .iter()
-        .filter(|test| matches!(test.case, Case::Servers(_)))
+        .filter(|test| matches!(test.case, Case::Servers(_) | Case::RedisPort(_)))
         .count();
     let not_followed = servers::count(tests.iter().filter_map(|test| match test.case {
         Case::Lockstep(_, obstacle) => obstacle,
@@ -187,7 +187,7 @@ fn failed(test: &Test, error: &anyhow::Error, data_dir: &Path) -> anyhow::Result
 fn shrink(case: &Case, data_dir: &Path) -> anyhow::Result<Option<Part>> {
     let file = Path::new(DIVERGENCE_FILE);
     let schedule = match case {
-        Case::Outdated(_) => return Ok(None),
+        Case::Outdated(_) | Case::RedisPort(_) => return Ok(None),
         Case::Servers(trace) => return servers::replay(slice::from_ref(trace), file).map(Some),
         Case::ServerSteps(schedule) => schedule.clone(),
         Case::Lockstep(trace, _) => {

@@ -27,8 +27,9 @@ use crate::replay::interleaved::{self, Schedule};
 use crate::replay::servers::ServerTrace;
 use anyhow::{Context, anyhow, bail};
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
+use katakv_model_serving::connection::traces::Selection;
 use katakv_model_trace::Trace;
-use katakv_simulation::replay::{Obstacle, Verdict, obstacle_of_trace};
+use katakv_simulation::replay::{Obstacle, Verdict, obstacle_of_trace, replay_on_redis_port};
 use std::path::Path;
 use std::slice;
 
@@ -53,6 +54,8 @@ pub(crate) enum Case {
     Lockstep(Trace, Option<Obstacle>),
     ServerSteps(Schedule),
     Servers(ServerTrace),
+    /// Traces of the model of a Redis connection, on a router's Redis port.
+    RedisPort(Selection),
     /// The model no longer has the test's trace.
     Outdated(anyhow::Error),
 }
@@ -76,6 +79,15 @@ pub fn of(guarantee: &Guarantee) -> Vec<Test> {
     }
     tests.extend(walked::tests(guarantee.name));
     tests.extend(outages::tests(guarantee.name));
+    if guarantee.name == "read-your-writes" {
+        tests.extend(Selection::all().map(|selection| {
+            let [kind, title] = selection.name();
+            Test {
+                name: name(&[guarantee.name, "redis connection", &kind, &title]),
+                case: Case::RedisPort(selection),
+            }
+        }));
+    }
     tests
 }
 
@@ -194,6 +206,9 @@ impl Test {
                 }
                 Verdict::Diverged(divergence) => bail!("whole servers diverge from the model: {divergence}"),
             },
+            Case::RedisPort(selection) => {
+                replay_on_redis_port(*selection).context("the Redis port diverges from the model")?;
+            }
             Case::Outdated(error) => bail!("{error:#}"),
         }
         Ok(Coverage::default())

@@ -17,7 +17,9 @@
 //! | `ending` | heals all faults after the last step, and lets the cluster run by itself |
 //! | `workload`, `outage` | what the clients do then, and a further fault that some endings have |
 //! | `oracle` | checks what the clients were told against the committed log |
+//! | `connection` | replays another model, that of a Redis connection, with the gate in the nodes' place |
 
+mod connection;
 mod disk;
 mod ending;
 mod gate;
@@ -34,6 +36,7 @@ mod snapshots;
 mod steps;
 mod workload;
 
+pub use connection::replay_on_redis_port;
 pub use obstacle::{Obstacle, obstacle_of_step, obstacle_of_trace};
 
 use crate::cluster::{Cluster, host, process};

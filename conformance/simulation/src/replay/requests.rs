@@ -29,7 +29,7 @@ const STEPS_TO_SEND_MAX: u32 = 400;
 
 /// The gate answers registrations itself, because an entry for them would shift all indexes of the trace. The id is that of
 /// a barrier, so after the trace the nodes do not know the client, and it registers again.
-const REGISTERED: Reply = Reply::Written {
+pub(super) const REGISTERED: Reply = Reply::Written {
     at: EntryId {
         epoch: Epoch(1),
         index: Index(1),

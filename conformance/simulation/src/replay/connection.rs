@@ -1,0 +1,234 @@
+//! Replays traces of the model of a Redis connection on a real router's Redis port.
+//!
+//! The gate holds every request that the port sends to a node, and answers it as the model's partition does. The port
+//! must send the model's requests and no others, and must give the model's answers and tokens. The nodes take no part in
+//! that: they only greet the router, and say who leads.
+
+use super::Machines;
+use super::gate::{Attempt, Gate};
+use super::requests::REGISTERED;
+use crate::cluster::Cluster;
+use crate::cluster::process::{CLUSTER, redis_address};
+use crate::data_dir::DataDir;
+use crate::plan::Plan;
+use crate::watchdog;
+use crate::workload::SharedConnection;
+use anyhow::{Context, bail, ensure};
+use katakv_client::client::Session;
+use katakv_core::{REPLICAS, Refusal, RequestBody};
+use katakv_machines::STEP;
+use katakv_model_serving::connection::traces::Selection;
+use katakv_model_serving::connection::{Answer, Call, Command, Msg, Pipeline, Seen, Who};
+use std::future::pending;
+use std::path::Path;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// After this time every partition has a leader.
+const ELECTIONS: Duration = Duration::from_secs(1);
+/// The longest time for which the port pauses to give other servers a turn.
+const PAUSE_MAX: Duration = Duration::from_millis(200);
+
+/// Replays each trace of `selection`.
+///
+/// # Errors
+/// At the first difference between the port and the model, with the trace up to there.
+pub fn replay_on_redis_port(selection: Selection) -> anyhow::Result<()> {
+    let traces = selection.traces();
+    ensure!(!traces.is_empty(), "the model has no such trace");
+    let record = DataDir::in_memory(None)?;
+    watchdog::watch(
+        "katakv-conformance replay --generated redis_connection",
+        record.path(),
+        || {
+            let mut port = Port::start(record.path())?;
+            traces.iter().try_for_each(|trace| port.follow(trace))
+        },
+    )
+}
+
+struct Port<'a> {
+    gate: Gate,
+    connection: SharedConnection,
+    /// The port's requests that have no reply. Those that a reply has caused come before older ones.
+    held: Vec<Attempt>,
+    /// The request that the model has sent last.
+    asked: Option<Attempt>,
+    /// The pipeline under way, and where the lines of its replies arrive.
+    running: Option<(Vec<Call>, oneshot::Receiver<Vec<String>>)>,
+    cluster: Cluster<'a>,
+}
+
+impl<'a> Port<'a> {
+    fn start(record: &'a Path) -> anyhow::Result<Port<'a>> {
+        let mut cluster = Cluster::new(&Plan::manual(0, REPLICAS), record);
+        let gate = Gate::install(&cluster);
+        cluster.run_until(ELECTIONS, || false)?;
+        let machines = Machines::of(&cluster);
+        let address = redis_address(&cluster.hosts[machines.router].machine);
+        let (opened, mut connection) = oneshot::channel();
+        cluster.operate(Box::pin(async move {
+            let _ = opened.send(SharedConnection::open(address));
+            pending().await
+        }));
+        cluster.run_only(&[machines.operator], Duration::ZERO)?;
+        let connection = connection.try_recv()?;
+        let mut port = Port {
+            gate,
+            connection,
+            held: Vec::new(),
+            asked: None,
+            running: None,
+            cluster,
+        };
+        // A new connection takes one request at a time, and twice as many in each further round.
+        for _ in 0..4 {
+            port.send("PING")?;
+        }
+        Ok(port)
+    }
+
+    fn follow(&mut self, trace: &[Msg]) -> anyhow::Result<()> {
+        self.send("RESET")?;
+        for (step, msg) in trace.iter().enumerate() {
+            if let Err(error) = self.take(msg) {
+                let steps = String::from_iter(trace[..=step].iter().map(|msg| format!("\n  {msg:?}")));
+                bail!("{error:#}\nThe model's messages:{steps}");
+            }
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, msg: &Msg) -> anyhow::Result<()> {
+        match msg {
+            Msg::Pipeline(pipeline, token) => {
+                self.running = Some((pipeline.calls.clone(), self.send(&commands(pipeline, *token))?));
+            }
+            Msg::Request(request) => self.asked = Some(self.await_request(request)?),
+            Msg::Reply(reply) => {
+                let asked = self.asked.take().context("a reply follows a request")?;
+                self.gate.reply(&self.cluster, asked.call, reply.clone());
+                self.settle()?;
+            }
+            Msg::Answers(answers, own) => {
+                let (calls, mut replies) = self.running.take().context("answers follow a pipeline")?;
+                // `WAIT` asks about all writes at once, and ends at the first loss.
+                for Attempt { call, body, .. } in self.held.drain(..) {
+                    ensure!(
+                        matches!(body, RequestBody::AwaitLevel { .. }),
+                        "the port also sends: {body}"
+                    );
+                    self.gate.reply(&self.cluster, call, Refusal::Busy.into());
+                }
+                let real = replies.try_recv().context("the port does not answer")?;
+                let model = lines(&calls, answers, *own);
+                let is_same = |(real, model): (&String, &String)| {
+                    real == model || model.starts_with("-LOST") && real.starts_with(model)
+                };
+                ensure!(
+                    real.len() == model.len() && real.iter().zip(&model).all(is_same),
+                    "the port gives other answers\n  model: {model:?}\n  port:  {real:?}"
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn await_request(&mut self, request: &RequestBody) -> anyhow::Result<Attempt> {
+        // The model's writes have no ids.
+        let is_same = |real: &RequestBody| match request.transaction() {
+            Some(_) => {
+                (real.transaction(), real.write_level()) == (request.transaction(), request.write_level())
+            }
+            None => real == request,
+        };
+        let end = self.cluster.now + PAUSE_MAX;
+        while self.held.is_empty() && self.cluster.now < end {
+            self.cluster.run_until(STEP, || false)?;
+            self.settle()?;
+        }
+        let Some(place) = self.held.iter().position(|attempt| is_same(&attempt.body)) else {
+            let sent = Vec::from_iter(self.held.iter().map(|attempt| attempt.body.to_string()));
+            bail!("the port does not send the model's request\n  model: {request}\n  port:  {sent:?}");
+        };
+        Ok(self.held.remove(place))
+    }
+
+    fn send(&mut self, commands: &str) -> anyhow::Result<oneshot::Receiver<Vec<String>>> {
+        let replies = self.connection.send(commands);
+        self.settle()?;
+        Ok(replies)
+    }
+
+    /// Runs the application and the port until they wait, and takes the port's new requests. No time passes.
+    fn settle(&mut self) -> anyhow::Result<()> {
+        let machines = Machines::of(&self.cluster);
+        self.cluster.run_only(&[machines.operator], Duration::ZERO)?;
+        let new = std::mem::take(&mut self.gate.traffic().attempts);
+        self.held.splice(..0, new);
+        let Some(place) = self.held.iter().position(|it| it.body == RequestBody::Register) else {
+            return Ok(());
+        };
+        self.gate
+            .reply(&self.cluster, self.held.remove(place).call, REGISTERED);
+        self.settle()
+    }
+}
+
+/// The pipeline's settings, its calls, and a question for the connection's own token.
+fn commands(pipeline: &Pipeline, token: Seen) -> String {
+    let reads = if pipeline.reads_at_leader {
+        "leader"
+    } else {
+        "session"
+    };
+    let mut commands = format!("KATAKV LEVEL {}; KATAKV READS {reads}; ", pipeline.level);
+    for call in &pipeline.calls {
+        let (key, value) = (call.key(), call.value().unwrap_or_default());
+        let with = match call.who {
+            Who::Ann => format!("KATAKV WITH {} ", text(token)),
+            Who::Bob => String::new(),
+        };
+        commands += &match call.command {
+            Command::Get(_) => format!("{with}GET {key}; "),
+            Command::Set(_) => format!("{with}SET {key} {value}; "),
+            Command::GetSet => format!("{with}GETSET {key} {value}; "),
+            Command::Watch => format!("{with}WATCH {key}; "),
+            Command::Exec => format!("MULTI; SET {key} {value}; {with}EXEC; "),
+            Command::Wait => "WAIT 1 1000; ".to_owned(),
+        };
+    }
+    commands + "KATAKV TOKEN"
+}
+
+/// The replies to [`commands`]. The error `LOST` goes on after its range.
+fn lines(calls: &[Call], answers: &[(Answer, Option<Seen>)], own: Seen) -> Vec<String> {
+    let mut lines = vec!["+OK".to_owned(); 2];
+    for (call, (answer, token)) in calls.iter().zip(answers) {
+        if call.command == Command::Exec {
+            lines.extend(["+OK", "+QUEUED"].map(str::to_owned));
+        }
+        lines.push(match (answer, call.command) {
+            (Answer::Done(_, Some(value)), _) => value.to_string(),
+            (Answer::Done(..), Command::Get(_) | Command::GetSet) => "$-1".to_owned(),
+            (Answer::Done(..), _) => "+OK".to_owned(),
+            (Answer::Aborted, _) => "*-1".to_owned(),
+            (Answer::Followers(count), _) => format!(":{count}"),
+            (Answer::Lost(range), _) => format!("-LOST a failover has truncated the entries {range} "),
+        });
+        lines.extend(token.map(text));
+    }
+    lines.push(text(own));
+    lines
+}
+
+fn text(seen: Seen) -> String {
+    let mut session = Session::default();
+    *session.token_mut(super::partition()) = seen.token();
+    if session != Session::default() {
+        session
+            .bind_cluster(CLUSTER)
+            .expect("the session has no cluster yet");
+    }
+    session.to_string()
+}
