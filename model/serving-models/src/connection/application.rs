@@ -22,7 +22,7 @@ pub(super) const SCRIPTS: [&[Command]; 12] = [
     &[Set(Leader), Set(Leader), Wait, Wait],
     &[Set(Leader), Set(Leader), Get(A), Wait],
     &[Watch, Get(A), Exec],
-    &[Watch, Set(Leader), Exec],
+    &[Watch, Set(Leader), Exec, Get(B)],
     &[Set(Leader), Watch, Get(A), Exec],
 ];
 

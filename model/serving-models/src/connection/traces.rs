@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::iter::repeat_n;
 
 /// How many pseudo-random walks a selection takes. Equal ones count once.
-const WALKS_OF_SCRIPT: u64 = 60;
+const WALKS_OF_SCRIPT: u64 = 120;
 const WALKS_OF_MUTANT: u64 = 5;
 
 type Action = ActorModelAction<Msg, (), Choice>;
