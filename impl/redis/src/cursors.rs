@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use rand::Rng;
 use std::collections::VecDeque;
 
-/// How many cursors are kept. An older one is an error: the scan has to start again.
+/// How many cursors each list keeps. An older one is an error: the scan has to start again.
 const CURSORS_MAX: usize = 4096;
 
 /// Where a scan stands.
@@ -19,27 +19,33 @@ pub(super) struct Position {
     pub(super) cursor: Option<Cursor>,
 }
 
-/// The cursors with their numbers, oldest first.
+/// Two lists of cursors with their numbers, oldest first: the unused ones, and those that have been used and may be used
+/// again. A scan has one unused cursor, so however many pages it has, it pushes out no other scan's.
 #[derive(Debug, Default)]
-pub(super) struct Cursors(Mutex<VecDeque<(u64, Position)>>);
+pub(super) struct Cursors(Mutex<[VecDeque<(u64, Position)>; 2]>);
 
 impl Cursors {
-    /// Keeps `cursor`, and returns its number. It is not 0, which is the beginning and the end.
-    pub(super) fn keep(&self, cursor: Position) -> u64 {
-        // Some clients keep it in a double.
-        let number = platform::rng().random_range(1..1 << f64::MANTISSA_DIGITS);
-        let mut cursors = self.0.lock();
-        if cursors.len() == CURSORS_MAX {
-            cursors.pop_front();
+    /// Records that the cursor `from` has led to `next`, and returns the number of that. 0 is the beginning and the end.
+    pub(super) fn advance(&self, from: u64, next: Position) -> u64 {
+        let [unused, used] = &mut *self.0.lock();
+        let place = unused.iter().rposition(|(number, _)| *number == from);
+        used.extend(place.and_then(|place| unused.remove(place)));
+        let mut number = 0;
+        if !next.partitions.is_empty() {
+            // Some clients keep it in a double.
+            number = platform::rng().random_range(1..1 << f64::MANTISSA_DIGITS);
+            unused.push_back((number, next));
         }
-        cursors.push_back((number, cursor));
+        for list in [unused, used] {
+            list.drain(..list.len().saturating_sub(CURSORS_MAX));
+        }
         number
     }
 
-    /// The cursor with this number. It can be used again.
+    /// The cursor with this number.
     pub(super) fn get(&self, number: u64) -> Option<Position> {
-        let cursors = self.0.lock();
-        let mut newest_first = cursors.iter().rev();
+        let lists = self.0.lock();
+        let mut newest_first = lists.iter().flat_map(|list| list.iter().rev());
         newest_first.find_map(|(of, cursor)| (*of == number).then(|| cursor.clone()))
     }
 }
@@ -48,16 +54,34 @@ impl Cursors {
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_oldest_cursor_makes_room_for_a_new_one() {
-        let cursor = Position {
-            partitions: VecDeque::new(),
+    fn position() -> Position {
+        Position {
+            partitions: [Partition(0)].into(),
             cursor: None,
-        };
+        }
+    }
+
+    #[test]
+    fn the_oldest_unfinished_scan_makes_room_for_a_new_one() {
         let cursors = Cursors::default();
-        let numbers: Vec<u64> = (0..=CURSORS_MAX).map(|_| cursors.keep(cursor.clone())).collect();
+        let numbers: Vec<u64> = (0..=CURSORS_MAX)
+            .map(|_| cursors.advance(0, position()))
+            .collect();
         assert!(numbers.iter().all(|number| *number as f64 as u64 == *number));
         assert!(cursors.get(numbers[0]).is_none());
         assert!(cursors.get(numbers[1]).is_some());
+    }
+
+    #[test]
+    fn a_long_scan_pushes_out_only_used_cursors() {
+        let cursors = Cursors::default();
+        let other = cursors.advance(0, position());
+        let mut long = vec![0];
+        for page in 0..2 * CURSORS_MAX {
+            long.push(cursors.advance(long[page], position()));
+        }
+        assert!(cursors.get(other).is_some());
+        let is_kept = |pages_ago: usize| cursors.get(long[long.len() - 1 - pages_ago]).is_some();
+        assert_eq!([CURSORS_MAX, CURSORS_MAX + 1].map(is_kept), [true, false]);
     }
 }

@@ -79,14 +79,14 @@ async fn scan(connection: &Connection, user: &User, words: &[Bytes]) -> Result<A
             _ => return Err(Failure::syntax()),
         }
     }
-    let gateway = &connection.gateway;
-    let mut position = match String::from_utf8_lossy(&words[1]).parse::<u64>().ok() {
-        Some(0) => beginning(connection.own_partitions().await?),
-        number => {
-            let cursor = number.and_then(|number| gateway.cursors.get(number));
-            let invalid = || Failure::error("invalid cursor. Begin again with 0");
-            cursor.ok_or_else(invalid)?
-        }
+    let cursors = &connection.gateway.cursors;
+    let invalid = || Failure::error("invalid cursor. Begin again with 0");
+    let number = String::from_utf8_lossy(&words[1])
+        .parse()
+        .map_err(|_| invalid())?;
+    let mut position = match number {
+        0 => beginning(connection.own_partitions().await?),
+        _ => cursors.get(number).ok_or_else(invalid)?,
     };
     check_pattern(&pattern)?;
     let keys = page(
@@ -103,13 +103,8 @@ async fn scan(connection: &Connection, user: &User, words: &[Bytes]) -> Result<A
     } else {
         Vec::new()
     };
-    let next = if position.partitions.is_empty() {
-        0
-    } else {
-        gateway.cursors.keep(position)
-    };
     Ok(Answer::List(vec![
-        Answer::text(next.to_string()),
+        Answer::text(cursors.advance(number, position).to_string()),
         Answer::List(keys.into_iter().map(Answer::Bytes).collect()),
     ]))
 }
