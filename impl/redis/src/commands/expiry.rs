@@ -87,12 +87,16 @@ pub(super) const COMMANDS: &[Command] = &[
 /// When a key expires that `command` gives this time to live, or this deadline.
 pub(super) fn deadline(unit: &str, amount: &Bytes, now_ms: u64, command: &str) -> Result<u64, Failure> {
     let amount = decimal(amount).ok_or_else(Failure::not_an_integer)?;
-    let deadline = time(unit, amount, now_ms)?.filter(|_| amount > 0);
-    deadline.ok_or_else(|| Failure::error(format_args!("invalid expire time in '{command}' command")))
+    let time = time(unit, amount, now_ms, command)?;
+    if amount > 0 {
+        Ok(time)
+    } else {
+        Err(invalid_time(command, ""))
+    }
 }
 
-/// The time in milliseconds since the Unix epoch. `None` if it is out of range.
-fn time(unit: &str, amount: i64, now_ms: u64) -> Result<Option<u64>, Failure> {
+/// The time in milliseconds since the Unix epoch.
+fn time(unit: &str, amount: i64, now_ms: u64, command: &str) -> Result<u64, Failure> {
     let now_ms = i64::try_from(now_ms).unwrap_or(i64::MAX);
     let time = match unit {
         "EX" => amount.checked_mul(1000).and_then(|ms| now_ms.checked_add(ms)),
@@ -101,10 +105,21 @@ fn time(unit: &str, amount: i64, now_ms: u64) -> Result<Option<u64>, Failure> {
         "PXAT" => Some(amount),
         _ => return Err(Failure::syntax()),
     };
+    let time = time.ok_or_else(|| invalid_time(command, ""))?;
     // The store would refuse a later one, and a whole transaction with it.
-    let latest = now_ms.saturating_add(TTL_MS_MAX as i64);
-    let time = time.filter(|time| *time <= latest);
-    Ok(time.map(|time| u64::try_from(time).unwrap_or(0)))
+    if time > now_ms.saturating_add(TTL_MS_MAX as i64) {
+        let days = TTL_MS_MAX / (24 * 60 * 60 * 1000);
+        return Err(invalid_time(
+            command,
+            &format!(": a time to live is at most {days} days"),
+        ));
+    }
+    Ok(u64::try_from(time).unwrap_or(0))
+}
+
+/// Redis's error, with the `cause` if Redis would have accepted the time.
+fn invalid_time(command: &str, cause: &str) -> Failure {
+    Failure::error(format_args!("invalid expire time in '{command}' command{cause}"))
 }
 
 /// When EXPIRE changes a key.
@@ -145,9 +160,7 @@ fn conditions(options: &[Bytes]) -> Result<Vec<Only>, Failure> {
 fn expire(view: &mut View<'_>, words: &[Bytes], unit: &str) -> Result<Answer, Stop> {
     let options = conditions(&words[3..])?;
     let amount = decimal(&words[2]).ok_or_else(Failure::not_an_integer)?;
-    let at = time(unit, amount, view.now_ms)?;
-    let name = capitals(&words[0]).to_lowercase();
-    let at = at.ok_or_else(|| Failure::error(format_args!("invalid expire time in '{name}' command")))?;
+    let at = time(unit, amount, view.now_ms, &capitals(&words[0]).to_lowercase())?;
     let Some(value) = view.get(&words[1])? else {
         return Ok(Answer::flag(false));
     };

@@ -208,7 +208,8 @@ pub(super) fn find(words: &[Bytes]) -> Result<&'static Command, Failure> {
             .take(3)
             .map(|word| format!("'{}' ", shown(word)));
         return Err(Failure::error(format_args!(
-            "unknown command '{}', with args beginning with: {}",
+            "unknown command '{}', with args beginning with: {}(this store has only strings: no lists, sets, hashes, \
+             streams or channels. COMMAND LIST shows its commands)",
             shown(name),
             arguments.collect::<String>()
         )));
@@ -236,7 +237,9 @@ fn unknown_subcommand(words: &[Bytes]) -> Failure {
 fn check_database(number: &Bytes) -> Result<(), Failure> {
     match decimal(number).ok_or_else(Failure::not_an_integer)? {
         0 => Ok(()),
-        _ => Err(Failure::error("DB index is out of range")),
+        _ => Err(Failure::error(
+            "DB index is out of range: this store has only database 0",
+        )),
     }
 }
 
@@ -293,6 +296,6 @@ mod tests {
         );
         let words = ["LPUSH", "a"].map(Bytes::from);
         let expected = "ERR unknown command 'LPUSH', with args beginning with: 'a' ";
-        assert_eq!(find(&words).unwrap_err().0, expected);
+        assert!(find(&words).unwrap_err().0.starts_with(expected));
     }
 }

@@ -52,7 +52,10 @@ async fn a_connection_has_a_name_and_settings_until_it_is_reset() {
         ("CLIENT SETINFO lib-name redis-py", "OK"),
         ("KATAKV LEVEL all", "OK"),
         ("SELECT 0", "OK"),
-        ("SELECT 1", "ERR DB index is out of range"),
+        (
+            "SELECT 1",
+            "ERR DB index is out of range: this store has only database 0",
+        ),
         (
             "CONFIG GET append* save",
             "[appendfsync always appendonly yes save ]",

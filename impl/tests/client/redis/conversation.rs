@@ -9,7 +9,10 @@ const CONVERSATION: &[(&str, &str)] = &[
     ("PING hello", "hello"),
     ("ECHO hello", "hello"),
     ("SELECT 0", "OK"),
-    ("SELECT 1", "ERR DB index is out of range"),
+    (
+        "SELECT 1",
+        "ERR DB index is out of range: this store has only database 0",
+    ),
     ("SELECT first", "ERR value is not an integer or out of range"),
     ("CLIENT SETNAME me", "OK"),
     ("CLIENT GETNAME", "me"),
@@ -82,7 +85,10 @@ const CONVERSATION: &[(&str, &str)] = &[
     ("COPY {m}d {m}b", "0"),
     ("COPY {m}d {m}b REPLACE", "1"),
     ("COPY {m}d {m}b DB 0 REPLACE", "1"),
-    ("COPY {m}d {m}b DB 1", "ERR DB index is out of range"),
+    (
+        "COPY {m}d {m}b DB 1",
+        "ERR DB index is out of range: this store has only database 0",
+    ),
     (
         "COPY {m}d {m}b DB first",
         "ERR value is not an integer or out of range",
@@ -123,6 +129,10 @@ const CONVERSATION: &[(&str, &str)] = &[
     ("SET c 4 EX 0", "ERR invalid expire time in 'set' command"),
     ("SET c 4 EX 5 PX 6", "ERR syntax error"),
     ("GETEX c FOREVER", "ERR syntax error"),
+    (
+        "EXPIRE c 9223372036854775807",
+        "ERR invalid expire time in 'expire' command",
+    ),
     ("GETEX c EX 0", "ERR invalid expire time in 'getex' command"),
     ("GETEX none EX 0", "nil"),
     ("GETEX none IN 0", "ERR syntax error"),
@@ -153,13 +163,15 @@ const CONVERSATION: &[(&str, &str)] = &[
     ("SET {m}b y", "QUEUED"),
     (
         "EXEC",
-        "[ERR invalid expire time in 'set' command ERR invalid expire time in 'expire' command OK]",
+        "[ERR invalid expire time in 'set' command: a time to live is at most 3660 days \
+         ERR invalid expire time in 'expire' command: a time to live is at most 3660 days OK]",
     ),
     ("WATCH a", "OK"),
     ("MULTI", "OK"),
     (
         "LPUSH a 1",
-        "ERR unknown command 'LPUSH', with args beginning with: 'a' '1'",
+        "ERR unknown command 'LPUSH', with args beginning with: 'a' '1' (this store has only strings: no lists, \
+         sets, hashes, streams or channels. COMMAND LIST shows its commands)",
     ),
     (
         "EXEC",
