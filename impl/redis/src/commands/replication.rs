@@ -5,18 +5,22 @@ use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::commands::user::User;
 use crate::failure::Failure;
-use katakv_client::client::{AckLevel, Error, Partition};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use katakv_client::client::{AckLevel, Cluster, Error, Partition};
+use katakv_common::wire::PartitionStatus;
 use katakv_core::{Bytes, REPLICAS, Sound, decimal};
 use katakv_serving::connection::{ConnectionRules, Observation};
 use std::time::Duration;
 use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "WAIT",
         syntax: "replicas milliseconds",
         summary: "waits until the last writes of this connection are on the disks of so many followers; returns \
-                  how many have them",
+                  how many have them. Without writes it counts the connected followers",
         arity: 3,
         run: Run::Cluster(|connection, user, words| {
             Box::pin(async move {
@@ -41,6 +45,8 @@ const FOLLOWERS: u8 = REPLICAS as u8 - 1;
 
 /// In less time no leader could say how many copies there are.
 const ANSWER_TIME: Duration = Duration::from_millis(20);
+/// How often a `WAIT` without writes asks the nodes again.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 fn wait_for_logs<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
@@ -72,7 +78,9 @@ async fn wait(
     // 0 is for ever in Redis. Here it ends when an idle connection would.
     let timeout = match number(milliseconds).ok_or_else(Failure::not_an_integer)? {
         0 => connection.gateway.capacity.idle_timeout,
-        ms => Duration::from_millis(ms).min(connection.gateway.capacity.idle_timeout),
+        ms => Duration::from_millis(ms)
+            .min(connection.gateway.capacity.idle_timeout)
+            .max(ANSWER_TIME),
     };
     // The client may have gone. So this connection may have to make room, like one without requests.
     connection.place.progress();
@@ -80,9 +88,12 @@ async fn wait(
     let mut waiting = JoinSet::new();
     for partition in Partition::all() {
         for at in Sound.awaited(&connection.positions(partition), &user.in_partition(partition)) {
-            let client = connection.client.with_timeout(timeout.max(ANSWER_TIME));
+            let client = connection.client.with_timeout(timeout);
             waiting.spawn(async move { (partition, client.await_level(partition, at, level).await) });
         }
+    }
+    if waiting.is_empty() {
+        return Ok(connected_followers(&connection.gateway.cluster, wanted, timeout).await);
     }
     let mut followers = FOLLOWERS;
     while let Some(joined) = waiting.join_next().await {
@@ -108,4 +119,39 @@ async fn wait(
             .for_each(|partition| connection.observe(user, partition, Observation::AwaitedCommitted));
     }
     Ok(followers)
+}
+
+/// Waits until each partition's leader has so many followers, and returns the lowest number. Without writes, Redis also
+/// counts the replicas that are connected.
+async fn connected_followers(cluster: &Cluster, wanted: u8, timeout: Duration) -> u8 {
+    let (mut end, mut most) = (Instant::now() + timeout, 0);
+    loop {
+        let mut asked =
+            FuturesUnordered::from_iter(cluster.nodes().into_iter().map(|node| cluster.status(node)));
+        let mut replicas = Vec::new();
+        while let Ok(Some(status)) = timeout_at(end, asked.next()).await {
+            replicas.extend(status.into_iter().flat_map(|status| status.partitions));
+            let counts = Partition::all().map(|partition| followers_of(partition, &replicas));
+            most = most.max(counts.fold(FOLLOWERS, u8::min));
+            if most >= wanted {
+                // A silent node must not hold up the answer.
+                end = end.min(Instant::now() + ANSWER_TIME);
+            }
+        }
+        if most >= wanted || Instant::now() >= end {
+            return most;
+        }
+        sleep_until(end.min(Instant::now() + POLL_INTERVAL)).await;
+    }
+}
+
+/// How many of the `replicas` follow a leader of `partition` that is among them.
+fn followers_of(partition: Partition, replicas: &[PartitionStatus]) -> u8 {
+    let own = || replicas.iter().filter(|replica| replica.partition == partition);
+    let follows = |replica: &&PartitionStatus| {
+        !replica.serving
+            && replica.leader.is_some()
+            && own().any(|leader| leader.serving && leader.epoch == replica.epoch)
+    };
+    own().filter(follows).count() as u8
 }

@@ -41,6 +41,13 @@ async fn of_commands_that_come_together_only_one_tells_of_a_loss() {
     assert_eq!(answers[1..], ["v", "v"]);
 }
 
+/// Without writes, `WAIT` counts the connected followers, and a fake node has none.
+async fn assert_nothing_is_awaited(client: &mut RedisClient, node: &FakeNode) {
+    assert_eq!(client.ask("WAIT 0 60000").await, "0");
+    let is_wait = |request: &RequestBody| matches!(request, RequestBody::AwaitLevel { .. });
+    assert!(!node.requests().iter().any(is_wait));
+}
+
 #[tokio::test]
 async fn a_lost_write_is_told_once_and_the_connection_goes_on() {
     let node = FakeNode::replying(0, [written(1, 5), Reply::Lost(lost(1, 4, 5)), value(2, 6)]).await;
@@ -50,11 +57,7 @@ async fn a_lost_write_is_told_once_and_the_connection_goes_on() {
     assert_eq!(client.ask("SET k v").await, "OK");
     let answer = client.ask("GET k").await;
     assert!(answer.starts_with("LOST a failover has truncated"), "{answer}");
-    assert_eq!(
-        client.ask("WAIT 1 60000").await,
-        "2",
-        "nothing is left to wait for"
-    );
+    assert_nothing_is_awaited(&mut client, &node).await;
     assert_eq!(client.ask("GET k").await, "v");
 }
 
@@ -78,11 +81,7 @@ async fn a_loss_in_one_of_several_partitions_is_reported_once() {
         answers[0].starts_with("LOST ") && answers[1] == "v",
         "{answers:?}"
     );
-    assert_eq!(
-        client.ask("WAIT 1 60000").await,
-        "2",
-        "nothing is left to wait for"
-    );
+    assert_nothing_is_awaited(&mut client, &node).await;
 }
 
 /// Another client's write may be acknowledged, and not on the replica that is nearest.

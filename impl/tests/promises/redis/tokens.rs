@@ -75,7 +75,8 @@ async fn only_a_read_of_its_key_asks_for_another_users_uncommitted_write() {
     }
 }
 
-/// The first write, at `e1:7`, is lost in a failover. Later ones are at `e2:8`, `e2:9` and so on, and survive.
+/// The first write, at `e1:7`, is lost in a failover. Later ones are at `e2:8`, `e2:9` and so on, and survive. Once no
+/// write is left, `WAIT` counts the leaders' followers, and the fake node has none.
 #[tokio::test]
 async fn wait_reports_each_lost_write_once() {
     let new = Session::default();
@@ -83,7 +84,7 @@ async fn wait_reports_each_lost_write_once() {
         ("NEW SET a 1; WAIT 1 50; NEW SET a 2; WAIT 1 50", "LOST 2"),
         ("NEW SET a 1; PING; NEW SET a 2; WAIT 1 50; WAIT 1 50", "LOST 2"),
         ("SET a 1; PING; SET a 2; WAIT 1 50; WAIT 1 50", "LOST 2"),
-        ("NEW SET a 1; PING; WITH T1 GET a; WAIT 1 50; WAIT 1 50", "LOST 2"),
+        ("NEW SET a 1; PING; WITH T1 GET a; WAIT 1 50; WAIT 1 50", "LOST 0"),
     ] {
         let (first, index) = ("e1:7".parse().unwrap(), AtomicU64::new(7));
         let node = FakeNode::start(0, move |request, _| {

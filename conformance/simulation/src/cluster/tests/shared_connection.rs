@@ -228,6 +228,30 @@ fn the_writes_of_many_users_share_entries_and_wait_counts_their_copies() {
 }
 
 #[test]
+fn wait_without_writes_counts_the_followers_that_are_connected() {
+    for (faults, followers) in [
+        (&[][..], 2),
+        (&[(FaultKind::Kill, 2)], 1),
+        (&[(FaultKind::Isolation, 2)], 1),
+        (&[(FaultKind::CutFromPeers, 2)], 1),
+        (&[(FaultKind::Kill, 1), (FaultKind::Kill, 2)], 0),
+    ] {
+        run_against(3, faults, async move |router| {
+            let connection = SharedConnection::open(router);
+            ask(&connection, "WAIT 1 1000").await;
+            for wanted in 1..=2 {
+                let took = expect(
+                    &connection,
+                    &[(format!("WAIT {wanted} 1000"), &format!(":{followers}"))],
+                )
+                .await;
+                assert_eq!(took >= SECOND, wanted > followers, "{faults:?}: {took:?}");
+            }
+        });
+    }
+}
+
+#[test]
 fn a_read_follows_an_uncommitted_write_with_the_same_token_whatever_its_key() {
     run_against(
         3,
