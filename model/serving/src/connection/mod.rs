@@ -4,7 +4,7 @@
 //! is a [`User`]. A token alone is not enough, because it knows nothing of the requests before it in a pipeline. So
 //! the connection keeps [`Positions`], which all its users share.
 //!
-//! The server reports each reply of a node to [`ConnectionRules::observe`]. Nothing else changes them.
+//! The server reports each reply of a node to [`ConnectionRules::observe`]. Nothing else changes the positions.
 
 mod floor;
 

@@ -191,14 +191,12 @@ impl Connection {
                     .lanes
                     .note_entry(partition, at, self.gateway.now_ms());
                 let answers = response.value.map_or(answers, |last| jobs::sums(jobs, last));
-                Outcome::Answered(
-                    answers,
-                    Some(Written {
-                        partition,
-                        at,
-                        uncommitted,
-                    }),
-                )
+                let written = Written {
+                    partition,
+                    at,
+                    uncommitted,
+                };
+                Outcome::Answered(answers, Some(written))
             }
             Err(Error::Conflict { condition, .. }) if (condition as usize) < jobs[0].watched.len() => {
                 Outcome::Answered(vec![Answer::NullList], None)
