@@ -4,7 +4,6 @@
 mod cluster;
 mod connection;
 mod expiry;
-mod floor;
 pub(crate) mod info;
 mod keys;
 pub(crate) mod keyspace;
@@ -19,9 +18,9 @@ pub(crate) mod sessions;
 pub(crate) mod state;
 mod strings;
 mod timeouts;
-pub(crate) mod token_session;
 pub(crate) mod topology;
 mod transactions;
+pub(crate) mod user;
 
 use super::answer::Answer;
 use super::failure::Failure;
@@ -29,13 +28,14 @@ use katakv_core::{Bytes, decimal};
 use keyspace::{Combine, Stop, View};
 use state::Connection;
 use std::pin::Pin;
+use user::User;
 
 /// What a command on keys does. The first word is its name.
 pub(super) type OnKeys = fn(&mut View<'_>, &[Bytes]) -> Result<Answer, Stop>;
 /// What a command does that concerns only its connection.
 pub(super) type OnConnection = fn(&mut Connection, &[Bytes]) -> Result<Answer, Failure>;
 /// What a command does that asks the cluster in its own way.
-pub(super) type OnCluster = for<'a> fn(&'a mut Connection, &'a [Bytes]) -> AnswerFuture<'a>;
+pub(super) type OnCluster = for<'a> fn(&'a mut Connection, &'a User, &'a [Bytes]) -> AnswerFuture<'a>;
 /// Its answer.
 pub(super) type AnswerFuture<'a> = Pin<Box<dyn Future<Output = Result<Answer, Failure>> + Send + 'a>>;
 
@@ -208,7 +208,8 @@ pub(super) fn find(words: &[Bytes]) -> Result<&'static Command, Failure> {
             .take(3)
             .map(|word| format!("'{}' ", shown(word)));
         return Err(Failure::error(format_args!(
-            "unknown command '{}', with args beginning with: {}",
+            "unknown command '{}', with args beginning with: {}(this store has only strings: no lists, sets, hashes, \
+             streams or channels. COMMAND LIST shows its commands)",
             shown(name),
             arguments.collect::<String>()
         )));
@@ -236,7 +237,9 @@ fn unknown_subcommand(words: &[Bytes]) -> Failure {
 fn check_database(number: &Bytes) -> Result<(), Failure> {
     match decimal(number).ok_or_else(Failure::not_an_integer)? {
         0 => Ok(()),
-        _ => Err(Failure::error("DB index is out of range")),
+        _ => Err(Failure::error(
+            "DB index is out of range: this store has only database 0",
+        )),
     }
 }
 
@@ -293,6 +296,6 @@ mod tests {
         );
         let words = ["LPUSH", "a"].map(Bytes::from);
         let expected = "ERR unknown command 'LPUSH', with args beginning with: 'a' ";
-        assert_eq!(find(&words).unwrap_err().0, expected);
+        assert!(find(&words).unwrap_err().0.starts_with(expected));
     }
 }
