@@ -103,7 +103,11 @@ fn a_script_fails_if_one_of_its_steps_fails() {
 
 #[test]
 fn nothing_is_regenerated_unless_the_model_holds() {
-    let checks = ["cargo model check standard", "cargo model liveness"];
+    let checks = [
+        "cargo model check standard",
+        "cargo model liveness",
+        "cargo model serving",
+    ];
     for failing in checks {
         let project = Project::new(".ci/regenerate");
         assert!(!project.run(&[], ("FAILS", failing)).0);
