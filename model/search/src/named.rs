@@ -3,6 +3,10 @@
 //! The model evaluates all invariants together, because most states hit its cache. So the first property that Stateright
 //! asks about a state evaluates them all, and the others read that result from the state.
 
+mod explored;
+
+pub use explored::{Explored, Picture};
+
 use katakv_model_lib::model::SystemModel;
 use katakv_model_lib::properties::witnesses::{self, Seen};
 use katakv_model_lib::{Action, State, System, properties};
@@ -20,6 +24,16 @@ macro_rules! conditions {
     ($condition:ident: $($index:literal)*) => {
         [$(|model, state| model.$condition($index, state)),*]
     };
+}
+
+type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
+
+/// A model that decides the properties of a [`Named`], each by its index.
+trait Judge: Model {
+    fn holds(&self, index: usize, state: &Self::State) -> bool;
+
+    /// Stateright would replace an example by each later one, whose path is usually longer.
+    fn is_first_example(&self, index: usize, state: &Self::State) -> bool;
 }
 
 const ALWAYS_MAX: usize = 12;
@@ -47,6 +61,10 @@ struct Example {
 pub struct Judged<S> {
     state: S,
     violated: OnceLock<u64>,
+    /// For [`Explored`]: the number of steps that have led here.
+    depth: u32,
+    /// For [`Explored`]: whether a user's expression cannot be evaluated here.
+    lacks_value: bool,
 }
 
 impl<M: SystemModel> Named<M> {
@@ -101,11 +119,24 @@ impl<M: SystemModel> Named<M> {
         })
     }
 
+    /// The properties, for this model or for one that wraps it.
+    fn listed<J: Judge>(&self) -> Vec<Property<J>> {
+        let holds: [Condition<J>; ALWAYS_MAX] = conditions!(holds: 0 1 2 3 4 5 6 7 8 9 10 11);
+        let shows: [Condition<J>; SOMETIMES_MAX] = conditions!(is_first_example: 0 1 2 3 4 5 6 7);
+        let always = self.always.iter().zip(holds);
+        let sometimes = self.sometimes.iter().zip(shows);
+        always
+            .map(|((name, _), holds)| Property::always(name, holds))
+            .chain(sometimes.map(|(example, shows)| Property::sometimes(example.name, shows)))
+            .collect()
+    }
+}
+
+impl<M: SystemModel> Judge for Named<M> {
     fn holds(&self, index: usize, state: &Judged<M::State>) -> bool {
         self.violated(state) & self.always[index].1 == 0
     }
 
-    /// Stateright would replace an example by each later one, whose path is usually longer.
     fn is_first_example(&self, index: usize, state: &Judged<M::State>) -> bool {
         let example = &self.sometimes[index];
         !example.is_found.load(Ordering::Relaxed)
@@ -135,16 +166,7 @@ impl<M: SystemModel> Model for Named<M> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let holds: [fn(&Self, &Self::State) -> bool; ALWAYS_MAX] =
-            conditions!(holds: 0 1 2 3 4 5 6 7 8 9 10 11);
-        let shows: [fn(&Self, &Self::State) -> bool; SOMETIMES_MAX] =
-            conditions!(is_first_example: 0 1 2 3 4 5 6 7);
-        let always = self.always.iter().zip(holds);
-        let sometimes = self.sometimes.iter().zip(shows);
-        always
-            .map(|((name, _), holds)| Property::always(name, holds))
-            .chain(sometimes.map(|(example, shows)| Property::sometimes(example.name, shows)))
-            .collect()
+        self.listed()
     }
 }
 
@@ -163,6 +185,8 @@ impl<S> Judged<S> {
         Judged {
             state,
             violated: OnceLock::new(),
+            depth: 0,
+            lacks_value: false,
         }
     }
 }

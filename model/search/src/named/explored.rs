@@ -1,0 +1,252 @@
+//! The model that Stateright's Explorer gets: named properties, and a boundary for its checker.
+//!
+//! That checker takes the newest states of a long queue first, so it is not breadth-first, and it looks at its limit only
+//! after 1,500 states. So a breadth-first search goes ahead of it. If that search finds a violation, the boundary
+//! admits no deeper state, and admits the states on the way there only by a shortest path.
+
+use super::{Judge, Judged, Named};
+use crate::find::{self, Answer, Goal, Tally};
+use crate::own::Own;
+use crate::watchdog::{self, Deadline};
+use katakv_model_lib::model::SystemModel;
+use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_lib::system::step::Arrival;
+use katakv_model_lib::{Action, State, properties};
+use stateright::{Model, Path, Property};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Stands for the violated properties in a state that cannot be judged or expanded.
+const UNKNOWN: u64 = u64::MAX;
+
+/// Draws the end of a path. It also gets the steps that can follow, of which `None` is one that the model ignores.
+pub type Picture = Box<dyn Fn(&[Action], &[Option<Action>]) -> Option<String> + Send + Sync>;
+
+/// Wraps a model for the Explorer's checker, which has one thread.
+pub struct Explored<M> {
+    named: Named<M>,
+    own: Own,
+    picture: Picture,
+    /// The most states that the checker counts, repetitions included.
+    states_max: usize,
+    is_stopped: Arc<AtomicBool>,
+    search: Mutex<Search>,
+}
+
+#[derive(Default)]
+struct Search {
+    /// Set when the checker begins.
+    deadline: Option<Deadline>,
+    /// The states that the boundary has admitted.
+    admitted: usize,
+    /// The digests of the states along a shortest counterexample, if one is known.
+    shortest: Vec<u64>,
+    /// The number of the last of them that the boundary has admitted.
+    reached: usize,
+}
+
+impl<M: SystemModel> Explored<M> {
+    /// `own` watches the model's system. With a `states_max` of 0, only time and memory limit the search.
+    pub fn new(
+        model: M,
+        names: &[&'static str],
+        own: Own,
+        states_max: usize,
+        picture: Picture,
+    ) -> Explored<M> {
+        Explored {
+            named: Named::new(model, names),
+            own,
+            picture,
+            states_max: if states_max == 0 { usize::MAX } else { states_max },
+            is_stopped: Arc::default(),
+            search: Mutex::default(),
+        }
+    }
+
+    /// Setting this flag ends the search.
+    pub fn stop_flag(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.is_stopped)
+    }
+
+    fn search(&self) -> MutexGuard<'_, Search> {
+        self.search.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The digests along a shortest counterexample, or none. `None` if the search ends early for another reason than
+    /// `states_max`.
+    fn look_ahead(&self) -> Option<Vec<u64>> {
+        let watched = self.named.system();
+        let mut system = watched.alike(watched.scope, watched.rules);
+        system.checks_refinement = watched.checks_refinement;
+        system = self.own.watch(system, None).ok()?;
+        system.scope.stop = watchdog::within_free_memory(system.scope.stop);
+        system.scope.stop.states_max = self.states_max;
+        let mut is_at_limit = false;
+        let mut goes_on = |so_far: &Tally| {
+            is_at_limit = so_far.states == self.states_max;
+            !self.is_stopped.load(Ordering::Relaxed)
+        };
+        match find::tallied(&system, &Goal::Violation, self.states_max, &mut goes_on) {
+            Answer::Found(steps) => {
+                let path = Path::from_actions(watched, watched.init_states().pop()?, &steps)?;
+                Some(path.into_states().iter().map(State::digest).collect())
+            }
+            Answer::Unreachable(_) => Some(Vec::new()),
+            Answer::NotExhausted(_) => is_at_limit.then(Vec::new),
+        }
+    }
+
+    /// Judges `state` unless that is done. `Named` then finds the result in the state.
+    fn violated(&self, state: &Judged<M::State>) -> u64 {
+        *state.violated.get_or_init(|| {
+            if self.named.has_stopped.load(Ordering::Relaxed) {
+                return 0;
+            }
+            let violated = guard_panic(|| self.judge(state)).flatten().unwrap_or(UNKNOWN);
+            self.named.has_stopped.store(violated != 0, Ordering::Relaxed);
+            violated
+        })
+    }
+
+    fn judge(&self, state: &Judged<M::State>) -> Option<u64> {
+        let (system, mut search) = (self.named.system(), self.search());
+        if search.deadline.is_none() {
+            search.shortest = self.look_ahead()?;
+            search.deadline = Some(Deadline::new(system.scope.stop));
+        }
+        if state.lacks_value || self.is_stopped.load(Ordering::Relaxed) {
+            return None;
+        }
+        let violated = properties::observe(system, M::view(&state.state));
+        if violated != 0 {
+            return Some(violated);
+        }
+        search.deadline.as_mut()?.check().ok()?;
+        // A step that fails shows only when it is taken.
+        self.named.model.next_states(&state.state);
+        (!system.observed.has_gaps.load(Ordering::Relaxed)).then_some(0)
+    }
+
+    /// A state is flagged both where an expression is false and where it has no value.
+    fn lacks_value(&self, state: &State, arrival: Arrival<'_>) -> bool {
+        state.is_flagged() && self.own.violated_in(self.named.system(), state, arrival).is_err()
+    }
+}
+
+impl<M: SystemModel> Judge for Explored<M> {
+    fn holds(&self, index: usize, state: &Judged<M::State>) -> bool {
+        self.violated(state) == UNKNOWN || self.named.holds(index, state)
+    }
+
+    fn is_first_example(&self, index: usize, state: &Judged<M::State>) -> bool {
+        self.violated(state) == 0 && self.named.is_first_example(index, state)
+    }
+}
+
+impl<M: SystemModel> Model for Explored<M> {
+    type State = Judged<M::State>;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<Self::State> {
+        let mut states = self.named.init_states();
+        for first in &mut states {
+            first.lacks_value = self.lacks_value(M::view(&first.state), None);
+        }
+        states
+    }
+
+    fn actions(&self, state: &Self::State, actions: &mut Vec<Action>) {
+        guard_panic(|| self.named.actions(state, actions));
+    }
+
+    fn next_state(&self, state: &Self::State, action: Action) -> Option<Self::State> {
+        guard_panic(|| {
+            let mut next = self.named.next_state(state, action.clone())?;
+            let arrival = Some((M::view(&state.state), &action));
+            next.lacks_value = self.lacks_value(M::view(&next.state), arrival);
+            next.depth = state.depth + 1;
+            Some(next)
+        })?
+    }
+
+    /// Only the checker asks, once for each state that it would count.
+    fn within_boundary(&self, state: &Self::State) -> bool {
+        let (mut search, depth) = (self.search(), state.depth as usize);
+        let digest = M::view(&state.state).digest();
+        let steps = search.shortest.len().checked_sub(1);
+        let is_within = match (steps, search.shortest.iter().position(|it| *it == digest)) {
+            (None, _) => search.admitted < self.states_max,
+            // The rest of the counterexample must fit below the limit.
+            (Some(steps), None) => {
+                depth < steps && search.admitted + steps - search.reached < self.states_max
+            }
+            (Some(_), Some(number)) => {
+                let is_next = number == depth && number == search.reached + 1;
+                search.reached += usize::from(is_next);
+                is_next
+            }
+        };
+        search.admitted += usize::from(is_within);
+        is_within
+    }
+
+    /// Without the last `always` property, Stateright would report a search with a gap as complete.
+    fn properties(&self) -> Vec<Property<Self>> {
+        let mut listed = self.named.listed();
+        let goes_on = |model: &Self, state: &Self::State| model.violated(state) != UNKNOWN;
+        listed.insert(
+            self.named.always.len(),
+            Property::always("the search can go on", goes_on),
+        );
+        listed
+    }
+
+    fn format_action(&self, action: &Action) -> String {
+        self.named.model.format_action(action)
+    }
+
+    /// Any markup may stand where the Explorer expects a picture.
+    fn as_svg(&self, path: Path<Self::State, Action>) -> Option<String> {
+        guard_panic(|| {
+            let (state, mut actions) = (path.last_state(), Vec::new());
+            self.actions(state, &mut actions);
+            let next = actions.into_iter();
+            let next = Vec::from_iter(next.map(|it| self.next_state(state, it.clone()).and(Some(it))));
+            (self.picture)(&path.into_actions(), &next)
+        })?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::Sound;
+    use katakv_model_lib::system::observed::Watcher;
+    use katakv_model_lib::{Scope, System};
+    use stateright::Checker;
+
+    struct PanicsInEachStep;
+
+    impl Watcher for PanicsInEachStep {
+        fn admits(&self, _: &System, _: &mut State, arrival: Arrival<'_>) -> bool {
+            assert!(arrival.is_none());
+            true
+        }
+    }
+
+    #[test]
+    fn a_panic_in_the_search_is_a_discovery() {
+        let discoveries = |watchers| {
+            let mut system = System::new(Scope::BASE, &Sound);
+            system.watchers = watchers;
+            let model = Explored::new(system, &[], Own::default(), 1_000, Box::new(|_, _| None));
+            Vec::from_iter(model.checker().spawn_bfs().join().discoveries().into_keys())
+        };
+        assert!(discoveries(Vec::new()).is_empty());
+        assert_eq!(
+            discoveries(vec![Box::new(PanicsInEachStep)]),
+            ["the search can go on"]
+        );
+    }
+}
