@@ -178,7 +178,7 @@ fn find_marks_the_milestones_and_counts_those_of_a_prefix() {
     };
     assert_says(
         &from("n0 sends heartbeats", 0),
-        &["has 5 steps", "Milestone: n0 dies"],
+        &["has 5 steps", "Milestone: n0 is down"],
     );
     assert_says(
         &run(&["find", "detection", name, "--with", "heartbeats=0"], 1),

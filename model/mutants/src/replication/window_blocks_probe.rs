@@ -7,7 +7,7 @@ struct WindowBlocksProbe;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "window-blocks-probe",
-    description: "every limit is reached one step too early",
+    description: "a window of one append counts as full while it is empty, so a leader sends no entry",
     source: "an off-by-one that violates no property",
     scope: "tiny",
     rules: &WindowBlocksProbe,

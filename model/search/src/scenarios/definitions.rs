@@ -75,9 +75,10 @@ pub static ALL: [Scenario; 7] = [
             step("a heartbeat resets the election timer of n2", |edge| {
                 edge.hears_heartbeat(N2)
             }),
-            step("n0 dies, and takes no further step", |edge| {
-                edge.crashes(N0) && edge.leaders_of_followers() == [Some(N0); 2]
-            }),
+            step(
+                "n0 is down from here on: the path lets it take no step after its restart",
+                |edge| edge.crashes(N0) && edge.leaders_of_followers() == [Some(N0); 2],
+            ),
             step(
                 "no heartbeat arrives, and the election timer of n1 fires",
                 |edge| edge.fires(N1, Timer::Election) && edge.leaders_of_followers() == [None, Some(N0)],
@@ -92,7 +93,7 @@ pub static ALL: [Scenario; 7] = [
         scope: "dead-leader",
         milestones: &[
             step(
-                "n0 dies, and takes no further step. n1 has the committed v0, and n2 does not",
+                "n0 is down from here on: the path lets it take no step after its restart. n1 has the committed v0, and n2 does not",
                 |edge| edge.crashes(N0) && edge.acks() == [AckLevel::Quorum] && edge.log_ends() == [2, 2, 1],
             ),
             step("the stale n2 is the first to ask for support", |edge| {
@@ -123,7 +124,7 @@ pub static ALL: [Scenario; 7] = [
         scope: "rolled-back",
         milestones: &[
             step(
-                "n0 dies, having acknowledged its writes. n1 has all but the last, and n2 has none",
+                "n0 has acknowledged its writes, and is down from here on. n1 has all but the last, and n2 has none",
                 |edge| {
                     (edge.crashes(N0) || edge.system.scope.crashes == 0)
                         && edge.is_overwrite_acknowledged()
@@ -182,7 +183,7 @@ pub static ALL: [Scenario; 7] = [
         milestones: &[
             OVERWRITE,
             step(
-                "n0, the client's preferred replica, dies and takes no further step",
+                "the client's preferred replica n0 is down from here on: it takes no step after its restart",
                 |edge| edge.crashes(N0),
             )
             .only_in(|scope| scope.crashes > 0),
@@ -223,7 +224,11 @@ pub static WHOLE_DESIGN: Scenario = Scenario {
             |edge| edge.acks() == [AckLevel::Quorum] && edge.log_ends() == [2, 2, 1],
         )
         .without(N2),
-        step("n0 dies, and takes no further step", |edge| edge.crashes(N0)).without(N2),
+        step(
+            "n0 is down from here on: the path lets it take no step after its restart",
+            |edge| edge.crashes(N0),
+        )
+        .without(N2),
         step("the election timer of n2 fires", |edge| {
             edge.fires(N2, Timer::Election) && edge.log_ends()[2] == 1
         })
