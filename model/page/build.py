@@ -23,7 +23,7 @@ BUILD = ROOT / "target/page"
 SHARED = ROOT / "model/show/src/explore/page"
 #: In the order of `server.rs`.
 SCRIPTS = ("address.js", "view.js", "search.js", "sandbox.js", "main.js")
-STYLES = ("../../diagram/picture.css", "../../diagram/grid.css", "page.css", "guarantees.css", "sandbox.css")
+STYLES = ("../../diagram/picture.css", "../../diagram/figure/figure.css", "page.css", "guarantees.css", "sandbox.css")
 #: As in `main.js`. The preview of a link runs no script.
 TITLE = "KataKV: a Raft-based key-value store to play with"
 TARGET = "wasm32-unknown-unknown"

@@ -58,6 +58,7 @@ impl Page<'_> {
         self.the_picture_is_true();
         self.expressions_are_shown_and_found();
         self.a_search_ends_or_is_stopped();
+        self.a_guarantee_gets_its_verdict();
         self.files_and_wrong_links_are_answered();
         self.plays();
     }
@@ -70,11 +71,15 @@ impl Page<'_> {
         self.browser.type_into("#name", test);
         for (name, clicked, shown, text) in [
             ("test", "#by-name button", ".context b", test),
-            ("bug", ".context a[href*=open]", ".broken", "election safety"),
+            ("bug", ".context a[href*=open]", ".broken", "both lead"),
             ("test", ".context a[href*=open]", ".context b", test),
             ("guarantee", ".context a", "#guarantee li", test),
             ("scope", ".enter", ".banner h3", "in server"),
         ] {
+            // The driver does not scroll to a link that lies behind a phone's buttons.
+            self.browser.value(&format!(
+                "element({clicked:?}).scrollIntoView({{block: 'center'}})"
+            ));
             self.browser.click(clicked);
             self.shows(shown, text);
             assert_eq!(self.browser.value(SIDEWAYS), false, "{name} at {width}");
@@ -135,7 +140,7 @@ impl Page<'_> {
             self.browser.click(&format!("#guarantees a[href*={guarantee}]"));
             self.shows("[data-page=guarantee] #guarantee h1", guarantee);
             self.browser.click(&format!(".mutants a[href$='={mutant}']"));
-            self.shows("[data-page=run] .broken", "does not hold");
+            self.shows("[data-page=run] .broken", "as a result");
             self.browser.click(".toggle-futures");
             self.shows(".endings td:last-child", "holds in every state");
             assert_eq!(self.count(".endings td:last-child .broken"), 0);
@@ -151,7 +156,7 @@ impl Page<'_> {
         );
         self.browser.keep(&format!("{}-futures", self.host));
         self.browser.click(".futures thead a");
-        self.shows(".explored h3", "The sound protocol");
+        self.shows(".explored h3", "The protocol in");
         self.shows("#place", "step 8 of 8");
     }
 
@@ -173,12 +178,29 @@ impl Page<'_> {
         self.shows("#place", "step 5 of 6");
         self.browser.press(END);
         self.shows("#place", "step 6 of 6");
+        self.browser.click(".note[data-choice]");
+        self.shows("#place", "step 7 of 7");
+        self.open("#/steps/0?scope=server");
+        self.browser.click(".choices button");
+        self.shows(".sentence", "put k=v0");
+        let stepping = "[element('#play').click(), location.hash, element('#play').textContent].join()";
+        assert!(
+            self.browser
+                .value(stepping)
+                .to_string()
+                .ends_with("offset=1,Pause\"")
+        );
+        self.shows("#play", "Play");
+        self.shows("#place", "step 1 of 1");
+        self.open("#/steps?open=append-acknowledged-before-sync");
+        self.browser.click(".story a");
+        self.shows(".note.wrong", "Appended e1 matched 2");
     }
 
     fn the_picture_is_true(&self) {
         self.open("#/steps?open=newcomer-not-awaited");
-        self.shows(".picture .reply", "to client: written at e1:2");
-        self.shows("tspan[data-choice]", "to n4: Append");
+        self.shows(".picture .named", "to client: acknowledged");
+        self.shows(".note[data-choice]", "Append");
         assert_eq!(
             self.browser
                 .value("/never delivered|Searching/.test(document.body.innerText)"),
@@ -186,9 +208,9 @@ impl Page<'_> {
         );
         self.browser.look(700, 768, true);
         self.open("#/steps?open=early-vote-request");
-        self.shows(".grid td .entry + .sent", "e2");
+        self.shows("[data-name=n1]", "has failed");
         assert_eq!(self.count(".picture .crash"), 1);
-        let is_in_sight = "element('.picture').getBoundingClientRect().bottom < innerHeight";
+        let is_in_sight = "element('.nodes').getBoundingClientRect().bottom < innerHeight";
         assert_eq!(
             self.browser.value(&format!("{is_in_sight} && !({SIDEWAYS})")),
             true
@@ -202,8 +224,8 @@ impl Page<'_> {
         self.ask("<img src=jk>", "#show");
         self.shows("#said.error", "<img src=jk>");
         self.ask("'<img src=x>' + n0.role", "#show");
-        self.shows(".picture .value", "<img src=x>follower");
-        self.shows(".picture .value", "<img src=x>candidate");
+        self.shows(".picture .value", "src=x>follower");
+        self.shows(".picture .value", "src=x>candidate");
         assert_eq!(self.count("img, image"), 0);
         self.ask("acks.size() > 0", "#find");
         self.shows("#said", "Found after 10 more steps, from step 1");
@@ -240,6 +262,23 @@ impl Page<'_> {
         );
     }
 
+    fn a_guarantee_gets_its_verdict(&self) {
+        self.open("#/steps?guarantee=read-your-writes");
+        self.shows(".result", "Checking now");
+        // The whole guarantee takes long, so only one scope is left.
+        self.browser.value(
+            "searching.abort(), document.querySelectorAll('.scopes tr')
+                .forEach((row) => row.querySelector('a').textContent === 'tiny' || row.remove()),
+            checkGuarantee(element('#guarantee'))",
+        );
+        let tiny = System::new(scopes::find("tiny").expect("it is a scope"), &Sound);
+        let unique = check::exhaust(tiny, 1, |_| {}).unique;
+        self.shows(
+            ".result.holds",
+            &format!("all {},{:03} states", unique / 1000, unique % 1000),
+        );
+    }
+
     fn files_and_wrong_links_are_answered(&self) {
         self.open("");
         let choose = |file| {
@@ -249,7 +288,7 @@ impl Page<'_> {
         choose(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml"));
         self.shows("#problem", "not a trace");
         choose("mutants/heartbeat-hides-a-gap.trace");
-        self.shows(".banner .cycle", "A cycle");
+        self.shows(".banner .cycle", "can repeat for ever");
         for (hash, problem) in [
             (
                 "#/steps/0/99?scope=tiny",
@@ -271,7 +310,7 @@ impl Page<'_> {
                 history.replaceState(null, '', address);
                 await route();
                 if (element('#problem').textContent) throw new Error(element('#problem').textContent);
-                const futures = document.querySelector('.mistake') && ask({{ask: 'futures', now: 0}}, here);
+                const futures = document.querySelector('.toggle-futures') && ask({{ask: 'futures', now: 0}}, here);
                 return [address, element('main').innerHTML, await futures];
             }})"
         ))

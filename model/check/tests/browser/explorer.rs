@@ -49,9 +49,9 @@ fn the_explorers_address_shows_the_counterexample() {
     let said = browser.value("document.querySelector('.banner').textContent");
     let said = said.as_str().expect("it is text");
     for words in [
-        "the vote is not part of the record",
-        "election safety does not hold: n0 and n2 both lead in epoch 1",
-        "The mistake is in step 3",
+        "An epoch has at most one leader",
+        "vote again in the same epoch (step 3)",
+        "n0 and n2 both lead in epoch 1",
     ] {
         assert!(said.contains(words), "{said}");
     }
@@ -61,9 +61,11 @@ fn the_explorers_address_shows_the_counterexample() {
         browser.value("decodeURIComponent(document.querySelector('a.save').href.replace(/^[^,]*,/, ''))");
     let saved = Trace::from_text(saved.as_str().expect("it is text"));
     assert_eq!(saved.ok(), trace_source::find("vote-not-persisted", None, 0).ok());
+    let greeting = "/States|Not begun|Not searched/.test(document.querySelector('nav').innerText)";
+    assert_eq!(browser.value(greeting), json!(false));
     // One step back, the property still holds.
     browser.press('\u{e013}');
-    browser.wait_for("document.querySelector('.banner .broken') === null");
+    browser.wait_for("/Holds here:\\s+election safety/.test(document.querySelector('nav').innerText)");
     // Nothing is loaded from elsewhere.
     let elsewhere = browser.value(
         "performance.getEntriesByType('resource').map((entry) => entry.name).filter((name) => !name.startsWith(location.origin))",
@@ -80,12 +82,26 @@ fn a_guarantee_lists_its_properties_and_marks_the_violated_one() {
         browser.wait_for(&format!("{left}.includes('{text}')"));
     };
     browser.open(&explorer.address);
-    lists("Violated here: Always client reads its writes");
-    lists("Not searched: Always no silent loss");
+    lists("Violated here: client reads its writes");
+    lists("Holds here: no silent loss");
     browser.value("document.querySelector('.path-list a').click()");
-    lists("Not searched: Always client reads its writes");
+    lists("Holds here: client reads its writes");
     browser.value("document.querySelector('button').click()");
     lists("Counterexample found: Always client reads its writes");
+}
+
+#[test]
+fn the_button_runs_staterights_checker_and_stop_ends_it() {
+    let Some(browser) = Browser::start() else { return };
+    let explorer = Explorer::start(&["storm", "--states", "0"]);
+    browser.open(&explorer.address);
+    browser.wait_for("document.body.ariaBusy === 'false'");
+    browser.click("nav button");
+    browser.wait_for("!element('#stop').hidden");
+    browser.click("#stop");
+    browser.wait_for("element('#said').textContent.includes('was stopped')");
+    let is_done = browser.value("host.fetch('/.status').then((it) => it.json()).then((it) => it.done)");
+    assert_eq!(is_done, json!(true));
 }
 
 #[test]
@@ -176,7 +192,7 @@ fn a_cycle_and_ones_own_property_are_in_sight_with_what_the_step_has_changed() {
     browser.wait_for("document.querySelector('.whole') !== null");
     browser.value("document.querySelector('.whole summary').click()");
     for (shown, text) in [
-        (".banner .cycle", "A cycle: steps 9 to 13"),
+        (".banner .cycle", "steps 9 to 13 can repeat"),
         (
             ".banner .broken",
             "`n2.last == n0.last` does not hold: n2.last 1 != n0.last 2",
@@ -202,7 +218,7 @@ fn a_cycle_and_ones_own_property_are_in_sight_with_what_the_step_has_changed() {
 /// What does not fit: the parts of the page that end outside the window or are cut off, and too few whole steps.
 const CRAMPED: &str = "(() => {
     const box = (it) => it.getBoundingClientRect();
-    const parts = [...document.querySelectorAll('.banner, .grid, .picture')];
+    const parts = [...document.querySelectorAll('.banner, .figure, .machine, .picture')];
     const bad = parts.filter((it) => box(it).bottom > innerHeight || box(it).right > innerWidth
         || it.scrollWidth > it.clientWidth)
         .map((it) => it.className);
@@ -216,7 +232,7 @@ const CRAMPED: &str = "(() => {
 })()";
 
 #[test]
-fn headline_grid_and_five_steps_fit_a_small_screen() {
+fn story_nodes_and_five_steps_fit_a_small_screen() {
     let Some(browser) = Browser::start() else { return };
     let file = tempfile::NamedTempFile::new().expect("there is room");
     let walk = trace_source::walk("moved-away", 0, 3, 12).expect("it is a scope");
@@ -243,7 +259,7 @@ fn headline_grid_and_five_steps_fit_a_small_screen() {
             "{name}"
         );
         let count = |them| browser.value(&format!("document.querySelectorAll('{them}').length"));
-        assert_eq!(count(".grid tr"), 1 + nodes, "{name}");
+        assert_eq!(count(".machine"), nodes, "{name}");
         assert_ne!(count(".banner .broken, .banner .cycle"), 0, "{name}");
     }
 }
@@ -268,5 +284,5 @@ fn a_link_names_its_scope_and_mutant_and_the_start_page_offers_what_was_asked_fo
     browser.click(".home");
     browser.wait_for("document.body.dataset.page === 'start'");
     browser.click("#asked");
-    browser.wait_for(&format!("{title}.startsWith('The sound protocol in reader')"));
+    browser.wait_for(&format!("{title}.startsWith('The protocol in reader')"));
 }

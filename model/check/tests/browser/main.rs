@@ -55,9 +55,9 @@ fn keys_go_from_step_to_step() {
         why.contains("“leader completeness” is violated: n2 leads epoch 2"),
         "{why}"
     );
-    let marked =
-        browser.value("[...document.querySelectorAll('#grid .entry.named')].map((entry) => entry.title)");
-    assert!(marked.to_string().contains("e1:2 put k=v0"), "{marked}");
+    let marked = browser
+        .value("[...document.querySelectorAll('#grid .cell.named')].map((entry) => entry.textContent)");
+    assert!(marked.to_string().contains("e1:2v0"), "{marked}");
     browser.press(ARROW_DOWN);
     assert_eq!(text(&browser, "place"), "step 10 of 10");
     browser.press(ARROW_LEFT);

@@ -73,7 +73,7 @@ fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
                 let quoted = own.split(['“', '”']).nth(1).unwrap_or_default();
                 let effect = effect.replace("sends it ", &format!("sends “{quoted}” "));
                 phrases_checked += check_contrast(&effect, "", &wrong, &right);
-            } else if let Some(correct) = mistake.correct.strip_prefix("The sound protocol ") {
+            } else if let Some(correct) = mistake.correct.strip_prefix("The correct protocol ") {
                 phrases_checked += check_contrast(own, correct, &wrong, &right);
             }
             if let Some((number, outcome)) = sequel.split_once(", ") {

@@ -9,7 +9,7 @@ use katakv_model_mutants::guarantees::assignments;
 use katakv_model_show::explore::Test;
 use serde_json::{Value, json};
 
-fn answer(request: Value) -> String {
+pub fn answer(request: Value) -> String {
     let last = explorer(request);
     last["answer"]
         .as_str()
@@ -18,13 +18,20 @@ fn answer(request: Value) -> String {
 }
 
 /// The markup at the end of `address`.
-fn view(address: &str) -> String {
+pub fn view(address: &str) -> String {
+    view_at(address, usize::MAX)
+}
+
+/// The markup after a step of `address`.
+pub fn view_at(address: &str, step: usize) -> String {
     let (path, query) = address.split_once('?').expect("the address has a setting");
     let parsed = |text: &str| serde_json::from_str(text).unwrap_or(json!(text));
     let path = Vec::from_iter(path.split('/').skip(2).map(parsed));
     let pairs = url::form_urlencoded::parse(query.as_bytes());
     let setting = Value::from_iter(pairs.map(|(key, value)| (key, parsed(&value))));
-    answer(json!({"ask": "view", "setting": setting, "path": path, "now": path.len() - 1, "width": 1000}))
+    answer(
+        json!({"ask": "view", "setting": setting, "path": path, "now": step.min(path.len() - 1), "width": 1000}),
+    )
 }
 
 fn page(guarantee: &str) -> String {
@@ -95,6 +102,18 @@ fn a_bug_names_its_test_if_it_has_one() {
 }
 
 #[test]
+fn a_test_says_what_it_protects_and_a_bug_how_it_endangers_its_guarantee() {
+    let shown = |name| view(&answer(json!({"ask": "open", "name": name})));
+    let of_bug = shown("failover::mutant::vote_not_persisted");
+    assert!(
+        of_bug.contains("at most one leader")
+            && of_bug.contains("fails if a replica does not write its vote")
+    );
+    assert!(shown("failover::logs_diverge").contains("this event: logs diverge"));
+    assert!(page("replication").contains("sends no entry. No write is ever replicated."));
+}
+
+#[test]
 fn other_steps_are_not_called_the_test() {
     let address = answer(json!({"ask": "open", "name": "failover::mutant::vote-not-persisted"}));
     assert!(view(&address).contains("The test failover::mutant::vote_not_persisted"));
@@ -138,10 +157,10 @@ fn a_divergence_shows_both_values_at_its_step_and_on_no_other_path() {
 #[test]
 fn a_counterexample_shows_one_violation_and_defines_its_terms() {
     for (mutant, said) in [
-        ("learner-campaigns", "<td>candidate, learner</td>"),
+        ("learner-campaigns", "<b>candidate, learner</b>"),
         ("learner-campaigns", "its promotion entry, which"),
         ("learner-is-counted", "<summary>2 more violated properties"),
-        ("life-id-from-logs", "A life is"),
+        ("life-id-from-logs", "In a rebuild, a replica"),
         ("later-leader-is-trusted", "A session token is"),
         ("waits-for-every-peer", "No safety property is violated"),
     ] {

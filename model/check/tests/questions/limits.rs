@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use stateright::{Checker, Model};
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
@@ -21,9 +22,14 @@ struct Served {
 
 impl Served {
     fn start(args: &[&str]) -> io::Result<Served> {
+        Served::start_in(Path::new("."), args)
+    }
+
+    fn start_in(folder: &Path, args: &[&str]) -> io::Result<Served> {
         let mut process = Command::new(env!("CARGO_BIN_EXE_katakv-model"))
             .args(["explore", "--port=0"])
             .args(args)
+            .current_dir(folder)
             .stdout(Stdio::piped())
             .spawn()?;
         let mut line = String::new();
@@ -32,12 +38,17 @@ impl Served {
         Ok(Served { process, address })
     }
 
-    /// Sends a request such as `GET /.status`, and returns the last JSON value of the response.
-    fn request(&self, request: &str, body: &str) -> io::Result<Value> {
+    /// Sends a request such as `GET /.status`, and returns the response.
+    fn response(&self, request: &str, body: &str) -> io::Result<String> {
         let mut stream = TcpStream::connect(&self.address)?;
         let headers = format!("Content-Type: application/json\r\nContent-Length: {}", body.len());
         write!(stream, "{request} HTTP/1.1\r\n{headers}\r\n\r\n{body}")?;
-        let response = io::read_to_string(stream)?;
+        io::read_to_string(stream)
+    }
+
+    /// The last JSON value of that response.
+    fn request(&self, request: &str, body: &str) -> io::Result<Value> {
+        let response = self.response(request, body)?;
         let last = response.lines().rfind(|line| line.starts_with(['{', '[']));
         Ok(serde_json::from_str(last.unwrap_or("null"))?)
     }
@@ -59,14 +70,22 @@ impl Drop for Served {
     }
 }
 
+/// The properties of this kind for which a search has found a path, and the steps of each path.
+fn discoveries(status: &Value, kind: &str) -> Value {
+    let properties = status["properties"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|it| it[0] == kind);
+    Value::from_iter(
+        properties.filter_map(|it| Some((it[1].as_str()?, it[2].as_str()?.matches('/').count()))),
+    )
+}
+
 #[test]
 fn run_to_completion_ends_at_the_shortest_counterexample() -> io::Result<()> {
-    let found = |args: &[&str]| {
-        let status = Served::start(args)?.run_to_completion()?;
-        let properties = status["properties"].as_array().unwrap().iter();
-        let steps = properties.filter_map(|it| Some((it[1].as_str()?, it[2].as_str()?.matches('/').count())));
-        io::Result::Ok(Value::from_iter(steps))
-    };
+    let found =
+        |args: &[&str]| io::Result::Ok(discoveries(&Served::start(args)?.run_to_completion()?, "Always"));
     let with_bug = found(&[
         "replication",
         "--mutant=append-acknowledged-before-sync",
@@ -78,6 +97,43 @@ fn run_to_completion_ends_at_the_shortest_counterexample() -> io::Result<()> {
         json!({"your own properties": 1})
     );
     assert_eq!(found(&["tiny"])?, json!({}));
+    // By itself, Stateright's checker finds a path of 21 steps here.
+    assert_eq!(found(&["--mutant=reads-unapplied"])?, json!({"linearizable": 10}));
+    Ok(())
+}
+
+#[test]
+fn an_expression_without_a_value_is_no_violation() -> io::Result<()> {
+    for (always, steps) in [
+        ("--always=1 / n1.epoch == 1", 0),
+        ("--always=1 / (1 - n1.epoch) == 1", 1),
+    ] {
+        let status = Served::start(&["tiny", always])?.run_to_completion()?;
+        assert_eq!(
+            discoveries(&status, "Always"),
+            json!({"the search can go on": steps})
+        );
+    }
+    Ok(())
+}
+
+#[test]
+fn stateright_finds_the_witnesses_of_a_scope_as_examples() -> io::Result<()> {
+    let status = Served::start(&["tiny"])?.run_to_completion()?;
+    assert!(
+        discoveries(&status, "Sometimes")["a leader serves"].is_number(),
+        "{status}"
+    );
+    Ok(())
+}
+
+#[test]
+fn the_page_is_not_taken_from_a_folder_called_ui() -> io::Result<()> {
+    let folder = tempfile::tempdir()?;
+    std::fs::create_dir(folder.path().join("ui"))?;
+    std::fs::write(folder.path().join("ui/app.js"), "of another project")?;
+    let script = Served::start_in(folder.path(), &[])?.response("GET /app.js", "")?;
+    assert!(script.contains("function App()"), "{script}");
     Ok(())
 }
 
@@ -96,7 +152,7 @@ fn the_routes_of_stateright_count_as_its_checker_does() -> io::Result<()> {
     let cut_off = Served::start(&["tiny", "--states=100"])?.run_to_completion()?;
     assert_eq!(cut_off["state_count"], 100);
     assert!(cut_off["unique_state_count"].as_u64() < Some(100));
-    assert_eq!(cut_off["properties"], status["properties"]);
+    assert_eq!(discoveries(&cut_off, "Always"), json!({}));
 
     let served = Served::start(&["tiny", "--always=n1.epoch == 0"])?;
     let violated = served.run_to_completion()?;
@@ -113,11 +169,7 @@ fn both_searches_of_the_explorer_stop_at_each_limit() -> io::Result<()> {
     let scope = "tiny with writes=2";
     for limit in ["--seconds=0", "--memory-mib=1"] {
         let status = Served::start(&[scope, limit])?.run_to_completion()?;
-        let last = status["properties"]
-            .as_array()
-            .and_then(|all| all.last())
-            .unwrap();
-        assert!(last[1] == "the search can go on" && last[2].is_string(), "{last}");
+        assert_eq!(discoveries(&status, "Always"), json!({"the search can go on": 0}));
 
         let find =
             json!({"ask": "find", "text": "", "renews": false, "setting": {"scope": scope}, "path": [0]});

@@ -14,6 +14,7 @@ mod onward;
 mod rollbacks;
 mod sentences;
 mod steps;
+mod stories;
 mod suggested;
 mod two_clients;
 mod verdicts;

@@ -37,7 +37,7 @@ pub fn page(trace_steps: &TraceSteps) -> String {
         include_str!("page.html"),
         title = escape(&trace_steps.title),
         css = include_str!("page.css").replace("PICTURE", &format!("{}px", width(trace_steps)))
-            + super::grid::STYLE,
+            + super::figure::STYLE,
         heads = heads(trace_steps),
         picture = picture(trace_steps),
         members = trace_steps

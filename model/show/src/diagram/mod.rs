@@ -7,33 +7,35 @@
 //! a property is violated, the row says why, in red. Faults and the mistakes of a mutant are amber.
 //!
 //! `recorded` prepares the steps of real nodes in the same way, `opaque` those of any program, and
-//! `induction` a counterexample of the proof. `futures` puts two runs side by side.
+//! `induction` a counterexample of the proof. `futures` puts two runs side by side. `stage` tells a path
+//! one step at a time, for the Explorer.
 //!
 //! ```text
 //! Trace -> trace_steps -> svg   the picture            -> html   the page
 //!          |- changes           what a step changed       |- page.{html,js,css}
-//!          |- grid              the logs at a glance
+//!          |- figure            the nodes, with their logs
 //!          '- sent_messages     what became of messages
 //! ```
 
 mod changes;
+pub(crate) mod figure;
 mod futures;
-mod grid;
 mod html;
 mod induction;
 mod opaque;
 mod recorded;
 mod sent_messages;
+mod stage;
 mod svg;
 mod text;
 mod trace_steps;
 
 pub(crate) use futures::side_by_side;
-pub(crate) use grid::{Grid, LEGEND};
 pub use html::page;
 pub use opaque::{Caption, OpaqueStep, of_opaque};
 pub use recorded::{RecordedStep, effect_text};
 pub(crate) use sent_messages::{delivery_text, label as message_label};
+pub(crate) use stage::Stage;
 pub use svg::{Point, Svg, picture};
 pub(crate) use svg::{Sight, compact, excerpt};
 pub(crate) use text::escape;

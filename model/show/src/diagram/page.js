@@ -62,7 +62,7 @@ function show(step) {
       return box;
     }));
   }
-  // `grid.rs` has escaped all text in it.
+  // `figure/` has escaped all text in it.
   byId("grid").innerHTML = grid;
   byId("divergence").hidden = !divergence || now !== end;
   byId("rows").replaceChildren(...rows.map(([name, place]) => {

@@ -16,13 +16,15 @@ pub(super) struct SentMessage {
     pub(super) to: NodeId,
     /// Their names.
     pub(super) names: [String; 2],
-    messages: Vec<Msg>,
+    pub(super) messages: Vec<Msg>,
     /// What stands in their place, if they are not of our protocol.
     caption: Option<Caption>,
     /// The step that sent it.
     pub(super) sent: usize,
     /// The steps that delivered it: several, on a network that duplicates.
     pub(super) delivered: Vec<usize>,
+    /// Its class on a stage: `wrong` if the correct protocol does not send it, `named` if a violation is about it.
+    pub(super) mark: &'static str,
 }
 
 impl SentMessage {
@@ -37,6 +39,7 @@ impl SentMessage {
             caption: Some(caption.clone()),
             sent,
             delivered: Vec::new(),
+            mark: "",
         }
     }
 
@@ -271,6 +274,7 @@ impl SentMessages {
             caption: None,
             sent,
             delivered: Vec::from_iter(is_at_once.then_some(sent)),
+            mark: "",
         });
     }
 }

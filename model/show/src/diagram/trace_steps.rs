@@ -2,14 +2,14 @@
 //! reasons why properties are violated.
 
 use super::changes::{self, Change, Kind};
-use super::grid::Grid;
+use super::figure::{Fault, Figure};
 use super::sent_messages::{SentMessage, SentMessages};
-use crate::explain::{Explained, Explainer};
+use crate::explain::{Explained, Explainer, Mistake};
 use katakv_core::{NodeId, Role, SessionRead, Store};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::words::state_table::{ROWS, StateTable};
 use katakv_model_lib::world::nodes::NODES;
-use katakv_model_lib::{Ack, CLIENT, MemNode, State, System, properties};
+use katakv_model_lib::{Ack, Action, CLIENT, MemNode, State, System, properties};
 use katakv_model_mutants as mutants;
 use katakv_model_search::liveness;
 use katakv_model_trace::{Claimed, Description, FairRun, ReplayError, Trace};
@@ -102,8 +102,12 @@ pub(super) struct Told {
     pub(super) marks: Vec<String>,
     /// After the last step, what else is known.
     pub(super) remarks: Vec<String>,
-    /// The markup of the grid.
+    /// The markup of the nodes.
     pub(super) grid: String,
+    /// What a mutant's step does, and what the correct protocol does instead: lines with their classes.
+    pub(super) outputs: Vec<(&'static str, String)>,
+    /// The lines that stand for the whole step beside a stage, with their classes.
+    pub(super) brief: Vec<(&'static str, String)>,
 }
 
 /// A replica's role, as far as a band shows it.
@@ -158,7 +162,10 @@ impl TraceSteps {
                     transition: &transition,
                 };
                 sent_messages.take(number, system, &taken);
-                step.node = Some(action.node());
+                step.node = Some(match action {
+                    Action::ClientRequest { .. } => CLIENT,
+                    _ => action.node(),
+                });
                 let description = Description::of(system, before, action);
                 step.told.values.splice(..0, description.decision());
                 step.description = description.event;
@@ -241,16 +248,20 @@ fn state_after(system: &System, explained: &Explained, number: usize, has_grid: 
     let grid = has_grid.then(|| {
         let mut violations = properties::reasons(system, state, violated);
         violations.extend(failures[number].clone());
-        let grid = Grid {
-            state,
-            stepped: previous.map(|before| explained.claimed.trace.steps[before].node()),
-            away: explained.away_after(number),
-            violations: &violations,
-        };
-        grid.html()
+        let mut figure = Figure::of(system, state);
+        figure.faults = Fault::on_path(explained, number);
+        figure.violations = &violations;
+        figure.nodes()
     });
     let mistakes = explained.mistakes.iter().filter(|mistake| mistake.step == number);
     let is_mistaken = mistakes.clone().any(|mistake| mistake.is_in_step);
+    let outputs = mistakes.clone().flat_map(|Mistake { outputs, .. }| {
+        [
+            ("wrong", format!("✗ {}", outputs[0])),
+            ("right", outputs[1].clone()),
+        ]
+    });
+    let outputs = Vec::from_iter(outputs);
     let mistakes = Vec::from_iter(mistakes.map(|mistake| mistake.text()));
     let mut state_table = StateTable::of(state);
     if let Some(run) = run.filter(|run| run.faulty_steps < number) {
@@ -269,6 +280,8 @@ fn state_after(system: &System, explained: &Explained, number: usize, has_grid: 
             marks: run.map(|run| run.before(number + 1)).unwrap_or_default(),
             remarks: Vec::new(),
             grid: grid.unwrap_or_default(),
+            outputs,
+            brief: Vec::new(),
         },
         state_table,
     }

@@ -42,7 +42,7 @@ pub(super) fn sentences(who: &str, difference: &Difference) -> Option<[String; 2
 pub(super) fn pair(who: &str, wrong: &str, right: &str) -> [String; 2] {
     [
         without_ids(&format!("{who} {wrong}.")),
-        format!("The sound protocol {right}."),
+        format!("The correct protocol {right}."),
     ]
 }
 

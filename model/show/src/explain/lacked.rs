@@ -26,7 +26,7 @@ pub fn lacked_path(mutant: &Mutant) -> Option<String> {
         harm: Harm::Stuck,
     };
     let mut text = format!(
-        "The sound protocol gets there like this:\n{}",
+        "The correct protocol gets there like this:\n{}",
         path.with_violations().ok()?
     );
     let mut steps = (1..).zip(states.iter().zip(&path.steps));

@@ -93,7 +93,7 @@ impl Explainer {
         }
         explained.mistakes = needed.iter().map(|place| trial.tell(*place)).collect();
         if needed.is_empty() {
-            let remark = "This needs no mistake of the mutant: the sound protocol can do the same.";
+            let remark = "This needs no mistake of the mutant: the correct protocol can do the same.";
             explained.remarks.push(remark.to_owned());
         }
     }

@@ -93,6 +93,8 @@ pub struct Mistake {
     pub correct: String,
     /// What follows on the mutant's path.
     pub consequence: String,
+    /// What the mutant visibly does or would answer there, and what the correct protocol does instead.
+    pub outputs: [String; 2],
 }
 
 impl Mistake {
@@ -298,4 +300,11 @@ impl Explained {
 pub(crate) fn words_of(sentence: &str) -> impl Iterator<Item = &str> {
     let is_border = |letter: char| !letter.is_alphanumeric() && letter != ':';
     sentence.split(is_border).map(|word| word.trim_end_matches(':'))
+}
+
+/// The sentence of a correct decision, without the name of its `Rules` method.
+pub(crate) fn without_method(correct: &str) -> String {
+    correct
+        .split_once(" (`")
+        .map_or(correct.to_owned(), |(answer, _)| format!("{answer}."))
 }

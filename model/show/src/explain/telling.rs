@@ -5,7 +5,7 @@
 
 use super::contrast::{self, pair};
 use super::mistakes::{Harm, Trial, Wrong, enabled};
-use super::{Mistake, answers};
+use super::{Mistake, answers, without_method};
 use katakv_core::{Effect, Input};
 use katakv_model_lib::words::{records::without_ids, subject};
 use katakv_model_lib::{Action, Envelope, Msg, State, System, Transition};
@@ -17,6 +17,8 @@ use katakv_model_trace::{Description, short_text};
 
 /// A mistake that comes after the path is looked for in so many steps of a fair run.
 const LATER_STEPS_MAX: usize = 200;
+
+const IN_AN_ANSWER: &str = "is in an answer";
 
 /// The wrong decision and the correct one; and the effect in the same step, unless they already state it.
 type Told = ([String; 2], Option<String>);
@@ -50,9 +52,25 @@ impl Trial<'_> {
             (None, Some(sequel)) => format!("With the mistake, {sequel}"),
             (None, None) => self.ending(),
         };
+        let is_in_step = (1..=self.steps.len()).contains(&place);
+        let effects = is_in_step.then(|| self.effect(&self.states[place - 1], &self.steps[place - 1]).1);
+        // A failed check is no output, and the decision before it says more.
+        let effects = effects
+            .flatten()
+            .filter(|[wrong, _]| !wrong.contains("fails a check"));
+        let outputs = effects.unwrap_or_else(|| {
+            let is_here = is_in_step || location.starts_with(IN_AN_ANSWER);
+            let lead = if is_here {
+                String::new()
+            } else {
+                format!("The mistake {location}: ")
+            };
+            [lead + &wrong, without_method(&correct)]
+        });
         Mistake {
             step: place.min(self.steps.len()),
-            is_in_step: (1..=self.steps.len()).contains(&place),
+            is_in_step,
+            outputs,
             wrong: format!("The mistake {location}: {wrong}"),
             correct,
             consequence,
@@ -247,8 +265,8 @@ impl Trial<'_> {
         };
         let told = answers::wrong_one(mutant, &self.sound.faulty, state, &violation.unwrap_or_default())?;
         let location = match steps {
-            0 => "is in an answer, in the first state".to_owned(),
-            _ => format!("is in an answer, after step {steps}"),
+            0 => format!("{IN_AN_ANSWER}, in the first state"),
+            _ => format!("{IN_AN_ANSWER}, after step {steps}"),
         };
         Some((location, (told, None)))
     }

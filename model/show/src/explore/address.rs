@@ -290,7 +290,7 @@ trait Choices {
     fn path(&self, steps: &[Action]) -> Option<Vec<usize>>;
 }
 
-pub(super) fn possible<M: SystemModel>(model: &M, state: &M::State) -> Vec<Action> {
+fn possible<M: SystemModel>(model: &M, state: &M::State) -> Vec<Action> {
     let mut actions = Vec::new();
     model.actions(state, &mut actions);
     actions

@@ -1,14 +1,17 @@
-//! What Stateright's Explorer shows of a state: what is violated and why, the grid of the logs, and the steps so far.
+//! What Stateright's Explorer shows of a state: the story of the path, the stage, and the timeline.
 //!
 //! The Explorer's own marks are easily misread. "Safety holds" beside a state means that the *search* has
 //! found no violation, not that the property was evaluated in this state; and the search begins only with
 //! "Run to completion". So the banner says what holds in the state itself. `page/search.js` adds how far the
 //! search is: Stateright writes "Done" and "Safety holds" even if the search was cut off.
 
-use super::address::{Setting, World, percent_encoded};
-use super::{listed, state_panel, terms};
-use crate::diagram::{self, Grid, Sight, TraceSteps, escape};
-use crate::explain::{Explained, Explainer, Mistake};
+use super::address::{Setting, World};
+use super::listed;
+use super::story::{self, Story};
+use super::view::{Parts, View, paragraphs};
+use crate::diagram::figure::{self, Detail, Fault, Figure};
+use crate::diagram::{self, Sight, Stage, TraceSteps, escape};
+use crate::explain::{Explained, Explainer, Mistake, without_method};
 use katakv_model_lib::{Action, System, properties};
 use katakv_model_mutants as mutants;
 use katakv_model_search::own::{Language, Own};
@@ -18,8 +21,11 @@ use katakv_model_trace::{Claimed, Question, short_text};
 const FUTURES_BUTTON: &str = "<button class=\"toggle-futures\">Take the correct rule</button>";
 const HARM_BUTTON: &str = "<button class=\"run-on\">Run on to the harm</button>";
 
-/// So many mistakes are told above the grid. The others fold away.
-const MISTAKES_IN_SIGHT: usize = 2;
+const MARKS: &str = " Red: what the broken promise is about.";
+
+/// From this width on, the timeline stands beside the stage. `page.css` has the same figure.
+const SIDE_BY_SIDE_MIN: i32 = 880;
+const TIMELINE_WIDTH: i32 = 390;
 
 /// What a person who explores a system should know about it.
 pub(super) struct Banner {
@@ -38,21 +44,10 @@ pub(super) struct Banner {
     diverges: bool,
 }
 
-pub(super) fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a str>) -> String {
-    texts
-        .into_iter()
-        .map(|text| format!("<p class=\"{class}\">{}</p>", escape(text)))
-        .collect()
-}
-
 /// Renders each mistake as a paragraph with a line for each part, without the name of its `Rules` method.
 pub(super) fn told(mistakes: &[Mistake]) -> String {
     String::from_iter(mistakes.iter().map(|mistake| {
-        let plain = mistake
-            .correct
-            .split_once(" (`")
-            .map(|(answer, _)| format!("{answer}."));
-        let correct = plain.as_ref().unwrap_or(&mistake.correct);
+        let correct = &without_method(&mistake.correct);
         let lines = [&mistake.wrong, correct, &mistake.consequence].map(|part| escape(part));
         format!("<p class=\"mistake\">{}</p>", lines.join("<br>\n"))
     }))
@@ -67,76 +62,13 @@ fn fails_to_progress(explained: &Explained) -> bool {
     }
 }
 
-fn last_grid(explained: &Explained, violations: &[String]) -> String {
-    let steps = &explained.claimed.trace.steps;
-    let grid = Grid {
-        state: &explained.states[steps.len()],
-        stepped: steps.last().map(Action::node),
-        away: explained.away_after(steps.len()),
-        violations,
-    };
-    grid.html()
-}
-
-/// The texts around the picture of a state, for any model.
-pub struct View<'a> {
-    /// What is explored.
-    pub title: &'a str,
-    /// What there is to say about that, in a sentence.
-    pub about: &'a str,
-    /// What else there is to say.
-    pub background: &'a str,
-    /// What was judged in this state.
-    pub kept: &'a str,
-    /// The name of the file in which the path is saved.
-    pub file: &'a str,
-    /// The text of that file.
-    pub saved: &'a str,
-    /// The command that replays that file.
-    pub replay: &'a str,
-    /// A text for each step that can follow. That of a delivery is `n0 → n1: ` and the message in full.
-    pub next: &'a [String],
-}
-
-impl View<'_> {
-    /// The markup for the state after `steps` of a program whose state is unknown.
-    pub fn of_opaque(&self, steps: &TraceSteps, violation: Option<&str>) -> String {
-        self.markup(
-            steps,
-            &paragraphs("broken", violation),
-            "",
-            None,
-            &Sight::at_end(steps, self.next),
-        )
-    }
-
-    /// `verdict` and `grid` are markup. `fair` are the next steps of a fair run.
-    fn markup(
-        &self,
-        steps: &TraceSteps,
-        verdict: &str,
-        grid: &str,
-        fair: Option<Vec<String>>,
-        sight: &Sight<'_>,
-    ) -> String {
-        let [picture, heads] = diagram::compact(steps, sight);
-        format!(
-            include_str!("view.html"),
-            fair = escape(&serde_json::json!(fair).to_string()),
-            title = escape(self.title),
-            about = escape(self.about),
-            verdict = verdict,
-            grid = grid,
-            heads = heads,
-            picture = picture,
-            state = state_panel::of(steps, sight.now),
-            background = escape(self.background),
-            kept = escape(self.kept),
-            file = escape(self.file),
-            saved = percent_encoded(self.saved),
-            replay = escape(self.replay),
-        )
-    }
+fn last_nodes(system: &System, explained: &Explained, violations: &[String]) -> String {
+    let end = explained.claimed.trace.steps.len();
+    let mut figure = Figure::of(system, &explained.states[end]);
+    figure.faults = Fault::on_path(explained, end);
+    figure.details = &[Detail::Vote];
+    figure.violations = violations;
+    figure.nodes()
 }
 
 impl Banner {
@@ -156,14 +88,14 @@ impl Banner {
                 );
                 (
                     format!("{}, wrong on purpose", mutant.name),
-                    format!("{}. {no_counterexample}", mutant.description),
+                    format!("{}. {no_counterexample}", story::bug(mutant)),
                     background,
                 )
             }
             None => {
                 let question = claim.question.as_ref().map(Question::to_string);
                 (
-                    format!("The sound protocol in {}", scope.root_name()),
+                    format!("The protocol in {}", scope.root_name()),
                     question.unwrap_or_else(|| crate::guarantee::bounds(&scope, None)),
                     format!("The scope is {}. {}", scope.name, scope.description),
                 )
@@ -194,112 +126,160 @@ impl Banner {
         self.explainers[0].system()
     }
 
-    /// The markup for the state to which `actions` lead. Of the `next` steps, `None` is one that the model
-    /// ignores.
-    pub(super) fn page(&self, actions: &[Action], next: &[Option<Action>], width: i32) -> Option<String> {
+    /// Explains `steps` for each explainer. The first that is violated comes first, and is drawn and saved.
+    fn along(&self, steps: &[Action]) -> Option<Vec<Explained>> {
         let all = self
             .explainers
             .iter()
-            .map(|explainer| explainer.along(actions).ok());
+            .map(|explainer| explainer.along(steps).ok());
         let mut all = all.collect::<Option<Vec<_>>>()?;
-        // The first that is violated is drawn and saved.
-        let place = all
+        let first = all
             .iter()
             .position(|it| it.failure().is_some())
             .unwrap_or_default();
-        all[place].values = all[0].values.clone();
-        let mut explained = all.remove(place);
-        let saved = explained.text();
-        let later = self.opened.claimed.trace.steps.strip_prefix(actions);
-        let goes_on = later.is_some_and(|later| !later.is_empty());
-        if explained.mistakes.is_empty() && later.is_some() {
-            let so_far = self
-                .opened
-                .mistakes
-                .iter()
-                .filter(|mistake| mistake.step <= actions.len());
-            explained.mistakes = so_far.cloned().collect();
-        }
-        let (verdict, violations) = self.verdict(self.system(), &explained, &all);
-        let mistakes = &explained.mistakes;
-        let (in_sight, folded) = mistakes.split_at(mistakes.len().min(MISTAKES_IN_SIGHT));
-        let more = match folded.len() {
-            0 => String::new(),
-            count => format!(
-                "<details><summary>{count} more</summary>{}</details>",
-                told(folded)
-            ),
-        };
-        let steps = TraceSteps::drawn(
+        all[first].values = all[0].values.clone();
+        all[..=first].rotate_right(1);
+        Some(all)
+    }
+
+    fn story(&self, path: &Explained) -> Option<Story> {
+        let end = path.states.last()?;
+        let any = || properties::ALL.iter().find(|it| !it.holds(self.system(), end));
+        Story::of(
             self.system(),
-            if goes_on { &self.opened } else { &explained },
-            false,
-        );
+            path,
+            self.explainers[0].violated(path).or_else(any),
+        )
+    }
+
+    /// The markup for the state to which `actions` lead. Of the `next` steps, `None` is one that the model
+    /// ignores.
+    pub(super) fn page(&self, actions: &[Action], next: &[Option<Action>], width: i32) -> Option<String> {
+        let (system, now, opened) = (self.system(), actions.len(), &self.opened.claimed.trace.steps);
+        let so_far = self.along(actions)?;
+        let (shown, others) = so_far.split_first()?;
+        let goes_on = opened.len() > now && opened.starts_with(actions);
+        let whole = if goes_on {
+            Some(self.along(opened)?.remove(0))
+        } else {
+            None
+        };
+        let path = whole.as_ref().unwrap_or(shown);
+        let story = self.story(path);
+        let stage = Stage::new(system, path, story.as_ref().map(|it| (it.step, &it.why[..])));
+        let (verdict, violations) = self.verdict(system, shown, others, story.as_ref());
+
         // The end of the faults has lost some messages that the model still offers.
-        let is_fair = |action: &&Action| {
-            explained
+        let is_fair = |action: &&Action| shown.fair_next.as_ref().is_none_or(|fair| fair.contains(action));
+        let next = Vec::from_iter(next.iter().map(|it| it.as_ref().filter(is_fair)));
+        let listed = |action| short_text(system, &shown.states[now], action);
+        let choices = next.iter().enumerate().filter(|_| story.is_none() && !goes_on);
+        let choices = choices.filter_map(|(choice, action)| {
+            Some(format!(
+                "<button data-choice=\"{choice}\">{}</button>",
+                escape(&listed((*action)?))
+            ))
+        });
+        let choices = String::from_iter(choices);
+        let next = Vec::from_iter(
+            next.iter()
+                .map(|it| it.and_then(diagram::delivery_text).unwrap_or_default()),
+        );
+
+        let told_story = story.as_ref().map_or("", |it| &it.markup);
+        let about = if story.is_some() && !path.mistakes.is_empty() {
+            ""
+        } else {
+            &self.about
+        };
+        let (above, below) = if story.is_some() {
+            (told_story, &*verdict)
+        } else {
+            (&*verdict, "")
+        };
+        let outputs = Vec::from_iter(path.mistakes.iter().map(|it| it.outputs.concat())).concat();
+        let drawn = stage.markup(now, &next, told_story);
+        let cells = drawn.matches("<b>+n").chain(drawn.matches("<b>snap"));
+        let terms =
+            story::terms(&String::from_iter(cells.chain([about, above, &outputs]))).unwrap_or_default();
+        let marks = story.as_ref().map_or("", |_| MARKS);
+        let mut parts = Parts {
+            buttons: String::from_iter([
+                if violations.is_empty() && story.is_none() {
+                    ""
+                } else {
+                    HARM_BUTTON
+                },
+                if path.mistakes.is_empty() {
+                    ""
+                } else {
+                    FUTURES_BUTTON
+                },
+            ]),
+            above: above.to_owned() + &self.property_list(shown, others),
+            stage: drawn,
+            choices,
+            below: format!(
+                "<p class=\"key\">{}{marks} {}</p>{below}",
+                figure::KEY,
+                escape(&terms)
+            ),
+            fair: shown
                 .fair_next
                 .as_ref()
-                .is_none_or(|fair| fair.contains(action))
+                .map(|next| next.iter().map(listed).collect()),
         };
-        let next = next
-            .iter()
-            .map(|it| it.as_ref().filter(is_fair).and_then(diagram::delivery_text));
-        let next = Vec::from_iter(next.map(Option::unwrap_or_default));
-        let listed = |action| short_text(self.system(), &explained.states[actions.len()], action);
-        let fair = explained
-            .fair_next
-            .as_ref()
-            .map(|next| Vec::from_iter(next.iter().map(listed)));
-        let unsafe_count = violations.len() - usize::from(fails_to_progress(&explained));
-        let kept = match unsafe_count {
-            // The properties judge the model's state, and say nothing about the real code.
-            _ if self.diverges => "",
-            0 => "No safety property is violated in this state: all were evaluated here.",
-            _ => "No other safety property is violated in this state: all were evaluated here.",
-        };
+        if !path.mistakes.is_empty() {
+            let mistakes = told(&path.mistakes);
+            parts.below += &format!(
+                "<details class=\"decision\"><summary>The wrong decision</summary>{mistakes}</details>"
+            );
+        }
         let view = View {
             title: &self.title,
-            about: &self.about,
+            about,
             background: &self.background,
-            kept,
+            kept: match violations.len() - usize::from(fails_to_progress(shown)) {
+                // The properties judge the model's state, and say nothing about the real code.
+                _ if self.diverges => "",
+                0 => "No safety property is violated in this state.",
+                1 => "No other safety property is violated in this state.",
+                _ => "",
+            },
             file: "path.trace",
-            saved: &saved,
+            saved: &shown.text(),
             replay: "katakv-conformance replay --traces path.trace",
             next: &next,
         };
-        let button = if mistakes.is_empty() { "" } else { FUTURES_BUTTON };
-        let run_on = if violations.is_empty() { "" } else { HARM_BUTTON };
-        let unfolded = verdict.split("<details>").next().unwrap_or_default();
-        let terms = terms::explained(&[&self.title, &self.about, unfolded, &told(in_sight)].concat());
-        let verdict = run_on.to_owned()
-            + &verdict
-            + button
-            + &told(in_sight)
-            + &more
-            + &paragraphs("terms", terms.as_deref())
-            + &self.property_list(&explained);
         let sight = Sight {
-            now: actions.len(),
+            now,
             next: &next,
-            width,
+            width: if width < SIDE_BY_SIDE_MIN {
+                width
+            } else {
+                TIMELINE_WIDTH
+            },
         };
-        Some(view.markup(
-            &steps,
-            &verdict,
-            &last_grid(&explained, &violations),
-            fair,
-            &sight,
-        ))
+        Some(view.markup(&stage.steps, &parts, &sight))
     }
 
     /// Data for the list in `page/search.js`: the properties to name, and those that the shown state violates.
-    fn property_list(&self, shown: &Explained) -> String {
-        let [opened, shown] = [&self.opened, shown].map(|path| &path.states[path.claimed.trace.steps.len()]);
-        let list = serde_json::json!({
-            "named": listed::properties_of(self.system(), opened),
-            "violated": properties::names(properties::violated(self.system(), shown)),
-        });
+    fn property_list(&self, shown: &Explained, others: &[Explained]) -> String {
+        let [opened, state] = [&self.opened, shown].map(|path| &path.states[path.claimed.trace.steps.len()]);
+        let mut violated = properties::names(properties::violated(self.system(), state));
+        let fails_own = |it: &Explained| {
+            let is_own = matches!(it.claimed.claim.question, Some(Question::Always(_)));
+            is_own && it.failure().is_some() && !fails_to_progress(it)
+        };
+        violated.extend(
+            others
+                .iter()
+                .chain([shown])
+                .any(fails_own)
+                .then_some("your own properties"),
+        );
+        let list =
+            serde_json::json!({"named": listed::properties_of(self.system(), opened), "violated": violated});
         format!(
             "<data class=\"properties\" value=\"{}\"></data>",
             escape(&list.to_string())
@@ -320,9 +300,9 @@ impl Banner {
         let explainer = Explainer::new(future.claimed.clone(), language)?;
         let sound = explainer
             .explain()
-            .map_err(|error| format!("under today's sound rules, {error}"))?;
-        let (wrong_ending, violations) = self.verdict(self.system(), &wrong, &[]);
-        let (sound_ending, remaining) = self.verdict(explainer.system(), &sound, &[]);
+            .map_err(|error| format!("under today's correct protocol, {error}"))?;
+        let (wrong_ending, violations) = self.verdict(self.system(), &wrong, &[], None);
+        let (sound_ending, remaining) = self.verdict(explainer.system(), &sound, &[], None);
         let (rows, first) = diagram::side_by_side(
             &TraceSteps::drawn(self.system(), &wrong, false),
             &TraceSteps::drawn(explainer.system(), &sound, false),
@@ -345,14 +325,21 @@ impl Banner {
             address = escape(&Setting::default().address_of(&future.claimed, language)?),
             wrong_ending = wrong_ending,
             sound_ending = paragraphs("holds", future.ending.as_deref()) + &sound_ending,
-            wrong_grid = last_grid(&wrong, &violations),
-            sound_grid = last_grid(&sound, &remaining),
+            wrong_grid = last_nodes(self.system(), &wrong, &violations),
+            sound_grid = last_nodes(explainer.system(), &sound, &remaining),
             rows = rows,
         ))
     }
 
     /// What is violated in the last state and what else is known there, as markup; and the violations as sentences.
-    fn verdict(&self, system: &System, explained: &Explained, others: &[Explained]) -> (String, Vec<String>) {
+    /// The markup leaves out what the `story` tells.
+    fn verdict(
+        &self,
+        system: &System,
+        explained: &Explained,
+        others: &[Explained],
+        story: Option<&Story>,
+    ) -> (String, Vec<String>) {
         let steps = &explained.claimed.trace.steps;
         let (last, mut markup, mut violations) = (&explained.states[steps.len()], String::new(), Vec::new());
         // A mistake is explained for one property. The others that it violates fold away.
@@ -367,17 +354,20 @@ impl Banner {
                     "<p class=\"broken\"><b>{name}</b> does not hold: {}.</p>",
                     escape(&why)
                 );
-                if foremost.is_none_or(|it| it.name == property.name) {
-                    markup += &line;
-                } else {
-                    folded.push(line);
+                match story {
+                    Some(story) if story.property == property.name => {}
+                    None if foremost.is_none_or(|it| it.name == property.name) => markup += &line,
+                    _ => folded.push(line),
                 }
                 violations.push(why);
             }
         }
         for each in [explained].into_iter().chain(others) {
             let is_cycle = each.claimed.claim.run.is_some_and(|run| run.cycle_from.is_some());
-            markup += &paragraphs(if is_cycle { "cycle" } else { "broken" }, each.failure());
+            let untold = each
+                .failure()
+                .filter(|why| story.is_none_or(|story| story.why[0] != *why));
+            markup += &paragraphs(if is_cycle { "cycle" } else { "broken" }, untold);
             violations.extend(each.failure().map(str::to_owned));
         }
         let excluded = self
@@ -400,7 +390,7 @@ impl Banner {
         if let count @ 1.. = folded.len() {
             let noun = if count == 1 { "property" } else { "properties" };
             markup += &format!(
-                "<details><summary>{count} more violated {noun}</summary>{}</details>",
+                "<details class=\"more\"><summary>{count} more violated {noun}</summary>{}</details>",
                 folded.concat()
             );
         }

@@ -1,8 +1,9 @@
-//! The line above a run, which links it to its guarantees and its generated test.
+//! The line beside a run, which links it to its guarantees and its generated test.
 
 use super::address::{World, link_by_name};
 use super::generated::Test;
-use super::guarantee;
+use super::{guarantee, story};
+use crate::diagram::escape;
 use katakv_model_lib::process::text::listed;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
 use katakv_model_mutants::{self as mutants, Mutant};
@@ -54,13 +55,18 @@ fn of_test(test: &Test, world: &World<'_>, path: &[usize]) -> String {
             link_by_name(test.name, test.name)
         );
     }
-    let [_, about] = test.kind().words();
     let bug = mutants::ALL.iter().find(|mutant| test.is_against(mutant.name));
+    let guarantee = GUARANTEES.iter().find(|it| test.belongs_to(it));
+    let promise = test.witness().and_then(|it| story::promise(it.of));
+    let promise = promise.or(bug.and_then(|it| story::promise(it.killed_by.name())));
+    let promise = promise.or(guarantee.and_then(|it| it.says.split_inclusive('.').next()));
     format!(
-        "<b>The test {}</b>{}{about} {}<br />To run it on the server's code: <code>{}</code>",
+        "<b>The test {}</b><span><i>It protects:</i> {}<br /><i>How:</i> {}</span>{}{} To run it on the server's code: <code>{}</code>",
         test.name,
+        escape(promise.unwrap_or_default()),
+        escape(&test.purpose(bug)),
         guarantees(|it| test.belongs_to(it)),
-        String::from_iter(bug.map(|it| link_by_name(it.name, "See the bug's counterexample"))),
+        String::from_iter(bug.map(|it| link_by_name(it.name, "See the bug's counterexample."))),
         test.command()
     )
 }

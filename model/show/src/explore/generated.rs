@@ -1,8 +1,11 @@
 //! The generated tests of the conformance suite, by name. A test of that suite writes and checks `generated.tsv`.
 
 use super::address::{Setting, World};
+use super::story;
 use katakv_model_lib::process::suggest;
+use katakv_model_lib::properties::witnesses::{self, Witness};
 use katakv_model_lib::scopes::Guarantee;
+use katakv_model_mutants::Mutant;
 use katakv_model_search::own::Language;
 use katakv_model_trace::Claimed;
 use std::sync::LazyLock;
@@ -37,7 +40,7 @@ impl Kind {
         match self {
             Kind::Witness => [
                 "Scenarios and witnesses",
-                "The steps lead to something that must be able to happen.",
+                "The steps lead to the event that the test is named after.",
             ],
             Kind::Mutant => [
                 "Bugs",
@@ -120,6 +123,30 @@ impl Test {
             "outage" => Kind::Outage,
             _ if self.engine == "server-steps" => Kind::ServerSteps,
             _ => Kind::Witness,
+        }
+    }
+
+    /// The witness that the test is named after.
+    pub(super) fn witness(&self) -> Option<&'static Witness> {
+        let letters = |name: &str| {
+            name.to_lowercase()
+                .replace(|letter: char| !letter.is_alphanumeric(), "")
+        };
+        witnesses::all().find(|it| letters(it.name) == letters(self.part(1)))
+    }
+
+    /// What the test does, and when it fails. `bug` is the mutant that it is against.
+    pub(super) fn purpose(&self, bug: Option<&Mutant>) -> String {
+        let (words, [_, about]) = (|index| self.part(index).replace('_', " "), self.kind().words());
+        match (self.kind(), bug) {
+            (_, Some(bug)) => format!("{about} The test fails if {}.", story::bug(bug)),
+            (Kind::Branch, _) => format!("The last step takes the branch “{}” of the protocol.", words(2)),
+            (Kind::Witness, _) => format!(
+                "The steps lead to this event: {}.",
+                self.witness().map_or(words(1), |it| it.name.to_owned())
+            ),
+            (Kind::Outage, _) => format!("{about} The fault is: {}.", words(2)),
+            _ => format!("{about} The case is: {}.", words(1)),
         }
     }
 

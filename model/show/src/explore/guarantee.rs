@@ -2,6 +2,7 @@
 
 use super::address::{Setting, link_by_name};
 use super::generated::Test;
+use super::story;
 use crate::diagram::escape;
 use crate::{guarantee::bounds, reached};
 use katakv_model_lib::Scope;
@@ -95,16 +96,18 @@ fn bug_row(guarantee: &Guarantee, mutant: &Mutant) -> String {
     };
     let test = Test::against(mutant.name, guarantee).map(|test| link_by_name(test.name, "its test"));
     format!(
-        "<tr><th>{}</th><td><p>{}. <small>{caught}</small></p></td><td>{}</td></tr>",
+        "<tr><th>{}</th><td><p>{}. {} <small>{caught}</small></p></td><td>{}</td></tr>",
         link_by_name(mutant.name, mutant.name),
-        escape(mutant.description),
+        escape(story::bug(mutant)),
+        escape(story::notice(mutant.killed_by.name(), Some(mutant)).unwrap_or_default()),
         test.unwrap_or_default()
     )
 }
 
 fn scope_row(scope: &Scope) -> String {
     format!(
-        "<tr><th><a href=\"{}\">{}</a></th><td>{}<br /><small>{}</small></td><td>start: {}</td></tr>",
+        "<tr><th><a href=\"{}\">{}</a></th><td>{}<br /><small>{}</small></td>\
+         <td>start: {}<br /><span class=\"searched\"></span></td></tr>",
         href_of_actors(scope),
         scope.name,
         escape(&bounds(scope, None)),

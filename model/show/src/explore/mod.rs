@@ -10,23 +10,19 @@
 //! | `guarantee` | the page of a guarantee |
 //! | `generated` | the generated tests, by name |
 //! | `context`, `divergence` | above a run: its guarantee and test, and how real code has differed |
-//! | `banner`, `state_panel`, `view.html` | how a state is shown |
-//! | `terms` | the meanings of our own words |
+//! | `banner`, `view`, `state_panel` | how a state is shown |
+//! | `story`, `stories.toml` | a counterexample in three plain sentences, and the meanings of our own words |
 //! | `listed` | which properties are listed by name |
 //! | `sandbox/` | games of high-level actions, the lessons, and "Run on to the harm" |
-//! | `search`, `completion` | "Find from here" and "Run to completion" |
-//! | `server`, `explored` | the server in front of Stateright's, and the model that Stateright's gets |
+//! | `search` | the searches that the page asks for |
+//! | `server` | the server in front of Stateright's |
 //! | `http`, `upload`, `json_size` | requests and files of bounded size |
 //! | `page/` | the scripts and styles that are added to Stateright's page |
 
 mod address;
 mod banner;
-#[cfg(not(target_family = "wasm"))]
-mod completion;
 mod context;
 mod divergence;
-#[cfg(not(target_family = "wasm"))]
-mod explored;
 mod generated;
 mod guarantee;
 #[cfg(not(target_family = "wasm"))]
@@ -39,13 +35,14 @@ mod search;
 pub mod server;
 mod start;
 mod state_panel;
-mod terms;
+mod story;
 mod upload;
+mod view;
 
 pub use address::Setting;
-pub use banner::View;
 pub use divergence::Divergence;
 pub use generated::Test;
+pub use view::View;
 
 use address::World;
 use katakv_model_lib::process::panic_guard::guard_panic;

@@ -24,15 +24,6 @@ pub(super) struct Wanted {
 }
 
 impl Wanted {
-    #[cfg(not(target_family = "wasm"))]
-    pub(super) fn violation(states: usize) -> Wanted {
-        Wanted {
-            text: String::new(),
-            renews: false,
-            states,
-        }
-    }
-
     pub(super) fn search(
         &self,
         world: &World<'_>,

@@ -1,27 +1,29 @@
 //! The server of the Explorer.
 //!
 //! Stateright's server takes no further routes. So it listens on a port of its own, and this one passes on
-//! what is Stateright's: the files of its page, `/.states`, and the search of any model but the protocol's.
+//! what is Stateright's: `/.states`, `/.status` and `/.runtocompletion`.
 
 use super::banner::Banner;
-use super::completion::Completion;
-use super::explored::Explored;
 use super::http::{self, Request};
-use super::{ExploreError, Explorer, Setting};
+use super::{ExploreError, Explorer, Setting, listed};
+use crate::diagram::Sight;
 use crate::trace_source;
 use katakv_model_lib::Scope;
 use katakv_model_lib::actors::Actors;
+use katakv_model_search::named::{Explored, Picture};
 use katakv_model_search::own::Language;
 use katakv_model_trace::{Claimed, Trace};
 use serde_json::json;
 use stateright::Model;
+use std::collections::HashMap;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use std::{fs, thread};
+use std::{env, fs, thread};
 
 /// [`ADDITIONS`] stand before this part of Stateright's page.
 const STATERIGHTS_SCRIPT: &str = "<script src=\"app.js\">";
@@ -29,7 +31,7 @@ const STATERIGHTS_SCRIPT: &str = "<script src=\"app.js\">";
 const ADDITIONS: &str = concat!(
     "<style>",
     include_str!("../diagram/picture.css"),
-    include_str!("../diagram/grid.css"),
+    include_str!("../diagram/figure/figure.css"),
     include_str!("page/page.css"),
     include_str!("page/guarantees.css"),
     include_str!("page/sandbox.css"),
@@ -73,25 +75,29 @@ impl<F: FnOnce(&str)> Server<F> {
         } else {
             world.setting.address(&path)
         };
-        let completion = Completion::new(&world, &path).map_err(impossible)?;
-        let ours = Some((Explorer { language, saved }, Arc::new(completion)));
+        let names = listed::properties_of(&world.plain, world.walk(&path).map_err(impossible)?.end());
         let banner = Banner::new(&world, &path).map_err(impossible)?;
-        let model = world.system(&world.own).map_err(impossible)?;
+        let picture: Picture = Box::new(move |steps, next| banner.page(steps, next, Sight::WIDTH));
+        let system = world.system(&world.own).map_err(impossible)?;
+        let ours = |stop_flag| Some((Explorer { language, saved }, stop_flag));
         if world.setting.actors {
-            let model = Actors::new(model);
-            self.serve(Explored { model, banner }, &address, ours)
+            let model = Explored::new(Actors::new(system), &names, world.own, self.states_max, picture);
+            let ours = ours(model.stop_flag());
+            self.serve(model, &address, ours)
         } else {
-            self.serve(Explored { model, banner }, &address, ours)
+            let model = Explored::new(system, &names, world.own, self.states_max, picture);
+            let ours = ours(model.stop_flag());
+            self.serve(model, &address, ours)
         }
     }
 
     /// Serves any model, opened at `address`, which begins with `#`. Without `ours`, the page shows the
-    /// model's own pictures, and takes no questions.
+    /// model's own pictures, and takes no questions. The flag in `ours` stops the search of the model.
     pub fn serve<M>(
         self,
         model: M,
         address: &str,
-        ours: Option<(Explorer, Arc<Completion>)>,
+        ours: Option<(Explorer, Arc<AtomicBool>)>,
     ) -> Result<(), ExploreError>
     where
         M: Model + Send + Sync + 'static,
@@ -107,21 +113,24 @@ impl<F: FnOnce(&str)> Server<F> {
         let server = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(no_port)?;
         let free = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
         let stateright = free.map_err(no_port)?;
+        // Our model keeps the limit itself. Stateright's own limit would leave the last states unjudged.
+        let target = if ours.is_some() { 0 } else { states_max };
         let behind =
-            thread::spawn(move || drop(model.checker().target_state_count(states_max).serve(stateright)));
+            thread::spawn(move || drop(model.checker().target_state_count(target).serve(stateright)));
         while let Err(error) = TcpStream::connect(stateright) {
             if behind.is_finished() {
                 return Err(no_port(error));
             }
             thread::sleep(Duration::from_millis(5));
         }
+        let files = Arc::new(page_files(stateright).map_err(no_port)?);
         ready(&format!(
             "http://{}/{address}",
             server.local_addr().map_err(no_port)?
         ));
         let served = json!({"address": address, "statesMax": states_max, "answers": ours.is_some()});
         for stream in server.incoming().flatten() {
-            let (served, ours) = (served.to_string(), ours.clone());
+            let (served, ours, files) = (served.to_string(), ours.clone(), Arc::clone(&files));
             // A request fails if its page has gone, so there is nobody to tell.
             thread::spawn(move || match (http::read(&stream), ours) {
                 (Err(refusal), _) => http::refuse(&stream, refusal),
@@ -129,15 +138,17 @@ impl<F: FnOnce(&str)> Server<F> {
                 (Ok(request), Some((explorer, _))) if request.url == "/.ask" => {
                     answer(&stream, &request, explorer)
                 }
-                (Ok(request), Some((explorer, completion)))
-                    if request.url == "/.runtocompletion" && request.method == "POST" =>
-                {
-                    thread::spawn(move || completion.run(explorer.language, states_max));
+                (Ok(request), Some((_, stop_flag))) if request.url == "/.stop" && request.is_json => {
+                    stop_flag.store(true, Ordering::Relaxed);
                     http::respond(&stream, "200 OK", "")
                 }
-                (Ok(request), ours) => {
-                    pass_on(&stream, &request, stateright, ours.as_ref().map(|(_, it)| &**it))
-                }
+                (Ok(request), _) => match files.get(&*request.url).filter(|_| request.method == "GET") {
+                    Some(file) => http::respond(&stream, "200 OK", file),
+                    None => {
+                        let (status, body) = ask(stateright, &request.method, &request.url)?;
+                        http::respond(&stream, &status, &body)
+                    }
+                },
             });
         }
         Ok(())
@@ -161,27 +172,36 @@ fn answer(mut stream: &TcpStream, request: &Request, explorer: Explorer) -> io::
     send("0\r\n\r\n")
 }
 
-fn pass_on(
-    client: &TcpStream,
-    request: &Request,
-    stateright: SocketAddr,
-    completion: Option<&Completion>,
-) -> io::Result<()> {
+/// The status and the body of Stateright's response.
+fn ask(stateright: SocketAddr, method: &str, url: &str) -> io::Result<(String, String)> {
     let mut stream = TcpStream::connect(stateright)?;
-    stream.write_all(format!("{} {} HTTP/1.0\r\n\r\n", request.method, request.url).as_bytes())?;
+    stream.write_all(format!("{method} {url} HTTP/1.0\r\n\r\n").as_bytes())?;
     let response = io::read_to_string(stream)?;
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();
     let status = head.lines().next().and_then(|line| Some(line.split_once(' ')?.1));
-    let body = match request.url.as_str() {
-        "/" => body.replacen("lang=\"en_US\"", "lang=\"en\"", 1).replacen(
-            STATERIGHTS_SCRIPT,
-            &[ADDITIONS, STATERIGHTS_SCRIPT].concat(),
-            1,
-        ),
-        url if url == "/.status" || url.starts_with("/.states") => completion
-            .and_then(|it| it.amend(body))
-            .unwrap_or_else(|| body.to_owned()),
-        _ => body.to_owned(),
-    };
-    http::respond(client, status.unwrap_or("502 Bad Gateway"), &body)
+    Ok((status.unwrap_or("502 Bad Gateway").to_owned(), body.to_owned()))
+}
+
+/// The files of Stateright's page by their routes, with our additions.
+///
+/// Stateright prefers the files in `./ui` to its own. If that folder exists, the process leaves its working folder
+/// for these four requests.
+fn page_files(stateright: SocketAddr) -> io::Result<HashMap<&'static str, String>> {
+    let home = env::current_dir().ok().filter(|home| home.join("ui").exists());
+    let mut parents = home.iter().flat_map(|home| home.ancestors());
+    parents
+        .find(|it| !it.join("ui").exists())
+        .map(env::set_current_dir)
+        .transpose()?;
+    let routes = ["/", "/app.css", "/app.js", "/knockout-3.5.0.js"];
+    let files = routes.map(|route| Ok((route, ask(stateright, "GET", route)?.1)));
+    home.map(env::set_current_dir).transpose()?;
+    let mut files: HashMap<_, _> = io::Result::from_iter(files)?;
+    files.entry("/").and_modify(|page| {
+        let scripts = [ADDITIONS, STATERIGHTS_SCRIPT].concat();
+        *page = page
+            .replacen("lang=\"en_US\"", "lang=\"en\"", 1)
+            .replacen(STATERIGHTS_SCRIPT, &scripts, 1);
+    });
+    Ok(files)
 }

@@ -181,7 +181,7 @@ fn a_counterexample_explains_its_words_and_shows_no_ids() {
     let setting = json!({"scope": scope, "mutant": "promoted-when-appended"});
     let ask = |ask| explorer(json!({"ask": ask, "setting": setting, "path": path, "now": 10, "width": 900}));
     let view = ask("view")["answer"].to_string();
-    let (shown, _) = view.split_once("banner below").unwrap();
+    let (shown, _) = view.split_once("Save this path").unwrap();
     for words in [
         "A learner is a new",
         "The correct answer is no.",
@@ -215,17 +215,6 @@ fn the_page_sees_the_progress_of_a_search_and_can_stop_it() {
             r#"{"error":"the search was stopped"}"#
         ]
     );
-}
-
-#[test]
-fn a_narrow_picture_has_a_line_for_each_message_in_flight() {
-    let setting = json!({"scope": "base"});
-    for (width, lines, is_shortened) in [(390, 2, true), (480, 2, false), (560, 1, true), (900, 1, false)] {
-        let request = json!({"ask": "view", "setting": setting, "path": [0, 0, 0], "now": 2, "width": width});
-        let view = explorer(request).to_string();
-        let shown = (view.matches(">in flight ").count(), view.contains("…</tspan>"));
-        assert_eq!(shown, (lines, is_shortened), "{width}");
-    }
 }
 
 #[test]

@@ -396,7 +396,7 @@ pub fn phrases(sentence: &str) -> Vec<String> {
         "the client ",
         "the second client ",
         "the router ",
-        "The sound protocol instead ",
+        "The correct protocol instead ",
     ];
     let rest = subjects.iter().find_map(|subject| sentence.strip_prefix(subject));
     let rest = rest.unwrap_or(sentence.split_once(' ').unwrap_or_default().1);

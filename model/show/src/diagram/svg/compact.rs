@@ -14,8 +14,8 @@ use std::ops::Range;
 /// The minimum width of a step's text, in pixels.
 const TEXT_MIN: i32 = 220;
 /// Room for the numbers of the steps, and from one lane to the next.
-const NUMBERS: i32 = 44;
-const LANE: i32 = 42;
+const NUMBERS: i32 = 28;
+const LANE: i32 = 28;
 /// The width of a letter in wide fonts.
 const LETTER: i32 = 7;
 /// The minimum width of the link to a message in flight, in characters.
@@ -87,6 +87,20 @@ fn lines(
     letters: usize,
 ) -> Vec<(&'static str, String)> {
     let step = &trace_steps.steps[number];
+    let wrapped = |parts: &[(&'static str, String)]| {
+        let mut lines = Vec::new();
+        for (class, text) in parts {
+            lines.extend(
+                wrap(&without_ids(text), letters)
+                    .iter()
+                    .map(|line| (*class, escape(line))),
+            );
+        }
+        lines
+    };
+    if !step.told.brief.is_empty() {
+        return wrapped(&step.told.brief);
+    }
     let change = |change: &Change| match change.kind {
         Kind::Appended => Some(format!("appended: {}", change.label)),
         Kind::Synced | Kind::Lost => Some(change.text()),
@@ -104,31 +118,19 @@ fn lines(
     notes.extend(by_receivers(settled, |sent| sent.label_with(", not delivered")));
     // The replies of a foreign program are among the values of its step.
     let replies = sent().filter(|sent| sent.is_reply_at_once() && trace_steps.taken_by != TakenBy::Opaque);
-    let tag = if step.has(Kind::Mistake) {
-        " ← the mistake"
-    } else {
-        ""
-    };
-    let class = if step.has(Kind::Mistake) || step.has(Kind::Fault) {
+    let class = if step.has(Kind::Fault) {
         "fault"
     } else {
         "description"
     };
-    let parts = [
-        (class, format!("{}{tag}", step.description)),
+    let mut lines = wrapped(&[
+        (class, step.description.clone()),
         ("reply", by_receivers(replies, SentMessage::content).join(" · ")),
         ("notes", notes.join(" · ")),
         ("value", step.told.values.join(" · ")),
         ("role", step.told.marks.join(" ")),
-    ];
-    let mut lines = Vec::new();
-    for (class, text) in parts {
-        lines.extend(
-            wrap(&without_ids(&text), letters)
-                .iter()
-                .map(|line| (class, escape(line))),
-        );
-    }
+    ]);
+    lines.extend(wrapped(&step.told.outputs));
     let links_per_line = (letters / LINK_LETTERS).clamp(1, 2);
     let links = Vec::from_iter(sent().filter_map(|sent| {
         let words = shortened(
@@ -173,15 +175,11 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<u
     let steps = || rows.clone().zip(&trace_steps.steps[rows.clone()]);
     let mut svg = Svg::file(width, bottom + 2, &trace_steps.title);
     for (number, step) in steps() {
-        let tint = match (step.violations.len(), step.has(Kind::Mistake)) {
-            (1.., _) => " broken",
-            (0, true) => " mistaken",
-            (0, false) if number == sight.now => " now",
-            (0, false) => "",
-        };
+        let broken = if step.violations.is_empty() { "" } else { " broken" };
+        let now = if number == sight.now { " now" } else { "" };
         let height = tops[number + 1] - tops[number];
         svg.rect(
-            &format!("class=\"row{tint}\" data-step=\"{number}\""),
+            &format!("class=\"row{broken}{now}\" data-step=\"{number}\""),
             (2, tops[number]),
             width - 4,
             height,
@@ -207,6 +205,9 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<u
         for (line, (class, words)) in (0..).zip(text) {
             let x = lanes.end();
             let y = y + LINE * line;
+            if *class == "wrong" {
+                svg.rect("class=\"wrong\"", (x - 3, y - 12), width - x - 2, LINE);
+            }
             svg.put(format_args!(
                 "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{words}</text>"
             ));
@@ -219,12 +220,13 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<u
     svg.rect("class=\"later\"", (0, later), width, bottom - later);
     let mut heads = Svg::default();
     heads.begin(width, HEADS, "aria-hidden=\"true\"");
-    let clients = trace_steps.has_client.then(|| "clients".to_owned());
+    let clients = trace_steps.has_client.then(|| "client".to_owned());
     let names = clients
         .into_iter()
         .chain(trace_steps.members.iter().map(NodeId::to_string));
     for (lane, name) in lanes.0.iter().zip(names) {
-        heads.label("role middle", (lanes.x(*lane), HEADS - 4), &name);
+        let shift = if *lane == CLIENT { 8 } else { 0 };
+        heads.label("role middle", (lanes.x(*lane) - shift, HEADS - 4), &name);
     }
     [svg.finish(), heads.finish()]
 }
@@ -252,7 +254,8 @@ impl Svg {
             let choice = sight.choice(trace_steps, sent);
             let link = String::from_iter(choice.map(|choice| format!(" data-choice=\"{choice}\"")));
             self.put(format_args!(
-                "<g{link}><title>{}</title>",
+                "<g class=\"{}\"{link}><title>{}</title>",
+                sent.mark,
                 escape(&without_ids(&sent.text()))
             ));
             for delivered in &sent.delivered {
@@ -265,7 +268,7 @@ impl Svg {
             }
             if sent.delivered.is_empty() {
                 // A stub ends before the lane of its receiver, so that those of one step stay apart.
-                let end = (to - 16 * side, leaves + 14);
+                let end = (to - 11 * side, leaves + 9);
                 self.line("message stub", (from, leaves), end);
                 if choice.is_some() {
                     self.dot("flying", end);

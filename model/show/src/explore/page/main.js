@@ -17,6 +17,12 @@ const WALKED_STEPS_MAX = 64;
  */
 let longPath = [];
 
+/** How long "Play" shows each step. */
+const STEP_MS = 2000;
+
+/** The timer of "Play", or 0. */
+let player = 0;
+
 /** One address is shown after the other. */
 let routing = Promise.resolve();
 
@@ -45,6 +51,7 @@ function showPage(page) {
   element("#start").hidden = page !== "start" && page !== "play";
   element("#guarantee").hidden = page !== "guarantee";
   if (element("#start").hidden) leaveGame();
+  if (page !== "run") pause();
 }
 
 const showsRun = () => element("#start").hidden && element("#guarantee").hidden;
@@ -72,6 +79,7 @@ async function showGuarantee(address) {
   page.dataset.name = name;
   showPage("guarantee");
   scrollTo(0, history.state?.scrollY ?? 0);
+  checkGuarantee(page);
   page.onclick = () => history.replaceState({ scrollY }, "");
 }
 
@@ -141,16 +149,35 @@ function route(news) {
 
 /** @param {number} steps */
 function move(steps) {
+  pause();
   // Keys may come faster than their states are shown.
   const address = new Address(location.hash);
   go(address.at(address.now + steps));
+}
+
+function pause() {
+  clearInterval(player);
+  player = 0;
+  element("#play").textContent = "Play";
+}
+
+/** Plays the path from the selected step, or from its start if the last step is selected. */
+function togglePlay() {
+  if (player) return pause();
+  const show = (/** @type {number} */ step) => {
+    go(here.at(step));
+    if (step >= here.end) pause();
+  };
+  player = setInterval(() => show(here.now + 1), STEP_MS);
+  element("#play").textContent = "Pause";
+  show(here.now === here.end ? 0 : here.now + 1);
 }
 
 /** @param {KeyboardEvent} event */
 function takeKey(event) {
   // Stateright's handler would take `j` and `k` out of an expression.
   event.stopPropagation();
-  if (event.key === "Escape") searching.abort("stopped");
+  if (event.key === "Escape") stopSearch();
   const isTaken = event.ctrlKey || event.metaKey || event.altKey || event.target === element("#expression");
   const keys = { ArrowDown: 1, ArrowRight: 1, j: 1, ArrowUp: -1, ArrowLeft: -1, k: -1, Home: -Infinity, End: Infinity };
   const steps = new Map(Object.entries(keys)).get(event.key);
@@ -164,6 +191,7 @@ function takeClick({ target }) {
   if (!(target instanceof Element) || document.body.ariaBusy === "true") return;
   const choice = target.closest("[data-choice]")?.getAttribute("data-choice");
   const step = target.getAttribute("data-step");
+  if (choice || step) pause();
   if (choice && here.path[here.now + 1] === Number(choice)) move(1);
   else if (choice) go(here.branch(Number(choice)));
   else if (step) go(here.at(Number(step)));
@@ -171,10 +199,8 @@ function takeClick({ target }) {
   else if (target.matches(".run-on")) runOn();
 }
 
-/** Both futures are about the whole path, and a run is about its selected step. */
 function runOn() {
-  const from = here.query.has("futures") ? here.at(here.end) : here;
-  findHarm(from.playing("").with("futures", here.query.has("mutant")), say);
+  findHarm(here.at(here.end).playing("").with("futures", here.query.has("mutant")), say);
 }
 
 /** @param {SubmitEvent} event */
@@ -209,12 +235,13 @@ async function begin() {
   element("#ask").hidden = !served.answers;
   element(".home").hidden = !served.answers;
   const { scope, mutant, test, guarantee } = new Address(served.address).setting;
-  const textContent = `Open what you asked for: ${test ?? mutant ?? "the sound protocol"} in the scope ${scope}`;
+  const textContent = `Open what you asked for: ${test ?? mutant ?? "the protocol"} in the scope ${scope}`;
   Object.assign(element("#asked"), { href: served.address, hidden: !scope || Boolean(guarantee), textContent });
   element("#first").onclick = () => move(-Infinity);
   element("#back").onclick = () => move(-1);
   element("#next").onclick = () => move(1);
   element("#last").onclick = () => move(Infinity);
+  element("#play").onclick = togglePlay;
   element("#play-on").hidden = !served.answers;
   element("#play-on").onclick = () => go(here.playing(""));
   element("#sandbox").onclick = (event) => takeGameClick(event).catch((error) => sayInGame(sentence(error)));
@@ -222,7 +249,7 @@ async function begin() {
   element("#sandbox").oninput = takeSlider;
   element("#view").onclick = takeClick;
   element("#ask").onsubmit = takeExpression;
-  element("#stop").onclick = () => searching.abort("stopped");
+  element("#stop").onclick = stopSearch;
   element("#by-name").onsubmit = (event) => takeName(event).catch(showProblem);
   element("#file").onchange = () => takeFile().catch(showProblem);
   element(".main-flex-left button").onclick = () => searchScope().catch(showProblem);

@@ -1,10 +1,11 @@
-// The two searches: "Find from here", and "Run to completion".
+// The searches: "Find from here", "Run to completion", and the check on the page of a guarantee.
 
 const NOT_BEGUN = "“Run to completion” has not begun.";
 const FOUND = "The search has found a counterexample: its link is among the properties.";
 
 const OTHERS = "every other property";
 const OWN = "your own properties";
+const GOES_ON = "the search can go on";
 
 /** How often progress is shown. Drawing takes processor time from the search. */
 const PROGRESS_MS = 500;
@@ -21,8 +22,11 @@ let lastStatus;
 const grouped = (/** @type {number} */ count) => count.toLocaleString("en");
 const restriction = () => (here.setting.only ? `, only on paths where ${here.setting.only.join(" and ")}` : "");
 
-/** Stateright's own checker searches a finding of `test --promises`. The protocol is searched as by "Find from here". */
-const isStaterights = () => !served.answers;
+/** Stateright's checker cannot go on after "Stop". */
+let hasStoppedStateright = false;
+
+/** Stateright's checker has the model of the command line. Any other model is searched as by "Find from here". */
+const isStaterights = () => !served.answers || (new Address(served.address).model === here.model && !hasStoppedStateright);
 
 /**
  * Searches from the end of `from`, and shows the progress. There is no result after an error, or if another search
@@ -93,37 +97,44 @@ function showCompletion() {
  */
 function propertiesIn(view) {
   const data = view.querySelector("data.properties")?.getAttribute("value");
-  const { named = [], violated = [] } = JSON.parse(data ?? "{}");
-  const isOwnViolated = here.setting.always && view.querySelectorAll(".banner .broken").length > violated.length;
-  return { named, violated: isOwnViolated ? [...violated, OWN] : violated };
+  return { named: [], violated: [], ...JSON.parse(data ?? "{}") };
 }
 
-/** Lists the properties, each with what the search has found, unless the shown state violates it. */
+/** Lists the properties: before a search with their value in the shown state, and then with what the search has found. */
 function showProperties() {
   if (!lastStatus) return;
   const { json, progress } = lastStatus;
+  const hasBegun = progress !== "Not begun";
   const { named, violated } = propertiesIn(element("#view"));
   // Stateright's checker reports each property that it has. Our own search reports only the violated ones.
-  const names = isStaterights() ? [] : [...named, ...violated, ...(here.setting.always ? [OWN] : []), OTHERS];
-  const paths = new Map(json.properties.map(([, name, path]) => [name, path]));
-  const listed = [...new Set([...paths.keys(), ...names])];
-  const status = new Status({ ...json, properties: listed.map((name) => ["Always", name, paths.get(name) ?? null]) });
-  const isFound = json.properties.some(([, , path]) => path);
-  const marks = { "Not begun": "Not searched", Running: "Searching", "Cut off": "Nothing found so far", Done: "Safety holds" };
+  const isListed = !served.answers || json.properties.some(([, name]) => name === GOES_ON);
+  const names = new Set(isListed ? violated : [...named, ...violated, ...(here.setting.always ? [OWN] : []), OTHERS]);
+  for (const [, name] of json.properties) names.delete(name);
+  const status = new Status({ ...json, properties: json.properties.concat([...names].map((name) => ["Always", name, null])) });
+  const isFound = counterexamples(json).length > 0;
+  const marks = { "Not begun": "Holds here", Running: "Searching", "Cut off": "Nothing found so far", Done: "Safety holds" };
   // A search does not go beyond every violation.
   const mark = marks[isFound && progress === "Done" ? "Cut off" : progress];
-  const broken = violated.map((name) => (listed.includes(name) ? name : OTHERS));
-  // A finding of `test --promises` does not name its property, so none is called "Not searched" beside it.
-  const isUnnamed = !served.answers && progress === "Not begun" && document.querySelector(".banner .broken");
   for (const property of status.properties) {
-    if (property.discoveryPath) property.summary = "Counterexample found: ";
-    else if (broken.includes(property.name)) property.summary = "Violated here: ";
-    else property.summary = isUnnamed ? "" : `${mark}: `;
+    const isExample = property.expectation === "Sometimes";
+    if (property.discoveryPath) property.summary = isExample ? "Example found: " : "Counterexample found: ";
+    else if (violated.includes(property.name)) property.summary = "Violated here: ";
+    else if (isExample && mark === marks.Done) property.summary = "Example not found: ";
+    else if (property.expectation === "Eventually" && mark === marks.Done) property.summary = "No counterexample found: ";
+    // Only the protocol's markup says which properties its state violates.
+    else property.summary = hasBegun || served.answers ? `${mark}: ` : "";
+    if (property.name === OTHERS || (!hasBegun && served.answers)) property.expectation = isExample ? "Sometimes" : "";
   }
-  if (listed.length === 1 && listed[0] === OTHERS) status.properties[0].name = "every safety property";
+  status.properties = status.properties.filter((it) => it.name !== GOES_ON && (hasBegun || !served.answers || !it.expectation));
+  if (status.properties.length === 1 && status.properties[0].name === OTHERS) status.properties[0].name = "every safety property";
+  if (served.answers) status.model = here.setting.scope;
   status.progress = progress;
+  element(".main-flex-left").classList.toggle("searched", hasBegun);
   app.status(status);
 }
+
+/** @param {StatusJson} json */
+const counterexamples = (json) => json.properties.filter(([kind, name, path]) => path && kind !== "Sometimes" && name !== GOES_ON);
 
 /**
  * Fills Stateright's panel. By itself that says "Searching" before a search, and "Safety holds" after half of one.
@@ -144,18 +155,32 @@ const allHold = (/** @type {number} */ unique) =>
 async function watchStateright(hasBegun = false) {
   /** @type {StatusJson} */
   const json = await (await host.fetch("/.status")).json();
+  if (served.answers && new Address(served.address).model !== here.model) return;
   const soFar = `${grouped(json.state_count)} states, nothing found so far.`;
-  const found = json.properties.filter(([, , path]) => path).map(([, name]) => name);
-  if (!json.done && !hasBegun && json.state_count <= 1) {
-    showStatus(json, "Not begun", NOT_BEGUN);
-  } else if (!json.done) {
-    showStatus(json, "Running", found.length ? FOUND : `The search is running: ${soFar}`);
+  const isFound = counterexamples(json).length > 0;
+  const hasGap = json.properties.some(([, name, path]) => name === GOES_ON && path);
+  if (!json.done && !hasBegun && json.state_count <= 1) return showStatus(json, "Not begun", NOT_BEGUN);
+  if (!json.done) {
+    showStatus(json, "Running", isFound ? FOUND : `The search is running: ${soFar}`);
     setTimeout(watchStateright, PROGRESS_MS, true);
-  } else if (json.state_count >= served.statesMax) {
-    showStatus(json, "Cut off", found.length ? FOUND : `The search was cut off after ${soFar}`);
+  } else if (hasGap) {
+    const why = hasStoppedStateright ? "was stopped" : "has met a limit, or an expression without a value,";
+    showStatus(json, "Cut off", `The search ${why} after ${soFar}`);
+  } else if (served.statesMax && json.state_count >= served.statesMax) {
+    showStatus(json, "Cut off", isFound ? FOUND : `The search was cut off after ${soFar}`);
   } else {
-    showStatus(json, "Done", found.length ? FOUND : allHold(json.unique_state_count));
+    showStatus(json, "Done", isFound ? FOUND : allHold(json.unique_state_count));
   }
+  if (!hasBegun || !served.answers) return;
+  say(completion);
+  element("#stop").hidden = json.done;
+}
+
+function stopSearch() {
+  if (element("#guarantee").hidden) searching.abort("stopped");
+  if (!served.answers || !isStaterights() || lastStatus?.progress !== "Running") return;
+  hasStoppedStateright = true;
+  host.fetch("/.stop", { method: "POST", headers: { "Content-Type": "application/json" } });
 }
 
 /**
@@ -181,11 +206,11 @@ async function resetStatus() {
 }
 
 async function searchScope() {
+  if (app.status().progress === "Running") return;
   if (isStaterights()) {
     await host.fetch("/.runtocompletion", { method: "POST" });
     return watchStateright(true);
   }
-  if (app.status().progress === "Running") return;
   /** @param {Figures} [soFar] */
   const showRunning = (soFar) => showStatus(ownStatus(soFar), "Running", "The search is running.");
   showRunning();
@@ -205,4 +230,37 @@ async function searchScope() {
   else if (result.end === "exhausted") showStatus(status, "Done", allHold(result.unique));
   else showStatus(status, "Cut off", `The search was ${result.end} after ${grouped(result.states)} states, nothing found so far.`);
   say(completion);
+}
+
+/**
+ * Searches each scope on the page of a guarantee, and shows the verdict. Leaving the page ends the search.
+ * @param {HTMLElement} page
+ */
+async function checkGuarantee(page) {
+  const { signal } = (searching = new AbortController());
+  const result = element("#guarantee .result");
+  const rows = [...page.querySelectorAll(".scopes tr")].filter((row) => row instanceof HTMLElement);
+  const total = () => grouped(rows.reduce((sum, row) => sum + Number(row.dataset.unique ?? 0), 0));
+  try {
+    for (const [count, row] of rows.entries()) {
+      if (row.dataset.unique) continue;
+      const link = row.querySelector("a");
+      const scope = new Address(link?.hash ?? "").with("actors", false);
+      result.textContent = `Checking now: no violation in the ${total()} states of the first ${count} of ${rows.length} scopes.`;
+      /** @type {Searched} */
+      const found = await ask({ ask: "find", text: "", renews: false }, scope, { signal, progress() {} });
+      if (found.end !== "exhausted") {
+        const words = found.address ? "VIOLATED: open the counterexample" : "Not shown: the search was cut off";
+        const textContent = `${words} in the scope ${link?.textContent}.`;
+        result.classList.add("broken");
+        return result.replaceChildren(Object.assign(document.createElement("a"), { href: found.address ?? scope, textContent }));
+      }
+      row.dataset.unique = String(found.unique);
+      row.querySelector(".searched")?.replaceChildren(`${grouped(found.unique)} states`);
+    }
+    result.classList.add("holds");
+    result.textContent = `Its safety properties hold: this page has just searched all ${total()} states of its ${rows.length} scopes.`;
+  } catch (error) {
+    if (!signal.aborted) result.textContent = sentence(error);
+  }
 }

@@ -72,8 +72,9 @@ interface StatusJson {
 
 declare class Status {
   constructor(json: StatusJson);
+  model: string;
   progress: string;
-  properties: { name: string; summary: string; discoveryPath: string | null }[];
+  properties: { expectation: string; name: string; summary: string; discoveryPath: string | null }[];
 }
 
 declare const Step: { _NEXT_STEPS: object };

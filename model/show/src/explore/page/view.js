@@ -1,5 +1,8 @@
 // Shows the selected state. Markup comes only from Rust, which escapes it. All other text is set as text.
 
+/** In pixels. */
+const STAGE_FONT_MIN = 9.5;
+
 /** @param {string} selector */
 function element(selector) {
   const found = document.querySelector(selector);
@@ -45,6 +48,7 @@ async function showView() {
   showCompletion();
   if (!view.querySelector(".picture")) return;
   markUnfair();
+  fitStage();
   scrollToStep(scrolled);
 }
 
@@ -85,6 +89,15 @@ function markUnfair() {
       link.setAttribute("title", "The faults have ended: this is no step of a fair run");
     }
   }
+}
+
+/** Shrinks a picture of long logs or many nodes until the page needs no scrolling. */
+function fitStage() {
+  const view = element("#view");
+  const figure = view.querySelector(".stage .figure");
+  if (!(figure instanceof HTMLElement) || view.querySelector("details[open]")) return;
+  let size = parseFloat(getComputedStyle(figure).fontSize);
+  while (view.scrollHeight > view.clientHeight && size > STAGE_FONT_MIN) figure.style.fontSize = `${(size -= 0.5)}px`;
 }
 
 /**

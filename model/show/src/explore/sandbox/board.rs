@@ -2,10 +2,10 @@
 //! history.
 
 use super::stage;
-use crate::diagram::{LEGEND, escape};
+use crate::diagram::{escape, figure};
 use crate::explore::address::Setting;
-use crate::explore::banner::paragraphs;
-use crate::explore::terms;
+use crate::explore::story;
+use crate::explore::view::paragraphs;
 use katakv_model_lib::words::records::without_ids;
 use katakv_model_lib::{Scope, Start, scopes};
 use katakv_model_mutants::{self as mutants, Mutant};
@@ -140,7 +140,7 @@ fn markup(game: &Game, paused_at: Option<u16>, note: &str) -> String {
         puts = puts,
         internals = internals,
         verdict = verdict(game),
-        legend = LEGEND,
+        key = figure::KEY,
         turns = history(game),
     )
 }
@@ -161,7 +161,7 @@ pub(super) fn findings(game: &Game) -> String {
             ["No step so far has violated a built-in safety property."],
         ),
     };
-    let terms = terms::explained(&properties);
+    let terms = story::terms(&properties);
     properties + &paragraphs("terms", terms.as_deref())
 }
 

@@ -4,7 +4,8 @@
 use super::{board, stage};
 use crate::diagram::{self, Sight, TraceSteps, escape};
 use crate::explain::{Explained, Explainer, Mistake};
-use crate::explore::banner::{paragraphs, told};
+use crate::explore::banner::told;
+use crate::explore::view::paragraphs;
 use crate::harm::Futures;
 use katakv_core::{AckLevel, Reply};
 use katakv_model_mutants as mutants;

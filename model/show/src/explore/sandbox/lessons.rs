@@ -2,9 +2,9 @@
 //! a time. Each shows the correct protocol, and then a tempting but wrong design, until the client notices a
 //! failure.
 
-use super::machine::Detail;
 use super::{board, figure};
 use crate::diagram::escape;
+use crate::diagram::figure::{Detail, KEY};
 use crate::explore::address::Setting;
 use katakv_model_lib::Scope;
 use katakv_model_search::play::{Command, Game};
@@ -132,6 +132,7 @@ impl Lesson {
             label = label,
             figure = figure::markup(game, seen, &self.draws),
             harm = board::harm(game),
+            key = KEY,
             note = if self.draws.contains(&Detail::Timer) {
                 NO_DURATIONS
             } else {

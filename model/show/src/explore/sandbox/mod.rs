@@ -9,13 +9,12 @@
 //! | `stage` | what changes with each step: the nodes, the buttons, the client, and the messages in flight |
 //! | `futures`, `futures.html` | a game beside the same game without its bug |
 //! | `lessons`, `lessons.toml`, `lesson.html` | seven games, told one sentence at a time |
-//! | `figure`, `machine` | the picture of a lesson, and one node in it |
+//! | `figure` | the picture of a lesson |
 
 mod board;
 mod figure;
 mod futures;
 pub(super) mod lessons;
-mod machine;
 mod stage;
 
 use super::address::{Setting, World};

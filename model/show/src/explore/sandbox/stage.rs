@@ -2,10 +2,9 @@
 //!
 //! `page/sandbox.css` places the nodes, and moves a message from its sender to its receiver.
 
-use crate::diagram::{Grid, escape, message_label};
-use katakv_core::{
-    AckLevel, EntryId, Input, NodeId, Op, Progress, Reply, RequestBody, RequestId, Role, Store, Timer,
-};
+use crate::diagram::figure::{self, Fault, Figure, token_text};
+use crate::diagram::{escape, message_label};
+use katakv_core::{AckLevel, Input, NodeId, Op, Progress, Reply, RequestBody, RequestId, Role, Store, Timer};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::words::records::node_name;
 use katakv_model_lib::{Action, CLIENT, Disks, MemNode, Msg};
@@ -14,6 +13,9 @@ use katakv_model_search::play::{Answer, Client, Cluster, Game, Verb};
 /// How many of its latest requests the client shows.
 const EXCHANGES_SHOWN: usize = 3;
 
+/// How many entries at the end of its log a node shows.
+const ENTRIES_SHOWN: usize = 6;
+
 /// The markup of the network, of each node and its buttons, of the client and its buttons, and of the
 /// internals. `step` is the number of a step to animate, and `caption` is markup.
 pub(super) fn parts(game: &Game, cluster: &Cluster, step: Option<usize>, caption: &str) -> Vec<String> {
@@ -21,7 +23,7 @@ pub(super) fn parts(game: &Game, cluster: &Cluster, step: Option<usize>, caption
     let mut parts = vec![format!(
         "<div class=\"ring of{}\" aria-hidden=\"true\">{}{}</div><p class=\"caption\">{caption}</p>",
         ids.len(),
-        ring(cluster),
+        ring(game, cluster),
         messages(game, cluster, step),
     )];
     parts.extend(
@@ -41,16 +43,19 @@ pub(super) fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-/// The CSS classes of a node: one for its role or for being down, and one for the colour of its epoch.
-pub(super) fn class(cluster: &Cluster, id: NodeId) -> String {
-    let node = cluster.state.replica(id).node();
-    let role = match node.role() {
-        _ if cluster.is_down(id) => "down",
-        Role::Leader(_) => "leader",
-        Role::Follower { .. } => "follower",
-        Role::PreCandidate { .. } | Role::Candidate { .. } => "candidate",
-    };
-    format!("{role} epoch{}", node.epoch().0 % 5)
+/// The picture of a cluster, with its faults.
+pub(super) fn figure<'a>(game: &'a Game, cluster: &'a Cluster) -> Figure<'a> {
+    let mut figure = Figure::of(&game.system, &cluster.state);
+    figure.entries_max = ENTRIES_SHOWN;
+    let down = cluster.ids().into_iter().filter(|id| cluster.is_down(*id));
+    figure.faults.extend(down.map(|id| (id, Fault::Down)));
+    figure
+        .faults
+        .extend(cluster.isolated.iter().map(|id| (*id, Fault::CutOff)));
+    figure
+        .faults
+        .extend(cluster.stalled.iter().map(|id| (*id, Fault::Stalled)));
+    figure
 }
 
 /// The attribute that puts an element between two nodes.
@@ -59,7 +64,7 @@ fn between(from: NodeId, to: NodeId) -> String {
     format!("style=\"--x0:var(--{from}x);--y0:var(--{from}y);--x1:var(--{to}x);--y1:var(--{to}y)\"")
 }
 
-fn ring(cluster: &Cluster) -> String {
+fn ring(game: &Game, cluster: &Cluster) -> String {
     let ids = cluster.ids();
     let mut markup = format!("<b class=\"disc user\" {}>client</b>", between(CLIENT, CLIENT));
     for (place, &id) in ids.iter().enumerate() {
@@ -70,7 +75,7 @@ fn ring(cluster: &Cluster) -> String {
         let epoch = cluster.state.replica(id).node().epoch();
         markup += &format!(
             "<b class=\"disc {}\" {}>{id}<small>{epoch}</small></b>",
-            class(cluster, id),
+            figure(game, cluster).class(id),
             between(id, id)
         );
     }
@@ -163,18 +168,11 @@ fn request_kind(input: &Input) -> Option<&'static str> {
 }
 
 fn node(game: &Game, cluster: &Cluster, id: NodeId) -> String {
-    let replica = cluster.state.replica(id);
-    let node = replica.node();
-    let grid = Grid {
-        state: &cluster.state,
-        stepped: None,
-        away: None,
-        violations: &[],
-    };
-    let role = if cluster.is_down(id) {
-        "<mark>down</mark>".to_owned()
-    } else {
-        grid.role(node)
+    let (node, figure) = (cluster.state.replica(id).node(), figure(game, cluster));
+    let role = match node.serving() {
+        _ if cluster.is_down(id) => "<mark>down</mark>".to_owned(),
+        true => format!("<b>{}</b>, serves", figure::role(node)),
+        false => figure::role(node),
     };
     let value = node
         .store()
@@ -182,23 +180,17 @@ fn node(game: &Game, cluster: &Cluster, id: NodeId) -> String {
         .map(|found| found.value.to_string());
     let mut facts = vec![role, format!("epoch {}", node.epoch().0)];
     facts.extend(value.map(|value| format!("k = {}", escape(&value))));
-    facts.extend(
-        cluster
-            .isolated
-            .get(&id)
-            .map(|_| "<mark>isolated</mark>".to_owned()),
-    );
-    facts.extend(
-        cluster
-            .stalled
-            .get(&id)
-            .map(|_| "<mark>disk stalled</mark>".to_owned()),
-    );
+    for (nodes, fault) in [
+        (&cluster.isolated, "isolated"),
+        (&cluster.stalled, "disk stalled"),
+    ] {
+        facts.extend(nodes.contains(&id).then(|| format!("<mark>{fault}</mark>")));
+    }
     format!(
         "<div class=\"facts {}\"><b class=\"name\">{id}</b> {}</div>{}",
-        class(cluster, id),
+        figure.class(id),
         facts.join(" · "),
-        grid.log_end(replica)
+        figure.log(id)
     )
 }
 
@@ -315,16 +307,8 @@ fn put_buttons(game: &Game, cluster: &Cluster) -> String {
     }))
 }
 
-/// The client's session token as text.
-pub(super) fn token(client: &Client) -> String {
-    match client.token.newest {
-        EntryId::ZERO => "empty".to_owned(),
-        _ => joined(client.token.positions(), " and "),
-    }
-}
-
 fn client(client: &Client) -> String {
-    let token = token(client);
+    let token = token_text(&client.token);
     let latest = &client.exchanges[client.exchanges.len().saturating_sub(EXCHANGES_SHOWN)..];
     let lines = latest.iter().map(|exchange| {
         let class = match exchange.answer {

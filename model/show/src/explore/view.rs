@@ -1,0 +1,79 @@
+//! The frame around the timeline of a path, for any model.
+
+use super::address::percent_encoded;
+use super::state_panel;
+use crate::diagram::{self, Sight, TraceSteps, escape};
+
+pub(super) fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a str>) -> String {
+    texts
+        .into_iter()
+        .map(|text| format!("<p class=\"{class}\">{}</p>", escape(text)))
+        .collect()
+}
+
+/// The texts around the picture of a state, for any model.
+pub struct View<'a> {
+    /// What is explored.
+    pub title: &'a str,
+    /// What there is to say about that, in a sentence.
+    pub about: &'a str,
+    /// What else there is to say.
+    pub background: &'a str,
+    /// What was judged in this state.
+    pub kept: &'a str,
+    /// The name of the file in which the path is saved.
+    pub file: &'a str,
+    /// The text of that file.
+    pub saved: &'a str,
+    /// The command that replays that file.
+    pub replay: &'a str,
+    /// A text for each step that can follow. That of a delivery is `n0 → n1: ` and the message in full.
+    pub next: &'a [String],
+}
+
+/// The markup around the timeline.
+#[derive(Default)]
+pub(super) struct Parts {
+    pub(super) buttons: String,
+    pub(super) above: String,
+    pub(super) stage: String,
+    /// The buttons for the next step.
+    pub(super) choices: String,
+    pub(super) below: String,
+    /// The next steps of a fair run, as text.
+    pub(super) fair: Option<Vec<String>>,
+}
+
+impl View<'_> {
+    /// The markup for the state after `steps` of a program whose state is unknown.
+    pub fn of_opaque(&self, steps: &TraceSteps, violation: Option<&str>) -> String {
+        let parts = Parts {
+            above: paragraphs("broken", violation),
+            ..Parts::default()
+        };
+        self.markup(steps, &parts, &Sight::at_end(steps, self.next))
+    }
+
+    pub(super) fn markup(&self, steps: &TraceSteps, parts: &Parts, sight: &Sight<'_>) -> String {
+        let [picture, heads] = diagram::compact(steps, sight);
+        format!(
+            include_str!("view.html"),
+            fair = escape(&serde_json::json!(parts.fair).to_string()),
+            title = escape(self.title),
+            about = escape(self.about),
+            buttons = parts.buttons,
+            above = parts.above,
+            stage = parts.stage,
+            choices = parts.choices,
+            below = parts.below,
+            heads = heads,
+            picture = picture,
+            state = state_panel::of(steps, sight.now),
+            background = escape(self.background),
+            kept = escape(self.kept),
+            file = escape(self.file),
+            saved = percent_encoded(self.saved),
+            replay = escape(self.replay),
+        )
+    }
+}
