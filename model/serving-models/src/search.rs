@@ -147,18 +147,26 @@ where
     for (number, (state, action)) in path.iter().enumerate() {
         let now = Vec::from_iter(state.actor_states.iter().map(|actor| format!("{actor:?}")));
         let changed = now.iter().zip(&actors).find(|(now, before)| now != before);
-        if let (Some(action), Some((actor, _))) = (last_action, changed) {
-            let _ = writeln!(
-                text,
-                "{number:>4}  {}\n        {actor}",
-                model.format_action(action)
-            );
+        if let Some(action) = last_action.filter(|_| changed.is_some() || action.is_none()) {
+            let _ = writeln!(text, "{number:>4}  {}", model.format_action(action));
+            text.extend(changed.map(|(actor, _)| format!("        {actor}\n")));
         }
         (actors, last_action) = (now, action.as_ref());
     }
     text += "At the end:\n";
     for (id, actor) in actors.iter().enumerate() {
         let _ = writeln!(text, "  Id({id})  {actor}");
+    }
+    for sent in path
+        .last()
+        .iter()
+        .flat_map(|(state, _)| state.network.iter_deliverable())
+    {
+        let _ = writeln!(
+            text,
+            "  in flight: {:?} → {:?} → {:?}",
+            sent.src, sent.msg, sent.dst
+        );
     }
     Counterexample {
         property,

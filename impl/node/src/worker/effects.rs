@@ -72,7 +72,7 @@ impl Worker {
             frames.clear();
         }
         FRAMES.set(frames);
-        snapshots.retain(|outgoing| self.may_serve(outgoing.partition, Data::Values));
+        snapshots.retain(|outgoing| self.may_serve(outgoing.partition, Data::Snapshot(outgoing.to)));
         for outgoing in snapshots {
             self.snapshots.start(outgoing);
         }

@@ -1,6 +1,6 @@
 //! `serving`.
 
-use super::explore::{PORT, STATES};
+use super::explore::PORT;
 use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, interrupt, success};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use katakv_core::Sound;
@@ -14,7 +14,8 @@ use std::process::ExitCode;
 #[derive(clap::Args)]
 #[command(after_help = "\
 The server has two sets of rules beside the protocol: what a replica with a fault may serve and who leads in \
-its place, and what a Redis connection may see. Each has a small Stateright actor model of its own.
+its place, and what a Redis connection may see. Each has a small Stateright actor model of its own. \
+specs/serving.md has their bounds, and says what they leave out.
 
 Examples:
   katakv-model serving                                     search every state of both models
@@ -128,7 +129,7 @@ fn print(subject: Subject, mutant: Option<&str>, outcome: &Outcome, explores: bo
             (outcome.properties.iter()).for_each(|property| say(format_args!("  {property}")));
         }
         Finding::Violated(found) => {
-            say("The counterexample, without the steps that visibly change no actor:");
+            say("The counterexample. Steps that make no visible change to an actor are left out.");
             say(format_args!("{}\n{about}: {finding}", found.text));
             if !explores {
                 let mutant = mutant.map(|it| format!(" --mutant {it}")).unwrap_or_default();
@@ -154,19 +155,17 @@ fn explore(
     };
     let server = Server {
         port,
-        states_max: STATES,
+        // With a limit, Stateright would call an unfinished search safe.
+        states_max: 0,
         ready: |address: &str| say(format_args!("Open {address}\nEnd it with Ctrl-C.")),
     };
     let served = match subject {
-        Subject::Connection => server.serve(
+        Subject::Replica => {
+            server.serve_plain(replica::model(rules(replica::MUTANTS, mutant, &Sound)), address)
+        }
+        Subject::Connection => server.serve_plain(
             connection::model(rules(connection::MUTANTS, mutant, &Sound)),
             address,
-            None,
-        ),
-        Subject::Replica => server.serve(
-            replica::model(rules(replica::MUTANTS, mutant, &Sound)),
-            address,
-            None,
         ),
     };
     served

@@ -1,7 +1,7 @@
 //! Three replicas whose disks fail, as a plain Stateright [`ActorModel`].
 //!
 //! Each replica runs [`katakv_core::step`] and the rules of [`katakv_serving::replica`], as a server does. A fourth actor,
-//! the [`World`], makes replicas slow, hung, unreadable, halted or suspect, cures them, and lets time pass.
+//! the [`World`], makes replicas slow, hung, unreadable, halted or suspect, kills or cures them, and lets time pass.
 //!
 //! Liveness needs some timing, so the world acts only when the network is empty: messages are faster than timers. The
 //! replicas get their ticks in turn, which stands for randomized election timeouts. Liveness then has a deadline, and so
@@ -102,13 +102,18 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
         .actor(Process::World)
         .init_network(Network::new_ordered([]))
         .within_boundary(|_, state| is_timely(state))
-        // Only a state at rest counts, because a node cannot know of a rebuild before the news has reached it.
+        // A rebuilt store is no better for a read before it has the data.
         .property(Always, NO_SUSPECT_VALUE, |model, state| {
-            let answers = |node| has_worse_store(state, node) && server(state, node).would_answer(model.cfg);
-            !world(state).is_choosing || !REPLICAS.into_iter().any(answers)
+            let is_better =
+                |node| !is_suspect(state, node) && server(state, node).node.membership().is_voter();
+            let answers = |node| is_suspect(state, node) && server(state, node).would_answer(model.cfg);
+            // The world has the truth before the replicas have, so only a state at rest counts.
+            !(world(state).is_choosing
+                && REPLICAS.into_iter().any(is_better)
+                && REPLICAS.into_iter().any(answers))
         })
         .property(Always, NO_SUSPECT_SNAPSHOT, |_, state| {
-            !senders(state, is_snapshot).any(|node| has_worse_store(state, node))
+            are_all_suspect(state) || !senders(state, is_snapshot).any(|node| is_suspect(state, node))
         })
         .property(Always, ABLE_REPLICA_LEADS, |model, state| {
             if !world(state).has_settled() || !has_majority(state) {
@@ -122,7 +127,8 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
             able.peek().is_none() || able.any(serves)
         })
         .property(Always, HALT_ENDS, |_, state| {
-            let halts_in_vain = |node| fault(state, node).is_none() && has_halted(state, node);
+            let halts_in_vain =
+                |node| is_voter(state, node) && fault(state, node).is_none() && has_halted(state, node);
             !world(state).has_settled() || !REPLICAS.into_iter().any(halts_in_vain)
         })
         // These show that the properties do not hold merely because nothing happens.
@@ -142,8 +148,7 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
             },
         )
         .property(Sometimes, "a suspect leader serves", |model, state| {
-            let is_suspect = |node: &NodeId| fault(state, *node) == Some(Fault::Suspect);
-            let mut suspects = REPLICAS.into_iter().filter(is_suspect);
+            let mut suspects = REPLICAS.into_iter().filter(|node| is_suspect(state, *node));
             world(state).has_settled() && suspects.any(|node| server(state, node).would_answer(model.cfg))
         })
         .property(Sometimes, "a rebuilt replica gets a snapshot", |_, state| {
@@ -164,9 +169,8 @@ fn is_timely(state: &System) -> bool {
     !world(state).is_choosing || state.network.len() == 0
 }
 
-/// Whether the node's store is suspect, and another node's is not.
-fn has_worse_store(state: &System, node: NodeId) -> bool {
-    fault(state, node) == Some(Fault::Suspect) && !are_all_suspect(state)
+fn is_suspect(state: &System, node: NodeId) -> bool {
+    fault(state, node) == Some(Fault::Suspect)
 }
 
 fn are_all_suspect(state: &System) -> bool {
@@ -184,8 +188,9 @@ fn has_majority(state: &System) -> bool {
     REPLICAS.into_iter().filter(counts).count() >= 2
 }
 
+/// Whether the node is a voter, and alive.
 fn is_voter(state: &System, node: NodeId) -> bool {
-    server(state, node).node.membership().is_voter()
+    server(state, node).node.membership().is_voter() && world(state).dead != Some(node)
 }
 
 fn has_halted(state: &System, node: NodeId) -> bool {

@@ -38,6 +38,15 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
         rules: &Serves(|replica| replica.peers.iter_mut().for_each(|it| it.has_reconnected = false)),
     },
     Mutant {
+        name: "restart-outweighs-report",
+        description: "a suspect leader answers nobody until a restarted peer has reported again, even if that peer has died",
+        violates: ABLE_REPLICA_LEADS,
+        rules: &Serves(|replica| {
+            let restarted = replica.peers.iter_mut().filter(|it| it.has_reconnected);
+            restarted.for_each(|it| it.files = Files::Faulty);
+        }),
+    },
+    Mutant {
         name: "suspect-leader-never-serves",
         description: "a suspect leader refuses even if no replica has a better copy",
         violates: ABLE_REPLICA_LEADS,

@@ -40,6 +40,8 @@ pub enum Msg {
     Report(Report),
     /// The sender has restarted.
     Connected,
+    /// The sender has stopped.
+    Disconnected,
 }
 
 /// What a node tells its peers. It does not say that it has halted.
@@ -58,6 +60,8 @@ pub struct Server {
     sick_for: Option<Duration>,
     /// The last report of each node, its own included, and whether that node has restarted since.
     reports: [(Report, bool); 3],
+    /// The node that is known to be dead, which may be this one.
+    dead: Option<NodeId>,
     /// The target, the epoch and the age of the latest transfer.
     attempt: Option<(NodeId, Epoch, Duration)>,
     /// Whether the replica has restarted its election timer since its last tick.
@@ -84,6 +88,7 @@ impl Server {
             fault: None,
             sick_for: None,
             reports: [(fit, false); 3],
+            dead: None,
             attempt: None,
             has_restarted_timer: false,
             is_new_leader: false,
@@ -110,7 +115,13 @@ impl Server {
     /// Handles a message of the node `from`, or of the world.
     pub(super) fn receive(&mut self, rules: Rules, from: Option<NodeId>, msg: Msg, out: &mut Outbox) {
         match (from, msg) {
+            _ if self.is_dead() => return,
             (_, Msg::Event(Event::Tick(_))) => return self.tick(rules, out),
+            (_, Msg::Event(Event::Die(id))) => {
+                self.dead = Some(id);
+                let last_words = |peer| [(peer, Msg::Connected), (peer, Msg::Disconnected)];
+                return out.extend(self.node.peers().flat_map(last_words));
+            }
             (_, Msg::Event(event)) => self.undergo(rules, event, out),
             (_, Msg::Increment) => {
                 let op = Op::Increment {
@@ -125,6 +136,7 @@ impl Server {
             (Some(from), Msg::Peer(message)) => self.step(rules, Input::Receive { from, message }, out),
             (Some(from), Msg::Report(report)) => self.reports[usize::from(from.0)] = (report, false),
             (Some(from), Msg::Connected) => self.reports[usize::from(from.0)].1 = true,
+            (Some(from), Msg::Disconnected) => self.dead = Some(from),
             (None, _) => unreachable!("the world sends only events"),
         }
         self.look_after_replica(rules, false, out);
@@ -135,7 +147,7 @@ impl Server {
         self.fault = match event {
             Event::Strike(_, fault) => Some(fault),
             Event::SuspectAll => Some(Fault::Suspect),
-            Event::Tick(_) | Event::Recover(_) | Event::Rebuild(_) => None,
+            _ => None,
         };
         self.node.store_mut().is_unreadable = matches!(self.fault, Some(Fault::Unreadable | Fault::Halted));
         match event {
@@ -146,6 +158,7 @@ impl Server {
             Event::Rebuild(_) => {
                 *self = Server {
                     reports: self.reports,
+                    dead: self.dead,
                     ..Server::start(id, Some(katakv_core::rebuild(1)))
                 };
                 out.extend(self.node.peers().map(|peer| (peer, Msg::Connected)));
@@ -216,9 +229,9 @@ impl Server {
         for effect in effects {
             match effect {
                 Effect::Send {
+                    to,
                     message: Message::Snapshot { .. },
-                    ..
-                } if !rules.may_serve(&self.replica(), Data::Values) => {}
+                } if !rules.may_serve(&self.replica(), Data::Snapshot(to)) => {}
                 Effect::Send { to, message } => out.push((to, Msg::Peer(message))),
                 Effect::Arm(timer) => self.has_restarted_timer = timer == Timer::Election,
                 Effect::Persist(_) | Effect::Reply { .. } => {}
@@ -263,12 +276,15 @@ impl Server {
                 bytes_behind: 0,
                 is_late: false,
             };
-            let sickness = is_sick.then_some(Obstacle::Sick(Ailment::LogIsSlow));
+            let of_node = match self.dead == Some(id) {
+                true => Some(Obstacle::Silent),
+                false => is_sick.then_some(Obstacle::Sick(Ailment::LogIsSlow)),
+            };
             Peer {
                 id,
                 files,
                 has_reconnected,
-                obstacles: follower.obstacles().chain(sickness).collect(),
+                obstacles: follower.obstacles().chain(of_node).collect(),
                 matched: progress.map_or(Index::ZERO, |progress| progress.matched),
                 hurries: true,
             }
@@ -298,6 +314,10 @@ impl Server {
         }
     }
 
+    fn is_dead(&self) -> bool {
+        self.dead == Some(self.node.id())
+    }
+
     fn leads(&self) -> bool {
         matches!(self.node.role(), Role::Leader(_))
     }
@@ -313,7 +333,7 @@ impl Server {
         let read = request(RequestBody::StaleRead { key: KEY.into() });
         katakv_core::step(&Sound, &mut node, read, &mut effects);
         let is_value = |effect: &Effect| matches!(effect, Effect::Reply { reply, .. } if !matches!(reply, Reply::Refused(_)));
-        rules.may_serve(&self.replica(), Data::Values) && effects.iter().any(is_value)
+        !self.is_dead() && rules.may_serve(&self.replica(), Data::Values) && effects.iter().any(is_value)
     }
 }
 
@@ -326,6 +346,7 @@ impl fmt::Debug for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let node = &self.node;
         match (node.role(), node.transfer_target()) {
+            _ if self.is_dead() => return write!(f, "{} is dead", node.id()),
             (_, Some(to)) => write!(f, "{} hands over to {to}", node.id()),
             (Role::Leader(_), _) => write!(f, "{} leads", node.id()),
             (Role::Follower { leader: Some(it) }, _) => write!(f, "{} follows {it}", node.id()),
@@ -333,8 +354,13 @@ impl fmt::Debug for Server {
             (Role::Candidate { .. } | Role::PreCandidate { .. }, _) => write!(f, "{} campaigns", node.id()),
         }?;
         write!(f, " in epoch {}", node.epoch().0)?;
+        f.write_str(if node.store().has_halted() {
+            ", has halted"
+        } else {
+            ""
+        })?;
         f.write_str(match self.fault {
-            _ if node.store().has_halted() => ", and has halted",
+            None if node.store().has_halted() => ", but can read its store again",
             Some(Fault::Slow) => ", and its log is slow",
             Some(Fault::Hung) => ", and its log hangs",
             Some(Fault::Unreadable | Fault::Halted) => ", and cannot read its store",
@@ -353,6 +379,7 @@ impl fmt::Debug for Msg {
             Msg::Increment => f.write_str("Increment"),
             Msg::Report(report) => report.fmt(f),
             Msg::Connected => f.write_str("Connected"),
+            Msg::Disconnected => f.write_str("Disconnected"),
         }
     }
 }

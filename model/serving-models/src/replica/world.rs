@@ -5,7 +5,7 @@ use std::fmt;
 
 pub(super) const REPLICAS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// How many faults strike in a run.
+/// How many faults strike in a run. A death counts as one, and so does [`Event::SuspectAll`].
 const STRIKES: u8 = 2;
 /// How many faults pass, or are cured by a rebuild.
 const CURES: u8 = 1;
@@ -38,6 +38,8 @@ pub enum Event {
     Strike(NodeId, Fault),
     /// Every store becomes suspect, as after a bug of the storage engine.
     SuspectAll,
+    /// The node restarts, connects to its peers, and then stops for good.
+    Die(NodeId),
     /// The node's fault passes.
     Recover(NodeId),
     /// An operator gives the node an empty disk.
@@ -51,6 +53,7 @@ pub struct World {
     pub(super) is_choosing: bool,
     /// The truth, by which the properties judge. The replicas know only their own fault.
     pub(super) faults: [Option<Fault>; 3],
+    pub(super) dead: Option<NodeId>,
     strikes: u8,
     cures: u8,
     /// The replica that gets the next tick.
@@ -73,7 +76,13 @@ impl World {
         let mut events = Vec::from_iter((self.ticks < TICKS_MAX).then_some(Event::Tick(NodeId(self.turn))));
         // A fault may strike before any tick. A cure comes only at a whole second, which keeps the search short.
         let (may_strike, may_cure) = (self.strikes < STRIKES, self.cures < CURES && self.turn == 0);
-        for (node, fault) in REPLICAS.into_iter().zip(self.faults) {
+        let nodes = REPLICAS.into_iter().zip(self.faults);
+        for (node, fault) in nodes.filter(|(node, _)| Some(*node) != self.dead) {
+            // A node that dies before it has reported its suspicion counts as the better copy, and is waited for.
+            let has_reported = fault.is_none() || fault == Some(Fault::Suspect) && self.ticks >= 3;
+            if may_strike && has_reported && self.dead.is_none() {
+                events.push(Event::Die(node));
+            }
             if may_strike && fault.is_none() {
                 use Fault::*;
                 events.extend([Slow, Hung, Unreadable, Halted, Suspect].map(|it| Event::Strike(node, it)));
@@ -105,9 +114,14 @@ impl World {
                 vec![node]
             }
             Event::SuspectAll => {
-                self.strikes = STRIKES;
+                self.strikes += 1;
                 self.faults = [Some(Fault::Suspect); 3];
                 REPLICAS.to_vec()
+            }
+            Event::Die(node) => {
+                self.strikes += 1;
+                self.dead = Some(node);
+                vec![node]
             }
             Event::Recover(node) | Event::Rebuild(node) => {
                 self.cures += 1;

@@ -125,13 +125,12 @@ fn readiest(leader: &Leader, reason: Reason) -> Option<NodeId> {
     acceptable(leader, reason).max_by_key(rank).map(|peer| peer.id)
 }
 
-/// A follower without any fault, or else one with intact files. Among equals, the next id after the leader's own comes
+/// A follower with intact files, and then one without an obstacle. Among equals, the next id after the leader's own comes
 /// first. So faulty nodes take turns, until the partition reaches the one that can read the key.
 fn next_in_turn(leader: &Leader, reason: Reason) -> Option<NodeId> {
     let rank = |peer: &&Peer| {
-        let is_intact = peer.files == Files::Intact;
-        let is_sound = is_intact && peer.obstacles.is_empty();
-        (!is_sound, !is_intact, peer.id < leader.replica.id, peer.id)
+        let faults = (peer.files != Files::Intact, !peer.obstacles.is_empty());
+        (faults, peer.id < leader.replica.id, peer.id)
     };
     let peers = acceptable(leader, reason).filter(|peer| !leader.has_just_failed(peer.id));
     peers.min_by_key(rank).map(|peer| peer.id)

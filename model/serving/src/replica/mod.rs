@@ -14,14 +14,16 @@ pub use condition::{Condition, Files, Halt, Sickness};
 pub use facts::{Attempt, Leader, Peer, Replica};
 pub use hand_over::{Decision, Reason};
 
-use katakv_core::Sound;
 use katakv_core::takeover::Obstacle;
+use katakv_core::{NodeId, Sound};
 
 /// What a request or a peer wants from a replica's store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Data {
-    /// Anything that depends on what keys hold: a read, a scan, a conditional write, a backup or a snapshot.
+    /// Anything that depends on what keys hold: a read, a scan, a conditional write or a backup.
     Values,
+    /// A snapshot for this peer.
+    Snapshot(NodeId),
     /// A list of the writes that a failover has truncated, or the answer that this list lacks a write.
     LostWrites,
 }
@@ -34,20 +36,21 @@ pub trait ReplicaRules {
         match (data, condition.files) {
             // A list that cannot be read looks empty.
             (Data::LostWrites, _) => !condition.has_failed_read,
-            (Data::Values, _) if condition.halt.is_some() => false,
+            _ if condition.halt.is_some() => false,
             // A read that meets the fault fails by itself.
-            (Data::Values, Files::Intact | Files::Faulty) => true,
+            (_, Files::Intact | Files::Faulty) => true,
             // The risk is small, so the replica avoids it only if an intact leader can answer instead.
-            (Data::Values, Files::FaultyTable) => {
+            (_, Files::FaultyTable) => {
                 let is_intact_leader =
                     |peer: &Peer| Some(peer.id) == replica.leader && peer.files == Files::Intact;
                 !peers.iter().any(is_intact_leader)
             }
-            // If every replica is suspect, there is no better copy to wait for. A rebuilt replica counts as a better one:
-            // a snapshot would fill it with outdated values under correct checksums.
-            (Data::Values, Files::Suspect) => {
-                let is_still_suspect = |peer: &Peer| peer.files == Files::Suspect && !peer.has_reconnected;
-                replica.leader == Some(replica.id) && peers.iter().all(is_still_suspect)
+            // If every replica is suspect, there is no better copy to wait for. But no snapshot may go to a rebuilt replica,
+            // because it would hold the outdated values under correct checksums.
+            (_, Files::Suspect) => {
+                let may_be_rebuilt = |peer: &Peer| peer.has_reconnected && data == Data::Snapshot(peer.id);
+                let is_no_better = |peer: &Peer| peer.files == Files::Suspect && !may_be_rebuilt(peer);
+                replica.leader == Some(replica.id) && peers.iter().all(is_no_better)
             }
         }
     }

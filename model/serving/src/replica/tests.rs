@@ -116,3 +116,17 @@ fn a_damaged_leader_waits_for_its_review_and_for_four_pauses_after_a_failed_tran
         assert_eq!(Sound.hand_over(&leader) != Decision::Stay, transfers);
     }
 }
+
+#[test]
+fn a_halted_leader_without_reports_passes_over_a_sick_follower() {
+    let halted = Condition {
+        halt: Some(Halt::Lasts),
+        ..Condition::SOUND
+    };
+    let mut leader = leader(halted, [&[SICK], &[]]);
+    (leader.replica.peers.iter_mut()).for_each(|peer| peer.files = Files::Faulty);
+    assert_eq!(
+        Sound.hand_over(&leader),
+        Decision::Transfer(Some(NodeId(2)), Reason::Halt)
+    );
+}

@@ -104,6 +104,31 @@ impl<F: FnOnce(&str)> Server<F> {
         M::Action: Debug + Send + Sync + Clone + PartialEq,
         M::State: Debug + Hash + Send + Sync + Clone + PartialEq,
     {
+        self.serve_with(ADDITIONS, model, address, ours)
+    }
+
+    /// Serves Stateright's page as it is, for a model that has no pictures of its own.
+    pub fn serve_plain<M>(self, model: M, address: &str) -> Result<(), ExploreError>
+    where
+        M: Model + Send + Sync + 'static,
+        M::Action: Debug + Send + Sync + Clone + PartialEq,
+        M::State: Debug + Hash + Send + Sync + Clone + PartialEq,
+    {
+        self.serve_with("", model, address, None)
+    }
+
+    fn serve_with<M>(
+        self,
+        additions: &str,
+        model: M,
+        address: &str,
+        ours: Option<(Explorer, Arc<AtomicBool>)>,
+    ) -> Result<(), ExploreError>
+    where
+        M: Model + Send + Sync + 'static,
+        M::Action: Debug + Send + Sync + Clone + PartialEq,
+        M::State: Debug + Hash + Send + Sync + Clone + PartialEq,
+    {
         let Server {
             port,
             states_max,
@@ -123,7 +148,7 @@ impl<F: FnOnce(&str)> Server<F> {
             }
             thread::sleep(Duration::from_millis(5));
         }
-        let files = Arc::new(page_files(stateright).map_err(no_port)?);
+        let files = Arc::new(page_files(stateright, additions).map_err(no_port)?);
         ready(&format!(
             "http://{}/{address}",
             server.local_addr().map_err(no_port)?
@@ -186,7 +211,7 @@ fn ask(stateright: SocketAddr, method: &str, url: &str) -> io::Result<(String, S
 ///
 /// Stateright prefers the files in `./ui` to its own. If that folder exists, the process leaves its working folder
 /// for these four requests.
-fn page_files(stateright: SocketAddr) -> io::Result<HashMap<&'static str, String>> {
+fn page_files(stateright: SocketAddr, additions: &str) -> io::Result<HashMap<&'static str, String>> {
     let home = env::current_dir().ok().filter(|home| home.join("ui").exists());
     let mut parents = home.iter().flat_map(|home| home.ancestors());
     parents
@@ -198,7 +223,7 @@ fn page_files(stateright: SocketAddr) -> io::Result<HashMap<&'static str, String
     home.map(env::set_current_dir).transpose()?;
     let mut files: HashMap<_, _> = io::Result::from_iter(files)?;
     files.entry("/").and_modify(|page| {
-        let scripts = [ADDITIONS, STATERIGHTS_SCRIPT].concat();
+        let scripts = [additions, STATERIGHTS_SCRIPT].concat();
         *page = page
             .replacen("lang=\"en_US\"", "lang=\"en\"", 1)
             .replacen(STATERIGHTS_SCRIPT, &scripts, 1);

@@ -4,7 +4,7 @@ use super::*;
 use crate::driver::scrub::State;
 use katakv_common::wire::Outlook;
 use katakv_core::Store;
-use katakv_serving::replica::Files;
+use katakv_serving::replica::{Data, Files};
 
 impl SingleWorker {
     fn damage_tables(&self) {
@@ -93,10 +93,14 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     assert!(!single.is_read_refused(P, 0) && single.is_read_refused(Partition(4), 0));
     assert_eq!(single.successor_for_damage().await, None);
 
+    // The second follower may have been rebuilt.
     single.worker.peer_connections.all()[1].notify_reachable();
-    assert!(single.is_read_refused(P, 0), "the peer may have been rebuilt");
-    outlooks.note_suspicion(FOLLOWERS[1], ready(true)).await;
+    let gets_snapshot =
+        |single: &SingleWorker| FOLLOWERS.map(|to| single.worker.may_serve(P, Data::Snapshot(to)));
+    assert_eq!(gets_snapshot(&single), [true, false]);
     assert!(!single.is_read_refused(P, 0));
+    outlooks.note_suspicion(FOLLOWERS[1], ready(true)).await;
+    assert_eq!(gets_snapshot(&single), [true, true]);
 }
 
 #[tokio::test(start_paused = true)]
