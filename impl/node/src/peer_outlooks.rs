@@ -72,12 +72,13 @@ impl PeerOutlooks {
         self.peers.get(node).map_or(0, |peer| peer.connections())
     }
 
-    /// Notes the answer of `node` to whether it is suspect.
-    pub(crate) async fn note_suspicion(&self, node: NodeId, answer: impl Future<Output = bool>) {
+    /// Notes the answer of `node` to whether it is suspect. A node that dies during the question stays what it was.
+    pub(crate) async fn note_suspicion(&self, node: NodeId, answer: impl Future<Output = Option<bool>>) {
         let connections = self.connections(node);
         match answer.await {
-            true => self.suspects.lock().insert(node, connections),
-            false => self.suspects.lock().remove(&node),
+            Some(true) => self.suspects.lock().insert(node, connections),
+            Some(false) => self.suspects.lock().remove(&node),
+            None => None,
         };
     }
 
@@ -100,9 +101,10 @@ impl PeerOutlooks {
             self.wanted.notified().await;
             let outlooks = cluster.outlooks().await;
             for outlook in outlooks.iter().filter(|it| **it != Outlook::of_silent(it.node)) {
-                let answer =
-                    async { outlook.is_damaged() && cluster.suspects_old_values(outlook.node).await };
-                self.note_suspicion(outlook.node, answer).await;
+                let node = outlook.node;
+                if outlook.is_damaged() || self.suspects.lock().contains_key(&node) {
+                    self.note_suspicion(node, cluster.suspects_old_values(node)).await;
+                }
             }
             self.set(outlooks);
             sleep(PAUSE).await;

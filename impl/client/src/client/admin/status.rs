@@ -48,14 +48,13 @@ impl Cluster {
         answers.filter_map(|(_, own)| own).flatten().collect()
     }
 
-    /// Whether `node` says that it has damage which no read notices.
+    /// Whether `node` says that it has damage which no read notices. `None` if it does not answer.
     #[doc(hidden)]
-    pub async fn suspects_old_values(&self, node: NodeId) -> bool {
-        let answer = self.answer_of(node, UpgradeRequest::SuspectsOldValues).await;
-        matches!(
-            answer,
-            Ok(Answer::Reply(_, UpgradeReply::SuspectsOldValues(true)))
-        )
+    pub async fn suspects_old_values(&self, node: NodeId) -> Option<bool> {
+        match self.answer_of(node, UpgradeRequest::SuspectsOldValues).await {
+            Ok(Answer::Reply(_, UpgradeReply::SuspectsOldValues(suspects))) => Some(suspects),
+            _ => None,
+        }
     }
 
     async fn outlook_of(self, node: NodeId) -> Vec<Outlook> {

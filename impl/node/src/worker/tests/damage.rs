@@ -72,7 +72,7 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     single.worker.health.scrub.publish(&mut scrub);
     single.hear_of_damage_at(&FOLLOWERS);
     let outlooks = Arc::clone(&single.worker.health.peer_outlooks);
-    outlooks.note_suspicion(FOLLOWERS[0], ready(true)).await;
+    outlooks.note_suspicion(FOLLOWERS[0], ready(Some(true))).await;
     for (event, mut answer) in [
         request(P, read(P, EntryId::ZERO)),
         request(P, RequestBody::LinearizableRead { key: key(P) }),
@@ -88,7 +88,7 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     }
     single.write(put(P, 1)).await;
 
-    outlooks.note_suspicion(FOLLOWERS[1], ready(true)).await;
+    outlooks.note_suspicion(FOLLOWERS[1], ready(Some(true))).await;
     single.hear_of_damage_at(&FOLLOWERS);
     assert!(!single.is_read_refused(P, 0) && single.is_read_refused(Partition(4), 0));
     assert_eq!(single.successor_for_damage().await, None);
@@ -97,9 +97,10 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     single.worker.peer_connections.all()[1].notify_reachable();
     let gets_snapshot =
         |single: &SingleWorker| FOLLOWERS.map(|to| single.worker.may_serve(P, Data::Snapshot(to)));
+    outlooks.note_suspicion(FOLLOWERS[1], ready(None)).await;
     assert_eq!(gets_snapshot(&single), [true, false]);
     assert!(!single.is_read_refused(P, 0));
-    outlooks.note_suspicion(FOLLOWERS[1], ready(true)).await;
+    outlooks.note_suspicion(FOLLOWERS[1], ready(Some(true))).await;
     assert_eq!(gets_snapshot(&single), [true, true]);
 }
 
