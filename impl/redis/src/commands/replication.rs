@@ -1,6 +1,7 @@
 //! Commands that wait for copies of what the connection has written.
 
 use super::{AnswerFuture, Command, Run};
+use crate::Gateway;
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::commands::user::User;
@@ -11,9 +12,10 @@ use katakv_client::client::{AckLevel, Cluster, Error, Partition};
 use katakv_common::wire::PartitionStatus;
 use katakv_core::{Bytes, REPLICAS, Sound, decimal};
 use katakv_serving::connection::{ConnectionRules, Observation};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command {
@@ -45,8 +47,8 @@ const FOLLOWERS: u8 = REPLICAS as u8 - 1;
 
 /// In less time no leader could say how many copies there are.
 const ANSWER_TIME: Duration = Duration::from_millis(20);
-/// How often a `WAIT` without writes asks the nodes again.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A `WAIT` without writes asks the nodes again after this time, and then ever less often: its client may have gone.
+const POLL_INTERVALS: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::from_secs(2);
 
 fn wait_for_logs<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
@@ -93,7 +95,7 @@ async fn wait(
         }
     }
     if waiting.is_empty() {
-        return Ok(connected_followers(&connection.gateway.cluster, wanted, timeout).await);
+        return Ok(wait_for_connected(&connection.gateway, wanted, timeout).await);
     }
     let mut followers = FOLLOWERS;
     while let Some(joined) = waiting.join_next().await {
@@ -123,26 +125,38 @@ async fn wait(
 
 /// Waits until each partition's leader has so many followers, and returns the lowest number. Without writes, Redis also
 /// counts the replicas that are connected.
-async fn connected_followers(cluster: &Cluster, wanted: u8, timeout: Duration) -> u8 {
-    let (mut end, mut most) = (Instant::now() + timeout, 0);
+async fn wait_for_connected(gateway: &Gateway, wanted: u8, timeout: Duration) -> u8 {
+    let (end, mut interval) = (Instant::now() + timeout, *POLL_INTERVALS.start());
     loop {
-        let mut asked =
-            FuturesUnordered::from_iter(cluster.nodes().into_iter().map(|node| cluster.status(node)));
-        let mut replicas = Vec::new();
-        while let Ok(Some(status)) = timeout_at(end, asked.next()).await {
-            replicas.extend(status.into_iter().flat_map(|status| status.partitions));
-            let counts = Partition::all().map(|partition| followers_of(partition, &replicas));
-            most = most.max(counts.fold(FOLLOWERS, u8::min));
-            if most >= wanted {
-                // A silent node must not hold up the answer.
-                end = end.min(Instant::now() + ANSWER_TIME);
-            }
+        let followers = count_connected(&gateway.cluster, wanted, end).await;
+        if followers >= wanted {
+            return followers;
         }
-        if most >= wanted || Instant::now() >= end {
-            return most;
+        // Answers must have time to arrive, so no round begins just before the end.
+        let next = Instant::now() + interval;
+        let is_last = next + *POLL_INTERVALS.start() > end;
+        let stops = timeout_at(if is_last { end } else { next }, gateway.closing.begun()).await;
+        if is_last || stops.is_ok() {
+            return followers;
         }
-        sleep_until(end.min(Instant::now() + POLL_INTERVAL)).await;
+        interval = (2 * interval).min(*POLL_INTERVALS.end());
     }
+}
+
+/// Asks each node once, and returns the lowest number of followers of any partition.
+async fn count_connected(cluster: &Cluster, wanted: u8, mut end: Instant) -> u8 {
+    let mut asked = FuturesUnordered::from_iter(cluster.nodes().into_iter().map(|node| cluster.status(node)));
+    let (mut replicas, mut followers) = (Vec::new(), 0);
+    while let Ok(Some(status)) = timeout_at(end, asked.next()).await {
+        replicas.extend(status.into_iter().flat_map(|status| status.partitions));
+        let counts = Partition::all().map(|partition| followers_of(partition, &replicas));
+        followers = counts.fold(FOLLOWERS, u8::min);
+        if followers >= wanted {
+            // A silent node must not hold up the answer.
+            end = end.min(Instant::now() + ANSWER_TIME);
+        }
+    }
+    followers
 }
 
 /// How many of the `replicas` follow a leader of `partition` that is among them.

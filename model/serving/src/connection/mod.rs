@@ -76,6 +76,9 @@ pub trait ConnectionRules {
                 positions.floor.raise(at);
             }
             Observation::Committed(at) => {
+                // No earlier write has a later position, unless the cluster was recreated. `WAIT` must not wait for that one.
+                positions.written.take_if(|written| *written > at);
+                positions.written_with_tokens.retain(|written| *written <= at);
                 positions.record_write(user, at);
                 positions.floor.raise(at);
             }
@@ -165,11 +168,39 @@ impl Positions {
         user.seen.record_write(at);
         let writes = &mut self.written_with_tokens;
         if user.identity == Identity::Connection {
-            self.written = self.written.max(Some(at));
+            self.written = self.written.filter(|it| it.epoch > at.epoch).or(Some(at));
         } else {
             match writes.binary_search_by_key(&at.epoch, |write| write.epoch) {
-                Ok(place) => writes[place] = writes[place].max(at),
+                Ok(place) => writes[place] = at,
                 Err(place) => writes.insert(place, at),
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use katakv_core::{Epoch, Index};
+
+    /// The model has no recreated cluster.
+    #[test]
+    fn wait_forgets_the_positions_of_a_cluster_that_was_recreated() {
+        let at = |epoch, index| EntryId::new(Epoch(epoch), Index(index));
+        for identity in [Identity::Connection, Identity::New] {
+            for (old, new) in [
+                (at(3, 90), Observation::Committed(at(1, 5))),
+                (at(1, 90), Observation::Uncommitted(at(1, 5), &[])),
+            ] {
+                let mut positions = Positions::default();
+                let mut user = User {
+                    identity,
+                    ..User::default()
+                };
+                for observation in [Observation::Committed(old), new] {
+                    Sound.observe(&mut positions, &mut user, observation);
+                }
+                assert_eq!(Sound.awaited(&positions, &User::default()), [at(1, 5)]);
             }
         }
     }
