@@ -1,7 +1,7 @@
 //! `generate --guarantee` and `replay --generated`: the named tests of the guarantees.
 
 use super::model::threads;
-use super::part::{Part, number};
+use super::part::{Part, counted, number};
 use super::replay::{DIVERGENCE_FILE, diverged};
 use super::{server_steps, servers};
 use crate::generated::{self, Case, Test, outages};
@@ -115,9 +115,9 @@ pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
         _ => None,
     }));
     let mut summary = format!(
-        "The real code matches the model in {} generated tests: {on_servers} on whole servers, and {} on Lockstep, which is a \
+        "The real code matches the model in {}: {on_servers} on whole servers, and {} on Lockstep, which is a \
          node's driver, log and store alone.",
-        number(tests.len()),
+        counted(tests.len(), "generated test"),
         tests.len() - on_servers
     );
     let mut reasons = String::new();

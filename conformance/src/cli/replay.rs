@@ -341,8 +341,8 @@ fn result(
     Part {
         text,
         summary: format!(
-            "No difference on {} paths. They take {} of the {} transitions of {} scopes.",
-            number(*traces),
+            "No difference on {}. They take {} of the {} transitions of {} scopes.",
+            counted(*traces, "path"),
             number(replayed),
             number(in_model),
             suites.len()

@@ -2,7 +2,7 @@
 
 use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
-use super::part::{Part, next_steps, number};
+use super::part::{Part, counted, next_steps, number};
 use crate::machine::{self, ensure_no_trouble};
 use crate::replay::harness::Divergence;
 use crate::replay::interleaved::{self, Schedule, WALKS, walk};
@@ -97,8 +97,8 @@ pub fn replay(
     let syncs = machine::check_syncs();
     part.holds &= syncs.is_ok();
     let summary = format!(
-        "No difference on {} paths with {} server steps in between: flushes, checkpoints, power failures.\n{}",
-        number(schedules.len()),
+        "No difference on {} with {} server steps in between: flushes, checkpoints, power failures.\n{}",
+        counted(schedules.len(), "path"),
         number(steps),
         syncs.map_or_else(|wrong| wrong, str::to_owned)
     );
