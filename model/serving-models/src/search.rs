@@ -60,6 +60,8 @@ impl fmt::Display for Finding {
     }
 }
 
+type PathOf<M> = Path<<M as Model>::State, <M as Model>::Action>;
+
 /// Says which states of a model are searched.
 type Boundary<A, C, H> = fn(&C, &ActorModelState<A, H>) -> bool;
 
@@ -134,7 +136,7 @@ fn wait<M: Model>(checker: &mut impl Checker<M>, progress: &mut dyn FnMut(usize)
 fn describe<A, C, H>(
     model: &ActorModel<A, C, H>,
     property: &'static str,
-    path: Path<<ActorModel<A, C, H> as Model>::State, <ActorModel<A, C, H> as Model>::Action>,
+    path: PathOf<ActorModel<A, C, H>>,
 ) -> Counterexample
 where
     A: Actor<Msg: Ord, Timer: Ord>,

@@ -29,10 +29,11 @@ fn counterexamples() -> impl Iterator<Item = (&'static str, String, Explainer, E
         .iter()
         .filter(|it| !matches!(it.killed_by, Killer::Witness(_)));
     with_path.map(|mutant| {
-        let text =
-            std::fs::read_to_string(format!("../../specs/traces/mutants/{}.trace", mutant.name)).unwrap();
-        let explainer = Explainer::of(&Trace::from_text(&text).unwrap()).unwrap();
-        let explained = explainer.explain().unwrap();
+        let text = std::fs::read_to_string(format!("../../specs/traces/mutants/{}.trace", mutant.name))
+            .expect("the counterexample is valid");
+        let explainer = Explainer::of(&Trace::from_text(&text).expect("the counterexample is valid"))
+            .expect("the counterexample is valid");
+        let explained = explainer.explain().expect("the counterexample is valid");
         (mutant.name, address(&text), explainer, explained)
     })
 }
@@ -120,7 +121,9 @@ fn a_check_mark_means_committed() {
 }
 
 fn opened(mutant: &str) -> String {
-    address(&std::fs::read_to_string(format!("../../specs/traces/mutants/{mutant}.trace")).unwrap())
+    address(
+        &std::fs::read_to_string(format!("../../specs/traces/mutants/{mutant}.trace")).expect("it is valid"),
+    )
 }
 
 #[test]

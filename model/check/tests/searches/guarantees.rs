@@ -6,7 +6,6 @@ use katakv_model::search::check::{self, SystemModel, Verdict};
 use katakv_model::{System, mutants, scopes};
 use katakv_model_lib::properties;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
-use katakv_model_search::check_own;
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::named::Named;
 use katakv_model_search::scenarios;
@@ -35,7 +34,7 @@ pub(crate) fn assert_says(text: &str, phrases: &[&str]) {
     }
 }
 
-pub(crate) fn parsed(json: &str) -> Value {
+fn parsed(json: &str) -> Value {
     serde_json::from_str(json).expect("it is JSON")
 }
 

@@ -1,7 +1,12 @@
 //! What `check` says of a guarantee whose scopes, bounds or steps the user has changed.
 
 use crate::cli::{output, run};
-use crate::guarantees::{assert_says, check_in, parsed};
+use crate::guarantees::{assert_says, check_in};
+use katakv_model::scopes;
+use katakv_model::search::check::{self, Verdict};
+use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
+use katakv_model_search::check_own;
+use katakv_model_search::guarantee::GuaranteeReport;
 
 #[test]
 fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {
