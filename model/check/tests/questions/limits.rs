@@ -74,7 +74,7 @@ impl Drop for Served {
 fn discoveries(status: &Value, kind: &str) -> Value {
     let properties = status["properties"]
         .as_array()
-        .unwrap()
+        .expect("the status has this field")
         .iter()
         .filter(|it| it[0] == kind);
     Value::from_iter(
