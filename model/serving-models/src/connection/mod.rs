@@ -2,9 +2,9 @@
 //!
 //! | actor | what it does |
 //! |---|---|
-//! | [`Application`] | sends pipelines for Ann, who has a session token, and for Bob, who has none |
-//! | [`Port`] | executes them in the server's order of steps, and takes each decision from [`ConnectionRules`] |
-//! | [`Partition`] | answers as a leader and its lagging followers would, and fails over once |
+//! | `Application` | sends pipelines for Ann, who has a session token, and for Bob, who has none |
+//! | `Port` | executes them in the server's order of steps, and takes each decision from [`ConnectionRules`] |
+//! | `Partition` | answers as a leader and its lagging followers would, and fails over once |
 //!
 //! The partition is abstract: it is one log with a commit index. The main model checks that real replicas behave like that.
 //! The properties see only the application's history and that log, never what the port remembers.

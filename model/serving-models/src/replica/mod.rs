@@ -1,7 +1,7 @@
 //! Three replicas whose disks fail, as a plain Stateright [`ActorModel`].
 //!
 //! Each replica runs [`katakv_core::step`] and the rules of [`katakv_serving::replica`], as a server does. A fourth actor,
-//! the [`World`], makes replicas slow, hung, unreadable, halted or suspect, kills or cures them, and lets time pass.
+//! the *world*, makes replicas slow, hung, unreadable, halted or suspect, kills or cures them, and lets time pass.
 //!
 //! Liveness needs some timing, so the world acts only when the network is empty: messages are faster than timers. The
 //! replicas get their ticks in turn, which stands for randomized election timeouts. Liveness then has a deadline, and so
