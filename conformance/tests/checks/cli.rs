@@ -125,7 +125,7 @@ fn one_generated_trace_can_be_replayed() {
     assert_eq!(code, 0, "{err}");
     let (code, out, err) = run(&["replay", "--traces", path(&file), "--trace", "7"]);
     assert_eq!(code, 0, "{out}{err}");
-    assert!(out.contains("1 traces"), "{out}");
+    assert!(out.contains("1 trace, "), "{out}");
 }
 
 /// Real nodes are sound, so they diverge from a mutant of the model.
