@@ -178,7 +178,11 @@ impl Page<'_> {
         self.shows("#place", "step 5 of 6");
         self.browser.press(END);
         self.shows("#place", "step 6 of 6");
-        self.browser.click(".note[data-choice]");
+        self.browser.click(".note.arrived");
+        self.shows(".note:focus small", "n0 → n2: RequestVote e1 last e0:0");
+        self.browser.click(".note:has([data-choice])");
+        self.shows("#place", "step 6 of 6");
+        self.browser.click(".note:focus [data-choice]");
         self.shows("#place", "step 7 of 7");
         self.open("#/steps/0?scope=server");
         self.browser.click(".choices button");
@@ -194,13 +198,13 @@ impl Page<'_> {
         self.shows("#place", "step 1 of 1");
         self.open("#/steps?open=append-acknowledged-before-sync");
         self.browser.click(".story a");
-        self.shows(".note.wrong", "Appended e1 matched 2");
+        self.shows(".note.wrong", "Ack up to index 2");
     }
 
     fn the_picture_is_true(&self) {
         self.open("#/steps?open=newcomer-not-awaited");
         self.shows(".picture .named", "to client: acknowledged");
-        self.shows(".note[data-choice]", "Append");
+        self.shows(".note:has([data-choice])", "Append");
         assert_eq!(
             self.browser
                 .value("/never delivered|Searching/.test(document.body.innerText)"),

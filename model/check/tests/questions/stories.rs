@@ -4,8 +4,10 @@ use crate::guarantee_pages::{answer, view, view_at};
 use katakv_core::{Effect, EntryId, Sound};
 use katakv_model::mutants::{self, Killer};
 use katakv_model::{Action, Trace};
-use katakv_model_show::explain::{Explained, Explainer};
+use katakv_model_lib::words::records::without_ids;
+use katakv_model_show::explain::{Explained, Explainer, lacked_path};
 use serde_json::json;
+use stateright::Model;
 
 /// Each piece of `markup` from after `start` to before `end`.
 fn between<'a>(markup: &'a str, start: &str, end: &str) -> Vec<&'a str> {
@@ -129,7 +131,7 @@ fn opened(mutant: &str) -> String {
 #[test]
 fn the_stage_has_the_whole_wrong_answer_beside_the_correct_one() {
     let page = view_at(&opened("reads-keep-old-token"), 7);
-    let note = |class| words(between(&page, &format!("note upward {class}"), "</i>")[0]);
+    let note = |class| words(between(&page, &format!("note upward {class}"), "<small>")[0]);
     assert_eq!(
         [note("wrong"), note("right")],
         ["v0, as of e0:0", "v0, as of e1:2"]
@@ -157,4 +159,179 @@ fn without_a_mistake_the_named_entry_is_marked_where_it_arises() {
     );
     assert_eq!(page.matches("unsynced named\">e1:2").count(), 2);
     assert!(page.contains("Your own property") && !page.contains("For a client"));
+}
+
+/// The page after each step with a mistake, of each counterexample.
+fn mistaken_steps() -> impl Iterator<Item = (&'static str, String)> {
+    counterexamples().flat_map(|(name, address, _, explained)| {
+        let mistakes = explained.mistakes.into_iter();
+        mistakes.map(move |it| (name, view_at(&address, it.step)))
+    })
+}
+
+#[test]
+fn a_correct_alternative_has_its_own_role_and_nothing_red() {
+    let mut headings = 0;
+    for (name, page) in mistaken_steps() {
+        for row in between(&page, "<div class=\"right ", "</div>") {
+            assert!(!row.contains("named"), "{name}: {row}");
+            if row.contains("standing") {
+                assert_eq!(
+                    row.starts_with("leader "),
+                    row.contains("<b>leader"),
+                    "{name}: {row}"
+                );
+                headings += 1;
+            }
+        }
+    }
+    assert!(headings > 5, "{headings}");
+}
+
+/// The words in the first part of the stage that has this name.
+fn part(page: &str, name: &str) -> String {
+    words(between(page, &format!("data-name=\"{name}\""), "</div>")[0])
+}
+
+/// The page after a mutant's counterexample and one more step.
+fn continued(mutant: &str, step: &str) -> String {
+    let text = std::fs::read_to_string(format!("../../specs/traces/mutants/{mutant}.trace"));
+    view(&address(&format!("{}{step}\n", text.expect("it is valid"))))
+}
+
+const REPLY: &str = "n0 → the client: written at e1:2, durable on 1";
+
+#[test]
+fn a_client_has_an_acknowledgement_only_when_it_has_arrived() {
+    let in_flight = view(&opened("no-token-check"));
+    assert_eq!(part(&in_flight, "acknowledged"), "acknowledged writesnone");
+    let arrived = continued("no-token-check", REPLY);
+    assert_eq!(part(&arrived, "acknowledged"), "acknowledged writese1:2v0");
+}
+
+#[test]
+fn the_story_and_the_timeline_break_the_promise_in_the_same_step() {
+    let pages = counterexamples().map(|(_, address, ..)| view(&address));
+    for page in pages.chain([continued("no-token-check", REPLY)]) {
+        let (before, _) = page.split_once("⚠ the promise is broken").unwrap();
+        let broken = words(between(before, "class=\"number end\"", "</text>").last().unwrap());
+        let sentence = between(&page, "<dd", "</dd>")[1];
+        let (_, result) = sentence.split_once("as a result").unwrap();
+        let told = between(result, "data-step=\"", "\"");
+        assert!(
+            told.first().is_none_or(|step| *step == broken),
+            "{broken}: {sentence}"
+        );
+    }
+}
+
+#[test]
+fn the_node_that_can_win_is_marked_with_the_members_by_which_it_goes() {
+    let page = view(&opened("snapshot-without-members"));
+    assert_eq!(between(&page, "<strong class=\"named\">", "<"), ["n0", "n1"]);
+    let members = between(&page, "data-name=\"n1-members\"", "</div>")[0];
+    assert!(members.ends_with("\"named\">n0 n1 n2</span>"), "{members}");
+    assert_eq!(page.matches("<span class=\"named\">").count(), 1);
+}
+
+#[test]
+fn a_delete_is_not_called_after_a_value() {
+    let address = opened("quarantine-without-deletes");
+    for page in [view_at(&address, 2), view(&address)] {
+        let (first_screen, _) = page.split_once("banner below").unwrap();
+        assert!(!words(first_screen).contains("v1"), "{}", words(first_screen));
+        assert!(part(&page, "acknowledged").ends_with("e1:3delete"));
+    }
+}
+
+#[test]
+fn each_message_that_can_be_delivered_is_on_the_stage_with_its_fields() {
+    for (name, address, explainer, explained) in counterexamples() {
+        let (system, state) = (explainer.system(), explained.states.last().unwrap());
+        let page = view(&address);
+        let fields = between(
+            between(&page, "class=\"stage\"", "class=\"timeline\"")[0],
+            "<small>",
+            "</small>",
+        );
+        let mut next = Vec::new();
+        system.enabled(state, &mut next);
+        for action in explained.fair_next.clone().unwrap_or(next) {
+            if let Action::Deliver { from, to, msg } = &action
+                && state.find(*from).and(state.find(*to)).is_some()
+                && system.next_state(state, action.clone()).is_some()
+            {
+                let expected = format!("{from} → {to}: {}", without_ids(&msg.to_string()));
+                let is_it = |it: &&str| words(&format!(">{it}")) == format!("{expected} Deliver");
+                assert!(fields.iter().any(is_it), "{name}: {expected}");
+            }
+        }
+    }
+    assert!(view(&opened("level-status-lost-from-log")).contains(">+1<small>n1 → n0: RequestVote e2"));
+}
+
+#[test]
+fn a_wrong_message_has_the_words_of_the_stage() {
+    let page = view(&opened("learner-confirms"));
+    assert_eq!(between(&page, "wrong\" tabindex=\"0\">", "<"), ["You still lead"]);
+    for (name, page) in mistaken_steps() {
+        let timeline = between(&page, "<text class=\"", "</text>").concat();
+        assert!(!timeline.contains("..="), "{name}");
+    }
+}
+
+#[test]
+fn each_client_has_its_own_token_and_lane_and_a_dropped_position_is_shown() {
+    let page = view(&opened("merge-drops-doubt"));
+    let tokens = Vec::from_iter(
+        between(&page, "data-name=\"token\"", "</div>")
+            .into_iter()
+            .map(words),
+    );
+    assert_eq!(
+        tokens,
+        [
+            "session tokene1:2 and e2:3",
+            "session tokene2:3 and e3:3 dropped e1:2",
+            "correcte1:2 and e3:3"
+        ]
+    );
+    let lanes = between(&page, "<circle class=\"here\" cx=\"", "\"");
+    assert_ne!(lanes[0], lanes[22]);
+}
+
+#[test]
+fn a_mutant_without_a_counterexample_has_a_story_and_opens_where_it_leaves_the_correct_run() {
+    for mutant in mutants::ALL
+        .iter()
+        .filter(|it| matches!(it.killed_by, Killer::Witness(_)))
+    {
+        let name = mutant.name;
+        let at_start = view(&format!("#/steps/0?scope={}&mutant={name}", mutant.scope));
+        assert!(
+            between(&at_start, "<dd", "</dd>")[1].contains(&format!("open={name}")),
+            "{name}"
+        );
+        let page = view(&answer(json!({"ask": "open", "name": name})));
+        let sentences = between(&page, "<dd", "</dd>");
+        assert_eq!(sentences.len(), 3, "{name}");
+        assert!(
+            !words(sentences[0]).starts_with(mutant.killed_by.name()),
+            "{name} has no promise"
+        );
+        let step = between(sentences[1], "data-step=\"", "\"")[0];
+        let departure = lacked_path(mutant).unwrap();
+        let number: usize = between(&departure, "otherwise in step ", ":")[0].parse().unwrap();
+        assert_eq!(
+            step,
+            (number - usize::from(sentences[1].contains("(after "))).to_string(),
+            "{name}"
+        );
+        assert!(
+            page.contains("<text class=\"wrong\"") && !page.contains("promise is broken"),
+            "{name}"
+        );
+        let correct = view(&between(sentences[0], "href=\"", "\"")[0].replace("&amp;", "&"));
+        assert!(correct.contains("The protocol in"), "{name}");
+    }
 }

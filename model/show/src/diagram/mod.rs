@@ -8,7 +8,7 @@
 //!
 //! `recorded` prepares the steps of real nodes in the same way, `opaque` those of any program, and
 //! `induction` a counterexample of the proof. `futures` puts two runs side by side. `stage` tells a path
-//! one step at a time, for the Explorer.
+//! one step at a time, for the Explorer, and `captions` has its words for messages.
 //!
 //! ```text
 //! Trace -> trace_steps -> svg   the picture            -> html   the page
@@ -17,6 +17,7 @@
 //!          '- sent_messages     what became of messages
 //! ```
 
+mod captions;
 mod changes;
 pub(crate) mod figure;
 mod futures;

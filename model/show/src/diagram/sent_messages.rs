@@ -95,6 +95,18 @@ impl SentMessage {
         }
     }
 
+    /// The ends, for a picture in which the second client has a lane of its own.
+    pub(super) fn ends(&self) -> [NodeId; 2] {
+        let second = node_name(SECOND_CLIENT);
+        [(self.from, 0), (self.to, 1)].map(|(lane, end)| {
+            if self.names[end] == second {
+                SECOND_CLIENT
+            } else {
+                lane
+            }
+        })
+    }
+
     pub(super) fn is_clients(&self) -> bool {
         [self.from, self.to].contains(&CLIENT)
     }
@@ -109,7 +121,16 @@ pub(crate) fn delivery_text(action: &Action) -> Option<String> {
     let Action::Deliver { from, to, msg } = action else {
         return None;
     };
-    Some(format!("{} → {}: {msg}", node_name(*from), node_name(*to)))
+    Some(between(*from, *to, msg))
+}
+
+/// What [`delivery_text`] makes of the step that delivers a message in flight.
+pub(super) fn envelope_text(envelope: &Envelope) -> String {
+    between(envelope.from, envelope.to, &envelope.msg)
+}
+
+fn between(from: NodeId, to: NodeId, message: &Msg) -> String {
+    format!("{} → {}: {message}", node_name(from), node_name(to))
 }
 
 /// Of an append its entries, of other messages what stands before the details.

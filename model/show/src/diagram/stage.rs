@@ -1,16 +1,16 @@
 //! A path, one step at a time: the picture of the cluster after a step, and a short line for each step in the timeline.
 
+use super::captions::{brief, label, label_beside, with_ranges};
 use super::changes::Kind;
 use super::figure::{self, Detail, Fault, Figure, Note};
-use super::sent_messages::{SentMessage, SentMessages, delivery_text};
+use super::sent_messages::{SentMessage, SentMessages, delivery_text, envelope_text};
 use super::text::escape;
 use super::trace_steps::TraceSteps;
 use crate::explain::{Explained, words_of};
-use katakv_core::{EntryId, Log, Message, Reply, RequestBody, Sound};
-use katakv_model_lib::process::text::joined;
+use katakv_core::{EntryId, Log, NodeId, Reply, RequestId, Sound};
 use katakv_model_lib::system::step::Step;
 use katakv_model_lib::words::records::without_ids;
-use katakv_model_lib::{Action, Disks, Msg, NetworkKind, Replica, State, System};
+use katakv_model_lib::{Ack, Action, CLIENT, Disks, Msg, NetworkKind, Replica, SECOND_CLIENT, State, System};
 use katakv_model_trace::{Description, short_text};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -51,6 +51,16 @@ impl<'a> Stage<'a> {
                     _ => "",
                 };
                 stage.steps.sent_messages[index].mark = mark;
+            }
+            if let Some((
+                _,
+                Action::ClientRequest { node: SECOND_CLIENT }
+                | Action::Deliver {
+                    to: SECOND_CLIENT, ..
+                },
+            )) = stage.step(number)
+            {
+                stage.steps.steps[number].node = Some(SECOND_CLIENT);
             }
             stage.steps.steps[number].told.brief = stage.lines(number);
         }
@@ -140,7 +150,18 @@ impl<'a> Stage<'a> {
             let class = if reply.mark.is_empty() { "reply" } else { "named" };
             lines.push((class, format!("to client: {}", label(reply))));
         }
-        lines.extend(drawn.told.outputs.iter().cloned());
+        let correct = self.correct(number).map_or(Vec::new(), |(_, sent)| sent);
+        let quoted = Vec::from_iter(sent().filter(|it| it.sent == number).chain(&correct));
+        for (class, text) in &drawn.told.outputs {
+            let plain = quoted.iter().fold(without_ids(text), |text, it| {
+                let [full, words] = [without_ids(&it.content()), label_beside(it, &quoted)];
+                text.replace(&format!("“{full}”"), &format!("“{words}”"))
+            });
+            lines.push((
+                *class,
+                figure::with_verbs(&with_ranges(&plain), &self.path.states),
+            ));
+        }
         // Without a known mistake, the entries of the violation are where to begin.
         for id in BTreeSet::from_iter(self.named_entries().filter(|_| self.path.mistakes.is_empty())) {
             let holds = |it: &Arc<Replica>| it.node().log().epoch_at(id.index) == Some(id.epoch);
@@ -177,40 +198,98 @@ impl<'a> Stage<'a> {
 
     /// The messages around the state after step `now`. `next` has the deliveries that can follow.
     fn notes(&self, now: usize, correct: &[SentMessage], next: &[String]) -> Vec<Note> {
-        let mut notes: Vec<Note> = Vec::new();
-        let mut choices = Vec::new();
-        // Of equal messages, an earlier one may have been lost.
-        for sent in self.steps.sent_messages.iter().rev().filter(|it| it.sent <= now) {
-            let is_open = sent.delivered.iter().all(|step| *step > now);
-            let choice = next.iter().position(|it| is_open && *it == sent.delivery());
-            let choice = choice.filter(|it| !choices.contains(it));
-            choices.extend(choice);
-            let ends = [sent.from, sent.to];
-            let (class, text) = match sent.mark {
-                "wrong" if sent.sent == now => ("wrong", without_ids(&sent.content())),
-                mark if sent.sent == now => (mark, label(sent)),
-                "named" if sent.delivered.contains(&now) => ("named", label(sent)),
-                _ if sent.delivered.contains(&now) => ("arrived", label(sent)),
-                _ if choice.is_some() && notes.iter().all(|it| it.ends != ends) => ("waiting", label(sent)),
-                _ => continue,
-            };
-            notes.insert(0, Note::new(ends, class, text));
-            notes[0].choice = choice;
-        }
-        // No step of the path has sent a message that was in flight at its start.
-        if let Some((_, Action::Deliver { from, to, msg })) = self.step(now)
-            && self
-                .steps
-                .sent_messages
-                .iter()
-                .all(|it| !it.delivered.contains(&now) || it.is_reply_at_once())
+        let all = || self.steps.sent_messages.iter();
+        let own = || all().filter(|it| it.sent == now);
+        let compared = Vec::from_iter(own().chain(correct));
+        let note = |ends, class, text, delivery: &str, is_open: bool| {
+            let choice = next.iter().position(|it| is_open && it == delivery);
+            Note {
+                fields: vec![(without_ids(delivery), choice)],
+                ..Note::new(ends, class, text)
+            }
+        };
+        let mut notes = Vec::new();
+        // No step of the path has sent a token, or a message that was in flight at its start.
+        if let Some((_, action @ Action::Deliver { from, to, msg })) = self.step(now)
+            && all().all(|it| !it.delivered.contains(&now) || it.is_reply_at_once())
         {
-            notes.insert(0, Note::new([*from, *to], "arrived", brief(msg)));
+            let delivery = delivery_text(action).unwrap_or_default();
+            notes.push(note([*from, *to], "arrived", brief(msg), &delivery, false));
         }
-        let own = || self.steps.sent_messages.iter().filter(|it| it.sent == now);
-        let omitted = correct.iter().filter(|it| !is_among(it, own()));
-        notes.extend(omitted.map(|it| Note::new([it.from, it.to], "right", without_ids(&it.content()))));
+        for sent in all().filter(|it| it.sent == now || it.delivered.contains(&now)) {
+            let (class, text) = match sent.mark {
+                "wrong" if sent.sent == now => ("wrong", label_beside(sent, &compared)),
+                mark if sent.sent == now || mark == "named" => (mark, label(sent)),
+                _ => ("arrived", label(sent)),
+            };
+            let is_open = !sent.delivered.contains(&now);
+            notes.push(note(sent.ends(), class, text, &sent.delivery(), is_open));
+        }
+        for sent in correct.iter().filter(|it| !is_among(it, own())) {
+            let text = label_beside(sent, &compared);
+            notes.push(note(sent.ends(), "right", text, &sent.delivery(), false));
+        }
+
+        let mut just_sent = Vec::from_iter(own().map(SentMessage::delivery));
+        let have_faults_ended = self
+            .path
+            .claimed
+            .claim
+            .run
+            .is_some_and(|run| run.faulty_steps < now);
+        for envelope in self.path.states[now].network.envelopes().rev() {
+            let (ends, delivery) = ([envelope.from, envelope.to], envelope_text(envelope));
+            // The model keeps lost messages, and the idle ones of the election before the start.
+            let is_sent = || all().any(|it| it.sent < now && it.delivery() == delivery);
+            let waits = next.contains(&delivery) || !have_faults_ended && is_sent();
+            if just_sent.extract_if(.., |it| *it == delivery).next().is_some() || !waits {
+                continue;
+            }
+            let mut waiting = note(ends, "waiting", brief(&envelope.msg), &delivery, true);
+            // A connection has room for one label. Further messages are counted.
+            match notes
+                .iter_mut()
+                .rfind(|it| it.ends == ends && it.class != "right")
+            {
+                Some(counted) if counted.class == "waiting counted" => {
+                    counted.fields.append(&mut waiting.fields);
+                    counted.text = format!("+{}", counted.fields.len());
+                }
+                Some(_) => notes.push(Note {
+                    class: "waiting counted",
+                    text: "+1".to_owned(),
+                    ..waiting
+                }),
+                None => notes.push(waiting),
+            }
+        }
         notes
+    }
+
+    /// The client, the entry and the value of each write whose acknowledgement has arrived by step `now`.
+    fn acknowledged(&self, now: usize) -> Vec<(NodeId, EntryId, String)> {
+        let has_arrived = |ack: &&Ack| {
+            let is_reply = |it: &&SentMessage| {
+                it.sent <= now
+                    && matches!(it.messages[..], [Msg::Reply(_, Reply::Written { at, .. })] if at == ack.at)
+            };
+            let replies = Vec::from_iter(self.steps.sent_messages.iter().filter(is_reply));
+            replies.is_empty()
+                || replies
+                    .iter()
+                    .flat_map(|it| &it.delivered)
+                    .any(|step| *step <= now)
+        };
+        let acks = self.path.states[now].ledger.acks.iter().filter(has_arrived);
+        Vec::from_iter(acks.map(|ack| {
+            let client = self.system.sender_of(RequestId(ack.write.into()));
+            let verb = figure::verb_of(ack, &self.path.states);
+            (
+                client.unwrap_or(CLIENT),
+                ack.at,
+                verb.unwrap_or(format!("v{}", ack.write)),
+            )
+        }))
     }
 
     /// The markup of step `now` in words, and of the cluster after it. `story` is the text above the stage.
@@ -224,18 +303,15 @@ impl<'a> Stage<'a> {
         figure.notes = self.notes(now, correct.as_ref().map_or(&[], |(_, sent)| sent), next);
         figure.faults = Fault::on_path(self.path, now);
         figure.violations = self.violation.map_or(&[], |(_, why)| why);
-        let tokens = state.clients().map(|client| figure::token_text(&client.token()));
-        let token = Some(joined(tokens, "; the second client's: ")).filter(|it| !it.is_empty());
-        let acks = &state.ledger.acks;
-        let writes = acks.iter().map(|ack| (ack.at, format!("v{}", ack.write)));
-        let client = (self.steps.has_client || !acks.is_empty()).then(|| figure.client(token, writes));
+        let writes = self.acknowledged(now);
+        let client = (self.steps.has_client || !writes.is_empty()).then(|| figure.clients(&writes));
 
         let event = without_ids(&self.steps.steps[now].description);
         let outcome = self
             .step(now)
             .and_then(|(before, action)| Description::of(self.system, before, action).in_full());
         let (sentence, fields) = match outcome {
-            Some(outcome) => (outcome, event),
+            Some(outcome) => (figure::with_verbs(&outcome, &self.path.states), event),
             None => (event + ".", String::new()),
         };
         format!(
@@ -251,34 +327,4 @@ impl<'a> Stage<'a> {
 fn is_among<'a>(sent: &SentMessage, others: impl IntoIterator<Item = &'a SentMessage>) -> bool {
     let is_same = |it: &SentMessage| (it.to, &it.messages) == (sent.to, &sent.messages);
     sent.is_at_once() && !sent.is_reply_at_once() || others.into_iter().any(is_same)
-}
-
-fn label(sent: &SentMessage) -> String {
-    joined(sent.messages.iter().map(brief), " and ")
-}
-
-/// A message without its fields.
-fn brief(message: &Msg) -> String {
-    match message {
-        Msg::Peer(peer) => match peer {
-            Message::Append { .. } => figure::label(message),
-            Message::Appended { matched, .. } => format!("Ack up to index {matched}"),
-            Message::LearnerAppended { reached, .. } => format!("Learner has index {reached}"),
-            Message::Rejected { .. } | Message::LearnerRejected { .. } => "Append rejected".to_owned(),
-            Message::PreVoted { .. } => "PreVote granted".to_owned(),
-            Message::Confirm { .. } => "Do I still lead?".to_owned(),
-            Message::Confirmed { .. } => "You still lead".to_owned(),
-            Message::Restarted { .. } => "What did I promise?".to_owned(),
-            Message::Promised { .. } | Message::PromisedAmong { .. } => "What you promised".to_owned(),
-            _ => String::from_iter(peer.to_string().split(' ').next()),
-        },
-        Msg::Request(request) => match &request.body {
-            RequestBody::Read { key, seen } if *seen != EntryId::ZERO => format!("get {key}, token {seen}"),
-            body => body.to_string(),
-        },
-        Msg::Reply(..) => {
-            let text = message.to_string();
-            String::from_iter(text.split(", durable on").next()).replace("written at", "acknowledged as")
-        }
-    }
 }

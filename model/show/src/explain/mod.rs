@@ -21,6 +21,7 @@ mod mistakes;
 mod telling;
 
 pub use future::SoundFuture;
+pub(crate) use lacked::Lacked;
 pub use lacked::lacked_path;
 
 use katakv_core::{NodeId, Sound};

@@ -9,12 +9,12 @@ use super::address::{Setting, World};
 use super::listed;
 use super::story::{self, Story};
 use super::view::{Parts, View, paragraphs};
-use crate::diagram::figure::{self, Detail, Fault, Figure};
-use crate::diagram::{self, Sight, Stage, TraceSteps, escape};
-use crate::explain::{Explained, Explainer, Mistake, without_method};
+use crate::diagram::figure;
+use crate::diagram::{self, Sight, Stage, escape};
+use crate::explain::{Explained, Explainer, Lacked, Mistake, without_method};
 use katakv_model_lib::{Action, System, properties};
 use katakv_model_mutants as mutants;
-use katakv_model_search::own::{Language, Own};
+use katakv_model_search::own::Own;
 use katakv_model_search::{mutant_search, recoverability};
 use katakv_model_trace::{Claimed, Question, short_text};
 
@@ -30,15 +30,17 @@ const TIMELINE_WIDTH: i32 = 390;
 /// What a person who explores a system should know about it.
 pub(super) struct Banner {
     /// The mutant, or the scope.
-    title: String,
+    pub(super) title: String,
     /// What is wrong with the mutant, or what the scope is for.
     about: String,
     /// What else there is to say about them.
     background: String,
     /// One for the claim of the trace, and then one for each further property of the user.
-    explainers: Vec<Explainer>,
+    pub(super) explainers: Vec<Explainer>,
     /// The whole path.
     pub(super) opened: Explained,
+    /// What the mutant lacks, if no property catches it and nothing else is asked, and the address of the correct path.
+    lacked: Option<(&'static Lacked, String)>,
     own: Own,
     /// Whether real code has differed from the model on this path.
     diverges: bool,
@@ -60,15 +62,6 @@ fn fails_to_progress(explained: &Explained) -> bool {
         Some(Question::Always(name)) => name == recoverability::NAME,
         question => matches!(question, Some(Question::Eventually { .. })),
     }
-}
-
-fn last_nodes(system: &System, explained: &Explained, violations: &[String]) -> String {
-    let end = explained.claimed.trace.steps.len();
-    let mut figure = Figure::of(system, &explained.states[end]);
-    figure.faults = Fault::on_path(explained, end);
-    figure.details = &[Detail::Vote];
-    figure.violations = violations;
-    figure.nodes()
 }
 
 impl Banner {
@@ -111,7 +104,20 @@ impl Banner {
         {
             explainers.push(Explainer::against(trace, property).map_err(|error| error.to_string())?);
         }
+        let is_unasked = claim.question.is_none() && explainers.len() == 1;
+        let mutant = trace.mutant.as_deref().and_then(mutants::find);
+        let lacked = mutant
+            .filter(|it| is_unasked && it.scope == trace.scope)
+            .and_then(Lacked::of);
+        let lacked = lacked.and_then(|it| {
+            let correct = Claimed::new(
+                it.correct.clone(),
+                Question::Find(it.mutant.killed_by.name().to_owned()),
+            );
+            Some((it, Setting::default().address_of(&correct, world.language).ok()?))
+        });
         Ok(Banner {
+            lacked,
             title,
             about,
             background,
@@ -139,6 +145,11 @@ impl Banner {
             .unwrap_or_default();
         all[first].values = all[0].values.clone();
         all[..=first].rotate_right(1);
+        if let Some((lacked, _)) = &self.lacked
+            && steps.starts_with(&lacked.departure.steps)
+        {
+            all[0].mistakes = vec![lacked.mistake.clone()];
+        }
         Some(all)
     }
 
@@ -173,7 +184,8 @@ impl Banner {
         let is_fair = |action: &&Action| shown.fair_next.as_ref().is_none_or(|fair| fair.contains(action));
         let next = Vec::from_iter(next.iter().map(|it| it.as_ref().filter(is_fair)));
         let listed = |action| short_text(system, &shown.states[now], action);
-        let choices = next.iter().enumerate().filter(|_| story.is_none() && !goes_on);
+        let has_ending = story.is_some() || self.lacked.is_some() && !path.mistakes.is_empty();
+        let choices = next.iter().enumerate().filter(|_| !has_ending && !goes_on);
         let choices = choices.filter_map(|(choice, action)| {
             Some(format!(
                 "<button data-choice=\"{choice}\">{}</button>",
@@ -186,13 +198,21 @@ impl Banner {
                 .map(|it| it.and_then(diagram::delivery_text).unwrap_or_default()),
         );
 
-        let told_story = story.as_ref().map_or("", |it| &it.markup);
-        let about = if story.is_some() && !path.mistakes.is_empty() {
+        let lacked = self
+            .lacked
+            .as_ref()
+            .map(|(it, correct)| story::of_lacked(it, path, correct));
+        let told_story = story
+            .as_ref()
+            .map(|it| &*it.markup)
+            .or(lacked.as_deref())
+            .unwrap_or_default();
+        let about = if lacked.is_some() || story.is_some() && !path.mistakes.is_empty() {
             ""
         } else {
             &self.about
         };
-        let (above, below) = if story.is_some() {
+        let (above, below) = if !told_story.is_empty() {
             (told_story, &*verdict)
         } else {
             (&*verdict, "")
@@ -210,7 +230,7 @@ impl Banner {
                 } else {
                     HARM_BUTTON
                 },
-                if path.mistakes.is_empty() {
+                if path.mistakes.is_empty() || lacked.is_some() {
                     ""
                 } else {
                     FUTURES_BUTTON
@@ -220,7 +240,7 @@ impl Banner {
             stage: drawn,
             choices,
             below: format!(
-                "<p class=\"key\">{}{marks} {}</p>{below}",
+                "<p class=\"key\">{} A pale message is in flight. Click a message for its fields.{marks} {}</p>{below}",
                 figure::KEY,
                 escape(&terms)
             ),
@@ -286,54 +306,9 @@ impl Banner {
         )
     }
 
-    /// The markup of both futures: of the whole path, or else of its first steps up to `now`.
-    pub(super) fn futures(&self, now: usize, language: &dyn Language) -> Result<String, String> {
-        let whole = &self.opened.claimed.trace.steps;
-        let with_mistake = |steps: &[Action]| {
-            self.explainers.iter().find_map(|explainer| {
-                let wrong = explainer.along(steps).ok().filter(|it| !it.mistakes.is_empty())?;
-                Some((explainer.sound_future(&wrong)?, wrong))
-            })
-        };
-        let found = with_mistake(whole).or_else(|| with_mistake(whole.get(..now)?));
-        let (future, wrong) = found.ok_or("no mistake of a mutant leads to a violation on this path")?;
-        let explainer = Explainer::new(future.claimed.clone(), language)?;
-        let sound = explainer
-            .explain()
-            .map_err(|error| format!("under today's correct protocol, {error}"))?;
-        let (wrong_ending, violations) = self.verdict(self.system(), &wrong, &[], None);
-        let (sound_ending, remaining) = self.verdict(explainer.system(), &sound, &[], None);
-        let (rows, first) = diagram::side_by_side(
-            &TraceSteps::drawn(self.system(), &wrong, false),
-            &TraceSteps::drawn(explainer.system(), &sound, false),
-            &future,
-        );
-        let mistake = &wrong.mistakes[0];
-        let difference = match first {
-            None => "the steps are the same, and the first difference comes after them.".to_owned(),
-            Some(first) if mistake.is_in_step && first < mistake.step => format!(
-                "the first difference is in step {first}, and the first that the violation needs in step {}.",
-                mistake.step
-            ),
-            Some(first) => format!("the first difference is in step {first}."),
-        };
-        Ok(format!(
-            include_str!("futures.html"),
-            title = escape(&self.title),
-            difference = difference,
-            mistakes = told(&wrong.mistakes),
-            address = escape(&Setting::default().address_of(&future.claimed, language)?),
-            wrong_ending = wrong_ending,
-            sound_ending = paragraphs("holds", future.ending.as_deref()) + &sound_ending,
-            wrong_grid = last_nodes(self.system(), &wrong, &violations),
-            sound_grid = last_nodes(explainer.system(), &sound, &remaining),
-            rows = rows,
-        ))
-    }
-
     /// What is violated in the last state and what else is known there, as markup; and the violations as sentences.
     /// The markup leaves out what the `story` tells.
-    fn verdict(
+    pub(super) fn verdict(
         &self,
         system: &System,
         explained: &Explained,

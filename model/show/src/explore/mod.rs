@@ -11,6 +11,7 @@
 //! | `generated` | the generated tests, by name |
 //! | `context`, `divergence` | above a run: its guarantee and test, and how real code has differed |
 //! | `banner`, `view`, `state_panel` | how a state is shown |
+//! | `futures` | a mutant's path beside that of the correct protocol |
 //! | `story`, `stories.toml` | a counterexample in three plain sentences, and the meanings of our own words |
 //! | `listed` | which properties are listed by name |
 //! | `sandbox/` | games of high-level actions, the lessons, and "Run on to the harm" |
@@ -23,6 +24,7 @@ mod address;
 mod banner;
 mod context;
 mod divergence;
+mod futures;
 mod generated;
 mod guarantee;
 #[cfg(not(target_family = "wasm"))]

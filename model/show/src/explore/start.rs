@@ -3,6 +3,7 @@
 use super::sandbox::lessons;
 use super::{generated, guarantee};
 use crate::diagram::escape;
+use crate::explain::Lacked;
 use crate::{golden, trace_source};
 use katakv_model_lib::process::{suggest, text::joined};
 use katakv_model_lib::properties::witnesses;
@@ -56,14 +57,20 @@ pub(super) fn page() -> String {
     )
 }
 
-/// The trace of the mutant or witness called `name`. A mutant without a counterexample opens at the start.
+/// The trace of the mutant or witness called `name`. A mutant without a counterexample opens where it leaves
+/// the correct path to its witness.
 pub(super) fn trace(name: &str, saved: fn(&str) -> Option<String>) -> Result<Claimed, String> {
     let read = |file: PathBuf| Claimed::parse(&saved(file.to_str()?)?).ok()?.pop();
     let search =
         |name, witness| trace_source::with_claim(name, witness, 0).map_err(|error| error.to_string());
     if let Some(mutant) = mutants::find(name) {
         return match mutant.killed_by {
-            Killer::Witness(_) => Ok(Trace::new(mutant.scope, Some(mutant.name), Vec::new()).into()),
+            Killer::Witness(_) => {
+                let departure = Lacked::of(mutant).map(|it| it.departure.clone());
+                Ok(departure
+                    .unwrap_or(Trace::new(mutant.scope, Some(mutant.name), Vec::new()))
+                    .into())
+            }
             _ => read(golden::of_mutant(mutant)).map_or_else(|| search(name, None), Ok),
         };
     }

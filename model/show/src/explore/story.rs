@@ -2,9 +2,10 @@
 //!
 //! `stories.toml` has the words that do not depend on the path.
 
+use super::address::link_by_name;
 use crate::diagram::escape;
-use crate::diagram::figure::value_of;
-use crate::explain::Explained;
+use crate::diagram::figure::{value_of, with_verbs};
+use crate::explain::{Explained, Lacked};
 use katakv_core::{EntryId, Payload};
 use katakv_model_lib::process::text::listed;
 use katakv_model_lib::properties::Property;
@@ -28,6 +29,7 @@ struct Words {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct OfMutant {
+    promise: Option<String>,
     bug: Option<String>,
     notice: Option<String>,
 }
@@ -85,23 +87,24 @@ impl Story {
     /// Tells the failure of the path's claim, or else the violation of `built_in`.
     pub(super) fn of(system: &System, path: &Explained, built_in: Option<&Property>) -> Option<Story> {
         let (states, claim) = (&path.states, &path.claimed.claim);
-        let (property, why, last_good) = match (path.failure(), &claim.question) {
+        let (property, whys) = match (path.failure(), &claim.question) {
             (
-                Some(why),
+                Some(_),
                 Some(Question::Always(name) | Question::Find(name) | Question::Eventually { goal: name, .. }),
-            ) => (
-                name.as_str(),
-                why.to_owned(),
-                path.failures.iter().rposition(Option::is_none),
-            ),
+            ) => (name.as_str(), path.failures.clone()),
             _ => {
                 let property = built_in?;
-                let last_good = states.iter().rposition(|state| property.holds(system, state));
-                (property.name, (property.why)(system, states.last()?)?, last_good)
+                (
+                    property.name,
+                    Vec::from_iter(states.iter().map(|state| (property.why)(system, state))),
+                )
             }
         };
-        let step = last_good.map_or(0, |number| number + 1);
-        let link = |step| format!("<a data-step=\"{step}\">step {step}</a>");
+        let why = whys.last()?.clone()?;
+        let step = whys
+            .iter()
+            .rposition(Option::is_none)
+            .map_or(0, |number| number + 1);
         let mutant = path.claimed.trace.mutant.as_deref().and_then(mutants::find);
         let mutant = mutant.filter(|_| !path.mistakes.is_empty());
         let cause = mutant.map(|mutant| {
@@ -115,11 +118,19 @@ impl Story {
             format!("<mark>{}</mark>{place}; as a result, ", escape(bug(mutant)))
         });
         let is_cycle = claim.run.is_some_and(|run| run.cycle_from.is_some());
-        let end = states.len() - 1;
-        let when = match end {
-            _ if is_cycle || path.mistakes.iter().any(|it| it.is_in_step && it.step == end) => String::new(),
+        let when = match step {
+            _ if is_cycle => String::new(),
+            // The sentence is about the last state.
+            _ if whys[step].as_ref() != Some(&why) => {
+                format!(
+                    "the promise is broken from {} on, and after {}, ",
+                    link(step),
+                    link(states.len() - 1)
+                )
+            }
+            _ if path.mistakes.iter().any(|it| it.is_in_step && it.step == step) => String::new(),
             0 => "even at the start, ".to_owned(),
-            _ => format!("after {}, ", link(end)),
+            _ => format!("after {}, ", link(step)),
         };
         let own = match &claim.question {
             Some(question @ Question::Eventually { .. }) => format!("Your own property: {question}."),
@@ -130,25 +141,58 @@ impl Story {
             None => (&*own, as_clause(&why)),
         };
         let wrong = format!("{}{when}<em>{}</em>.", cause.unwrap_or_default(), escape(&what));
-        let rows = [
-            ("promise", "Promised", Some(escape(promised))),
-            (
-                if is_cycle { "cycle" } else { "broken" },
-                "What went wrong",
-                Some(wrong),
-            ),
-            ("notice", "For a client", notice(property, mutant).map(escape)),
-        ];
-        let rows = rows.into_iter().filter_map(|(class, title, text)| {
-            Some(format!("<dt>{title}</dt><dd class=\"{class}\">{}</dd>", text?))
-        });
+        let class = if is_cycle { "cycle" } else { "broken" };
         Some(Story {
             property: property.to_owned(),
-            markup: format!("<dl class=\"story\">{}</dl>", String::from_iter(rows)),
+            markup: rows(escape(promised), class, wrong, notice(property, mutant)),
             step,
             why: [why],
         })
     }
+}
+
+/// The story of a mutant that violates no property, but keeps a witness from happening. `correct` is the address of
+/// the correct protocol's path to that witness.
+pub(super) fn of_lacked(lacked: &Lacked, path: &Explained, correct: &str) -> String {
+    let Lacked { mutant, mistake, .. } = lacked;
+    let witness = mutant.killed_by.name();
+    let promise = WORDS
+        .mutants
+        .get(mutant.name)
+        .and_then(|it| it.promise.as_deref());
+    let promised = format!(
+        "{} (<a href=\"{}\">see the correct run</a>).",
+        escape(promise.unwrap_or(witness)),
+        escape(correct)
+    );
+    let place = match (path.mistakes.is_empty(), mistake.is_in_step) {
+        (true, _) => link_by_name(mutant.name, "see where it leaves the correct run"),
+        (false, true) => link(mistake.step),
+        (false, false) => format!("after {}", link(mistake.step)),
+    };
+    let wrong = format!(
+        "<mark>{}</mark> ({place}); as a result, <em>in no run of this scope does it happen that {}</em>.",
+        escape(bug(mutant)),
+        escape(witness)
+    );
+    rows(promised, "lacked", wrong, notice(witness, Some(mutant)))
+}
+
+fn link(step: usize) -> String {
+    format!("<a data-step=\"{step}\">step {step}</a>")
+}
+
+/// The markup of a story. `promised` and `wrong` are markup, and `class` is that of the latter.
+fn rows(promised: String, class: &str, wrong: String, notice: Option<&str>) -> String {
+    let rows = [
+        ("promise", "Promised", Some(promised)),
+        (class, "What went wrong", Some(wrong)),
+        ("notice", "For a client", notice.map(escape)),
+    ];
+    let rows = rows.into_iter().filter_map(|(class, title, text)| {
+        Some(format!("<dt>{title}</dt><dd class=\"{class}\">{}</dd>", text?))
+    });
+    format!("<dl class=\"story\">{}</dl>", String::from_iter(rows))
 }
 
 /// The sentences of a violation as one clause, without the name of a built-in property.
@@ -170,7 +214,7 @@ fn as_clause(why: &str) -> String {
 
 /// `text` with words in place of the ids of entries and the fields of messages.
 fn plain(text: &str, states: &[State]) -> String {
-    let pieces = without_ids(text);
+    let pieces = without_ids(&with_verbs(text, states));
     let mut text = String::from_iter(pieces.split_inclusive('”').map(|piece| {
         let quoted = piece.split_once('“').and_then(|(before, quoted)| {
             let (_, noun) = MESSAGES.iter().find(|(kind, _)| quoted.starts_with(kind))?;

@@ -222,6 +222,19 @@ fn each_picture_shows_what_its_sentence_says() {
 }
 
 #[test]
+fn only_a_node_that_is_down_has_no_answer_for_good() {
+    for scene in (1..=7).flat_map(scenes) {
+        for slide in scene["slides"].as_array().unwrap() {
+            let words = |name: &str| words_in(slide["markup"].as_str().unwrap(), name).unwrap_or_default();
+            for node in ["n0", "n1", "n2"] {
+                let is_final = words(&format!("{node}-request")).ends_with("no answer");
+                assert!(!is_final || words(node).ends_with("down"), "{}", slide["shows"]);
+            }
+        }
+    }
+}
+
+#[test]
 fn the_board_shows_what_a_caption_points_at() {
     for (lesson, scene, shown) in [
         (1, 1, "n0 leads."),

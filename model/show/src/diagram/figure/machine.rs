@@ -5,7 +5,7 @@ use crate::diagram::escape;
 use crate::explain::words_of;
 use katakv_core::{Effect, Entry, EntryId, Index, Log, MemLog, NodeId, Op, Payload, Progress, Role, Timer};
 use katakv_model_lib::process::text::joined;
-use katakv_model_lib::{Action, MemNode, Replica, State};
+use katakv_model_lib::{Ack, Action, MemNode, Replica, State};
 use serde::Deserialize;
 
 /// What is drawn of each node, besides its role and its log.
@@ -47,9 +47,14 @@ impl Figure<'_> {
         let rows_in = |state: &State| self.rows(state.replica(id));
         let (before, correct) = (self.before.map(rows_in), self.correct.map(rows_in));
         let marked = |row: &str, class: &str| row.replacen("class=\"", &format!("class=\"{class} "), 1);
+        // The correct alternative has its own role and epoch, and no violation is about it.
+        let right = |row: &str| {
+            let class = self.correct.map(|state| Figure::of(self.system, state).class(id));
+            marked(row, &format!("right {}", class.unwrap_or_default())).replace("named\">", "\">")
+        };
         let rows = rows_in(self.state).into_iter().enumerate().map(|(index, row)| {
             match [&correct, &before].map(|other| Some(&other.as_ref()?[index]).filter(|it| **it != row)) {
-                [Some(correct), _] => marked(&row, "wrong") + &marked(correct, "right"),
+                [Some(correct), _] => marked(&row, "wrong") + &right(correct),
                 [None, Some(_)] => marked(&row, "changed"),
                 [None, None] => row,
             }
@@ -88,7 +93,7 @@ impl Figure<'_> {
             }
             Detail::Store => store(node),
             Detail::Members if node.is_vacant() => row(id, "members", "members", &remark("none")),
-            Detail::Members => row(id, "members", "members", &members(node)),
+            Detail::Members => row(id, "members", "members", &self.members(node)),
             Detail::Clock => row(id, "clock", "clock", &format!("<b>{}</b>", replica.clock_ms())),
         });
         [self.heading(replica), log].into_iter().chain(details).collect()
@@ -97,12 +102,15 @@ impl Figure<'_> {
     fn heading(&self, replica: &Replica) -> String {
         let (node, id) = (replica.node(), replica.node().id());
         let is_down = self.has(id, Fault::Down);
-        // Later clauses list voters and members.
-        let subjects = self
+        // A first clause is about all its nodes. Later clauses also list voters and members.
+        let first_clauses = self
             .violations
             .iter()
             .flat_map(|why| why.split([',', ':']).next());
-        let is_named = subjects.flat_map(words_of).any(|word| word == id.to_string());
+        let is_named = first_clauses
+            .flat_map(words_of)
+            .any(|word| word == id.to_string())
+            || self.later_clause(id).is_some();
         let mut content = format!(
             "<strong class=\"{}\">{id}</strong><small>epoch {}</small><b>{}</b>",
             if is_named { "named" } else { "" },
@@ -123,6 +131,23 @@ impl Figure<'_> {
             content.extend((is_so && !is_down).then(|| format!("<mark>{fault}</mark>")));
         }
         part(&id.to_string(), "standing", &content)
+    }
+
+    /// The rest of a violation from a later clause whose subject is the node.
+    fn later_clause(&self, id: NodeId) -> Option<&str> {
+        let leads = [", and", ", but", ";"].map(|lead| format!("{lead} {id} "));
+        let rest = |lead| self.violations.iter().find_map(|why| why.split_once(lead));
+        Some(leads.iter().map(String::as_str).find_map(rest)?.1)
+    }
+
+    /// The members by which a node goes. They are marked if a violation says that the node can win among them.
+    fn members(&self, node: &MemNode) -> String {
+        let members = node.members();
+        let joint = if members.is_joint() { "joint: " } else { "" };
+        let clause = self.later_clause(node.id()).unwrap_or_default();
+        let is_named = clause.ends_with(&format!("a majority of {members}"));
+        let class = if is_named { "named" } else { "" };
+        format!("<span class=\"{class}\">{joint}{members}</span>")
     }
 
     /// Renders the end of a log, and all from the first entry that a violation names. `marks` gives an entry's class,
@@ -224,6 +249,28 @@ pub(crate) fn value_of(entry: &Entry) -> Option<String> {
         Op::Put { value, .. } | Op::PutWithTtl { value, .. } => Some(value.to_string()),
         _ => None,
     }
+}
+
+/// What the acknowledged write is, in a word such as `delete`, if it puts no value.
+pub(crate) fn verb_of(ack: &Ack, states: &[State]) -> Option<String> {
+    let mut logs = states.iter().map(|state| state.replica(ack.node).node().log());
+    let entry = logs.find_map(|log| log.entry(ack.at.index).filter(|it| it.id == ack.at))?;
+    (value_of(entry).is_none() && !entry.payload.ops().is_empty()).then(|| content(entry))
+}
+
+/// The model calls every write after a value, as in `v1 (e1:3)`. This calls a delete `the delete (e1:3)`.
+pub(crate) fn with_verbs(text: &str, states: &[State]) -> String {
+    let mut text = text.to_owned();
+    for ack in states.last().iter().flat_map(|state| &state.ledger.acks) {
+        if let Some(verb) = verb_of(ack, states) {
+            let [old, new] =
+                [format!("v{}", ack.write), format!("the {verb}")].map(|it| format!("{it} ({})", ack.at));
+            text = text
+                .replace(&format!("the write {old}"), &new)
+                .replace(&old, &new);
+        }
+    }
+    text
 }
 
 /// An entry in a word. A barrier has none.
@@ -330,10 +377,4 @@ fn store(node: &MemNode) -> String {
         )
     });
     row(node.id(), "store", "store", &entries(applied.into_iter()))
-}
-
-fn members(node: &MemNode) -> String {
-    let members = node.members();
-    let joint = if members.is_joint() { "joint: " } else { "" };
-    format!("<span>{joint}{members}</span>")
 }

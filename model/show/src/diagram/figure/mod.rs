@@ -3,21 +3,23 @@
 //!
 //! Each part has a name, by which a sentence of a lesson points at it.
 
+mod client;
 mod machine;
 
-pub(crate) use machine::{Detail, role, value_of};
+pub(crate) use client::token_text;
+pub(crate) use machine::{Detail, role, value_of, verb_of, with_verbs};
 
 use super::text::escape;
 use crate::explain::{Explained, words_of};
-use katakv_core::{EntryId, Message, NodeId, session::Token};
+use katakv_core::{EntryId, Message, NodeId};
 use katakv_model_lib::process::text::joined;
-use katakv_model_lib::{Action, Msg, State, System};
-use machine::{entries, entry, part};
+use katakv_model_lib::{Action, CLIENT, Msg, SECOND_CLIENT, State, System};
+use machine::part;
 
 pub(crate) const STYLE: &str = include_str!("figure.css");
 
 pub(crate) const KEY: &str = "<b>e1:2</b> is the entry of epoch 1 (Raft's term) at index 2. Each leader begins with an \
-    empty entry. <b>✓</b>: known to be committed. Dashed: not on disk yet.";
+    empty entry. <b>✓</b>: known to be committed. A dashed entry is not on disk yet.";
 
 /// What keeps a node from working.
 #[derive(Clone, Copy, PartialEq)]
@@ -42,8 +44,9 @@ pub(crate) struct Note {
     pub(crate) ends: [NodeId; 2],
     pub(crate) class: &'static str,
     pub(crate) text: String,
-    /// The index of the step that delivers it, among those that can follow.
-    pub(crate) choice: Option<usize>,
+    /// What appears when it is selected: each message that it stands for, with all fields, and the index of the step
+    /// that delivers that message, among those that can follow.
+    pub(crate) fields: Vec<(String, Option<usize>)>,
 }
 
 /// What to draw, and what to mark.
@@ -81,7 +84,7 @@ impl<'a> Figure<'a> {
         }
     }
 
-    /// The whole picture. `client` is the markup of [`Figure::client`], or empty.
+    /// The whole picture. `client` is the markup of [`Figure::client`] or [`Figure::clients`], or empty.
     pub(crate) fn markup(&self, client: &str) -> String {
         let ids = self.ids();
         let requests = ids
@@ -106,31 +109,6 @@ impl<'a> Figure<'a> {
         format!("<div class=\"figure listed\">{machines}</div>")
     }
 
-    /// Renders a client with its session token, if it has one, and the entries and values of its acknowledged writes.
-    pub(crate) fn client(
-        &self,
-        token: Option<String>,
-        writes: impl Iterator<Item = (EntryId, String)>,
-    ) -> String {
-        let token = token.map(|token| {
-            part(
-                "token",
-                "",
-                &format!("<small>session token</small><b>{token}</b>"),
-            )
-        });
-        let writes = entries(writes.map(|(at, value)| entry(at, self.named(at), &value)));
-        format!(
-            "<div class=\"tier\"><strong>client</strong>{}{}</div>",
-            token.unwrap_or_default(),
-            part(
-                "acknowledged",
-                "",
-                &format!("<small>acknowledged writes</small>{writes}")
-            )
-        )
-    }
-
     fn ids(&self) -> Vec<NodeId> {
         self.state.all().map(|replica| replica.node().id()).collect()
     }
@@ -147,9 +125,18 @@ impl<'a> Figure<'a> {
     }
 
     fn router(&self) -> Option<String> {
-        let leader = self.state.router.as_ref()?.directory.leader();
-        let memory = leader.map_or("nothing".to_owned(), |id| format!("{id} leads"));
-        let content = format!("<strong>router</strong><small>remembers</small><b>{memory}</b>");
+        let memory_in = |state: &State| {
+            let leader = state.router.as_ref()?.directory.leader();
+            Some(leader.map_or("nothing".to_owned(), |id| format!("{id} leads")))
+        };
+        let memory = memory_in(self.state)?;
+        let content = match self.correct.and_then(memory_in).filter(|it| *it != memory) {
+            Some(correct) => {
+                format!("<i class=\"note wrong\">{memory}</i><i class=\"note right\">{correct}</i>")
+            }
+            None => format!("<b>{memory}</b>"),
+        };
+        let content = format!("<strong>router</strong><small>remembers</small>{content}");
         Some(part("router", "tier router", &content))
     }
 
@@ -191,27 +178,27 @@ impl Note {
             ends,
             class,
             text,
-            choice: None,
+            fields: Vec::new(),
         }
     }
 
     fn markup(&self, direction: &str) -> String {
-        let Note { class, choice, .. } = self;
+        let Note { class, fields, .. } = self;
         let direction = if *class == "held" { "" } else { direction };
-        let link = choice.map(|choice| format!(" data-choice=\"{choice}\" title=\"Deliver this message\""));
+        let whose = match self.ends {
+            [SECOND_CLIENT, _] => "client2: ",
+            [from, SECOND_CLIENT] if from != CLIENT => "to client2: ",
+            _ => "",
+        };
+        let selectable = if fields.is_empty() { "" } else { " tabindex=\"0\"" };
+        let fields = String::from_iter(fields.iter().map(|(text, choice)| {
+            let button = choice.map(|choice| format!(" <button data-choice=\"{choice}\">Deliver</button>"));
+            format!("<small>{}{}</small>", escape(text), button.unwrap_or_default())
+        }));
         format!(
-            "<i class=\"note {direction} {class}\"{}>{}</i>",
-            link.unwrap_or_default(),
+            "<i class=\"note {direction} {class}\"{selectable}>{whose}{}{fields}</i>",
             escape(&self.text)
         )
-    }
-}
-
-/// A session token as text.
-pub(crate) fn token_text(token: &Token) -> String {
-    match token.newest {
-        EntryId::ZERO => "empty".to_owned(),
-        _ => joined(token.positions(), " and "),
     }
 }
 

@@ -7,8 +7,8 @@ use crate::diagram::sent_messages::SentMessage;
 use crate::diagram::text::{escape, shortened, wrap};
 use crate::diagram::trace_steps::{TakenBy, TraceSteps, by_receivers};
 use katakv_core::NodeId;
-use katakv_model_lib::CLIENT;
 use katakv_model_lib::words::records::without_ids;
+use katakv_model_lib::{CLIENT, SECOND_CLIENT};
 use std::ops::Range;
 
 /// The minimum width of a step's text, in pixels.
@@ -64,8 +64,15 @@ struct Lanes(Vec<NodeId>);
 
 impl Lanes {
     fn of(trace_steps: &TraceSteps) -> Lanes {
-        let clients = trace_steps.has_client.then_some(CLIENT);
-        Lanes(clients.into_iter().chain(trace_steps.lanes()).collect())
+        let has_second = trace_steps
+            .steps
+            .iter()
+            .any(|step| step.node == Some(SECOND_CLIENT));
+        let clients = [
+            trace_steps.has_client.then_some(CLIENT),
+            has_second.then_some(SECOND_CLIENT),
+        ];
+        Lanes(clients.into_iter().flatten().chain(trace_steps.lanes()).collect())
     }
 
     fn x(&self, node: NodeId) -> i32 {
@@ -220,12 +227,13 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<u
     svg.rect("class=\"later\"", (0, later), width, bottom - later);
     let mut heads = Svg::default();
     heads.begin(width, HEADS, "aria-hidden=\"true\"");
-    let clients = trace_steps.has_client.then(|| "client".to_owned());
-    let names = clients
-        .into_iter()
-        .chain(trace_steps.members.iter().map(NodeId::to_string));
-    for (lane, name) in lanes.0.iter().zip(names) {
-        let shift = if *lane == CLIENT { 8 } else { 0 };
+    let mut members = trace_steps.members.iter();
+    for lane in &lanes.0 {
+        let (shift, name) = match *lane {
+            CLIENT => (8, "client".to_owned()),
+            SECOND_CLIENT => (0, "c2".to_owned()),
+            _ => (0, String::from_iter(members.next().map(NodeId::to_string))),
+        };
         heads.label("role middle", (lanes.x(*lane) - shift, HEADS - 4), &name);
     }
     [svg.finish(), heads.finish()]
@@ -247,7 +255,7 @@ impl Svg {
                 .any(|step| rows.contains(step))
         };
         for sent in trace_steps.sent_messages.iter().filter(is_in_rows) {
-            let (from, to) = (lanes.x(sent.from), lanes.x(sent.to));
+            let [from, to] = sent.ends().map(|end| lanes.x(end));
             let side = (to - from).signum();
             let leaves = tops[sent.sent] + if sent.is_reply_at_once() { 22 } else { 10 };
             let leaves = if rows.contains(&sent.sent) { leaves } else { 0 };

@@ -189,6 +189,9 @@ function takeKey(event) {
 /** @param {MouseEvent} event */
 function takeClick({ target }) {
   if (!(target instanceof Element) || document.body.ariaBusy === "true") return;
+  // An arrow's title has the fields of its message. Only the dot at the end of one in flight delivers it.
+  const fields = target.closest(".picture g :not(.flying)")?.closest("g")?.querySelector("title");
+  if (fields) return element(".selected").replaceChildren(fields.textContent ?? "");
   const choice = target.closest("[data-choice]")?.getAttribute("data-choice");
   const step = target.getAttribute("data-step");
   if (choice || step) pause();

@@ -128,7 +128,7 @@ function showProperties() {
   status.properties = status.properties.filter((it) => it.name !== GOES_ON && (hasBegun || !served.answers || !it.expectation));
   if (status.properties.length === 1 && status.properties[0].name === OTHERS) status.properties[0].name = "every safety property";
   if (served.answers) status.model = here.setting.scope;
-  status.progress = progress;
+  status.progress = isFound && progress === "Done" ? "Ended with a counterexample" : progress;
   element(".main-flex-left").classList.toggle("searched", hasBegun);
   app.status(status);
 }
@@ -246,7 +246,8 @@ async function checkGuarantee(page) {
       if (row.dataset.unique) continue;
       const link = row.querySelector("a");
       const scope = new Address(link?.hash ?? "").with("actors", false);
-      result.textContent = `Checking now: no violation in the ${total()} states of the first ${count} of ${rows.length} scopes.`;
+      const soFar = count ? ` No violation in the ${total()} states so far.` : "";
+      result.textContent = `Checking now: scope ${count + 1} of ${rows.length}.${soFar}`;
       /** @type {Searched} */
       const found = await ask({ ask: "find", text: "", renews: false }, scope, { signal, progress() {} });
       if (found.end !== "exhausted") {

@@ -1,10 +1,10 @@
 //! The picture of a lesson. All of it is read from a game.
 
 use super::stage;
-use crate::diagram::figure::{Detail, Note, label, token_text};
+use crate::diagram::figure::{Detail, Note, label};
 use katakv_core::{EntryId, NodeId, Op, Reply, RequestBody};
 use katakv_model_lib::{Action, CLIENT, Msg};
-use katakv_model_search::play::{Answer, Client, Game};
+use katakv_model_search::play::{Answer, Cluster, Game};
 
 /// Renders the end of `game`. The reader has already seen its first `seen` steps.
 pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
@@ -16,7 +16,7 @@ pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
         cluster
             .ids()
             .into_iter()
-            .filter_map(|id| exchange(client, id))
+            .filter_map(|id| exchange(cluster, id))
             .flatten(),
     );
     if let Some(Action::Deliver {
@@ -52,27 +52,34 @@ pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
             ) => Some((*at, value.to_string())),
             _ => None,
         });
-    figure.markup(&figure.client(Some(token_text(&client.token)), writes))
+    figure.markup(&figure.client(&client.token, writes))
 }
 
 /// The client's latest request to a node and its answer, unless that came before the latest command.
-fn exchange(client: &Client, id: NodeId) -> Option<[Note; 2]> {
-    let latest = client.exchanges.iter().rfind(|it| it.node == id);
+fn exchange(cluster: &Cluster, id: NodeId) -> Option<Vec<Note>> {
+    let latest = cluster.client.exchanges.iter().rfind(|it| it.node == id);
     let exchange = latest.filter(|it| it.is_new || matches!(it.answer, Answer::Awaited(_)))?;
     let asked = match &exchange.request {
         RequestBody::Read { key, seen } if *seen == EntryId::ZERO => format!("get {key}, no token"),
         RequestBody::Read { key, seen } => format!("get {key}, token {seen}"),
         other => other.to_string(),
     };
+    let asked = Note::new([CLIENT, id], "", asked);
+    let is_on_its_way = || {
+        cluster
+            .state
+            .network
+            .envelopes()
+            .any(|it| (it.from, it.to) == (CLIENT, id))
+    };
     let (class, answer) = match &exchange.answer {
         Answer::Reply(Reply::Written { at, .. }) => ("", format!("acknowledged as {at}")),
         Answer::Reply(reply @ Reply::Value { .. }) => ("", reply.to_string()),
         Answer::Reply(Reply::Lost(_)) => ("failed", "LOST".to_owned()),
         Answer::Reply(reply) => ("failed", reply.to_string()),
+        Answer::Awaited(_) if !cluster.is_down(id) && is_on_its_way() => return Some(vec![asked]),
+        Answer::Awaited(_) if !cluster.is_down(id) => ("held", "no answer yet".to_owned()),
         _ => ("held", "no answer".to_owned()),
     };
-    Some([
-        Note::new([CLIENT, id], "", asked),
-        Note::new([id, CLIENT], class, answer),
-    ])
+    Some(vec![asked, Note::new([id, CLIENT], class, answer)])
 }
