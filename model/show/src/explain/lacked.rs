@@ -7,7 +7,7 @@ use katakv_model_lib::properties::witnesses;
 use katakv_model_lib::{System, scopes};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
 use katakv_model_search::shortest;
-use katakv_model_trace::{Trace, short_text};
+use katakv_model_trace::Trace;
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
@@ -35,19 +35,17 @@ impl Lacked {
     }
 
     fn at(mutant: &'static Mutant, correct: &Trace, trial: &Trial<'_>, number: usize) -> Option<Lacked> {
-        let mut departure = Trace::new(mutant.scope, Some(mutant.name), correct.steps[..number].to_vec());
+        // A mutant that cannot elect the scope's first leader has left the path before its first step.
+        let first = trial.mutant.faulty.initial();
+        let number = if first.all().eq(trial.states[0].all()) {
+            number
+        } else {
+            0
+        };
+        let departure = Trace::new(mutant.scope, Some(mutant.name), correct.steps[..number].to_vec());
+        departure.replay(&trial.mutant.faulty).ok()?;
         let mut mistake = trial.tell(number);
         mistake.consequence = format!("With the mistake, “{}” never happens.", mutant.killed_by.name());
-        // A delivery that changes nothing is no step of the model.
-        if departure.replay(&trial.mutant.faulty).is_err() {
-            let next = short_text(
-                &trial.sound.faulty,
-                &trial.states[number - 1],
-                &departure.steps.pop()?,
-            );
-            mistake.outputs[0] = format!("If “{next}” came next: {}", mistake.outputs[0]);
-            (mistake.step, mistake.is_in_step) = (number - 1, false);
-        }
         Some(Lacked {
             mutant,
             correct: correct.clone(),

@@ -168,7 +168,7 @@ pub(super) fn of_lacked(lacked: &Lacked, path: &Explained, correct: &str) -> Str
     let place = match (path.mistakes.is_empty(), mistake.is_in_step) {
         (true, _) => link_by_name(mutant.name, "see where it leaves the correct run"),
         (false, true) => link(mistake.step),
-        (false, false) => format!("after {}", link(mistake.step)),
+        (false, false) => format!("even before {}", link(mistake.step)),
     };
     let wrong = format!(
         "<mark>{}</mark> ({place}); as a result, <em>in no run of this scope does it happen that {}</em>.",

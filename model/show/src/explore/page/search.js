@@ -111,10 +111,10 @@ function showProperties() {
   const names = new Set(isListed ? violated : [...named, ...violated, ...(here.setting.always ? [OWN] : []), OTHERS]);
   for (const [, name] of json.properties) names.delete(name);
   const status = new Status({ ...json, properties: json.properties.concat([...names].map((name) => ["Always", name, null])) });
-  const isFound = counterexamples(json).length > 0;
+  const hasEndedEarly = progress === "Done" && counterexamples(json).length > 0;
   const marks = { "Not begun": "Holds here", Running: "Searching", "Cut off": "Nothing found so far", Done: "Safety holds" };
   // A search does not go beyond every violation.
-  const mark = marks[isFound && progress === "Done" ? "Cut off" : progress];
+  const mark = hasEndedEarly ? "No verdict" : marks[progress];
   for (const property of status.properties) {
     const isExample = property.expectation === "Sometimes";
     if (property.discoveryPath) property.summary = isExample ? "Example found: " : "Counterexample found: ";
@@ -128,7 +128,7 @@ function showProperties() {
   status.properties = status.properties.filter((it) => it.name !== GOES_ON && (hasBegun || !served.answers || !it.expectation));
   if (status.properties.length === 1 && status.properties[0].name === OTHERS) status.properties[0].name = "every safety property";
   if (served.answers) status.model = here.setting.scope;
-  status.progress = isFound && progress === "Done" ? "Ended with a counterexample" : progress;
+  status.progress = hasEndedEarly ? "Ended with a counterexample" : progress;
   element(".main-flex-left").classList.toggle("searched", hasBegun);
   app.status(status);
 }
