@@ -308,10 +308,6 @@ fn a_mutant_without_a_counterexample_has_a_story_and_opens_where_it_leaves_the_c
     {
         let name = mutant.name;
         let at_start = view(&format!("#/steps/0?scope={}&mutant={name}", mutant.scope));
-        assert!(
-            between(&at_start, "<dd", "</dd>")[1].contains(&format!("open={name}")),
-            "{name}"
-        );
         let page = view(&answer(json!({"ask": "open", "name": name})));
         let sentences = between(&page, "<dd", "</dd>");
         assert_eq!(sentences.len(), 3, "{name}");
@@ -329,6 +325,9 @@ fn a_mutant_without_a_counterexample_has_a_story_and_opens_where_it_leaves_the_c
             number
         };
         assert_eq!(step, number.to_string(), "{name}");
+        let has_link = between(&at_start, "<dd", "</dd>")[1].contains(&format!("open={name}"));
+        assert_eq!(has_link, number > 0, "{name}");
+        assert!(!page.contains("is in none of these steps"), "{name}");
         assert!(
             page.contains("<text class=\"wrong\"") && !page.contains("promise is broken"),
             "{name}"

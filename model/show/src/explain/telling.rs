@@ -216,7 +216,14 @@ impl Trial<'_> {
     }
 
     fn before_the_start(&self) -> Option<(String, Told)> {
-        let (system, mut state) = (&self.mutant.faulty, self.mutant.faulty.empty());
+        // The mutant's own way may end before the step that it gets wrong.
+        let mut ways = [self.mutant, self.sound].into_iter();
+        ways.find_map(|runs| self.on_the_way(&runs.faulty))
+    }
+
+    /// The first departure on the way of `system` to its first state.
+    fn on_the_way(&self, system: &System) -> Option<(String, Told)> {
+        let mut state = system.empty();
         for action in system.prelude() {
             if self.departs(&state, &action) {
                 let told = self.in_step(&state, &action);
