@@ -111,10 +111,10 @@ function showProperties() {
   const names = new Set(isListed ? violated : [...named, ...violated, ...(here.setting.always ? [OWN] : []), OTHERS]);
   for (const [, name] of json.properties) names.delete(name);
   const status = new Status({ ...json, properties: json.properties.concat([...names].map((name) => ["Always", name, null])) });
-  const isFound = counterexamples(json).length > 0;
+  const hasEndedEarly = progress === "Done" && counterexamples(json).length > 0;
   const marks = { "Not begun": "Holds here", Running: "Searching", "Cut off": "Nothing found so far", Done: "Safety holds" };
   // A search does not go beyond every violation.
-  const mark = marks[isFound && progress === "Done" ? "Cut off" : progress];
+  const mark = hasEndedEarly ? "No verdict" : marks[progress];
   for (const property of status.properties) {
     const isExample = property.expectation === "Sometimes";
     if (property.discoveryPath) property.summary = isExample ? "Example found: " : "Counterexample found: ";
@@ -128,7 +128,7 @@ function showProperties() {
   status.properties = status.properties.filter((it) => it.name !== GOES_ON && (hasBegun || !served.answers || !it.expectation));
   if (status.properties.length === 1 && status.properties[0].name === OTHERS) status.properties[0].name = "every safety property";
   if (served.answers) status.model = here.setting.scope;
-  status.progress = progress;
+  status.progress = hasEndedEarly ? "Ended with a counterexample" : progress;
   element(".main-flex-left").classList.toggle("searched", hasBegun);
   app.status(status);
 }
@@ -246,7 +246,8 @@ async function checkGuarantee(page) {
       if (row.dataset.unique) continue;
       const link = row.querySelector("a");
       const scope = new Address(link?.hash ?? "").with("actors", false);
-      result.textContent = `Checking now: no violation in the ${total()} states of the first ${count} of ${rows.length} scopes.`;
+      const soFar = count ? ` No violation in the ${total()} states so far.` : "";
+      result.textContent = `Checking now: scope ${count + 1} of ${rows.length}.${soFar}`;
       /** @type {Searched} */
       const found = await ask({ ask: "find", text: "", renews: false }, scope, { signal, progress() {} });
       if (found.end !== "exhausted") {
