@@ -1,7 +1,6 @@
 //! Commands that wait for copies of what the connection has written.
 
 use super::{AnswerFuture, Command, Run};
-use crate::Gateway;
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::commands::user::User;
@@ -12,7 +11,7 @@ use katakv_client::client::{AckLevel, Cluster, Error, Partition};
 use katakv_common::wire::PartitionStatus;
 use katakv_core::{Bytes, REPLICAS, Sound, decimal};
 use katakv_serving::connection::{ConnectionRules, Observation};
-use std::ops::RangeInclusive;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -47,8 +46,9 @@ const FOLLOWERS: u8 = REPLICAS as u8 - 1;
 
 /// In less time no leader could say how many copies there are.
 const ANSWER_TIME: Duration = Duration::from_millis(20);
-/// A `WAIT` without writes asks the nodes again after this time, and then ever less often: its client may have gone.
-const POLL_INTERVALS: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::from_secs(2);
+/// How often a `WAIT` without writes asks the nodes again, and how often if its client may have gone.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const ABANDONED_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 fn wait_for_logs<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
@@ -95,7 +95,7 @@ async fn wait(
         }
     }
     if waiting.is_empty() {
-        return Ok(wait_for_connected(&connection.gateway, wanted, timeout).await);
+        return Ok(wait_for_connected(connection, wanted, timeout).await);
     }
     let mut followers = FOLLOWERS;
     while let Some(joined) = waiting.join_next().await {
@@ -125,26 +125,32 @@ async fn wait(
 
 /// Waits until each partition's leader has so many followers, and returns the lowest number. Without writes, Redis also
 /// counts the replicas that are connected.
-async fn wait_for_connected(gateway: &Gateway, wanted: u8, timeout: Duration) -> u8 {
-    let (end, mut interval) = (Instant::now() + timeout, *POLL_INTERVALS.start());
+async fn wait_for_connected(connection: &Connection, wanted: u8, timeout: Duration) -> u8 {
+    let (gateway, end, mut followers) = (&connection.gateway, Instant::now() + timeout, 0);
     loop {
-        let followers = count_connected(&gateway.cluster, wanted, end).await;
+        let (counted, is_complete) = count_connected(&gateway.cluster, wanted, end).await;
+        // A round that the timeout has cut short does not show that a follower has gone.
+        followers = if is_complete {
+            counted
+        } else {
+            followers.max(counted)
+        };
         if followers >= wanted {
             return followers;
         }
-        // Answers must have time to arrive, so no round begins just before the end.
-        let next = Instant::now() + interval;
-        let is_last = next + *POLL_INTERVALS.start() > end;
-        let stops = timeout_at(if is_last { end } else { next }, gateway.closing.begun()).await;
-        if is_last || stops.is_ok() {
+        let interval = match connection.may_have_left.load(Ordering::Relaxed) {
+            true => ABANDONED_POLL_INTERVAL,
+            false => POLL_INTERVAL,
+        };
+        let stops = timeout_at(end.min(Instant::now() + interval), gateway.closing.begun()).await;
+        if stops.is_ok() || Instant::now() >= end {
             return followers;
         }
-        interval = (2 * interval).min(*POLL_INTERVALS.end());
     }
 }
 
-/// Asks each node once, and returns the lowest number of followers of any partition.
-async fn count_connected(cluster: &Cluster, wanted: u8, mut end: Instant) -> u8 {
+/// Asks each node once. Returns the lowest number of followers of any partition, and whether no answer is outstanding.
+async fn count_connected(cluster: &Cluster, wanted: u8, mut end: Instant) -> (u8, bool) {
     let mut asked = FuturesUnordered::from_iter(cluster.nodes().into_iter().map(|node| cluster.status(node)));
     let (mut replicas, mut followers) = (Vec::new(), 0);
     while let Ok(Some(status)) = timeout_at(end, asked.next()).await {
@@ -156,7 +162,7 @@ async fn count_connected(cluster: &Cluster, wanted: u8, mut end: Instant) -> u8 
             end = end.min(Instant::now() + ANSWER_TIME);
         }
     }
-    followers
+    (followers, asked.is_empty())
 }
 
 /// How many of the `replicas` follow a leader of `partition` that is among them.
