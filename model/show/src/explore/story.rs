@@ -107,17 +107,20 @@ impl Story {
             .map_or(0, |number| number + 1);
         let mutant = path.claimed.trace.mutant.as_deref().and_then(mutants::find);
         let mutant = mutant.filter(|_| !path.mistakes.is_empty());
+        let is_cycle = claim.run.is_some_and(|run| run.cycle_from.is_some());
         let cause = mutant.map(|mutant| {
             let in_steps = path.mistakes.iter().filter(|it| it.is_in_step);
             let steps = listed(in_steps.map(|it| link(it.step)));
             let place = if steps.is_empty() {
                 steps
+            } else if is_cycle {
+                // A mistake that repeats may also have been made before the cycle.
+                format!(" (as in {steps})")
             } else {
                 format!(" ({steps})")
             };
             format!("<mark>{}</mark>{place}; as a result, ", escape(bug(mutant)))
         });
-        let is_cycle = claim.run.is_some_and(|run| run.cycle_from.is_some());
         let when = match step {
             _ if is_cycle => String::new(),
             // The sentence is about the last state.
