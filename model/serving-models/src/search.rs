@@ -87,7 +87,8 @@ where
         let checker = model.checker().target_state_count(TRANSITIONS_MAX);
         checker.finish_when(HasDiscoveries::AnyFailures)
     };
-    let mut checker = checker_of(model(), only).spawn_dfs();
+    let threads = thread::available_parallelism().map_or(1, usize::from);
+    let mut checker = checker_of(model(), only).threads(threads).spawn_dfs();
     let has_ended = wait(&mut checker, progress);
     let named = |expectation| {
         let properties = checker.model().properties.iter();
