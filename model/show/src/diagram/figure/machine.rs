@@ -372,7 +372,8 @@ fn store(node: &MemNode) -> String {
     let applied = (node.applied() != EntryId::ZERO).then(|| {
         let text = escape(if pairs.is_empty() { "no value" } else { &pairs });
         format!(
-            "<i class=\"cell wide\">applied {}<b>{text}</b></i>",
+            "<i class=\"cell wide epoch{}\">applied {}<b>{text}</b></i>",
+            node.applied().epoch.0 % 5,
             node.applied()
         )
     });
