@@ -95,7 +95,10 @@ pub struct Nodes<const N: usize = 3> {
 
 impl Nodes<3> {
     pub async fn start() -> Nodes {
-        Nodes::start_all().await
+        let nodes = Nodes::start_all().await;
+        // Some commands ask each node only once, so one must be listening.
+        nodes.wait_for(NodeId(0), |_| true).await;
+        nodes
     }
 
     /// Nodes that use TLS.

@@ -292,8 +292,6 @@ async fn operations_are_applied_once_and_in_the_order_in_which_they_were_written
     let file = dir.path().join("lost.jsonl");
     std::fs::write(&file, format!("{}\n{}\n", line(0, 2), line(2, 1))).unwrap();
     let apply = format!("quarantine apply {}", file.display());
-    // `apply` asks for the cluster's id only once, so a node must be listening by then.
-    nodes.wait_for_voter(NodeId(0)).await;
     nodes.cli().run(&apply, 0).await;
     // A deleted key leaves nothing behind that says so.
     nodes.cli().run("delete k", 0).await;
