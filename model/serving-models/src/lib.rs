@@ -59,7 +59,7 @@ impl Subject {
         }
     }
 
-    /// Those properties that are about liveness.
+    /// The names of the model's liveness properties.
     pub fn liveness(self) -> &'static [&'static str] {
         match self {
             Subject::Replica => &replica::LIVENESS,

@@ -43,9 +43,9 @@ pub enum Process {
 /// The state of an actor.
 #[derive(Clone, PartialEq, Hash)]
 pub enum State {
-    /// That of a node.
+    /// The state of a node.
     Server(Box<Server>),
-    /// That of the world.
+    /// The state of the world.
     World(World),
 }
 
