@@ -226,8 +226,8 @@ impl Striker {
     /// the pages of a snapshot in flight.
     fn slow_down(&mut self, cluster: &mut Cluster<'_>, worker: usize) {
         let is_transfer = matches!(self.outage.work, Work::SnapshotTransfer | Work::Move);
-        // An idle node has too few syncs to tell whether its peers have become slow too, and would hand its partitions over.
-        let is_idle = self.outage.work == Work::Idleness && self.outage.timeouts.is_some();
+        // Idle peers still report the times from before the slowdown, so a node that writes would hand its partitions over.
+        let is_idle = self.outage.work == Work::Idleness;
         let has_slow_syncs =
             !is_transfer && !is_idle && self.outage.kind != FaultKind::SlowDisk && self.rng.random();
         for host in &mut cluster.hosts {
