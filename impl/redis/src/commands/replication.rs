@@ -7,9 +7,9 @@ use crate::commands::user::User;
 use crate::failure::Failure;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use katakv_client::client::{AckLevel, Cluster, Error, Partition};
+use katakv_client::client::{AckLevel, Cluster, EntryId, Error, Partition, any_key_in};
 use katakv_common::wire::PartitionStatus;
-use katakv_core::{Bytes, REPLICAS, Sound, decimal};
+use katakv_core::{Bytes, LostRange, REPLICAS, Sound, decimal};
 use katakv_serving::connection::{ConnectionRules, Observation};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -90,8 +90,18 @@ async fn wait(
     let mut waiting = JoinSet::new();
     for partition in Partition::all() {
         for at in Sound.awaited(&connection.positions(partition), &user.in_partition(partition)) {
-            let client = connection.client.with_timeout(timeout);
-            waiting.spawn(async move { (partition, client.await_level(partition, at, level).await) });
+            let (client, gateway) = (
+                connection.client.with_timeout(timeout),
+                connection.gateway.clone(),
+            );
+            waiting.spawn(async move {
+                let reached = tokio::select! {
+                    biased;
+                    reached = client.await_level(partition, at, level) => reached,
+                    lost = lost_with_cluster(&gateway.cluster, partition, at) => Err(lost),
+                };
+                (partition, reached)
+            });
         }
     }
     if waiting.is_empty() {
@@ -121,6 +131,17 @@ async fn wait(
             .for_each(|partition| connection.observe(user, partition, Observation::AwaitedCommitted));
     }
     Ok(followers)
+}
+
+/// Returns only if the write `at` was made in an earlier cluster with the same id. Replicas would wait for it for ever.
+async fn lost_with_cluster(cluster: &Cluster, partition: Partition, at: EntryId) -> Error {
+    cluster.refute(partition, at, any_key_in).await;
+    let range = LostRange {
+        epoch: at.epoch,
+        first: at.index,
+        last: at.index,
+    };
+    Error::Lost { partition, range }
 }
 
 /// Waits until each partition's leader has so many followers, and returns the lowest number. Without writes, Redis also

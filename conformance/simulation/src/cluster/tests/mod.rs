@@ -2,6 +2,7 @@
 
 mod shared_connection;
 mod tokens;
+mod wait;
 
 use super::packets::fate;
 use super::*;

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::time::{Instant, sleep};
 
-const SECOND: Duration = Duration::from_secs(1);
+pub(super) const SECOND: Duration = Duration::from_secs(1);
 /// The router's timeout.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -17,6 +17,16 @@ pub(super) fn run_against<F: Future<Output = ()> + Send + 'static>(
     nodes: usize,
     faults: &[(FaultKind, usize)],
     client: impl FnOnce(SocketAddr) -> F,
+) {
+    run_beside(nodes, faults, client, |_| {});
+}
+
+/// The same, while `meanwhile` runs the cluster from the moment at which the client starts.
+pub(super) fn run_beside<F: Future<Output = ()> + Send + 'static>(
+    nodes: usize,
+    faults: &[(FaultKind, usize)],
+    client: impl FnOnce(SocketAddr) -> F,
+    meanwhile: impl FnOnce(&mut Cluster<'_>),
 ) {
     let time_max = 600 * SECOND;
     let mut plan = Plan::new(&Seed::new(1), &LeftOut::new());
@@ -42,6 +52,7 @@ pub(super) fn run_against<F: Future<Output = ()> + Send + 'static>(
         flag.store(true, Ordering::Relaxed);
         Ok(())
     }));
+    meanwhile(&mut cluster);
     assert!(
         cluster
             .run_until(time_max, || has_ended.load(Ordering::Relaxed))
@@ -55,7 +66,7 @@ pub(super) async fn ask(connection: &SharedConnection, commands: &str) -> String
 }
 
 /// Sends all commands as one pipeline, and compares the beginning of each reply. Returns how long that took.
-async fn expect(connection: &SharedConnection, pipeline: &[(String, &str)]) -> Duration {
+pub(super) async fn expect(connection: &SharedConnection, pipeline: &[(String, &str)]) -> Duration {
     let began = Instant::now();
     let replies = Vec::from_iter(pipeline.iter().map(|(command, _)| connection.send(command)));
     for (reply, (command, expected)) in replies.into_iter().zip(pipeline) {
@@ -225,30 +236,6 @@ fn the_writes_of_many_users_share_entries_and_wait_counts_their_copies() {
         assert!(tokens.len() < 20, "{} entries", tokens.len());
         assert_eq!(ask(&connection, "WAIT 2 100").await, ":1");
     });
-}
-
-#[test]
-fn wait_without_writes_counts_the_followers_that_are_connected() {
-    for (faults, followers) in [
-        (&[][..], 2),
-        (&[(FaultKind::Kill, 2)], 1),
-        (&[(FaultKind::Isolation, 2)], 1),
-        (&[(FaultKind::CutFromPeers, 2)], 1),
-        (&[(FaultKind::Kill, 1), (FaultKind::Kill, 2)], 0),
-    ] {
-        run_against(3, faults, async move |router| {
-            let connection = SharedConnection::open(router);
-            ask(&connection, "WAIT 1 1000").await;
-            for wanted in 1..=2 {
-                let took = expect(
-                    &connection,
-                    &[(format!("WAIT {wanted} 1000"), &format!(":{followers}"))],
-                )
-                .await;
-                assert_eq!(took >= SECOND, wanted > followers, "{faults:?}: {took:?}");
-            }
-        });
-    }
 }
 
 #[test]

@@ -19,14 +19,10 @@ pub const NEVER_WRITTEN: &str = "it names an entry that this cluster has never w
 const ASKED_AFTER: Duration = Duration::from_millis(50);
 
 impl Cluster {
-    /// Runs beside a read under `seen`. Returns only once the leader has shown that no client was ever given `seen`.
-    /// `key` makes any key of the partition.
-    pub(crate) async fn refute(
-        &self,
-        partition: Partition,
-        seen: EntryId,
-        key: fn(Partition) -> Bytes,
-    ) -> Error {
+    /// Runs beside a request that waits for `seen`. Returns only once the leader has shown that no client was ever given
+    /// `seen`. `key` makes any key of the partition.
+    #[doc(hidden)]
+    pub async fn refute(&self, partition: Partition, seen: EntryId, key: fn(Partition) -> Bytes) -> Error {
         sleep(ASKED_AFTER).await;
         if Box::pin(self.is_never_written(partition, seen, key(partition))).await != Some(true) {
             pending::<()>().await;

@@ -1,0 +1,97 @@
+//! `WAIT` where the model of a connection ends: without writes, and across a recreated cluster.
+
+use super::shared_connection::{SECOND, ask, expect, run_against, run_beside};
+use super::*;
+use crate::workload::SharedConnection;
+use tokio::time::sleep;
+
+const ROUTER: usize = NODES;
+
+fn pass(cluster: &mut Cluster<'_>, seconds: u32) {
+    cluster.run_until(seconds * SECOND, || false).unwrap();
+}
+
+#[test]
+fn wait_without_writes_counts_the_followers_that_are_connected() {
+    for (faults, followers) in [
+        (&[][..], 2),
+        (&[(FaultKind::Kill, 2)], 1),
+        (&[(FaultKind::Isolation, 2)], 1),
+        (&[(FaultKind::CutFromPeers, 2)], 1),
+        (&[(FaultKind::Kill, 1), (FaultKind::Kill, 2)], 0),
+    ] {
+        run_against(3, faults, async move |router| {
+            let connection = SharedConnection::open(router);
+            ask(&connection, "WAIT 1 1000").await;
+            for wanted in 1..=2 {
+                let took = expect(
+                    &connection,
+                    &[(format!("WAIT {wanted} 1000"), &format!(":{followers}"))],
+                )
+                .await;
+                assert_eq!(took >= SECOND, wanted > followers, "{faults:?}: {took:?}");
+            }
+        });
+    }
+}
+
+/// n2 is dead when `WAIT` begins, and something changes two seconds later.
+#[test]
+fn wait_without_writes_follows_what_happens_while_it_waits() {
+    let n2_returns: fn(&mut Cluster<'_>) = |cluster| cluster.end_faults(|_| true);
+    let n1_dies: fn(&mut Cluster<'_>) = |cluster| {
+        cluster.add_fault(Fault {
+            ends: 60 * SECOND,
+            ..fault(FaultKind::Kill, 1, Duration::ZERO)
+        });
+    };
+    let router_stops: fn(&mut Cluster<'_>) = |cluster| cluster.hosts[ROUTER].stop();
+    for (change, reply, seconds) in [
+        (n2_returns, ":2", 2..5),
+        (n1_dies, ":0", 7..8),
+        (router_stops, ":1", 2..3),
+    ] {
+        let client = async move |router| {
+            let connection = SharedConnection::open(router);
+            let took = expect(&connection, &[("WAIT 2 7000".to_owned(), reply)]).await;
+            assert!(
+                seconds.contains(&(took + SECOND / 2).as_secs()),
+                "{reply}: {took:?}"
+            );
+        };
+        run_beside(NODES, &[(FaultKind::Kill, 2)], client, |cluster| {
+            pass(cluster, 2);
+            change(cluster);
+        });
+    }
+}
+
+/// The first cluster has a later epoch than the second, so its write looks like one that is still under way.
+#[test]
+fn wait_reports_a_write_of_an_earlier_cluster_once_and_then_counts_again() {
+    let client = async |router| {
+        let connection = SharedConnection::open(router);
+        sleep(5 * SECOND).await;
+        assert_eq!(ask(&connection, "KATAKV LEVEL leader; SET a 1").await, "+OK +OK");
+        sleep(10 * SECOND).await;
+        for (command, reply) in [
+            ("SET a 2", "+OK"),
+            ("WAIT 2 1000", "-LOST"),
+            ("SET a 3", "+OK"),
+            ("WAIT 2 1000", ":2"),
+        ] {
+            expect(&connection, &[(command.to_owned(), reply)]).await;
+        }
+    };
+    run_beside(NODES, &[], client, |cluster| {
+        cluster.add_fault(fault(FaultKind::Blackout, 0, Duration::ZERO));
+        pass(cluster, 7);
+        for node in 0..NODES {
+            let config = cluster.node_config(node);
+            let host = &mut cluster.hosts[node];
+            host.kill();
+            host.machine.replace_disk();
+            host.initialize(config);
+        }
+    });
+}
