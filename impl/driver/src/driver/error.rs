@@ -53,13 +53,17 @@ pub enum OpenError {
     /// The directory holds no data of a node. If the node has never run, use `katakv init`. If it has lost
     /// its data, use `katakv rebuild`.
     #[error(
-        "{} holds no node's data. If this node has never run, begin with `katakv init`. If it has lost its \
+        "{} holds no node's data. Check that this is the right directory, and that its volume is mounted. \
+         If this node has never run, begin with `katakv init`. If it has lost its \
          disk, check with `katakv status` that all other nodes are up, and use `katakv rebuild`: a node that forgot its votes must not start as a new one",
         dir.display()
     )]
     NotInitialized { dir: PathBuf },
     /// A part of the directory is missing or damaged: synced data is lost. Rebuild the node.
-    #[error("{} is missing or damaged: this node has lost data", part.display())]
+    #[error(
+        "{} is missing or damaged: this node has lost data, unless that is on a volume which is not mounted",
+        part.display()
+    )]
     MissingPart { part: PathBuf },
     /// The directory is a copy, or was set aside. It lacks what the node has promised since.
     #[error(
