@@ -97,8 +97,12 @@ impl Worker {
             if !is_watched {
                 continue;
             }
-            let replica = self.leader(partition).replica;
-            let objection = Sound.objection(&replica, Reason::Balance, &self.peer(partition, to));
+            self.note_lags_of_followers(partition);
+            let objection = Sound.objection(
+                self.condition(partition),
+                Reason::Balance,
+                &self.peer(partition, to),
+            );
             // A target also counts as damaged for lack of a report. `links_of` asks for one.
             if objection.is_some_and(|obstacle| obstacle != Obstacle::Damaged) {
                 continue;

@@ -143,8 +143,8 @@ impl ReplicaRules for NeverResumes {
 struct IgnoresFiles;
 
 impl ReplicaRules for IgnoresFiles {
-    fn objection(&self, replica: &Replica, reason: Reason, peer: &Peer) -> Option<Obstacle> {
-        let objection = Sound.objection(replica, reason, peer);
+    fn objection(&self, own: Condition, reason: Reason, peer: &Peer) -> Option<Obstacle> {
+        let objection = Sound.objection(own, reason, peer);
         objection.filter(|obstacle| *obstacle != Obstacle::Damaged)
     }
 }

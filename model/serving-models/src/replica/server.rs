@@ -209,8 +209,12 @@ impl Server {
         let leader = self.leader(is_review);
         let Leader { replica, is_free, .. } = &leader;
         let may_balance = is_review && *is_free && replica.condition.files == Files::Intact;
-        let is_welcome =
-            |peer: &Peer| peer.id == PREFERRED && rules.objection(replica, Reason::Balance, peer).is_none();
+        let is_welcome = |peer: &Peer| {
+            peer.id == PREFERRED
+                && rules
+                    .objection(replica.condition, Reason::Balance, peer)
+                    .is_none()
+        };
         let to = match rules.hand_over(&leader) {
             Decision::Transfer(to, _) => to,
             Decision::StepDown => return self.step(rules, Input::StepDown, out),

@@ -67,8 +67,8 @@ pub trait ReplicaRules {
 
     /// The worst thing that keeps `peer` from taking over for this `reason`. The balancer and the operator choose their
     /// own target, and ask only this.
-    fn objection(&self, replica: &Replica, reason: Reason, peer: &Peer) -> Option<Obstacle> {
-        hand_over::objection(replica.condition, reason, peer)
+    fn objection(&self, own: Condition, reason: Reason, peer: &Peer) -> Option<Obstacle> {
+        hand_over::objection(own, reason, peer)
     }
 }
 

@@ -76,7 +76,7 @@ fn each_reason_bears_its_own_obstacles() {
     ] {
         for obstacle in obstacles {
             let replica = leader(own, [&[obstacle], &[]]).replica;
-            let objection = Sound.objection(&replica, reason, &replica.peers[0]);
+            let objection = Sound.objection(replica.condition, reason, &replica.peers[0]);
             assert_eq!(
                 objection,
                 (!borne.contains(&obstacle)).then_some(obstacle),
