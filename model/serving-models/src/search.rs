@@ -109,7 +109,12 @@ where
             wait(&mut checker, progress);
             checker.discovery(property)
         });
-        Finding::Violated(describe(checker.model(), property, shortest.unwrap_or(path)))
+        let has_given_up = shortest.is_none();
+        let mut found = describe(checker.model(), property, shortest.unwrap_or(path));
+        if has_given_up {
+            found.text += "A shorter path may exist: the search for one has reached its limit.\n";
+        }
+        Finding::Violated(found)
     } else if checker.state_count() >= TRANSITIONS_MAX {
         Finding::NotExhausted
     } else {

@@ -18,7 +18,8 @@ use crate::process::Program;
 use anyhow::{Context, anyhow};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::world::digest::digest;
-use katakv_model_show::explore::{View, server::Server};
+use katakv_model_show::explore::View;
+use katakv_model_show::explore::server::{Page, Server};
 use stateright::{Model, Property};
 use std::sync::{Mutex, MutexGuard};
 
@@ -82,7 +83,7 @@ fn serve(model: YourNode, port: u16, ready: impl FnOnce(&str)) -> anyhow::Result
         states_max: STATES_MAX,
         ready,
     };
-    Ok(server.serve(model, &address, None)?)
+    Ok(server.serve(model, &address, Page::Pictures)?)
 }
 
 impl YourNode {

@@ -1,14 +1,15 @@
 //! `serving`.
 
 use super::explore::PORT;
-use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, interrupt, success};
+use super::{FAILURE, USAGE, code, error, interrupt, success};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use katakv_core::Sound;
 use katakv_model::process::terminal::{Progress, say};
 use katakv_model_lib::process::suggest;
 use katakv_model_lib::process::text::grouped;
+use katakv_model_search::check::Verdict;
 use katakv_model_serving::{Finding, Mutant, Outcome, Subject, connection, replica, rules};
-use katakv_model_show::explore::server::Server;
+use katakv_model_show::explore::server::{Page, Server};
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
@@ -72,21 +73,15 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         let missed = mutants.filter(|(subject, mutant)| !is_caught(*subject, mutant));
         return Ok(success(missed.count() == 0));
     }
-    let mut findings = Vec::new();
+    let mut worst = Verdict::Holds;
     for subject in subjects {
         let outcome = search(subject, mutant);
-        let is_expected = print(subject, mutant, &outcome, args.explore);
+        worst = worst.max(print(subject, mutant, &outcome, args.explore));
         if args.explore {
             return explore(subject, mutant, &outcome.finding, args.port);
         }
-        findings.extend((!is_expected).then_some(outcome.finding));
     }
-    let is_undecided = |finding: &Finding| matches!(finding, Finding::NotExhausted);
-    Ok(match findings.iter().all(is_undecided) {
-        _ if findings.is_empty() => ExitCode::SUCCESS,
-        true => ExitCode::from(NOT_EXHAUSTED),
-        false => ExitCode::from(FAILURE),
-    })
+    Ok(code(worst))
 }
 
 fn search(subject: Subject, mutant: Option<&str>) -> Outcome {
@@ -112,8 +107,7 @@ fn is_caught(subject: Subject, mutant: &Mutant<()>) -> bool {
     is_caught
 }
 
-/// Returns whether the properties hold.
-fn print(subject: Subject, mutant: Option<&str>, outcome: &Outcome, explores: bool) -> bool {
+fn print(subject: Subject, mutant: Option<&str>, outcome: &Outcome, explores: bool) -> Verdict {
     let (name, finding) = (subject.name(), &outcome.finding);
     let about = format!(
         "{name} ({}; part of {})",
@@ -140,7 +134,11 @@ fn print(subject: Subject, mutant: Option<&str>, outcome: &Outcome, explores: bo
         }
         _ => say(format_args!("{about}: {finding}")),
     }
-    matches!(finding, Finding::Holds)
+    match finding {
+        Finding::Holds => Verdict::Holds,
+        Finding::NotExhausted => Verdict::NotExhausted,
+        Finding::Violated(_) | Finding::Unreached(_) | Finding::Panicked => Verdict::Fails,
+    }
 }
 
 fn explore(
@@ -161,12 +159,13 @@ fn explore(
     };
     let served = match subject {
         Subject::Replica => {
-            server.serve_plain(replica::model(rules(replica::MUTANTS, mutant, &Sound)), address)
+            let model = replica::model(rules(replica::MUTANTS, mutant, &Sound));
+            server.serve(model, address, Page::Plain)
         }
-        Subject::Connection => server.serve_plain(
-            connection::model(rules(connection::MUTANTS, mutant, &Sound)),
-            address,
-        ),
+        Subject::Connection => {
+            let model = connection::model(rules(connection::MUTANTS, mutant, &Sound));
+            server.serve(model, address, Page::Plain)
+        }
     };
     served
         .map(|()| ExitCode::SUCCESS)

@@ -47,6 +47,16 @@ const ADDITIONS: &str = concat!(
     "</script>",
 );
 
+/// What the server adds to Stateright's page.
+pub enum Page {
+    /// Nothing, for a model that has no pictures of its own.
+    Plain,
+    /// The stage, which shows the model's own pictures.
+    Pictures,
+    /// The stage, and the [`Explorer`] that answers questions. The flag stops the search of the model.
+    Protocol(Explorer, Arc<AtomicBool>),
+}
+
 /// Serves on the loopback interface until the process ends.
 pub struct Server<F> {
     /// Port 0 is any free one.
@@ -79,56 +89,30 @@ impl<F: FnOnce(&str)> Server<F> {
         let banner = Banner::new(&world, &path).map_err(impossible)?;
         let picture: Picture = Box::new(move |steps, next| banner.page(steps, next, Sight::WIDTH));
         let system = world.system(&world.own).map_err(impossible)?;
-        let ours = |stop_flag| Some((Explorer { language, saved }, stop_flag));
+        let page = |stop_flag| Page::Protocol(Explorer { language, saved }, stop_flag);
         if world.setting.actors {
             let model = Explored::new(Actors::new(system), &names, world.own, self.states_max, picture);
-            let ours = ours(model.stop_flag());
-            self.serve(model, &address, ours)
+            let page = page(model.stop_flag());
+            self.serve(model, &address, page)
         } else {
             let model = Explored::new(system, &names, world.own, self.states_max, picture);
-            let ours = ours(model.stop_flag());
-            self.serve(model, &address, ours)
+            let page = page(model.stop_flag());
+            self.serve(model, &address, page)
         }
     }
 
-    /// Serves any model, opened at `address`, which begins with `#`. Without `ours`, the page shows the
-    /// model's own pictures, and takes no questions. The flag in `ours` stops the search of the model.
-    pub fn serve<M>(
-        self,
-        model: M,
-        address: &str,
-        ours: Option<(Explorer, Arc<AtomicBool>)>,
-    ) -> Result<(), ExploreError>
+    /// Serves any model, opened at `address`, which begins with `#`.
+    pub fn serve<M>(self, model: M, address: &str, page: Page) -> Result<(), ExploreError>
     where
         M: Model + Send + Sync + 'static,
         M::Action: Debug + Send + Sync + Clone + PartialEq,
         M::State: Debug + Hash + Send + Sync + Clone + PartialEq,
     {
-        self.serve_with(ADDITIONS, model, address, ours)
-    }
-
-    /// Serves Stateright's page as it is, for a model that has no pictures of its own.
-    pub fn serve_plain<M>(self, model: M, address: &str) -> Result<(), ExploreError>
-    where
-        M: Model + Send + Sync + 'static,
-        M::Action: Debug + Send + Sync + Clone + PartialEq,
-        M::State: Debug + Hash + Send + Sync + Clone + PartialEq,
-    {
-        self.serve_with("", model, address, None)
-    }
-
-    fn serve_with<M>(
-        self,
-        additions: &str,
-        model: M,
-        address: &str,
-        ours: Option<(Explorer, Arc<AtomicBool>)>,
-    ) -> Result<(), ExploreError>
-    where
-        M: Model + Send + Sync + 'static,
-        M::Action: Debug + Send + Sync + Clone + PartialEq,
-        M::State: Debug + Hash + Send + Sync + Clone + PartialEq,
-    {
+        let (additions, ours) = match page {
+            Page::Plain => ("", None),
+            Page::Pictures => (ADDITIONS, None),
+            Page::Protocol(explorer, stop_flag) => (ADDITIONS, Some((explorer, stop_flag))),
+        };
         let Server {
             port,
             states_max,
