@@ -229,6 +229,12 @@ fn with_id(table: &Table) -> (u64, Table) {
 }
 
 impl Tree for LsmTree {
+    fn close_table(&self, id: u64) {
+        if let Some(files) = &self.tree.tree_config().descriptor_table {
+            files.remove_for_table(&(self.tree.id(), id).into());
+        }
+    }
+
     fn version(&self) -> Arc<dyn Version> {
         Arc::new(self.version.lock().clone())
     }

@@ -165,3 +165,23 @@ fn a_snapshot_is_staged_although_the_tables_cannot_be_read() {
     staging.finish(P, generation).unwrap();
     assert!(!stores.damage().tables().is_empty());
 }
+
+/// The open descriptor is stale: its file is empty, while the table's name stands for an intact copy.
+#[test]
+fn a_read_after_a_failed_one_opens_the_table_anew() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let (stores, mut partitions) = open(&data_dir);
+    let mut store = partitions.remove(P.0.into());
+    store.apply(id(1), &[put("a", &"v".repeat(100_000)), put("k", "v")], None, 0);
+    stores.flush().unwrap();
+    store.try_get(&"a".into()).unwrap();
+    let aside = data_dir.path().join("aside");
+    for table in Vec::from_iter(fs::read_dir(data_dir.path().join("store/tables")).unwrap()) {
+        let table = table.unwrap().path();
+        fs::rename(&table, &aside).unwrap();
+        fs::copy(&aside, &table).unwrap();
+        fs::write(&aside, "").unwrap();
+    }
+    assert_eq!(store.try_get(&"k".into()), Err(Refusal::Busy));
+    assert_eq!(store.try_get(&"k".into()).unwrap().unwrap().value, "v".into());
+}
