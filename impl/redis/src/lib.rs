@@ -27,6 +27,7 @@ mod settings;
 pub use commands::topology::RedisNodes;
 pub use settings::{Reads, RedisSettings};
 
+use commands::followers::Statuses;
 use commands::info::Statistics;
 use commands::keyspace::Lanes;
 use commands::scripts::{Scripts, Threads};
@@ -59,6 +60,7 @@ pub struct Gateway {
     script_threads: Threads,
     lanes: Lanes,
     statistics: Statistics,
+    statuses: Statuses,
     clock: Arc<Clock>,
     started: Instant,
     /// Names this process to clients of Redis Cluster.
@@ -89,6 +91,7 @@ impl Gateway {
             script_threads: Threads::default(),
             lanes: Lanes::default(),
             statistics: Statistics::default(),
+            statuses: Statuses::default(),
             clock,
             started: Instant::now(),
             id: (0..5).map(|_| format!("{:08x}", rng.random::<u32>())).collect(),

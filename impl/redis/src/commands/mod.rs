@@ -4,6 +4,7 @@
 mod cluster;
 mod connection;
 mod expiry;
+pub(crate) mod followers;
 pub(crate) mod info;
 mod keys;
 pub(crate) mod keyspace;

@@ -137,7 +137,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             Sound.observe(positions, user, observation);
             match (observation, user.identity) {
-                (Observation::Uncommitted(at, _), Identity::Connection) => positions.written = Some(at),
+                (Observation::Uncommitted(at, _), Identity::Connection) => positions.written = vec![at],
                 (Observation::Uncommitted(at, _), _) => positions.written_with_tokens.retain(|it| *it <= at),
                 _ => {}
             }

@@ -399,7 +399,7 @@ impl fmt::Debug for Port {
         f.debug_struct("Port")
             .field("floor", &format_args!("{}", list(floors)))
             .field("session", &Seen::of(own.seen))
-            .field("written", &format_args!("{}", list(positions.written)))
+            .field("written", &format_args!("{}", list(&positions.written)))
             .field(
                 "written_with_tokens",
                 &format_args!("{}", list(&positions.written_with_tokens)),

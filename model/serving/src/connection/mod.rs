@@ -39,8 +39,8 @@ pub struct User {
 pub struct Positions {
     /// The oldest state that a read may return.
     pub floor: Floor,
-    /// The newest write without a token.
-    pub written: Option<EntryId>,
+    /// The last write without a token. If a deposed leader has acknowledged it, the newest write of each later epoch follows.
+    pub written: Vec<EntryId>,
     /// The newest write with a token in each epoch, oldest first. A write says nothing about those of other epochs.
     pub written_with_tokens: Vec<EntryId>,
 }
@@ -77,7 +77,7 @@ pub trait ConnectionRules {
             }
             Observation::Committed(at) => {
                 // No earlier write has a later position, unless the cluster was recreated. `WAIT` must not wait for that one.
-                positions.written.take_if(|written| *written > at);
+                positions.written.retain(|written| *written <= at);
                 positions.written_with_tokens.retain(|written| *written <= at);
                 positions.record_write(user, at);
                 positions.floor.raise(at);
@@ -93,9 +93,9 @@ pub trait ConnectionRules {
             Observation::Lost(range) => {
                 user.seen.forget(&range);
                 positions.floor.forget(&range);
-                positions
-                    .written
-                    .take_if(|at| user.identity == Identity::Connection && range.contains(*at));
+                if user.identity == Identity::Connection {
+                    positions.written.retain(|at| !range.contains(*at));
+                }
             }
             Observation::FloorLost(range) => positions.floor.forget(&range),
             Observation::AwaitedLost(range) => {
@@ -138,9 +138,10 @@ pub trait ConnectionRules {
 
     /// The writes that `WAIT` covers: the newest of each epoch. `WAIT` takes no token, so `user` is the connection.
     fn awaited(&self, positions: &Positions, user: &User) -> Vec<EntryId> {
-        let in_doubt = positions.written.and(user.seen.in_doubt);
-        let own = in_doubt.into_iter().chain(positions.written);
-        own.chain(positions.written_with_tokens.iter().copied()).collect()
+        let written = &positions.written;
+        let in_doubt = (user.seen.in_doubt).filter(|at| !written.is_empty() && !written.contains(at));
+        let writes = written.iter().chain(&positions.written_with_tokens);
+        in_doubt.into_iter().chain(writes.copied()).collect()
     }
 
     /// How many followers `WAIT` counts for a write that is on so many disks. A loss is an error: after a count of 0,
@@ -166,14 +167,16 @@ impl Positions {
     /// A deposed leader may acknowledge a write after the new leader has, so `at` need not be the newest one.
     fn record_write(&mut self, user: &mut User, at: EntryId) {
         user.seen.record_write(at);
-        let writes = &mut self.written_with_tokens;
-        if user.identity == Identity::Connection {
-            self.written = self.written.filter(|it| it.epoch > at.epoch).or(Some(at));
+        let writes = if user.identity == Identity::Connection {
+            // The session's position in doubt covers the earlier epochs.
+            self.written.retain(|write| write.epoch >= at.epoch);
+            &mut self.written
         } else {
-            match writes.binary_search_by_key(&at.epoch, |write| write.epoch) {
-                Ok(place) => writes[place] = at,
-                Err(place) => writes.insert(place, at),
-            }
+            &mut self.written_with_tokens
+        };
+        match writes.binary_search_by_key(&at.epoch, |write| write.epoch) {
+            Ok(place) => writes[place] = at,
+            Err(place) => writes.insert(place, at),
         }
     }
 }

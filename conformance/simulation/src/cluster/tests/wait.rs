@@ -77,8 +77,7 @@ fn wait_reports_a_write_of_an_earlier_cluster_once_and_then_counts_again() {
         for (command, reply) in [
             ("SET a 2", "+OK"),
             ("WAIT 2 1000", "-LOST"),
-            ("SET a 3", "+OK"),
-            ("WAIT 2 1000", ":2"),
+            ("WAIT 2 1000", ":1"),
         ] {
             expect(&connection, &[(command.to_owned(), reply)]).await;
         }
@@ -93,5 +92,21 @@ fn wait_reports_a_write_of_an_earlier_cluster_once_and_then_counts_again() {
             host.machine.replace_disk();
             host.initialize(config);
         }
+        // n2 stays connected, but gets no write onto its disk.
+        pass(cluster, 7);
+        cluster.hosts[2].sync_takes = 60 * SECOND;
+    });
+}
+
+#[test]
+fn wait_for_a_copy_answers_soon_when_the_router_stops() {
+    let client = async |router| {
+        let pipeline = [("SET a 1".to_owned(), "+OK"), ("WAIT 2 0".to_owned(), ":1")];
+        let took = expect(&SharedConnection::open(router), &pipeline).await;
+        assert!((2 * SECOND..3 * SECOND).contains(&took), "{took:?}");
+    };
+    run_beside(NODES, &[(FaultKind::Kill, 2)], client, |cluster| {
+        pass(cluster, 2);
+        cluster.hosts[ROUTER].stop();
     });
 }

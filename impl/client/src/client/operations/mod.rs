@@ -27,10 +27,11 @@ use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest,
 };
 use katakv_core::session::answers;
-use katakv_core::{AckLevel, Partition, Reply, RequestBody};
+use katakv_core::{AckLevel, EntryId, Partition, Reply, RequestBody};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::timeout;
 
 /// A client of one cluster. Cheap to clone and to share: every operation takes `&self`.
 #[derive(Clone, Debug)]
@@ -165,7 +166,7 @@ impl Client {
     }
 
     /// The same client, except that a read under a position which the cluster has never had fails early, and not at its
-    /// timeout. It has no effect on a client of a router.
+    /// timeout. [`Client::await_level`] calls such a position lost. This has no effect on a client of a router.
     #[must_use]
     #[doc(hidden)]
     pub fn checking_positions(&self) -> Client {
@@ -173,6 +174,15 @@ impl Client {
             checks_positions: true,
             ..self.clone()
         }
+    }
+
+    /// Whether this client checks positions, and the leader shows in time that `at` was never written.
+    async fn is_of_earlier_cluster(&self, partition: Partition, at: EntryId) -> bool {
+        let (Route::Nodes(nodes), true) = (&self.route, self.checks_positions) else {
+            return false;
+        };
+        let asking = Box::pin(nodes.is_never_written(partition, at, keys::any_key_in(partition)));
+        timeout(self.options.timeout, asking).await == Ok(Some(true))
     }
 
     fn write_ids(&self, level: AckLevel) -> &WriteIds {

@@ -12,7 +12,9 @@ use katakv_common::connection::backoff::Backoff;
 use katakv_common::session::Session;
 use katakv_common::wire::{Error, Response};
 use katakv_core::session::{Next, Read, Token};
-use katakv_core::{AckLevel, Bytes, EntryId, Fate, NodeId, Partition, Payload, Reply, RequestBody};
+use katakv_core::{
+    AckLevel, Bytes, EntryId, Fate, LostRange, NodeId, Partition, Payload, Reply, RequestBody,
+};
 
 /// The answer to a read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -156,6 +158,14 @@ impl Client {
                     });
                 }
                 Reply::Lost(range) => return Err(Error::Lost { partition, range }),
+                Reply::NotYet { copies: 0, .. } if client.is_of_earlier_cluster(partition, at).await => {
+                    let range = LostRange {
+                        epoch: at.epoch,
+                        first: at.index,
+                        last: at.index,
+                    };
+                    return Err(Error::Lost { partition, range });
+                }
                 Reply::NotYet { copies, .. } => copies,
                 _ => return Err(Client::unexpected_reply()),
             };

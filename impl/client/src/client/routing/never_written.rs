@@ -19,10 +19,14 @@ pub const NEVER_WRITTEN: &str = "it names an entry that this cluster has never w
 const ASKED_AFTER: Duration = Duration::from_millis(50);
 
 impl Cluster {
-    /// Runs beside a request that waits for `seen`. Returns only once the leader has shown that no client was ever given
-    /// `seen`. `key` makes any key of the partition.
-    #[doc(hidden)]
-    pub async fn refute(&self, partition: Partition, seen: EntryId, key: fn(Partition) -> Bytes) -> Error {
+    /// Runs beside a read under `seen`. Returns only once the leader has shown that no client was ever given `seen`.
+    /// `key` makes any key of the partition.
+    pub(crate) async fn refute(
+        &self,
+        partition: Partition,
+        seen: EntryId,
+        key: fn(Partition) -> Bytes,
+    ) -> Error {
         sleep(ASKED_AFTER).await;
         if Box::pin(self.is_never_written(partition, seen, key(partition))).await != Some(true) {
             pending::<()>().await;
@@ -31,7 +35,12 @@ impl Cluster {
     }
 
     /// `None` if the leader does not answer.
-    async fn is_never_written(&self, partition: Partition, seen: EntryId, key: Bytes) -> Option<bool> {
+    pub(crate) async fn is_never_written(
+        &self,
+        partition: Partition,
+        seen: EntryId,
+        key: Bytes,
+    ) -> Option<bool> {
         let read = RequestBody::LinearizableRead { key };
         let (leader, committed) = self.committed(partition, &read).await?;
         // A leader answers no client before it has committed an entry of its epoch, and this read would include that entry.

@@ -118,7 +118,7 @@ async fn only_the_write_that_is_lost_is_no_longer_waited_for() {
         );
     }
     (0..2).for_each(|partition| observe(partition, Observation::Lost(LostRange { epoch, first, last })));
-    let is_awaited = |partition| connection.positions(Partition(partition)).written.is_some();
+    let is_awaited = |partition| !connection.positions(Partition(partition)).written.is_empty();
     assert_eq!([0, 1, 2].map(is_awaited), [true, false, true]);
 }
 

@@ -273,7 +273,7 @@ async fn what_a_fork_writes_counts_for_its_connection() {
     let (connection, _capacity) = connect(None);
     let (fork, at) = (connection.fork(), EntryId::new(Epoch(1), Index(5)));
     fork.observe(&fork.user, Partition(0), Observation::Committed(at));
-    assert_eq!(connection.positions(Partition(0)).written, Some(at));
+    assert_eq!(connection.positions(Partition(0)).written, [at]);
     assert_eq!(connection.user.session().seen(Partition(0)), at);
 }
 

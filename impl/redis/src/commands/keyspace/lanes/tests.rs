@@ -133,7 +133,7 @@ async fn each_connection_gets_its_own_answers_and_remembers_the_entry() {
     for (waiting, numbers) in waiting.iter_mut().zip([&[1, 2][..], &[3]]) {
         let (served, fork, _) = waiting.try_recv().unwrap();
         assert_eq!(served, Ok(numbers.iter().copied().map(Answer::Integer).collect()));
-        assert_eq!(fork.positions(partition).written, Some(id(2, 7)));
+        assert_eq!(fork.positions(partition).written, [id(2, 7)]);
     }
     let tokens = Vec::from_iter(users.iter().map(|user| user.in_partition(partition).seen));
     assert_eq!(tokens[..3], [Token::new(id(2, 7), Some(id(1, 5))); 3]);
