@@ -6,6 +6,7 @@
 use super::bounds;
 use super::config::WORKERS_MAX;
 use parking_lot::Mutex;
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// Since when each worker is busy with one iteration; `None` while it waits for events.
@@ -25,10 +26,15 @@ impl WorkerProgress {
         *self.0[worker].lock() = busy_since;
     }
 
+    /// How long the longest of the current iterations has taken so far.
+    pub(crate) fn busy_for(&self) -> Duration {
+        let busy = self.0.iter().filter_map(|worker| *worker.lock());
+        busy.map(|since| since.elapsed()).max().unwrap_or_default()
+    }
+
     /// Whether no iteration takes too long. A node that is still starting is alive.
     pub fn is_alive(&self) -> bool {
-        let mut busy = self.0.iter().filter_map(|worker| *worker.lock());
-        busy.all(|since| since.elapsed() < bounds::ITERATION_TIMEOUT)
+        self.busy_for() < bounds::ITERATION_TIMEOUT
     }
 }
 

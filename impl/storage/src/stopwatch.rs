@@ -33,11 +33,18 @@ impl Stopwatch {
         self.0.lock().began.get_or_insert_with(Instant::now);
     }
 
-    /// A write begins that never ends.
+    /// A write begins that hangs.
     #[cfg(feature = "test-support")]
     #[doc(hidden)]
     pub fn hang(&self) {
         self.start();
+    }
+
+    /// That write ends after all.
+    #[cfg(feature = "test-support")]
+    #[doc(hidden)]
+    pub fn end_hang(&self) {
+        self.stop();
     }
 
     /// It has ended. Returns how long it took.

@@ -31,8 +31,12 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 /// From how wrong on a clock is reported.
 const CLOCK_ERROR_MAX_MS: u64 = 1000;
 
-/// For how long after the store of a peer has hung, crawling reads do not make this node sick. Peers do not say how long their
-/// reads take. So if all disks are slow, nodes hand their partitions over at most this often.
+/// Crawling reads count only once they keep a worker from its other requests for so long. Peers do not say how long their reads
+/// take, so a node that keeps up must not hand over: its peers may be as slow, and would fall behind with its load.
+const BACKLOG: Duration = Duration::from_secs(1);
+
+/// For how long after the store of a peer has hung, crawling reads do not make this node sick. So if all nodes fall behind,
+/// the partitions do not go round.
 const PEER_STORE_HUNG_FOR: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
@@ -245,7 +249,7 @@ impl Health {
                 .all()
                 .into_iter()
                 .for_each(|peer| peer.ask(self.question()));
-            self.examine();
+            self.examine(metrics.progress.busy_for());
             let error_ms = self.clock.error_ms();
             let has_wrong_clock = error_ms.unsigned_abs() > CLOCK_ERROR_MAX_MS;
             match (
@@ -266,7 +270,8 @@ impl Health {
         }
     }
 
-    pub(crate) fn examine(&self) {
+    /// A worker has been in one iteration for `busy_for`.
+    pub(crate) fn examine(&self, busy_for: Duration) {
         if self.is_examination_overdue() {
             *self.resumed_at.lock() = Some(Instant::now());
         }
@@ -281,7 +286,8 @@ impl Health {
         if (self.peers()).any(|(_, health)| health == PeerHealth::Sick(Ailment::StoreHangs)) {
             *hung_at = Some(Instant::now());
         }
-        let crawls_alone = self.reads_crawl() && hung_at.is_none_or(|at| at.elapsed() >= PEER_STORE_HUNG_FOR);
+        let falls_behind = self.reads_crawl() && busy_for >= BACKLOG;
+        let crawls_alone = falls_behind && hung_at.is_none_or(|at| at.elapsed() >= PEER_STORE_HUNG_FOR);
         let symptom = symptom.or(crawls_alone.then_some(Ailment::StoreHangs));
         let before = self.ailment();
         self.diagnosis.lock().add(symptom);

@@ -21,17 +21,22 @@ impl Health {
     pub(crate) async fn hang(&self, part: usize, time: Duration) {
         self.stopwatches.get().unwrap()[part].hang();
         advance(time).await;
-        (0..2).for_each(|_| self.examine());
+        (0..2).for_each(|_| self.examine(Duration::ZERO));
     }
 
-    /// Reads of the tables take four seconds, and the node then examines itself.
-    pub(crate) async fn read_slowly(&self) {
+    /// The write of the log ends.
+    pub(crate) fn end_hang(&self) {
+        self.stopwatches.get().unwrap()[0].end_hang();
+    }
+
+    /// Reads of the tables take four seconds. The node then examines itself, while an iteration has taken `busy_ms`.
+    pub(crate) async fn read_slowly(&self, busy_ms: u64) {
         for _ in 0..4 {
             let began = Instant::now();
             advance(Duration::from_secs(1)).await;
             self.slow_reads.get_or_init(Arc::default).note(began);
         }
-        (0..2).for_each(|_| self.examine());
+        (0..2).for_each(|_| self.examine(Duration::from_millis(busy_ms)));
     }
 
     fn hears(&self, peer: NodeId, of: &Health) {
@@ -65,7 +70,7 @@ async fn a_pause_is_known_at_once_and_for_a_second() {
     for (ms, was_paused) in [(5000, false), (999, false), (1000, true), (999, true), (1, false)] {
         advance(Duration::from_millis(ms)).await;
         assert_eq!(health.was_just_paused(), was_paused, "after {ms} ms");
-        health.examine();
+        health.examine(Duration::ZERO);
     }
 }
 
@@ -80,17 +85,19 @@ async fn nobody_is_sick_if_all_disks_hang() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn crawling_reads_make_a_node_sick_unless_a_peer_has_just_been_so() {
+async fn crawling_reads_make_a_node_sick_if_it_falls_behind_and_no_peer_has_just_been_so() {
     let (first, second) = (health(), health());
     let crawls = |health: &Health| health.condition().sickness == Some(Sickness::ReadsCrawl);
-    first.read_slowly().await;
+    first.read_slowly(999).await;
+    assert_eq!(first.ailment(), None, "it keeps up");
+    first.read_slowly(1000).await;
     assert!(first.ailment() == Some(Ailment::StoreHangs) && crawls(&first));
     second.hears(PEERS[0], &first);
-    second.examine();
-    second.read_slowly().await;
+    second.examine(Duration::ZERO);
+    second.read_slowly(1000).await;
     assert!(second.ailment().is_none() && !crawls(&second));
     advance(PEER_STORE_HUNG_FOR).await;
-    second.read_slowly().await;
+    second.read_slowly(1000).await;
     assert!(crawls(&second) && !crawls(&first));
 }
 

@@ -60,6 +60,9 @@ impl Worker {
         // Before any peer can react to a message of this iteration.
         self.recorder.effects_executed();
         for (&to, frames) in &mut frames {
+            for partition in self.silent.iter().filter(|it| self.driver.node(**it).serving()) {
+                frames.retain(|frame| frame.partition != *partition);
+            }
             if !frames.is_empty() && self.health.has_stopped_calling(to) {
                 frames.retain(|frame| !self.leads_unanswered(frame.partition));
             }

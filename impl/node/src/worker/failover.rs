@@ -6,7 +6,7 @@
 //! | case | without this module | so |
 //! |---|---|---|
 //! | The leader sends, but hears nothing | It steps down after one timeout, and only then do the followers' timeouts begin | It stops sending |
-//! | The leader steps down because its log hangs | Its followers wait a whole timeout | They [hurry](super::timers::Timers::hurry) while it is sick |
+//! | The leader falls silent or steps down because its log hangs | Its followers wait a whole timeout | They [hurry](super::timers::Timers::hurry) while it is sick |
 //! | A replica denies a pre-vote, because it is sick and waits longer, or has the better log | The election waits for its next timeout | It hurries |
 
 use super::Worker;

@@ -106,6 +106,8 @@ struct Worker {
     leaders: Leaders,
     lags: [lag::Lags; PARTITIONS as usize],
     pauses: [Option<transfer_leadership::Pause>; PARTITIONS as usize],
+    /// The partitions whose leaders send nothing until the rules are asked again.
+    silent: Vec<Partition>,
     balance: Balance,
     compaction: CompactionProgress,
     disk_space: Arc<DiskSpace>,

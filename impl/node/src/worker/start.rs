@@ -251,6 +251,7 @@ pub(super) fn open(
         leaders: Leaders::new(Arc::clone(&watchers), index == 0),
         lags: Default::default(),
         pauses: Default::default(),
+        silent: Vec::new(),
         balance: Balance::new(config.balance_after),
         compaction: CompactionProgress::new(Arc::clone(&usage)),
         disk_space: Arc::clone(&disk_space),

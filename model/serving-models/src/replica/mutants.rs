@@ -71,7 +71,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
     },
     Mutant {
         name: "stuck-leader-only-transfers",
-        description: "a leader whose transfers wait for its log never steps down",
+        description: "a leader whose transfers wait for its log neither falls silent nor steps down",
         violates: ABLE_REPLICA_LEADS,
         rules: &HandsOver(|leader| (leader.attempt, leader.election_min) = (None, Duration::MAX)),
     },

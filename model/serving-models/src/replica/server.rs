@@ -62,8 +62,10 @@ pub struct Server {
     reports: [(Report, bool); 3],
     /// The node that is known to be dead, which may be this one.
     dead: Option<NodeId>,
-    /// The target, the epoch and the age of the latest transfer.
-    attempt: Option<(NodeId, Epoch, Duration)>,
+    /// The latest transfer, with its epoch.
+    attempt: Option<(Epoch, Attempt)>,
+    /// Whether the replica leads, and sends nothing.
+    is_silent: bool,
     /// Whether the replica has restarted its election timer since its last tick.
     has_restarted_timer: bool,
     /// Whether the replica was elected since its last tick.
@@ -90,6 +92,7 @@ impl Server {
             reports: [(fit, false); 3],
             dead: None,
             attempt: None,
+            is_silent: false,
             has_restarted_timer: false,
             is_new_leader: false,
         }
@@ -184,7 +187,7 @@ impl Server {
         if std::mem::replace(&mut self.reports[usize::from(id.0)], (report, false)) != (report, false) {
             out.extend(self.node.peers().map(|peer| (peer, Msg::Report(report))));
         }
-        if let Some((_, _, age)) = &mut self.attempt {
+        if let Some((_, Attempt { age, .. })) = &mut self.attempt {
             *age = AGE_MAX.min(*age + SECOND);
         }
         if self.leads() {
@@ -203,6 +206,7 @@ impl Server {
             self.node.store_mut().resume();
             self.step(rules, Input::Synced(0), out);
         }
+        self.is_silent = false;
         if !self.leads() {
             return;
         }
@@ -217,12 +221,20 @@ impl Server {
         };
         let to = match rules.hand_over(&leader) {
             Decision::Transfer(to, _) => to,
+            Decision::FallSilent => return self.is_silent = true,
             Decision::StepDown => return self.step(rules, Input::StepDown, out),
             Decision::Stay if may_balance && replica.peers.iter().any(is_welcome) => Some(PREFERRED),
             Decision::Stay => return,
         };
         self.step(rules, Input::Transfer { to }, out);
-        self.attempt = (self.node.transfer_target()).map(|to| (to, self.node.epoch(), Duration::ZERO));
+        let epoch = self.node.epoch();
+        let attempt = self.node.transfer_target().map(|to| Attempt {
+            to,
+            is_of_this_epoch: true,
+            is_repeated: self.attempt.is_some_and(|last| last.0 == epoch),
+            age: Duration::ZERO,
+        });
+        self.attempt = Some(epoch).zip(attempt);
     }
 
     /// Gives the protocol one input, and executes the effects. A log that does not hang syncs at once.
@@ -232,6 +244,7 @@ impl Server {
         self.is_new_leader = self.leads() && (self.is_new_leader || !has_led);
         for effect in effects {
             match effect {
+                Effect::Send { .. } if self.is_silent && self.node.serving() => {}
                 Effect::Send {
                     to,
                     message: Message::Snapshot { .. },
@@ -308,10 +321,9 @@ impl Server {
             is_new: self.is_new_leader,
             is_stopping: false,
             is_review,
-            attempt: self.attempt.map(|(to, epoch, age)| Attempt {
-                to,
+            attempt: self.attempt.map(|(epoch, attempt)| Attempt {
                 is_of_this_epoch: epoch == self.node.epoch(),
-                age,
+                ..attempt
             }),
             pause_max: PAUSE_MAX,
             election_min: ELECTION_MIN,
@@ -352,6 +364,7 @@ impl fmt::Debug for Server {
         match (node.role(), node.transfer_target()) {
             _ if self.is_dead() => return write!(f, "{} is dead", node.id()),
             (_, Some(to)) => write!(f, "{} hands over to {to}", node.id()),
+            (Role::Leader(_), _) if self.is_silent => write!(f, "{} leads in silence", node.id()),
             (Role::Leader(_), _) => write!(f, "{} leads", node.id()),
             (Role::Follower { leader: Some(it) }, _) => write!(f, "{} follows {it}", node.id()),
             (Role::Follower { leader: None }, _) => write!(f, "{} knows no leader", node.id()),

@@ -63,6 +63,8 @@ pub struct Attempt {
     pub to: NodeId,
     /// Whether the replica has led ever since. If no transfer is under way either, this one has failed.
     pub is_of_this_epoch: bool,
+    /// Whether an earlier transfer of the same epoch has failed.
+    pub is_repeated: bool,
     /// How long ago the transfer began.
     pub age: Duration,
 }

@@ -37,6 +37,8 @@ pub enum Decision {
     Stay,
     /// The leader begins a transfer. Without a target, the core chooses the follower with most of the log.
     Transfer(Option<NodeId>, Reason),
+    /// The leader sends nothing, so that its followers' election timeouts run. If its disk is back first, it goes on.
+    FallSilent,
     /// The leader resigns. Unlike a transfer, that does not wait for the disk, but it leaves the outcome of writes unknown.
     StepDown,
 }
@@ -57,16 +59,8 @@ pub(super) fn decide(leader: &Leader) -> Decision {
     {
         return Decision::Stay;
     }
-    // A sick leader without a fit follower stays. One whose transfer has failed begins the next at once, because further
-    // writes would only lengthen the queue of its disk.
-    if let Some(sickness) = condition.sickness
-        && let Some(to) = readiest(leader, Reason::Sickness)
-    {
-        return match leader.is_free {
-            _ if cannot_transfer(leader, sickness) => Decision::StepDown,
-            true => Decision::Transfer(Some(to), Reason::Sickness),
-            false => Decision::Stay,
-        };
+    if let Some(decision) = condition.sickness.and_then(|it| decide_if_sick(leader, it)) {
+        return decision;
     }
     let (reason, is_due) = if condition.halt.is_some() {
         let has_paused = leader.attempt.is_none_or(|it| it.age >= HAND_BACK_PAUSE);
@@ -81,15 +75,29 @@ pub(super) fn decide(leader: &Leader) -> Decision {
     }
 }
 
-/// Whether an election is likely to end sooner than a transfer, which waits for the sick disk.
-fn cannot_transfer(leader: &Leader, sickness: Sickness) -> bool {
+/// `None` if there is no fit follower. A transfer waits for the sick disk, perhaps for ever, so after a failed one only an
+/// election helps.
+fn decide_if_sick(leader: &Leader, sickness: Sickness) -> Option<Decision> {
+    let failed = (leader.attempt).filter(|it| it.is_of_this_epoch && leader.is_free);
+    let stuck = failed.filter(|it| matches!(sickness, Sickness::LogHangs(time) if it.age < time));
     // After a failed transfer the followers have heard of the sickness, so they will not wait a whole election timeout.
     let followers_hurry = leader.replica.peers.iter().all(|peer| peer.hurries);
-    let failed = (leader.attempt).filter(|it| it.is_of_this_epoch && leader.is_free && followers_hurry);
-    match sickness {
+    let steps_down = match sickness {
         Sickness::Slow => false,
-        Sickness::ReadsCrawl => failed.is_some(),
-        Sickness::LogHangs(time) => time >= leader.election_min || failed.is_some_and(|it| it.age < time),
+        Sickness::ReadsCrawl => failed.is_some() && followers_hurry,
+        // One stall is waited out in silence. But if each sync ends just before the followers' timeouts, silence never works.
+        Sickness::LogHangs(time) => {
+            time >= leader.election_min || stuck.is_some_and(|it| it.is_repeated) && followers_hurry
+        }
+    };
+    match readiest(leader, Reason::Sickness) {
+        Some(_) if steps_down => Some(Decision::StepDown),
+        // The followers of a silent leader do not answer, so none of them looks fit.
+        _ if stuck.is_some() => Some(Decision::FallSilent),
+        // The next transfer begins at once, because further writes would only lengthen the queue of the disk.
+        Some(to) if leader.is_free => Some(Decision::Transfer(Some(to), Reason::Sickness)),
+        Some(_) => Some(Decision::Stay),
+        None => None,
     }
 }
 

@@ -60,7 +60,7 @@ pub trait ReplicaRules {
         condition.halt == Some(Halt::HasPassed)
     }
 
-    /// Whether a leader keeps its partition, transfers it, or steps down. The caller asks after every batch of inputs.
+    /// Whether a leader keeps its partition, transfers it, or makes way for an election. The caller asks after every batch of inputs.
     fn hand_over(&self, leader: &Leader) -> Decision {
         hand_over::decide(leader)
     }

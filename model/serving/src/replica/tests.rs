@@ -87,15 +87,25 @@ fn each_reason_bears_its_own_obstacles() {
 }
 
 #[test]
-fn a_failed_transfer_from_before_the_hang_makes_no_leader_step_down() {
-    for (age_ms, steps_down) in [(999, true), (1000, false)] {
-        let mut leader = leader(sick(Sickness::LogHangs(Duration::from_secs(1))), [&[], &[]]);
+fn a_leader_waits_its_first_stall_out_in_silence_and_steps_down_at_the_second() {
+    let transfer = Decision::Transfer(Some(NodeId(2)), Reason::Sickness);
+    // The log has hung for a second, so a transfer of that age is from before the hang.
+    for (age_ms, is_repeated, hurries, obstacles, decision) in [
+        (1000, true, true, &[][..], transfer),
+        (999, false, true, &[], Decision::FallSilent),
+        (999, false, true, &[Obstacle::Silent], Decision::FallSilent),
+        (999, true, true, &[], Decision::StepDown),
+        (999, true, false, &[], Decision::FallSilent),
+    ] {
+        let mut leader = leader(sick(Sickness::LogHangs(Duration::from_secs(1))), [obstacles; 2]);
+        leader.replica.peers[0].hurries = hurries;
         leader.attempt = Some(Attempt {
             to: NodeId(1),
             is_of_this_epoch: true,
+            is_repeated,
             age: Duration::from_millis(age_ms),
         });
-        assert_eq!(Sound.hand_over(&leader) == Decision::StepDown, steps_down);
+        assert_eq!(Sound.hand_over(&leader), decision, "{leader:?}");
     }
 }
 
@@ -111,6 +121,7 @@ fn a_damaged_leader_waits_for_its_review_and_for_four_pauses_after_a_failed_tran
         leader.attempt = Some(Attempt {
             to: NodeId(1),
             is_of_this_epoch: true,
+            is_repeated: false,
             age: Duration::from_millis(age_ms),
         });
         assert_eq!(Sound.hand_over(&leader) != Decision::Stay, transfers);

@@ -10,7 +10,7 @@ use katakv_core::Incarnation;
 impl SingleWorker {
     fn fill_disk(&mut self) {
         self.worker.disk_space.set_free(1000, 1600);
-        self.worker.health.examine();
+        self.worker.health.examine(Duration::ZERO);
         assert_eq!(self.worker.health.ailment(), Some(Ailment::DiskIsFull));
     }
 
@@ -60,29 +60,40 @@ async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_log_hangs_or_whose_reads_crawl_steps_down_once_a_transfer_has_failed() {
-    for log_hangs in [true, false] {
+async fn a_leader_whose_reads_crawl_steps_down_after_a_failed_transfer_if_its_followers_hurry() {
+    for (release, steps_down) in [([0, 9, 0], true), ([0, 8, 0], false)] {
         let mut single = SingleWorker::leading().await;
-        if log_hangs {
-            single.worker.health.hang(0, Duration::from_secs(1)).await;
-        } else {
-            single.worker.health.read_slowly().await;
-        }
+        single.worker.peer_connections.all()[1].note_release(Release(release));
+        single.worker.health.read_slowly(1000).await;
         single.iterate([]);
         assert!(single.worker.driver.node(P).transfer_target().is_some());
         single.input(P, Input::Transfer { to: Some(NodeId(0)) });
-        assert_eq!(single.worker.driver.node(P).leader(), None);
+        let node = single.worker.driver.node(P);
+        assert_eq!(node.leader().is_none(), steps_down);
+        assert_eq!(node.transfer_target().is_none(), steps_down);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_keeps_trying_transfers_while_a_follower_would_wait_a_whole_election_timeout() {
+async fn a_leader_whose_log_stalls_is_silent_until_the_stall_ends_and_steps_down_at_the_next() {
     let mut single = SingleWorker::leading().await;
-    single.worker.peer_connections.all()[1].note_release(Release([0, 8, 0]));
+    let give_up = || Input::Transfer { to: Some(NodeId(0)) };
     single.worker.health.hang(0, Duration::from_secs(1)).await;
     single.iterate([]);
-    single.input(P, Input::Transfer { to: Some(NodeId(0)) });
-    assert!(single.worker.driver.node(P).transfer_target().is_some());
+    single.input(P, give_up());
+    single.sent();
+    single.input(P, Input::Timeout(Timer::Heartbeat));
+    assert!(single.sent().is_empty() && single.worker.driver.node(P).serving());
+
+    single.worker.health.end_hang();
+    single.hear_from(P, &FOLLOWERS);
+    single.input(P, Input::Timeout(Timer::Heartbeat));
+    assert!(!single.sent().is_empty() && single.worker.driver.node(P).transfer_target().is_some());
+
+    single.worker.health.hang(0, Duration::from_secs(1)).await;
+    single.input(P, give_up());
+    single.input(P, give_up());
+    assert_eq!(single.worker.driver.node(P).leader(), None);
 }
 
 #[tokio::test(start_paused = true)]
