@@ -6,12 +6,27 @@
 use super::bounds;
 use super::config::WORKERS_MAX;
 use parking_lot::Mutex;
+use std::mem;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Since when each worker is busy with one iteration; `None` while it waits for events.
+/// The iterations of each worker.
 #[derive(Debug, Default)]
-pub struct WorkerProgress([Mutex<Option<Instant>>; WORKERS_MAX.get()]);
+pub struct WorkerProgress([Mutex<Iterations>; WORKERS_MAX.get()]);
+
+#[derive(Debug, Default)]
+struct Iterations {
+    /// `None` while the worker waits for events.
+    busy_since: Option<Instant>,
+    /// The longest one that has ended since [`WorkerProgress::take_longest`].
+    longest: Duration,
+}
+
+impl Iterations {
+    fn current(&self) -> Duration {
+        self.busy_since.map_or(Duration::ZERO, |since| since.elapsed())
+    }
+}
 
 impl WorkerProgress {
     /// A worker waits for `events`. It is busy from then on, until it waits again.
@@ -23,18 +38,24 @@ impl WorkerProgress {
     }
 
     fn set(&self, worker: usize, busy_since: Option<Instant>) {
-        *self.0[worker].lock() = busy_since;
+        let mut iterations = self.0[worker].lock();
+        iterations.longest = iterations.longest.max(iterations.current());
+        iterations.busy_since = busy_since;
     }
 
-    /// How long the longest of the current iterations has taken so far.
-    pub(crate) fn busy_for(&self) -> Duration {
-        let busy = self.0.iter().filter_map(|worker| *worker.lock());
-        busy.map(|since| since.elapsed()).max().unwrap_or_default()
+    /// The longest iteration since the last call. Ended ones count too, because a caller that shares a worker's thread runs only
+    /// between two of them.
+    pub(crate) fn take_longest(&self) -> Duration {
+        let take = |worker: &Mutex<Iterations>| {
+            let mut iterations = worker.lock();
+            mem::take(&mut iterations.longest).max(iterations.current())
+        };
+        self.0.iter().map(take).max().unwrap_or_default()
     }
 
     /// Whether no iteration takes too long. A node that is still starting is alive.
     pub fn is_alive(&self) -> bool {
-        self.busy_for() < bounds::ITERATION_TIMEOUT
+        (self.0.iter()).all(|worker| worker.lock().current() < bounds::ITERATION_TIMEOUT)
     }
 }
 
@@ -58,5 +79,21 @@ mod tests {
         assert!(!progress.is_alive());
         progress.wait(1, ready(())).await;
         assert!(progress.is_alive());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_iteration_counts_while_it_lasts_and_once_after_its_end() {
+        let (progress, second) = (WorkerProgress::default(), Duration::from_secs(1));
+        progress.wait(0, async {}).await;
+        advance(second).await;
+        assert_eq!(progress.take_longest(), second);
+        advance(second).await;
+        for _ in 0..2 {
+            progress.wait(0, async {}).await;
+        }
+        assert_eq!(
+            [(); 2].map(|()| progress.take_longest()),
+            [2 * second, Duration::ZERO]
+        );
     }
 }

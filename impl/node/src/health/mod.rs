@@ -51,6 +51,8 @@ pub struct Health {
     /// Of the log and the store, once they are open.
     stopwatches: OnceLock<[Arc<Stopwatch>; 2]>,
     pub(crate) slow_reads: OnceLock<Arc<SlowReads>>,
+    /// Whether a worker has had a [`BACKLOG`] since the reads began to crawl. Short iterations come between the long ones.
+    falls_behind: AtomicBool,
     /// When a peer has last said that its store hangs.
     peer_store_hung_at: Mutex<Option<Instant>>,
     store_is_full: AtomicBool,
@@ -249,7 +251,7 @@ impl Health {
                 .all()
                 .into_iter()
                 .for_each(|peer| peer.ask(self.question()));
-            self.examine(metrics.progress.busy_for());
+            self.examine(metrics.progress.take_longest());
             let error_ms = self.clock.error_ms();
             let has_wrong_clock = error_ms.unsigned_abs() > CLOCK_ERROR_MAX_MS;
             match (
@@ -270,7 +272,7 @@ impl Health {
         }
     }
 
-    /// A worker has been in one iteration for `busy_for`.
+    /// The workers' longest iteration since the last examination has taken `busy_for`.
     pub(crate) fn examine(&self, busy_for: Duration) {
         if self.is_examination_overdue() {
             *self.resumed_at.lock() = Some(Instant::now());
@@ -286,7 +288,9 @@ impl Health {
         if (self.peers()).any(|(_, health)| health == PeerHealth::Sick(Ailment::StoreHangs)) {
             *hung_at = Some(Instant::now());
         }
-        let falls_behind = self.reads_crawl() && busy_for >= BACKLOG;
+        let falls_behind =
+            self.reads_crawl() && (busy_for >= BACKLOG || self.falls_behind.load(Ordering::Relaxed));
+        self.falls_behind.store(falls_behind, Ordering::Relaxed);
         let crawls_alone = falls_behind && hung_at.is_none_or(|at| at.elapsed() >= PEER_STORE_HUNG_FOR);
         let symptom = symptom.or(crawls_alone.then_some(Ailment::StoreHangs));
         let before = self.ailment();

@@ -29,14 +29,15 @@ impl Health {
         self.stopwatches.get().unwrap()[0].end_hang();
     }
 
-    /// Reads of the tables take four seconds. The node then examines itself, while an iteration has taken `busy_ms`.
+    /// Reads of the tables take four seconds. The node then examines itself twice, after one iteration of `busy_ms`.
     pub(crate) async fn read_slowly(&self, busy_ms: u64) {
         for _ in 0..4 {
             let began = Instant::now();
             advance(Duration::from_secs(1)).await;
             self.slow_reads.get_or_init(Arc::default).note(began);
         }
-        (0..2).for_each(|_| self.examine(Duration::from_millis(busy_ms)));
+        self.examine(Duration::from_millis(busy_ms));
+        self.examine(Duration::ZERO);
     }
 
     fn hears(&self, peer: NodeId, of: &Health) {
