@@ -151,6 +151,11 @@ fn a_divergence_shows_both_values_at_its_step_and_on_no_other_path() {
     let sentence = "In step 1, your node (n0) differs from the model.";
     let shown = view(&open(&format!("{steps}# here they diverge: {sentence}")));
     assert!(shown.contains(&format!("<b>{sentence}</b> The picture")));
+    json["failure"] = json!("step 1, in the outage \"stop\": a write is lost");
+    let shown = view(&open(&json.to_string()));
+    assert!(
+        shown.contains("The picture ends before that outage") && !shown.contains("differs from the model")
+    );
     assert_eq!(open(&format!("{steps}{text}")), open(steps));
 }
 

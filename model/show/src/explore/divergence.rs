@@ -55,6 +55,15 @@ impl Divergence {
         let mut lines = self.text.lines();
         let what = escape(lines.next()?);
         let rows = String::from_iter(lines.filter(|_| now == step).map(row));
+        // An outage comes after the model's steps, and is compared with no step.
+        let phase = what.strip_prefix(&format!("step {step}, ")).unwrap_or(&what);
+        if let Some(rest) = phase.strip_prefix("in the outage") {
+            return Some(format!(
+                "<div class=\"divergence\"><b>Real servers fail in the outage</b>{}. The picture ends before that \
+                 outage. The file <code>divergence.html</code> has its timeline.<table>{rows}</table></div>",
+                rest.trim_end_matches(['.', ':'])
+            ));
+        }
         // The suite for other implementations writes a whole sentence, which names the step.
         let headline = if ["Before step ", "In step ", "After step "]
             .iter()
