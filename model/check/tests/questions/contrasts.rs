@@ -73,8 +73,13 @@ fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
                 let quoted = own.split(['“', '”']).nth(1).unwrap_or_default();
                 let effect = effect.replace("sends it ", &format!("sends “{quoted}” "));
                 phrases_checked += check_contrast(&effect, "", &wrong, &right);
-            } else if let Some(correct) = mistake.correct.strip_prefix("The correct protocol ") {
-                phrases_checked += check_contrast(own, correct, &wrong, &right);
+            } else if let Some(correct) = mistake.correct.strip_prefix("In the correct protocol, ") {
+                // Both sentences are about the same replica, client or router.
+                let subject = own.split_inclusive(' ').zip(correct.split_inclusive(' '));
+                let subject = subject.take_while(|(one, other)| one == other && !one.starts_with("does"));
+                let subject = String::from_iter(subject.map(|(word, _)| word));
+                assert!(!subject.is_empty(), "{text}");
+                phrases_checked += check_contrast(own, &correct[subject.len()..], &wrong, &right);
             }
             if let Some((number, outcome)) = sequel.split_once(", ") {
                 let index = number.parse::<usize>().unwrap() - 1;

@@ -340,7 +340,7 @@ fn a_mutant_without_a_counterexample_names_its_witness() {
     for said in [
         witness,
         "begins to serve",
-        "first goes otherwise in step 5: n0 decides",
+        "The mistake is in step 5: n0 decides",
         "(`limit_reached`)",
     ] {
         assert!(printed.contains(said), "{printed}");

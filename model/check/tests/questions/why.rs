@@ -44,7 +44,7 @@ fn every_counterexample_of_a_mutant_is_explained_by_steps_that_it_needs() {
         let text = found.text();
         assert!(!found.mistakes.is_empty(), "{text}");
         for mistake in &found.mistakes {
-            let names_the_right_way = [". The correct protocol ", ". The correct answer is "];
+            let names_the_right_way = [". In the correct protocol, ", ". The correct answer is "];
             assert!(
                 names_the_right_way
                     .iter()

@@ -43,7 +43,7 @@ impl Trial<'_> {
             }
         };
         let (location, ([wrong, correct], effect)) = found.unwrap_or_else(|| {
-            let decisions = pair("the mutant", "fails in the state that they lead to", "does not");
+            let decisions = pair("the cluster", "fails in the state that they lead to", "does not");
             ("is in none of these steps".to_owned(), (decisions, None))
         });
         let consequence = match (effect, self.sequel(place)) {
@@ -119,7 +119,7 @@ impl Trial<'_> {
     }
 
     /// How the two protocols differ in a step. If no rule of the core decides it, their effects are compared.
-    pub(super) fn in_step(&self, before: &State, action: &Action) -> Told {
+    fn in_step(&self, before: &State, action: &Action) -> Told {
         let (mutant, sound) = (&self.mutant.faulty, &self.sound.faulty);
         let is_allowed = |system: &System| enabled(system, before).contains(action);
         let (decision, (subject, effects)) = if is_allowed(mutant) && !is_allowed(sound) {
@@ -228,7 +228,7 @@ impl Trial<'_> {
             if self.departs(&state, &action) {
                 let told = self.in_step(&state, &action);
                 let action = short_text(system, &state, &action);
-                return Some((format!("is on the way to the first state, at “{action}”"), told));
+                return Some((format!("comes before step 1, at “{action}”"), told));
             }
             state = system.perform(&state, &action)?.state;
         }

@@ -392,12 +392,7 @@ impl<'a> Run<'a> {
 
 /// The parts of a sentence after its subject. A comma within quotation marks or brackets divides nothing.
 pub fn phrases(sentence: &str) -> Vec<String> {
-    let subjects = [
-        "the client ",
-        "the second client ",
-        "the router ",
-        "The correct protocol instead ",
-    ];
+    let subjects = ["the client ", "the second client ", "the router "];
     let rest = subjects.iter().find_map(|subject| sentence.strip_prefix(subject));
     let rest = rest.unwrap_or(sentence.split_once(' ').unwrap_or_default().1);
     let (mut parts, mut depth) = (vec![String::new()], 0);
