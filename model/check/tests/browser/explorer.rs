@@ -284,5 +284,5 @@ fn a_link_names_its_scope_and_mutant_and_the_start_page_offers_what_was_asked_fo
     browser.click(".home");
     browser.wait_for("document.body.dataset.page === 'start'");
     browser.click("#asked");
-    browser.wait_for(&format!("{title}.startsWith('The protocol in reader')"));
+    browser.wait_for(&format!("{title}.startsWith('The protocol in the scope reader')"));
 }

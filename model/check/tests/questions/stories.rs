@@ -245,6 +245,33 @@ fn a_delete_is_not_called_after_a_value() {
 }
 
 #[test]
+fn a_value_in_a_store_is_not_called_after_its_write() {
+    let page = view(&opened("increment-forgets-value"));
+    assert!(
+        page.contains("holds [k=v1], where its log says [k=1v1]"),
+        "{}",
+        words(&page)
+    );
+}
+
+#[test]
+fn a_repeated_rebuild_id_is_shown_at_both_rebuilds_and_beside_the_correct_one() {
+    for name in ["rebuild-id-used-again", "life-id-from-logs", "rules-of-0-2-0"] {
+        let page = view(&opened(name));
+        let ids = between(&page, "new rebuild, id ", "<");
+        assert!(
+            matches!(ids[..], [first, second] if first == second),
+            "{name}: {ids:?}"
+        );
+        let drawn = between(&page, "rebuild</small><b>id ", "<");
+        assert!(
+            drawn.len() == 2 && drawn[0] == ids[0] && drawn[1] != ids[0],
+            "{name}: {drawn:?}"
+        );
+    }
+}
+
+#[test]
 fn each_message_that_can_be_delivered_is_on_the_stage_with_its_fields() {
     for (name, address, explainer, explained) in counterexamples() {
         let (system, state) = (explainer.system(), explained.states.last().unwrap());
@@ -317,12 +344,15 @@ fn a_mutant_without_a_counterexample_has_a_story_and_opens_where_it_leaves_the_c
         );
         let step = between(sentences[1], "data-step=\"", "\"")[0];
         let departure = lacked_path(mutant).unwrap();
-        let number: usize = between(&departure, "otherwise in step ", ":")[0].parse().unwrap();
-        // With this mutant, the election before the first state fails.
-        let number = if name == "pre-vote-needs-newer-log" {
-            0
-        } else {
-            number
+        let number = match between(&departure, "The mistake is in step ", ":")[..] {
+            [number] => number.parse().unwrap(),
+            _ => {
+                assert!(
+                    departure.contains("The mistake comes before step 1"),
+                    "{departure}"
+                );
+                0
+            }
         };
         assert_eq!(step, number.to_string(), "{name}");
         let has_link = between(&at_start, "<dd", "</dd>")[1].contains(&format!("open={name}"));

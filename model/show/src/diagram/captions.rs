@@ -16,11 +16,14 @@ pub(super) fn label_beside(sent: &SentMessage, others: &[&SentMessage]) -> Strin
     }
 }
 
-/// `text` with words for each range of entries, such as `e1:2..=3`.
+/// `text` with words for each range of entries, such as `e1:2..=3`, and for the end of an epoch, such as `e1..3`.
 pub(super) fn with_ranges(text: &str) -> String {
-    String::from_iter(text.split_inclusive([' ', '”', ',']).map(|piece| {
+    String::from_iter(text.split_inclusive([' ', '“', '”', ',']).map(|piece| {
         let Some((first, rest)) = piece.split_once("..=") else {
-            return piece.to_owned();
+            return match piece.strip_prefix('e').and_then(|it| it.split_once("..")) {
+                Some((epoch, rest)) => format!("epoch {epoch} up to index {}", rest.replace(' ', ", ")),
+                None => piece.to_owned(),
+            };
         };
         let after = rest.trim_start_matches(|it: char| it.is_ascii_digit());
         match first.ends_with(&format!(":{}", &rest[..rest.len() - after.len()])) {

@@ -102,6 +102,12 @@ impl<'a> Stage<'a> {
             .filter_map(|word| word.parse().ok())
     }
 
+    /// Whether the violation is about the ids of rebuilds, which are otherwise not shown.
+    fn is_about_ids(&self) -> bool {
+        self.violation
+            .is_some_and(|(_, why)| why.concat().contains("under the same id"))
+    }
+
     /// Whether the violation is about `sent`: the acknowledgement of an entry that it names, or the last value that
     /// arrives in its step.
     fn is_named(&self, sent: &SentMessage) -> bool {
@@ -135,7 +141,9 @@ impl<'a> Stage<'a> {
             }
             Some((_, Action::Compact { node })) => format!("{node} is to compact its log"),
             Some((before, action)) => {
-                String::from_iter(short_text(self.system, before, action).split(", ").next())
+                let text =
+                    short_text(self.system, before, action).replace("crashes, finds", "crashes and finds");
+                String::from_iter(text.split(", ").next())
             }
         };
         let class = match arrived {
@@ -146,6 +154,13 @@ impl<'a> Stage<'a> {
         let mut lines = vec![(class, event)];
         let roles = drawn.changes.iter().filter(|it| it.label.starts_with("leads"));
         lines.extend(roles.map(|_| ("role", "becomes the leader".to_owned())));
+        if let Some((before, action)) = self.step(number).filter(|_| self.is_about_ids()) {
+            let id_in = |state: &State| figure::rebuild_id(state.find(action.node())?.node());
+            let is_last = self.violation.is_some_and(|(step, _)| step == number);
+            let id =
+                id_in(&self.path.states[number]).filter(|it| is_last || id_in(before).as_ref() != Some(it));
+            lines.extend(id.map(|id| ("named", format!("new rebuild, id {id}"))));
+        }
         for reply in sent().filter(|it| it.sent == number && it.is_reply_at_once()) {
             let class = if reply.mark.is_empty() { "reply" } else { "named" };
             lines.push((class, format!("to client: {}", label(reply))));
@@ -190,6 +205,7 @@ impl<'a> Stage<'a> {
             (has_votes && may_say(&["vot"])).then_some(Detail::Vote),
             may_say(&["read", "store", "appl"]).then_some(Detail::Store),
             story.contains("quarantine").then_some(Detail::Quarantine),
+            self.is_about_ids().then_some(Detail::Rebuild),
             is_crowded.then_some(Detail::Members),
             scope.ttl.map(|_| Detail::Clock),
         ];
@@ -306,7 +322,9 @@ impl<'a> Stage<'a> {
         let writes = self.acknowledged(now);
         let client = (self.steps.has_client || !writes.is_empty()).then(|| figure.clients(&writes));
 
-        let event = without_ids(&self.steps.steps[now].description);
+        // A trace says “has to be rebuilt” of a replica that has lost data and is not rebuilt.
+        let event =
+            without_ids(&self.steps.steps[now].description).replace("has to be rebuilt", "stays a voter");
         let outcome = self
             .step(now)
             .and_then(|(before, action)| Description::of(self.system, before, action).in_full());

@@ -88,7 +88,7 @@ impl Banner {
             None => {
                 let question = claim.question.as_ref().map(Question::to_string);
                 (
-                    format!("The protocol in {}", scope.root_name()),
+                    format!("The protocol in the scope {}", scope.root_name()),
                     question.unwrap_or_else(|| crate::guarantee::bounds(&scope, None)),
                     format!("The scope is {}. {}", scope.name, scope.description),
                 )
@@ -149,6 +149,9 @@ impl Banner {
             && steps.starts_with(&lacked.departure.steps)
         {
             all[0].mistakes = vec![lacked.mistake.clone()];
+        }
+        for output in all[0].mistakes.iter_mut().flat_map(|it| &mut it.outputs) {
+            *output = story::plain_output(output);
         }
         Some(all)
     }
@@ -219,7 +222,9 @@ impl Banner {
         };
         let outputs = Vec::from_iter(path.mistakes.iter().map(|it| it.outputs.concat())).concat();
         let drawn = stage.markup(now, &next, told_story);
-        let cells = drawn.matches("<b>+n").chain(drawn.matches("<b>snap"));
+        let cells = ["<b>+n", "<b>snap", "you promised"]
+            .into_iter()
+            .filter(|it| drawn.contains(it));
         let terms =
             story::terms(&String::from_iter(cells.chain([about, above, &outputs]))).unwrap_or_default();
         let marks = story.as_ref().map_or("", |_| MARKS);

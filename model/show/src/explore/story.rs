@@ -23,6 +23,7 @@ struct Words {
     properties: BTreeMap<String, [String; 2]>,
     mutants: BTreeMap<String, OfMutant>,
     phrases: BTreeMap<String, String>,
+    outputs: BTreeMap<String, String>,
     terms: BTreeMap<String, String>,
 }
 
@@ -58,11 +59,28 @@ pub(super) fn bug(mutant: &Mutant) -> &str {
     own.unwrap_or(mutant.description)
 }
 
+/// The words of `mutant`, if they are about this property.
+fn own_words(property: &str, mutant: Option<&Mutant>) -> Option<&'static OfMutant> {
+    WORDS
+        .mutants
+        .get(mutant.filter(|it| it.killed_by.name() == property)?.name)
+}
+
 /// What a client would notice if the property is violated, by the mistake of `mutant` if there is one.
 pub(super) fn notice(property: &str, mutant: Option<&Mutant>) -> Option<&'static str> {
-    let mutant = mutant.filter(|it| it.killed_by.name() == property);
-    let own = mutant.and_then(|it| WORDS.mutants.get(it.name)?.notice.as_deref());
+    let own = own_words(property, mutant).and_then(|it| it.notice.as_deref());
     own.or_else(|| Some(&WORDS.properties.get(property)?[1]))
+}
+
+/// What a mistake puts out, or the correct protocol in its place, in plainer words.
+pub(super) fn plain_output(text: &str) -> String {
+    reworded(text.to_owned(), &WORDS.outputs)
+}
+
+fn reworded(text: String, phrases: &BTreeMap<String, String>) -> String {
+    phrases
+        .iter()
+        .fold(text, |text, (ours, plain)| text.replace(ours, plain))
 }
 
 /// The meanings of our own words in `text`, or `None` if it has none.
@@ -139,7 +157,8 @@ impl Story {
             Some(question @ Question::Eventually { .. }) => format!("Your own property: {question}."),
             _ => format!("Your own property: `{property}` is true in every state."),
         };
-        let (promised, what) = match promise(property) {
+        let narrower = own_words(property, mutant).and_then(|it| it.promise.as_deref());
+        let (promised, what) = match narrower.or(promise(property)) {
             Some(promise) => (promise, plain(&as_clause(&why), states)),
             None => (&*own, as_clause(&why)),
         };
@@ -159,22 +178,19 @@ impl Story {
 pub(super) fn of_lacked(lacked: &Lacked, path: &Explained, correct: &str) -> String {
     let Lacked { mutant, mistake, .. } = lacked;
     let witness = mutant.killed_by.name();
-    let promise = WORDS
-        .mutants
-        .get(mutant.name)
-        .and_then(|it| it.promise.as_deref());
+    let promise = own_words(witness, Some(mutant)).and_then(|it| it.promise.as_deref());
     let promised = format!(
         "{} (<a href=\"{}\">see the correct run</a>).",
-        escape(promise.unwrap_or(witness)),
+        escape(promise.unwrap_or(witness).trim_end_matches('.')),
         escape(correct)
     );
     let place = match (path.mistakes.is_empty(), mistake.is_in_step) {
         (true, _) => link_by_name(mutant.name, "see where it leaves the correct run"),
         (false, true) => link(mistake.step),
-        (false, false) => format!("even before {}", link(mistake.step)),
+        (false, false) => format!("in the election that leads to {}", link(mistake.step)),
     };
     let wrong = format!(
-        "<mark>{}</mark> ({place}); as a result, <em>in no run of this scope does it happen that {}</em>.",
+        "<mark>{}</mark> ({place}); as a result, <em>the checker finds no run within its bounds in which {}</em>.",
         escape(bug(mutant)),
         escape(witness)
     );
@@ -272,10 +288,7 @@ fn plain(text: &str, states: &[State]) -> String {
             }
         }
     }
-    WORDS
-        .phrases
-        .iter()
-        .fold(plain, |text, (ours, plain)| text.replace(ours, plain))
+    reworded(plain, &WORDS.phrases)
 }
 
 #[cfg(test)]

@@ -3,7 +3,9 @@
 use super::{Fault, Figure};
 use crate::diagram::escape;
 use crate::explain::words_of;
-use katakv_core::{Effect, Entry, EntryId, Index, Log, MemLog, NodeId, Op, Payload, Progress, Role, Timer};
+use katakv_core::{
+    Effect, Entry, EntryId, Index, Log, MemLog, Membership, NodeId, Op, Payload, Progress, Role, Timer,
+};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::{Ack, Action, MemNode, Replica, State};
 use serde::Deserialize;
@@ -20,6 +22,7 @@ pub(crate) enum Detail {
     Store,
     Members,
     Clock,
+    Rebuild,
 }
 
 impl Figure<'_> {
@@ -94,6 +97,10 @@ impl Figure<'_> {
             Detail::Store => store(node),
             Detail::Members if node.is_vacant() => row(id, "members", "members", &remark("none")),
             Detail::Members => row(id, "members", "members", &self.members(node)),
+            Detail::Rebuild => {
+                let drawn = rebuild_id(node).map_or(remark("none"), |it| format!("<b>id {it}</b>"));
+                row(id, "rebuild", "rebuild", &drawn)
+            }
             Detail::Clock => row(id, "clock", "clock", &format!("<b>{}</b>", replica.clock_ms())),
         });
         [self.heading(replica), log].into_iter().chain(details).collect()
@@ -243,6 +250,14 @@ pub(crate) fn role(node: &MemNode) -> String {
     [role, learner, recalls].concat()
 }
 
+/// The id of the rebuild that a learner is in.
+pub(crate) fn rebuild_id(node: &MemNode) -> Option<String> {
+    match node.membership() {
+        Membership::Learner { rebuild_id } => Some(rebuild_id.to_string()),
+        Membership::Original | Membership::Rebuilt { .. } => None,
+    }
+}
+
 /// The value that an entry puts.
 pub(crate) fn value_of(entry: &Entry) -> Option<String> {
     match entry.payload.ops().first()? {
@@ -260,17 +275,18 @@ pub(crate) fn verb_of(ack: &Ack, states: &[State]) -> Option<String> {
 
 /// The model calls every write after a value, as in `v1 (e1:3)`. This calls a delete `the delete (e1:3)`.
 pub(crate) fn with_verbs(text: &str, states: &[State]) -> String {
-    let mut text = text.to_owned();
+    // Only a whole word is the name of a write. In `k=v1`, it is a value.
+    let mut text = format!(" {text}");
     for ack in states.last().iter().flat_map(|state| &state.ledger.acks) {
         if let Some(verb) = verb_of(ack, states) {
             let [old, new] =
-                [format!("v{}", ack.write), format!("the {verb}")].map(|it| format!("{it} ({})", ack.at));
+                [format!("v{}", ack.write), format!("the {verb}")].map(|it| format!(" {it} ({})", ack.at));
             text = text
-                .replace(&format!("the write {old}"), &new)
+                .replace(&format!(" the write{old}"), &new)
                 .replace(&old, &new);
         }
     }
-    text
+    text.split_off(1)
 }
 
 /// An entry in a word. A barrier has none.

@@ -7,7 +7,7 @@ mod client;
 mod machine;
 
 pub(crate) use client::token_text;
-pub(crate) use machine::{Detail, role, value_of, verb_of, with_verbs};
+pub(crate) use machine::{Detail, rebuild_id, role, value_of, verb_of, with_verbs};
 
 use super::text::escape;
 use crate::explain::{Explained, words_of};
