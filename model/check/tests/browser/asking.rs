@@ -74,7 +74,7 @@ impl Page<'_> {
             ("bug", ".context a[href*=open]", ".broken", "both lead"),
             ("test", ".context a[href*=open]", ".context b", test),
             ("guarantee", ".context a", "#guarantee li", test),
-            ("scope", ".enter", ".banner h3", "in server"),
+            ("scope", ".enter", ".banner h3", "in the scope server"),
         ] {
             // The driver does not scroll to a link that lies behind a phone's buttons.
             self.browser.value(&format!(
