@@ -2,6 +2,7 @@
 
 use super::coverage::TransitionCounts;
 use super::recording::reader::EventLog;
+use katakv_model_lib::process::text::grouped;
 use katakv_model_proof::refinement;
 use katakv_node::event_log::End;
 use serde::Serialize;
@@ -56,33 +57,37 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (events, seconds) = (self.events, self.seconds);
-        let rate = events as f64 / seconds.max(1e-9);
+        let seconds = self.seconds;
+        let rate = self.events as f64 / seconds.max(1e-9);
         writeln!(
             f,
-            "{events} events in {seconds:.2} s ({rate:.0}/s), {} of them inputs",
-            self.inputs
+            "{} events in {seconds:.2} s ({}/s), {} of them inputs",
+            grouped(self.events),
+            grouped(rate.round() as usize),
+            grouped(self.inputs)
         )?;
         writeln!(
             f,
             "{} starts, {} of them after a rebuild",
-            self.starts, self.rebuilds
+            grouped(self.starts),
+            grouped(self.rebuilds)
         )?;
         let cut_off = self.event_logs.iter().filter(|log| log.end.is_none()).count();
         writeln!(
             f,
-            "{cut_off} event logs cut off; {} messages can only be from there",
-            self.unrecorded
+            "{} event logs cut off; {} messages can only be from there",
+            grouped(cut_off),
+            grouped(self.unrecorded)
         )?;
-        writeln!(f, "{} snapshots installed", self.snapshots)?;
+        writeln!(f, "{} snapshots installed", grouped(self.snapshots))?;
         if self.skipped > 0 {
-            writeln!(f, "{} events skipped", self.skipped)?;
+            writeln!(f, "{} events skipped", grouped(self.skipped))?;
         }
         writeln!(
             f,
             "{} steps refined, {} unchecked",
-            self.refined(),
-            self.unchecked()
+            grouped(self.refined() as usize),
+            grouped(self.unchecked() as usize)
         )?;
         for EventLog { file, events, end } in &self.event_logs {
             let end = match end {
@@ -90,14 +95,15 @@ impl fmt::Display for Report {
                 Some(End::Stopped) => format!("until {}", End::Stopped),
                 Some(end) => format!("then the node ran on without recording: {end}"),
             };
-            writeln!(f, "{file}: {events} events, {end}")?;
+            writeln!(f, "{file}: {} events, {end}", grouped(*events))?;
         }
         let (unseen, checked) = self
             .checked
             .iter()
             .partition::<Vec<_>, _>(|(_, times)| **times == 0);
         for (name, times) in checked {
-            writeln!(f, "holds: {name:<42} {times:>9} times checked")?;
+            let times = grouped(*times as usize);
+            writeln!(f, "holds: {name:<42} {times:>11} times checked")?;
         }
         for (name, _) in unseen {
             writeln!(
@@ -123,5 +129,23 @@ mod tests {
             ..Report::default()
         };
         assert_eq!([0, 1].map(|times| report(times).has_checked()), [false, true]);
+    }
+
+    #[test]
+    fn counts_have_commas() {
+        let report = Report {
+            events: 12_000,
+            seconds: 2.0,
+            inputs: 3_000,
+            checked: [(refinement::NAME, 1_234_567)].into(),
+            ..Report::default()
+        };
+        let text = report.to_string();
+        assert!(
+            text.starts_with("12,000 events in 2.00 s (6,000/s), 3,000 of them inputs\n"),
+            "{text}"
+        );
+        assert!(text.contains("1,234,567 steps refined"), "{text}");
+        assert!(text.contains("1,234,567 times checked"), "{text}");
     }
 }

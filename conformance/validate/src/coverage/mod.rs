@@ -7,6 +7,7 @@
 pub mod transition;
 
 use katakv_core::{Effect, Sound};
+use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::{Scope, State, System};
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_search::graph::Graph;
@@ -136,16 +137,17 @@ pub fn render(rows: &[Row]) -> String {
     let mut table = tabular::Table::new("{:<}  {:>}  {:>}  {:>}  {:>}  {:>}  {:>}  {:>}");
     table.add_row(tabular::Row::from_cells(heads.split(',')));
     for row in rows {
-        table.add_row(tabular::row!(
-            &row.class,
+        let counts = [
             row.in_model,
             row.replayed,
             row.in_production,
             row.kinds,
             row.kinds_in_production,
             row.steps,
-            row.steps_not_in_model
-        ));
+            row.steps_not_in_model,
+        ];
+        let counts = counts.map(|count| grouped(count as usize));
+        table.add_row(tabular::Row::from_cells([&row.class].into_iter().chain(&counts)));
     }
     let mut text = format!("{table}An edge is in production if a step of its kind was taken there.\n");
     for what in NOT_COMPARED {
@@ -196,6 +198,17 @@ mod tests {
             table.contains("in all") && table.contains("not compared"),
             "{table}"
         );
+    }
+
+    #[test]
+    fn counts_have_commas() {
+        let row = Row {
+            in_model: 544_126,
+            steps: 1_895,
+            ..Row::default()
+        };
+        let table = render(&[row]);
+        assert!(table.contains("544,126") && table.contains("1,895"), "{table}");
     }
 
     #[test]
