@@ -233,3 +233,13 @@ fn a_bound_that_fits_only_some_scopes_of_a_guarantee_is_remarked_on() {
         &["need `moves`"],
     );
 }
+
+#[test]
+fn leaving_out_a_guarantee_keeps_a_shared_scope_that_is_named() {
+    let (code, text, _) = output(&["check", "tiny", "--except", "replication"]);
+    assert_eq!(code, Some(0), "{text}");
+    assert_eq!(
+        output(&["check", "replication", "--except", "replication"]).0,
+        Some(2)
+    );
+}

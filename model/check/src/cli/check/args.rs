@@ -6,7 +6,7 @@ use crate::cli::own_args::{LivenessArgs, OwnArgs};
 use crate::cli::scope_args::{Limits, With};
 use crate::cli::{USAGE, error};
 use katakv_model::search::shard::Shard;
-use katakv_model::{Scope, ScopeSet, scopes};
+use katakv_model::{Scope, ScopeSet};
 use katakv_model_lib::scopes::{Guarantee, Selection};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -136,11 +136,20 @@ impl Args {
             &self.what[..]
         };
         let mut selection = Selection::new(self.guarantee, names).map_err(|problem| error(USAGE, problem))?;
-        let except = scopes::all_chosen(&self.except, "").map_err(|problem| error(USAGE, problem))?;
-        let except = Vec::from_iter(except.iter().map(|scope| self.with.name_of(scope)));
+        let except = Selection::in_order(None, &self.except).map_err(|problem| error(USAGE, problem))?;
+        let mut left_out = Vec::from_iter(except.scopes.iter().map(|scope| self.with.name_of(scope)));
+        // The shared scopes go only with the last guarantee that has brought them.
+        let is_excepted = |it: &&Guarantee| except.guarantees.iter().any(|other| other.name == it.name);
+        if selection.guarantees.iter().all(is_excepted) {
+            let shared = selection
+                .scopes
+                .iter()
+                .filter(|it| selection.shared.contains(&it.name));
+            left_out.extend(shared.map(|scope| self.with.name_of(scope)));
+        }
         selection
             .scopes
-            .retain(|scope| !except.contains(&self.with.name_of(scope)));
+            .retain(|scope| !left_out.contains(&self.with.name_of(scope)));
         let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
         if !self.own.only.is_empty() {
             selection.leave_out_shared_scopes("--only");
