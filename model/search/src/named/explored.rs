@@ -14,16 +14,20 @@ use katakv_model_lib::system::step::Arrival;
 use katakv_model_lib::{Action, State, properties};
 use stateright::{Model, Path, Property};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
 
 /// Stands for the violated properties in a state that cannot be judged or expanded.
 const UNKNOWN: u64 = u64::MAX;
+
+/// The breadth-first search gets one in so many parts of the time. It is so much faster than the checker that it still gets further.
+const LOOK_AHEAD_SHARE: u32 = 4;
 
 /// Draws the end of a path. It also gets the steps that can follow, of which `None` is one that the model ignores.
 pub type Picture = Box<dyn Fn(&[Action], &[Option<Action>]) -> Option<String> + Send + Sync>;
 
 /// Wraps a model for the Explorer's checker, which has one thread.
-pub struct Explored<M> {
+pub struct Explored<M: Model> {
     named: Named<M>,
     own: Own,
     picture: Picture,
@@ -31,6 +35,8 @@ pub struct Explored<M> {
     states_max: usize,
     is_stopped: Arc<AtomicBool>,
     search: Mutex<Search>,
+    /// The Explorer rebuilds the whole path to each state that it checks, and a first state takes an election to compute.
+    first: OnceLock<Vec<Judged<M::State>>>,
 }
 
 #[derive(Default)]
@@ -61,6 +67,7 @@ impl<M: SystemModel> Explored<M> {
             states_max: if states_max == 0 { usize::MAX } else { states_max },
             is_stopped: Arc::default(),
             search: Mutex::default(),
+            first: OnceLock::new(),
         }
     }
 
@@ -74,7 +81,7 @@ impl<M: SystemModel> Explored<M> {
     }
 
     /// The digests along a shortest counterexample, or none. `None` if the search ends early for another reason than
-    /// `states_max`.
+    /// `states_max` or its share of the time.
     fn look_ahead(&self) -> Option<Vec<u64>> {
         let watched = self.named.system();
         let mut system = watched.alike(watched.scope, watched.rules);
@@ -82,10 +89,11 @@ impl<M: SystemModel> Explored<M> {
         system = self.own.watch(system, None).ok()?;
         system.scope.stop = watchdog::within_free_memory(system.scope.stop);
         system.scope.stop.states_max = self.states_max;
-        let mut is_at_limit = false;
+        let time_max = Duration::from_secs(system.scope.stop.seconds_max) / LOOK_AHEAD_SHARE;
+        let (began, mut is_at_limit) = (Instant::now(), false);
         let mut goes_on = |so_far: &Tally| {
-            is_at_limit = so_far.states == self.states_max;
-            !self.is_stopped.load(Ordering::Relaxed)
+            is_at_limit = so_far.states == self.states_max || began.elapsed() >= time_max;
+            !is_at_limit && !self.is_stopped.load(Ordering::Relaxed)
         };
         match find::tallied(&system, &Goal::Violation, self.states_max, &mut goes_on) {
             Answer::Found(steps) => {
@@ -112,8 +120,8 @@ impl<M: SystemModel> Explored<M> {
     fn judge(&self, state: &Judged<M::State>) -> Option<u64> {
         let (system, mut search) = (self.named.system(), self.search());
         if search.deadline.is_none() {
-            search.shortest = self.look_ahead()?;
             search.deadline = Some(Deadline::new(system.scope.stop));
+            search.shortest = self.look_ahead()?;
         }
         if state.lacks_value || self.is_stopped.load(Ordering::Relaxed) {
             return None;
@@ -149,11 +157,14 @@ impl<M: SystemModel> Model for Explored<M> {
     type Action = Action;
 
     fn init_states(&self) -> Vec<Self::State> {
-        let mut states = self.named.init_states();
-        for first in &mut states {
-            first.lacks_value = self.lacks_value(M::view(&first.state), None);
-        }
-        states
+        let first = || {
+            let mut states = self.named.init_states();
+            for first in &mut states {
+                first.lacks_value = self.lacks_value(M::view(&first.state), None);
+            }
+            states
+        };
+        self.first.get_or_init(first).clone()
     }
 
     fn actions(&self, state: &Self::State, actions: &mut Vec<Action>) {
