@@ -272,7 +272,7 @@ PARTS = (
     ),
     Part(
         "guarantees",
-        "real nodes take every transition of the three guarantees",
+        "real nodes take every transition of each guarantee's own scopes",
         "computing",
         tuple(
             f'"$programs/katakv-conformance" replay --guarantee {name}'

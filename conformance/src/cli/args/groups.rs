@@ -55,8 +55,8 @@ pub struct TraceSelection {
     /// for the scopes of that guarantee.
     #[arg(value_name = "SCOPE", value_parser = scope_name, default_values = REPLAYED)]
     pub scopes: Vec<String>,
-    /// Replay every edge of the graphs in which this guarantee is checked: replication, failover or
-    /// read-your-writes.
+    /// Replay every edge of this guarantee's own scopes: replication, failover or read-your-writes. To replay a
+    /// scope that the guarantees share, name it.
     #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with_all = ["scopes", "traces"])]
     pub guarantee: Option<&'static Guarantee>,
     /// Other bounds for them, such as writes=2,crashes=0.

@@ -135,7 +135,7 @@ fn how_to_run_the_rest(parts: &[PartResult], is_long: bool) -> String {
         (
             parts.iter().any(is_guarantee),
             "replay --guarantee NAME",
-            "every transition of one guarantee",
+            "every transition of its own scopes",
         ),
         (has_rest(MATRIX), MATRIX, "all seeded bugs"),
     ];
