@@ -28,8 +28,8 @@ The start page has the three guarantees, each with its scopes, lessons, bugs and
 also has a sandbox: put and get, kill and isolate nodes, or switch a bug on.
 
 A counterexample opens with three sentences: what was promised, what went wrong, and what a client \
-would notice. \"Play\", the arrow keys, Home and End go along the path. Click an action or a message \
-in flight to take that step. Type an expression to see its value at every step, or to search for a state in which \
+would notice. \"Play\", the arrow keys, Home and End go along the path. Click an action to take that \
+step, or a message to see its fields and deliver it. Type an expression to see its value at every step, or to search for a state in which \
 it is true. At a violation, \"Run on to the harm\" shows what a client suffers, beside the correct \
 protocol. \"Save this path\" gives a file for --trace.
 

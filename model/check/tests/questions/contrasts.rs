@@ -3,7 +3,8 @@
 use crate::phrases::{Run, phrases};
 use crate::sentences::counterexamples;
 use katakv_core::Sound;
-use katakv_model::{Action, State, System};
+use katakv_model::{Action, State, System, mutants};
+use katakv_model_search::liveness::{BuiltIn, Point, Runs};
 use katakv_model_show::explain::{Explained, Explainer};
 
 /// Checks what each protocol is said to do, and returns how many phrases are of a known kind.
@@ -136,4 +137,33 @@ fn the_correct_future_says_why_it_lacks_a_message() {
     let counterparts = explainer.sound_future(&found).unwrap().counterparts;
     let why = "The message was sent, but n2 no longer accepts it.";
     assert_eq!(counterparts[8], Err(why.to_owned()));
+}
+
+#[test]
+fn the_correct_future_of_a_cycle_is_a_fair_run_to_the_goal() {
+    let mut cycles = 0;
+    for (_, found) in counterexamples().filter(|(_, it)| it.claimed.claim.run.is_some()) {
+        let trace = &found.claimed.trace;
+        let future = Explainer::of(trace).unwrap().sound_future(&found).unwrap();
+        let (name, run) = (
+            trace.mutant.as_deref().unwrap(),
+            future.claimed.claim.run.unwrap(),
+        );
+        let property = BuiltIn::catching(mutants::find(name).unwrap())
+            .unwrap()
+            .property();
+        let runs = Runs::new(
+            future.claimed.trace.system().unwrap(),
+            false,
+            property.conditions(),
+        );
+        let states = future.claimed.trace.replay(&runs.faulty).unwrap();
+        let (faulty, fair) = future.claimed.trace.steps.split_at(run.faulty_steps);
+        let followed = property.follow(&runs, Point::along(&states, faulty).into_iter(), run, fair);
+        let followed = followed.ok().flatten().expect(name);
+        let end = followed.end().moment(&runs.faulty);
+        assert!(property.eventually.is_true(&end).is_ok_and(|it| it), "{name}");
+        cycles += 1;
+    }
+    assert!(cycles >= 5, "{cycles}");
 }

@@ -366,3 +366,22 @@ fn a_mutant_without_a_counterexample_has_a_story_and_opens_where_it_leaves_the_c
         assert!(correct.contains("The protocol in"), "{name}");
     }
 }
+
+#[test]
+fn a_wrong_truncation_is_marked_as_one() {
+    let page = view(&opened("stale-append-truncates"));
+    let marked = words(between(&page, "<text class=\"wrong\"", "</text>")[0]);
+    assert!(marked.contains("n1 truncates “e1:3"), "{marked}");
+}
+
+#[test]
+fn a_reader_is_not_shown_with_the_writes_of_another_client() {
+    let page = view(&opened("reads-keep-old-token"));
+    assert_eq!(part(&page, "acknowledged"), "acknowledged to other clientse1:2v0");
+}
+
+#[test]
+fn a_standstill_marks_each_node_that_it_names() {
+    let page = view(&opened("fresher-must-be-longer"));
+    assert_eq!(between(&page, "<strong class=\"named\">", "<"), ["n0", "n1"]);
+}

@@ -81,5 +81,10 @@ pub(crate) fn side_by_side(
             cell(&right, &left),
         );
     }
+    let paired = future.counterparts.iter().flatten().map(|it| *it.end()).max();
+    for number in paired.unwrap_or_default() + 1..sound.steps.len() {
+        let further = phrases(sound, number);
+        rows += &format!("<tr><th></th><td></td><td>{}</td></tr>", cell(&further, &further));
+    }
     (rows, first)
 }

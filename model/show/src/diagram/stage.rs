@@ -282,8 +282,9 @@ impl<'a> Stage<'a> {
         notes
     }
 
-    /// The client, the entry and the value of each write whose acknowledgement has arrived by step `now`.
-    fn acknowledged(&self, now: usize) -> Vec<(NodeId, EntryId, String)> {
+    /// The client, the entry and the value of each write whose acknowledgement has arrived by step `now`. The client is
+    /// `None` if the picture shows a session, and the write is not from that session.
+    fn acknowledged(&self, now: usize) -> Vec<(Option<NodeId>, EntryId, String)> {
         let has_arrived = |ack: &&Ack| {
             let is_reply = |it: &&SentMessage| {
                 it.sent <= now
@@ -301,7 +302,7 @@ impl<'a> Stage<'a> {
             let client = self.system.sender_of(RequestId(ack.write.into()));
             let verb = figure::verb_of(ack, &self.path.states);
             (
-                client.unwrap_or(CLIENT),
+                client.or(self.system.scope.client.is_none().then_some(CLIENT)),
                 ack.at,
                 verb.unwrap_or(format!("v{}", ack.write)),
             )

@@ -1,11 +1,12 @@
 //! The other future of a counterexample: its steps under the sound rules.
 
-use super::mistakes::{Harm, Taken, Trial, Wrong, attempt, enabled};
+use super::mistakes::{FAIR_STEPS_MAX, Harm, Taken, Trial, Wrong, attempt, enabled};
 use super::{Explained, Explainer};
 use katakv_model_lib::process::text::{clauses, listed};
-use katakv_model_lib::{Action, State};
+use katakv_model_lib::{Action, State, scopes};
+use katakv_model_search::liveness::{Liveness, Point};
 use katakv_model_search::outline::outline;
-use katakv_model_trace::{Claimed, Trace};
+use katakv_model_trace::{Claimed, FairRun, Trace};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
@@ -14,7 +15,7 @@ pub struct SoundFuture {
     /// A path of the sound protocol, with the question of the mutant's path.
     pub claimed: Claimed,
     /// For each step of the mutant: the numbers of the steps in its place, or why there is none. All but the
-    /// last of them are syncs, for which the sound protocol waits.
+    /// last of them are syncs, for which the sound protocol waits. In place of a cycle, the path goes on beyond them.
     pub counterparts: Vec<Result<RangeInclusive<usize>, String>>,
     /// A sentence on the violation that is gone, if it is.
     pub ending: Option<String>,
@@ -81,6 +82,48 @@ fn difference(steps: &[Action], taken: &[Taken]) -> Option<String> {
     (!phrases.is_empty()).then(|| format!("On the initial path, the correct protocol {}.", clauses(phrases)))
 }
 
+/// A fair run of the sound protocol that begins like `taken`: how many of those steps it keeps, and its further steps up to
+/// the goal of `property`.
+fn to_the_goal(
+    trial: &Trial<'_>,
+    property: &Liveness,
+    run: FairRun,
+    taken: &[Taken],
+) -> Option<(usize, Vec<Action>)> {
+    let (runs, (faulty, fair)) = (trial.sound, taken.split_at(run.faulty_steps));
+    let end = match faulty.last() {
+        Some(last) => Point::faulty(last.transition.state.clone(), Some((&last.before, &last.action))),
+        None => Point::faulty(runs.faulty.initial(), None),
+    };
+    let (mut point, mut kept) = (runs.end_faults(&end, run.away), faulty.len());
+    for Taken { action, .. } in fair {
+        let mut possible = runs.steps(&point).into_iter();
+        let Some(next) = possible.find(|next| next.step() == Some(action)) else {
+            break;
+        };
+        (point, kept) = (next, kept + 1);
+    }
+    let mut further = Vec::new();
+    while further.len() < FAIR_STEPS_MAX {
+        if property.eventually.is_true(&point.moment(&runs.faulty)).ok()? {
+            return Some((kept, further));
+        }
+        point = runs.steps(&point).into_iter().next()?;
+        further.push(point.step()?.clone());
+    }
+    None
+}
+
+/// The trace of a fair run. The end of the faults loses messages, which an ordered network would have to deliver first.
+fn possible(trial: &Trial<'_>, steps: Vec<Action>) -> Option<Trace> {
+    let scope = trial.sound.faulty.scope;
+    let scopes = [scope]
+        .into_iter()
+        .chain(scopes::with(scope, "network=Unordered"));
+    let mut traces = scopes.map(|scope| Trace::new(scope.name, None, steps.clone()));
+    traces.find(|trace| trace.system().is_ok_and(|system| trace.replay(&system).is_ok()))
+}
+
 impl Explainer {
     /// The steps of the trace, as nearly as the sound protocol can take them, and a sentence on what differs.
     /// `states` are those along the trace.
@@ -127,7 +170,9 @@ impl Explainer {
             run.faulty_steps = counts[run.faulty_steps];
             run.cycle_from = None;
         }
-        let ending = match trial.harm {
+        let steps = sound.iter().map(|taken| taken.action.clone());
+        let mut path = Trace::new(&trace.scope, None, steps.collect());
+        let mut ending = match trial.harm {
             Harm::Violates(property) => format!("“{}” holds in every state of this run.", property.name),
             Harm::Is(condition, value) => format!("`{}` is never {value} in this run.", condition.text()),
             Harm::Stuck => "From here the replicas can recover.".to_owned(),
@@ -135,12 +180,24 @@ impl Explainer {
                 "After the same faults, the fair run nearest to these steps ends in no such cycle.".to_owned()
             }
         };
-        let steps = sound.into_iter().map(|taken| taken.action).collect();
+        // The steps of a cycle leave out what the correct protocol sends, so they end where it still looks stuck.
+        if let (Harm::Misses(property, _), Some(run)) = (trial.harm, claim.run)
+            && let Some((kept, further)) = to_the_goal(&trial, property, run, &sound)
+            && let Some(whole) = possible(&trial, [&path.steps[..kept], &further].concat())
+        {
+            let is_later =
+                |it: &&mut Result<RangeInclusive<usize>, _>| it.as_ref().is_ok_and(|it| *it.end() > kept);
+            for counterpart in counterparts.iter_mut().filter(is_later) {
+                *counterpart = Err("This run goes on with the steps below.".to_owned());
+            }
+            ending = format!(
+                "After the same faults, this run reaches the goal of “{}”.",
+                property.name
+            );
+            path = whole;
+        }
         Some(SoundFuture {
-            claimed: Claimed {
-                trace: Trace::new(&trace.scope, None, steps),
-                claim,
-            },
+            claimed: Claimed { trace: path, claim },
             counterparts,
             ending: (!trial.does_harm(&nowhere)).then_some(ending),
         })

@@ -22,7 +22,7 @@ use std::collections::{BTreeSet, HashSet};
 const STEPS_MAX: usize = 500;
 
 /// A fair run that has neither reached its goal nor closed a cycle after so many steps counts as no violation.
-const FAIR_STEPS_MAX: usize = 1_000;
+pub(super) const FAIR_STEPS_MAX: usize = 1_000;
 
 /// The places at which the mutant's rules apply. Elsewhere the sound ones do.
 pub(super) type Wrong = BTreeSet<usize>;

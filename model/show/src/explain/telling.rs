@@ -6,7 +6,7 @@
 use super::contrast::{self, pair};
 use super::mistakes::{Harm, Trial, Wrong, enabled};
 use super::{Mistake, answers, without_method};
-use katakv_core::{Effect, Input};
+use katakv_core::{Effect, Entry, EntryId, Input, Log};
 use katakv_model_lib::words::{records::without_ids, subject};
 use katakv_model_lib::{Action, Envelope, Msg, State, System, Transition};
 use katakv_model_search::decisions;
@@ -53,7 +53,11 @@ impl Trial<'_> {
             (None, None) => self.ending(),
         };
         let is_in_step = (1..=self.steps.len()).contains(&place);
-        let effects = is_in_step.then(|| self.effect(&self.states[place - 1], &self.steps[place - 1]).1);
+        let effects = is_in_step.then(|| {
+            let (before, action) = (&self.states[place - 1], &self.steps[place - 1]);
+            self.truncation(before, action)
+                .or_else(|| self.effect(before, action).1)
+        });
         // A failed check is no output, and the decision before it says more.
         let effects = effects
             .flatten()
@@ -176,6 +180,26 @@ impl Trial<'_> {
         };
         let right = without_ids(&format!("takes it as it is: “{message}”"));
         Some(pair(&to.to_string(), &wrong, &right))
+    }
+
+    /// The first entry that a message removes from a log, although the correct protocol keeps it. The record of that
+    /// step names only the entries that stay.
+    fn truncation(&self, before: &State, action: &Action) -> Option<[String; 2]> {
+        let Action::Deliver { to, .. } = action else {
+            return None;
+        };
+        let sides = [self.mutant, self.sound].map(|runs| runs.faulty.perform(before, action));
+        let [wrong, right] = sides.each_ref().map(|side| after(before, side.as_ref()).0);
+        let [had, has, keeps] =
+            [before.find(*to)?, wrong.find(*to)?, right.find(*to)?].map(|it| it.node().log());
+        let is_gone =
+            |entry: &&Entry| keeps.entry(entry.id.index) == Some(*entry) && has.last().index < entry.id.index;
+        let entry = had
+            .all()
+            .iter()
+            .find(is_gone)
+            .filter(|_| has.last() != EntryId::ZERO)?;
+        Some(pair(&to.to_string(), &format!("truncates “{entry}”"), "keeps it"))
     }
 
     /// Whom a step leaves otherwise than under the sound protocol, and how, if that can be said.

@@ -6,25 +6,34 @@ use katakv_core::{EntryId, NodeId, session::Token};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::{CLIENT, SECOND_CLIENT, State};
 
+const OWN: &str = "acknowledged writes";
+
 impl Figure<'_> {
     /// Renders one client with its session token, and the entries and values of its acknowledged writes.
     pub(crate) fn client(&self, token: &Token, writes: impl Iterator<Item = (EntryId, String)>) -> String {
         tier(
             "client",
-            &(token_part("", &token_text(token)) + &self.acknowledged(writes)),
+            &(token_part("", &token_text(token)) + &self.acknowledged(OWN, writes)),
         )
     }
 
     /// Renders each client of the state, and the messages between two. `writes` has the acknowledged writes of all.
-    pub(crate) fn clients(&self, writes: &[(NodeId, EntryId, String)]) -> String {
-        let acknowledged = |client| {
+    pub(crate) fn clients(&self, writes: &[(Option<NodeId>, EntryId, String)]) -> String {
+        let acknowledged = |client: Option<NodeId>| {
             let own = Vec::from_iter(writes.iter().filter(|it| it.0 == client));
             let cells = own.iter().map(|(_, at, value)| (*at, value.clone()));
-            (client == CLIENT || !own.is_empty()).then(|| self.acknowledged(cells))
+            let title = client.map_or("acknowledged to other clients", |_| OWN);
+            let is_shown =
+                !own.is_empty() || client == Some(CLIENT) && writes.iter().all(|it| it.0.is_some());
+            is_shown.then(|| self.acknowledged(title, cells))
         };
-        let content =
-            |place, client| String::from_iter(self.token(place).into_iter().chain(acknowledged(client)));
-        let first = tier("client", &content(0, CLIENT));
+        let content = |place, client| {
+            String::from_iter(self.token(place).into_iter().chain(acknowledged(Some(client))))
+        };
+        let first = tier(
+            "client",
+            &(content(0, CLIENT) + &acknowledged(None).unwrap_or_default()),
+        );
         if self.state.clients().count() < 2 {
             return first;
         }
@@ -54,13 +63,9 @@ impl Figure<'_> {
         )
     }
 
-    fn acknowledged(&self, writes: impl Iterator<Item = (EntryId, String)>) -> String {
+    fn acknowledged(&self, title: &str, writes: impl Iterator<Item = (EntryId, String)>) -> String {
         let writes = entries(writes.map(|(at, value)| entry(at, self.named(at), &value)));
-        part(
-            "acknowledged",
-            "",
-            &format!("<small>acknowledged writes</small>{writes}"),
-        )
+        part("acknowledged", "", &format!("<small>{title}</small>{writes}"))
     }
 }
 

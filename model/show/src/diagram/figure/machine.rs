@@ -142,7 +142,7 @@ impl Figure<'_> {
 
     /// The rest of a violation from a later clause whose subject is the node.
     fn later_clause(&self, id: NodeId) -> Option<&str> {
-        let leads = [", and", ", but", ";"].map(|lead| format!("{lead} {id} "));
+        let leads = [", and", ", but", ";", "is violated:"].map(|lead| format!("{lead} {id} "));
         let rest = |lead| self.violations.iter().find_map(|why| why.split_once(lead));
         Some(leads.iter().map(String::as_str).find_map(rest)?.1)
     }
