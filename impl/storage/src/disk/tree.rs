@@ -52,8 +52,8 @@ pub trait Tree: Send + Sync {
     /// Removes the files of merged tables that nobody reads any more. Returns whether to call it again later.
     fn remove_unused_files(&self) -> bool;
 
-    /// Lets the next read of the table `id` open its file anew.
-    fn close_table(&self, _id: u64) {}
+    /// Gives the table `id` a new descriptor. If its file cannot be opened, it keeps the old one.
+    fn reopen_table(&self, _id: u64) {}
 }
 
 /// The rows of one moment.

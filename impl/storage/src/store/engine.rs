@@ -293,12 +293,12 @@ impl Engine {
         StoreError::Damaged { dir, partition }
     }
 
-    /// For `map_err`. It closes a table that cannot be read, because the fault may be that of the descriptor, as with `ESTALE`.
+    /// For `map_err`. It reopens a table that cannot be read, because the fault may be that of the descriptor, as with `ESTALE`.
     pub(super) fn failed(&self, action: &'static str) -> impl FnOnce(io::Error) -> StoreError {
         move |error| {
             let error = StoreError::engine(action, &self.dir)(error);
             if let Some(table) = error.unreadable_table() {
-                self.tree.close_table(table.id);
+                self.tree.reopen_table(table.id);
             }
             error
         }

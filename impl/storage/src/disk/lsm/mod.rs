@@ -229,9 +229,11 @@ fn with_id(table: &Table) -> (u64, Table) {
 }
 
 impl Tree for LsmTree {
-    fn close_table(&self, id: u64) {
-        if let Some(files) = &self.tree.tree_config().descriptor_table {
-            files.remove_for_table(&(self.tree.id(), id).into());
+    fn reopen_table(&self, id: u64) {
+        let config = self.tree.tree_config();
+        let file = std::fs::File::open(config.path.join("tables").join(id.to_string()));
+        if let (Some(files), Ok(file)) = (&config.descriptor_table, file) {
+            files.insert_for_table((self.tree.id(), id).into(), Arc::new(file));
         }
     }
 

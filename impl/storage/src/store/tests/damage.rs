@@ -185,3 +185,24 @@ fn a_read_after_a_failed_one_opens_the_table_anew() {
     assert_eq!(store.try_get(&"k".into()), Err(Refusal::Busy));
     assert_eq!(store.try_get(&"k".into()).unwrap().unwrap().value, "v".into());
 }
+
+/// The tables cannot be opened, because they have other names. One read fails, because they are empty for a moment.
+#[test]
+fn a_failed_read_keeps_the_descriptor_of_a_table_that_cannot_be_opened() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let (stores, mut partitions) = open(&data_dir);
+    let mut store = partitions.remove(P.0.into());
+    store.apply(id(1), &[put("a", &"v".repeat(100_000)), put("k", "v")], None, 0);
+    stores.flush().unwrap();
+    store.try_get(&"a".into()).unwrap();
+    let aside = data_dir.path().join("aside");
+    fs::rename(data_dir.path().join("store/tables"), &aside).unwrap();
+    let tables = fs::read_dir(&aside).unwrap().map(|table| table.unwrap().path());
+    let tables = Vec::from_iter(tables.map(|table| (fs::read(&table).unwrap(), table)));
+    tables.iter().for_each(|(_, table)| fs::write(table, "").unwrap());
+    assert_eq!(store.try_get(&"k".into()), Err(Refusal::Busy));
+    tables
+        .iter()
+        .for_each(|(bytes, table)| fs::write(table, bytes).unwrap());
+    assert_eq!(store.try_get(&"k".into()).unwrap().unwrap().value, "v".into());
+}
