@@ -40,6 +40,8 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// How much longer `WAIT` waits for copies once the server has begun to stop.
 const STOP_TIME: Duration = Duration::from_millis(200);
+/// How long `WAIT 0` waits for the leaders to count the copies. It waits for no copy, and so for no election either.
+const COUNT_TIME: Duration = Duration::from_secs(1);
 
 fn wait_for_logs<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
@@ -74,6 +76,11 @@ async fn wait(
         ms => Duration::from_millis(ms)
             .min(connection.gateway.capacity.idle_timeout)
             .max(ANSWER_TIME),
+    };
+    let timeout = if wanted == 0 {
+        timeout.min(COUNT_TIME)
+    } else {
+        timeout
     };
     // The client may have gone. So this connection may have to make room, like one without requests.
     connection.place.progress();

@@ -110,3 +110,23 @@ fn wait_for_a_copy_answers_soon_when_the_router_stops() {
         cluster.hosts[ROUTER].stop();
     });
 }
+
+#[test]
+fn wait_for_no_follower_does_not_wait_for_an_election() {
+    let client = async |router| {
+        let connection = SharedConnection::open(router);
+        assert_eq!(ask(&connection, "SET a 1").await, "+OK");
+        sleep(5 * SECOND).await;
+        let took = expect(&connection, &[("WAIT 0 0".to_owned(), ":0")]).await;
+        assert!(took < 2 * SECOND, "{took:?}");
+    };
+    run_beside(NODES, &[], client, |cluster| {
+        pass(cluster, 2);
+        for node in 0..NODES {
+            cluster.add_fault(Fault {
+                ends: 60 * SECOND,
+                ..fault(FaultKind::Kill, node, Duration::ZERO)
+            });
+        }
+    });
+}
