@@ -206,11 +206,11 @@ impl Server {
             self.node.store_mut().resume();
             self.step(rules, Input::Synced(0), out);
         }
+        let leader = self.leads().then(|| self.leader(is_review));
         self.is_silent = false;
-        if !self.leads() {
+        let Some(leader) = leader else {
             return;
-        }
-        let leader = self.leader(is_review);
+        };
         let Leader { replica, is_free, .. } = &leader;
         let may_balance = is_review && *is_free && replica.condition.files == Files::Intact;
         let is_welcome = |peer: &Peer| {
@@ -221,7 +221,10 @@ impl Server {
         };
         let to = match rules.hand_over(&leader) {
             Decision::Transfer(to, _) => to,
-            Decision::FallSilent => return self.is_silent = true,
+            Decision::FallSilent(to) => {
+                self.is_silent = true;
+                return self.step(rules, Input::Transfer { to: Some(to) }, out);
+            }
             Decision::StepDown => return self.step(rules, Input::StepDown, out),
             Decision::Stay if may_balance && replica.peers.iter().any(is_welcome) => Some(PREFERRED),
             Decision::Stay => return,
@@ -231,7 +234,6 @@ impl Server {
         let attempt = self.node.transfer_target().map(|to| Attempt {
             to,
             is_of_this_epoch: true,
-            is_repeated: self.attempt.is_some_and(|last| last.0 == epoch),
             age: Duration::ZERO,
         });
         self.attempt = Some(epoch).zip(attempt);
@@ -319,6 +321,7 @@ impl Server {
             replica: self.replica(),
             is_free: self.is_free(),
             is_new: self.is_new_leader,
+            is_silent: self.is_silent,
             is_stopping: false,
             is_review,
             attempt: self.attempt.map(|(epoch, attempt)| Attempt {
@@ -363,8 +366,8 @@ impl fmt::Debug for Server {
         let node = &self.node;
         match (node.role(), node.transfer_target()) {
             _ if self.is_dead() => return write!(f, "{} is dead", node.id()),
-            (_, Some(to)) => write!(f, "{} hands over to {to}", node.id()),
             (Role::Leader(_), _) if self.is_silent => write!(f, "{} leads in silence", node.id()),
+            (_, Some(to)) => write!(f, "{} hands over to {to}", node.id()),
             (Role::Leader(_), _) => write!(f, "{} leads", node.id()),
             (Role::Follower { leader: Some(it) }, _) => write!(f, "{} follows {it}", node.id()),
             (Role::Follower { leader: None }, _) => write!(f, "{} knows no leader", node.id()),

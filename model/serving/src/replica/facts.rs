@@ -44,6 +44,8 @@ pub struct Leader {
     pub is_free: bool,
     /// Whether the replica was elected less than a heartbeat ago.
     pub is_new: bool,
+    /// Whether its last decision was to fall silent.
+    pub is_silent: bool,
     /// Whether the node was told to stop.
     pub is_stopping: bool,
     /// True about once a second. A leader with a faulty file still serves most keys, so it acts only then.
@@ -63,8 +65,6 @@ pub struct Attempt {
     pub to: NodeId,
     /// Whether the replica has led ever since. If no transfer is under way either, this one has failed.
     pub is_of_this_epoch: bool,
-    /// Whether an earlier transfer of the same epoch has failed.
-    pub is_repeated: bool,
     /// How long ago the transfer began.
     pub age: Duration,
 }

@@ -37,15 +37,16 @@ pub enum Decision {
     Stay,
     /// The leader begins a transfer. Without a target, the core chooses the follower with most of the log.
     Transfer(Option<NodeId>, Reason),
-    /// The leader sends nothing, so that its followers' election timeouts run. If its disk is back first, it goes on.
-    FallSilent,
+    /// The leader sends nothing, so that its followers' election timeouts run. It also keeps its failed transfer to this
+    /// follower open, and so takes no writes. If its disk is back first, the next transfer has nothing new to wait for.
+    FallSilent(NodeId),
     /// The leader resigns. Unlike a transfer, that does not wait for the disk, but it leaves the outcome of writes unknown.
     StepDown,
 }
 
 pub(super) fn decide(leader: &Leader) -> Decision {
     let condition = leader.replica.condition;
-    if leader.is_stopping && leader.is_free {
+    if leader.is_stopping && leader.is_free && stuck_transfer(leader).is_none() {
         return Decision::Transfer(readiest(leader, Reason::Stop), Reason::Stop);
     }
     // A learner's first answer makes the leader append a promotion. If that followed `TimeoutNow`, the target's log would be
@@ -75,29 +76,36 @@ pub(super) fn decide(leader: &Leader) -> Decision {
     }
 }
 
+/// The target of a transfer that has failed during the present hang of the log.
+fn stuck_transfer(leader: &Leader) -> Option<NodeId> {
+    let Some(Sickness::LogHangs(time)) = leader.replica.condition.sickness else {
+        return None;
+    };
+    let attempt = leader.attempt.filter(|it| it.is_of_this_epoch && it.age < time)?;
+    (leader.is_free || attempt.age >= leader.pause_max).then_some(attempt.to)
+}
+
 /// `None` if there is no fit follower. A transfer waits for the sick disk, perhaps for ever, so after a failed one only an
-/// election helps.
+/// election may help.
 fn decide_if_sick(leader: &Leader, sickness: Sickness) -> Option<Decision> {
-    let failed = (leader.attempt).filter(|it| it.is_of_this_epoch && leader.is_free);
-    let stuck = failed.filter(|it| matches!(sickness, Sickness::LogHangs(time) if it.age < time));
-    // After a failed transfer the followers have heard of the sickness, so they will not wait a whole election timeout.
-    let followers_hurry = leader.replica.peers.iter().all(|peer| peer.hurries);
+    let has_failed = leader.is_free && leader.attempt.is_some_and(|it| it.is_of_this_epoch);
     let steps_down = match sickness {
         Sickness::Slow => false,
-        Sickness::ReadsCrawl => failed.is_some() && followers_hurry,
-        // One stall is waited out in silence. But if each sync ends just before the followers' timeouts, silence never works.
-        Sickness::LogHangs(time) => {
-            time >= leader.election_min || stuck.is_some_and(|it| it.is_repeated) && followers_hurry
-        }
+        // After a failed transfer the followers have heard of the sickness, so they will not wait a whole election timeout.
+        Sickness::ReadsCrawl => has_failed && leader.replica.peers.iter().all(|peer| peer.hurries),
+        Sickness::LogHangs(time) => time >= leader.election_min,
     };
-    match readiest(leader, Reason::Sickness) {
-        Some(_) if steps_down => Some(Decision::StepDown),
+    let last_target = leader.attempt.map(|it| it.to);
+    match (readiest(leader, Reason::Sickness), stuck_transfer(leader)) {
+        (Some(_), _) if steps_down => Some(Decision::StepDown),
         // The followers of a silent leader do not answer, so none of them looks fit.
-        _ if stuck.is_some() => Some(Decision::FallSilent),
+        (_, Some(to)) => Some(Decision::FallSilent(to)),
+        // Writes must not slip in before the followers have answered again.
+        (to, _) if leader.is_silent => Some(Decision::Transfer(to.or(last_target), Reason::Sickness)),
         // The next transfer begins at once, because further writes would only lengthen the queue of the disk.
-        Some(to) if leader.is_free => Some(Decision::Transfer(Some(to), Reason::Sickness)),
-        Some(_) => Some(Decision::Stay),
-        None => None,
+        (Some(to), _) if leader.is_free => Some(Decision::Transfer(Some(to), Reason::Sickness)),
+        (Some(_), _) => Some(Decision::Stay),
+        (None, _) => None,
     }
 }
 

@@ -26,6 +26,7 @@ fn leader(condition: Condition, obstacles: [&[Obstacle]; 2]) -> Leader {
         },
         is_free: true,
         is_new: false,
+        is_silent: false,
         is_stopping: false,
         is_review: true,
         attempt: None,
@@ -87,26 +88,43 @@ fn each_reason_bears_its_own_obstacles() {
 }
 
 #[test]
-fn a_leader_waits_its_first_stall_out_in_silence_and_steps_down_at_the_second() {
-    let transfer = Decision::Transfer(Some(NodeId(2)), Reason::Sickness);
-    // The log has hung for a second, so a transfer of that age is from before the hang.
-    for (age_ms, is_repeated, hurries, obstacles, decision) in [
-        (1000, true, true, &[][..], transfer),
-        (999, false, true, &[], Decision::FallSilent),
-        (999, false, true, &[Obstacle::Silent], Decision::FallSilent),
-        (999, true, true, &[], Decision::StepDown),
-        (999, true, false, &[], Decision::FallSilent),
+fn a_leader_waits_a_stall_out_in_silence_once_a_transfer_has_failed_in_it() {
+    let transfer = |reason| Decision::Transfer(Some(NodeId(2)), reason);
+    let silence = Decision::FallSilent(NodeId(1));
+    // The log has hung for a second, so a transfer of that age is from before the hang. A pause takes 100 ms.
+    for (age_ms, is_free, is_stopping, obstacles, decision) in [
+        (1000, true, false, &[][..], transfer(Reason::Sickness)),
+        (1000, true, true, &[], transfer(Reason::Stop)),
+        (999, true, false, &[], silence),
+        (999, true, true, &[], silence),
+        (999, true, false, &[Obstacle::Silent], silence),
+        (99, true, false, &[], silence),
+        (100, false, false, &[], silence),
+        (99, false, false, &[], Decision::Stay),
     ] {
         let mut leader = leader(sick(Sickness::LogHangs(Duration::from_secs(1))), [obstacles; 2]);
-        leader.replica.peers[0].hurries = hurries;
+        (leader.is_free, leader.is_stopping) = (is_free, is_stopping);
         leader.attempt = Some(Attempt {
             to: NodeId(1),
             is_of_this_epoch: true,
-            is_repeated,
             age: Duration::from_millis(age_ms),
         });
         assert_eq!(Sound.hand_over(&leader), decision, "{leader:?}");
     }
+}
+
+#[test]
+fn a_leader_whose_silence_ends_begins_a_transfer_before_its_followers_answer() {
+    let mut leader = leader(sick(Sickness::Slow), [&[Obstacle::Silent]; 2]);
+    leader.attempt = Some(Attempt {
+        to: NodeId(1),
+        is_of_this_epoch: true,
+        age: Duration::from_secs(2),
+    });
+    assert_eq!(Sound.hand_over(&leader), Decision::Stay);
+    leader.is_silent = true;
+    let transfer = Decision::Transfer(Some(NodeId(1)), Reason::Sickness);
+    assert_eq!(Sound.hand_over(&leader), transfer);
 }
 
 #[test]
@@ -121,7 +139,6 @@ fn a_damaged_leader_waits_for_its_review_and_for_four_pauses_after_a_failed_tran
         leader.attempt = Some(Attempt {
             to: NodeId(1),
             is_of_this_epoch: true,
-            is_repeated: false,
             age: Duration::from_millis(age_ms),
         });
         assert_eq!(Sound.hand_over(&leader) != Decision::Stay, transfers);

@@ -6,6 +6,7 @@ use katakv_common::wire::greeting::Release;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_core::Ailment;
 use katakv_core::Incarnation;
+use tokio::time::advance;
 
 impl SingleWorker {
     fn fill_disk(&mut self) {
@@ -75,25 +76,30 @@ async fn a_leader_whose_reads_crawl_steps_down_after_a_failed_transfer_if_its_fo
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_log_stalls_is_silent_until_the_stall_ends_and_steps_down_at_the_next() {
-    let mut single = SingleWorker::leading().await;
-    let give_up = || Input::Transfer { to: Some(NodeId(0)) };
-    single.worker.health.hang(0, Duration::from_secs(1)).await;
-    single.iterate([]);
-    single.input(P, give_up());
-    single.sent();
-    single.input(P, Input::Timeout(Timer::Heartbeat));
-    assert!(single.sent().is_empty() && single.worker.driver.node(P).serving());
+async fn a_leader_whose_log_stalls_is_silent_and_takes_no_writes_until_each_stall_ends() {
+    for is_stopping in [false, true] {
+        let mut single = SingleWorker::leading().await;
+        single.worker.stopping = is_stopping.then(|| Arc::new(oneshot::channel().0));
+        for _ in 0..2 {
+            single.worker.health.hang(0, Duration::from_secs(1)).await;
+            single.iterate([]);
+            advance(Duration::from_millis(500)).await;
+            single.hear_from(P, &FOLLOWERS);
+            single.input(P, Input::Transfer { to: Some(NodeId(0)) });
+            single.sent();
+            single.input(P, Input::Timeout(Timer::Heartbeat));
+            let node = single.worker.driver.node(P);
+            assert!(node.serving() && node.transfer_target().is_some());
+            assert!(single.sent().is_empty(), "{is_stopping}");
 
-    single.worker.health.end_hang();
-    single.hear_from(P, &FOLLOWERS);
-    single.input(P, Input::Timeout(Timer::Heartbeat));
-    assert!(!single.sent().is_empty() && single.worker.driver.node(P).transfer_target().is_some());
-
-    single.worker.health.hang(0, Duration::from_secs(1)).await;
-    single.input(P, give_up());
-    single.input(P, give_up());
-    assert_eq!(single.worker.driver.node(P).leader(), None);
+            single.worker.health.end_hang();
+            single.hear_from(P, &FOLLOWERS);
+            single.input(P, Input::Timeout(Timer::Heartbeat));
+            single.worker.bound_pause(P).unwrap();
+            assert!(!single.sent().is_empty() && single.worker.driver.node(P).transfer_target().is_some());
+            single.input(P, Input::Transfer { to: Some(NodeId(0)) });
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
