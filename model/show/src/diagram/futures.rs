@@ -1,9 +1,8 @@
 //! A mutant's run beside that of the sound protocol, a row for each step. What differs is marked.
 
 use super::changes::{Change, Kind};
-use super::sent_messages::SentMessage;
 use super::text::escape;
-use super::trace_steps::{TraceSteps, by_receivers};
+use super::trace_steps::TraceSteps;
 use crate::explain::SoundFuture;
 use katakv_model_lib::words::records::without_ids;
 
@@ -15,7 +14,8 @@ fn phrases(run: &TraceSteps, number: usize) -> Vec<String> {
     let sent = sent.filter(|sent| sent.is_reply_at_once() || !sent.is_at_once());
     let mut phrases = vec![step.description.clone()];
     phrases.extend(changes.map(Change::text));
-    phrases.extend(by_receivers(sent, SentMessage::content));
+    // Each message stands alone, so that it is marked only if the other run does not send it.
+    phrases.extend(sent.map(|sent| format!("to {}: {}", sent.names[1], sent.content())));
     phrases.extend(step.told.values.iter().cloned());
     phrases
 }

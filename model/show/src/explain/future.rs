@@ -185,10 +185,15 @@ impl Explainer {
             && let Some((kept, further)) = to_the_goal(&trial, property, run, &sound)
             && let Some(whole) = possible(&trial, [&path.steps[..kept], &further].concat())
         {
-            let is_later =
-                |it: &&mut Result<RangeInclusive<usize>, _>| it.as_ref().is_ok_and(|it| *it.end() > kept);
-            for counterpart in counterparts.iter_mut().filter(is_later) {
-                *counterpart = Err("This run goes on with the steps below.".to_owned());
+            // From here on the two runs have nothing in common, and each row has the next step of both.
+            let parting = counterparts
+                .iter()
+                .rposition(|it| it.as_ref().is_ok_and(|it| *it.end() <= kept));
+            let later = counterparts.iter_mut().skip(parting.map_or(0, |last| last + 1));
+            for (number, counterpart) in (kept + 1..).zip(later) {
+                *counterpart = (number <= whole.steps.len())
+                    .then_some(number..=number)
+                    .ok_or(String::new());
             }
             ending = format!(
                 "After the same faults, this run reaches the goal of “{}”.",

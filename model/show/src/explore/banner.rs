@@ -222,7 +222,7 @@ impl Banner {
         };
         let outputs = Vec::from_iter(path.mistakes.iter().map(|it| it.outputs.concat())).concat();
         let drawn = stage.markup(now, &next, told_story);
-        let cells = ["<b>+n", "<b>snap", "you promised"]
+        let cells = ["<b>+n", "<b>snap", "you promised", "keys due at"]
             .into_iter()
             .filter(|it| drawn.contains(it));
         let terms =

@@ -44,10 +44,15 @@ impl Banner {
         let mistake = &wrong.mistakes[0];
         let difference = match first {
             None => "the steps are the same, and the first difference comes after them.".to_owned(),
-            Some(first) if mistake.is_in_step && first < mistake.step => format!(
-                "the first difference is in step {first}, and the first that the violation needs in step {}.",
-                mistake.step
-            ),
+            // A cycle only repeats what was a mistake the first time, too.
+            Some(first)
+                if wrong.claimed.claim.run.is_none() && mistake.is_in_step && first < mistake.step =>
+            {
+                format!(
+                    "the first difference is in step {first}, and the first that the violation needs in step {}.",
+                    mistake.step
+                )
+            }
             Some(first) => format!("the first difference is in step {first}."),
         };
         Ok(format!(

@@ -126,7 +126,8 @@ function showProperties() {
     if (property.name === OTHERS || (!hasBegun && served.answers)) property.expectation = isExample ? "Sometimes" : "";
   }
   status.properties = status.properties.filter((it) => it.name !== GOES_ON && (hasBegun || !served.answers || !it.expectation));
-  if (status.properties.length === 1 && status.properties[0].name === OTHERS) status.properties[0].name = "every safety property";
+  const others = status.properties.find((it) => it.name === OTHERS);
+  if (others) others.name = status.properties.length === 1 ? "every safety property" : "every other safety property";
   if (served.answers) status.model = here.setting.scope;
   status.progress = hasEndedEarly ? "Ended with a counterexample" : progress;
   element(".main-flex-left").classList.toggle("searched", hasBegun);
