@@ -221,9 +221,9 @@ impl Server {
         };
         let to = match rules.hand_over(&leader) {
             Decision::Transfer(to, _) => to,
-            Decision::FallSilent(to) => {
+            Decision::FallSilent => {
                 self.is_silent = true;
-                return self.step(rules, Input::Transfer { to: Some(to) }, out);
+                return self.step(rules, Input::Transfer { to: None }, out);
             }
             Decision::StepDown => return self.step(rules, Input::StepDown, out),
             Decision::Stay if may_balance && replica.peers.iter().any(is_welcome) => Some(PREFERRED),

@@ -37,16 +37,16 @@ pub enum Decision {
     Stay,
     /// The leader begins a transfer. Without a target, the core chooses the follower with most of the log.
     Transfer(Option<NodeId>, Reason),
-    /// The leader sends nothing, so that its followers' election timeouts run. It also keeps its failed transfer to this
-    /// follower open, and so takes no writes. If its disk is back first, the next transfer has nothing new to wait for.
-    FallSilent(NodeId),
+    /// The leader sends nothing, so that its followers' election timeouts run. It also keeps a transfer
+    /// open, and so takes no writes. If its disk is back first, the next transfer has nothing new to wait for.
+    FallSilent,
     /// The leader resigns. Unlike a transfer, that does not wait for the disk, but it leaves the outcome of writes unknown.
     StepDown,
 }
 
 pub(super) fn decide(leader: &Leader) -> Decision {
     let condition = leader.replica.condition;
-    if leader.is_stopping && leader.is_free && stuck_transfer(leader).is_none() {
+    if leader.is_stopping && leader.is_free && !is_transfer_stuck(leader) {
         return Decision::Transfer(readiest(leader, Reason::Stop), Reason::Stop);
     }
     // A learner's first answer makes the leader append a promotion. If that followed `TimeoutNow`, the target's log would be
@@ -76,36 +76,39 @@ pub(super) fn decide(leader: &Leader) -> Decision {
     }
 }
 
-/// The target of a transfer that has failed during the present hang of the log.
-fn stuck_transfer(leader: &Leader) -> Option<NodeId> {
+/// Whether a transfer has failed during the present hang of the log.
+fn is_transfer_stuck(leader: &Leader) -> bool {
     let Some(Sickness::LogHangs(time)) = leader.replica.condition.sickness else {
-        return None;
+        return false;
     };
-    let attempt = leader.attempt.filter(|it| it.is_of_this_epoch && it.age < time)?;
-    (leader.is_free || attempt.age >= leader.pause_max).then_some(attempt.to)
+    let attempt = leader.attempt.filter(|it| it.is_of_this_epoch && it.age < time);
+    attempt.is_some_and(|it| leader.is_free || it.age >= leader.pause_max)
 }
 
 /// `None` if there is no fit follower. A transfer waits for the sick disk, perhaps for ever, so after a failed one only an
 /// election may help.
 fn decide_if_sick(leader: &Leader, sickness: Sickness) -> Option<Decision> {
-    let has_failed = leader.is_free && leader.attempt.is_some_and(|it| it.is_of_this_epoch);
+    let target = leader.attempt.filter(|it| it.is_of_this_epoch).map(|it| it.to);
+    let has_failed = leader.is_free && target.is_some();
+    // A pause grows with the syncs of the majority, which without the target include the sick node's own.
+    let has_died = |peer: &Peer| Some(peer.id) == target && peer.obstacles.contains(&Obstacle::Silent);
+    let may_begin = leader.is_free || leader.replica.peers.iter().any(has_died);
     let steps_down = match sickness {
         Sickness::Slow => false,
         // After a failed transfer the followers have heard of the sickness, so they will not wait a whole election timeout.
         Sickness::ReadsCrawl => has_failed && leader.replica.peers.iter().all(|peer| peer.hurries),
         Sickness::LogHangs(time) => time >= leader.election_min,
     };
-    let last_target = leader.attempt.map(|it| it.to);
-    match (readiest(leader, Reason::Sickness), stuck_transfer(leader)) {
-        (Some(_), _) if steps_down => Some(Decision::StepDown),
+    match readiest(leader, Reason::Sickness) {
+        Some(_) if steps_down => Some(Decision::StepDown),
         // The followers of a silent leader do not answer, so none of them looks fit.
-        (_, Some(to)) => Some(Decision::FallSilent(to)),
-        // Writes must not slip in before the followers have answered again.
-        (to, _) if leader.is_silent => Some(Decision::Transfer(to.or(last_target), Reason::Sickness)),
+        _ if is_transfer_stuck(leader) => Some(Decision::FallSilent),
+        // Writes must not slip in before they have answered again. Without a target, the core chooses one.
+        to if leader.is_silent => Some(Decision::Transfer(to, Reason::Sickness)),
         // The next transfer begins at once, because further writes would only lengthen the queue of the disk.
-        (Some(to), _) if leader.is_free => Some(Decision::Transfer(Some(to), Reason::Sickness)),
-        (Some(_), _) => Some(Decision::Stay),
-        (None, _) => None,
+        Some(to) if may_begin => Some(Decision::Transfer(Some(to), Reason::Sickness)),
+        Some(_) => Some(Decision::Stay),
+        None => None,
     }
 }
 

@@ -90,7 +90,7 @@ fn each_reason_bears_its_own_obstacles() {
 #[test]
 fn a_leader_waits_a_stall_out_in_silence_once_a_transfer_has_failed_in_it() {
     let transfer = |reason| Decision::Transfer(Some(NodeId(2)), reason);
-    let silence = Decision::FallSilent(NodeId(1));
+    let silence = Decision::FallSilent;
     // The log has hung for a second, so a transfer of that age is from before the hang. A pause takes 100 ms.
     for (age_ms, is_free, is_stopping, obstacles, decision) in [
         (1000, true, false, &[][..], transfer(Reason::Sickness)),
@@ -123,8 +123,25 @@ fn a_leader_whose_silence_ends_begins_a_transfer_before_its_followers_answer() {
     });
     assert_eq!(Sound.hand_over(&leader), Decision::Stay);
     leader.is_silent = true;
+    assert_eq!(
+        Sound.hand_over(&leader),
+        Decision::Transfer(None, Reason::Sickness)
+    );
+}
+
+#[test]
+fn a_sick_leader_does_not_wait_for_a_target_that_has_died() {
     let transfer = Decision::Transfer(Some(NodeId(1)), Reason::Sickness);
-    assert_eq!(Sound.hand_over(&leader), transfer);
+    for (of_target, decision) in [(BEHIND, Decision::Stay), (Obstacle::Silent, transfer)] {
+        let mut leader = leader(sick(Sickness::Slow), [&[], &[of_target]]);
+        leader.is_free = false;
+        leader.attempt = Some(Attempt {
+            to: NodeId(2),
+            is_of_this_epoch: true,
+            age: Duration::ZERO,
+        });
+        assert_eq!(Sound.hand_over(&leader), decision);
+    }
 }
 
 #[test]
