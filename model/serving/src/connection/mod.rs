@@ -207,4 +207,24 @@ mod tests {
             }
         }
     }
+
+    #[test]
+    fn wait_covers_each_write_once_and_keeps_none_that_the_session_has_settled() {
+        let at = |epoch| EntryId::new(Epoch(epoch), Index(5));
+        let (mut positions, mut user) = (Positions::default(), User::default());
+        for epoch in [1, 2] {
+            Sound.observe(
+                &mut positions,
+                &mut user,
+                Observation::Uncommitted(at(epoch), &[]),
+            );
+        }
+        assert_eq!(positions.written, [at(2)]);
+        assert_eq!(Sound.awaited(&positions, &user), [at(1), at(2)]);
+        // A session that has only read has nothing to wait for.
+        assert_eq!(Sound.awaited(&Positions::default(), &user), []);
+        // A deposed leader acknowledges a write.
+        Sound.observe(&mut positions, &mut user, Observation::Uncommitted(at(1), &[]));
+        assert_eq!(Sound.awaited(&positions, &user), [at(1), at(2)]);
+    }
 }

@@ -93,9 +93,10 @@ async fn a_leader_whose_log_stalls_is_silent_and_takes_no_writes_until_each_stal
             assert!(single.sent().is_empty(), "{is_stopping}");
 
             single.worker.health.end_hang();
+            single.iterate([]);
+            assert_eq!(single.worker.leader(P).attempt.unwrap().age, Duration::ZERO);
             single.hear_from(P, &FOLLOWERS);
             single.input(P, Input::Timeout(Timer::Heartbeat));
-            single.worker.bound_pause(P).unwrap();
             assert!(!single.sent().is_empty() && single.worker.driver.node(P).transfer_target().is_some());
             single.input(P, Input::Transfer { to: Some(NodeId(0)) });
         }
