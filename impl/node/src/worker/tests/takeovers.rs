@@ -65,6 +65,20 @@ async fn no_transfer_begins_while_its_target_lacks_much_or_has_lacked_something_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_leader_that_is_silent_because_its_log_hangs_does_not_blame_the_target() {
+    let mut single = SingleWorker::leading().await;
+    single.worker.health.hang(0, Duration::from_secs(1)).await;
+    single.iterate([]);
+    advance(Duration::from_millis(500)).await;
+    for _ in 0..=MISSED_HEARTBEATS_MAX + 1 {
+        single.input(P, Input::Timeout(Timer::Heartbeat));
+    }
+    assert_eq!(single.worker.silent, [P]);
+    assert_ne!(single.target(P), Some(TO));
+    assert_eq!(single.ask_for_transfer(), Some(Refusal::NotServing.into()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn writes_pause_for_a_quarter_of_the_time_while_a_transfer_fails_again_and_again() {
     let mut single = SingleWorker::leading().await;
     for heartbeat in 0..72 {
