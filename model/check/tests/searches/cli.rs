@@ -142,6 +142,8 @@ fn wrong_usage_ends_with_two_and_a_hint() {
         (&["mutants", "--until", "log matching"], "MUTANT"),
         (&["explore", "--actors"], "<SCOPE|"),
         (&["explore", "nonsense"], "`katakv-model scopes` lists them"),
+        (&["explore", "standard"], "standard is a set of scopes"),
+        (&["find", "quick", "true"], "quick is a set of scopes"),
         (&["explore", "tiny", "--mutant", "not-persisted"], "did you mean"),
         (&["explore", "--trace", "src/main.rs"], "names no scope"),
         (&["diagram", "nonsense", "-o", "x.svg"], "no file"),

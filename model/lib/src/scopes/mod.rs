@@ -143,6 +143,11 @@ pub fn by_name(name: &str) -> Result<Scope, ScopeError> {
             "{name} is a guarantee, and one scope is needed here. Choose one of: {scopes}"
         )));
     }
+    if set(root.trim()).is_some() {
+        return Err(ScopeError(format!(
+            "{root} is a set of scopes, and one scope is needed here. `katakv-model scopes` lists them"
+        )));
+    }
     with(among(&ALL, root.trim()).ok_or_else(unknown)?, bounds)
 }
 
