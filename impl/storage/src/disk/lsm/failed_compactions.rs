@@ -47,21 +47,31 @@ impl LsmTree {
         self.damaged.lock().is_some() || version.iter_levels().skip(1).any(|level| level.run_count() > 1)
     }
 
+    /// The level of the table that a compaction could not read. This reads that table, and forgets it if the fault has
+    /// passed. The caller holds `compacting`.
+    pub(super) fn damaged_level(&self) -> Option<usize> {
+        let mut damaged = self.damaged.lock();
+        let is_still_damaged = |table: &Table| Some(table.id()) == *damaged && damage_in(table).is_some();
+        let version = self.tree.current_version();
+        let level = version
+            .iter_levels()
+            .position(|level| level.iter().flat_map(|run| run.iter()).any(is_still_damaged));
+        *damaged = damaged.filter(|_| level.is_some());
+        level
+    }
+
     /// Merges the new tables of an impaired tree, if there are enough. The caller holds `compacting`.
     pub(super) fn compact_above_damage(&self) -> io::Result<()> {
         let version = self.tree.current_version();
         if version.l0().run_count() < NEW_TABLES.into() {
             return Ok(());
         }
-        let damaged = *self.damaged.lock();
-        let is_still_damaged = |table: &Table| Some(table.id()) == damaged && damage_in(table).is_some();
-        let damaged_level = version
-            .iter_levels()
-            .position(|level| level.iter().flat_map(|run| run.iter()).any(is_still_damaged));
-        let Some(damaged_level) = damaged_level else {
-            // The node has restarted, or the table is readable again. This finds the damage, or ends the impairment.
-            *self.damaged.lock() = None;
-            return self.compact_by(|| self.tree.major_compact(TABLE_BYTES, NO_READERS));
+        let Some(damaged_level) = self.damaged_level() else {
+            // The node has restarted, or the table is readable again. A rewrite finds the damage, or ends the impairment.
+            return match self.is_impaired() {
+                true => self.compact_by(|| self.tree.major_compact(TABLE_BYTES, NO_READERS)),
+                false => Ok(()),
+            };
         };
         let mut lower_levels = (0..).zip(version.iter_levels()).skip(1);
         let Some((next, _)) = lower_levels.find(|(_, level)| !level.is_empty()) else {

@@ -268,7 +268,7 @@ impl Tree for LsmTree {
     fn compact(&self) -> io::Result<bool> {
         let _one_at_a_time = self.compacting.lock();
         if self.is_impaired() {
-            return self.compact_above_damage().map(|()| false);
+            return self.compact_above_damage().map(|()| !self.is_impaired());
         }
         if self.gathers_disjoint_tables() {
             return Ok(false);
@@ -283,7 +283,7 @@ impl Tree for LsmTree {
 
     fn compact_all(&self) -> io::Result<()> {
         let _one_at_a_time = self.compacting.lock();
-        if self.damaged.lock().is_some() {
+        if self.damaged_level().is_some() {
             return Ok(());
         }
         self.compact_by(|| self.tree.major_compact(TABLE_BYTES, NO_READERS))

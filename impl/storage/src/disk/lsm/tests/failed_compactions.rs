@@ -83,6 +83,41 @@ fn new_tables_are_merged_above_a_damaged_one_until_that_is_readable_again() {
     }
 }
 
+/// A tree whose table 0 has failed a compaction, and can be read again. It has the keys 0 and 101.
+fn after_a_fault(dir: &Path) -> LsmTree {
+    let tree = LsmTree::open(dir).unwrap();
+    let rows = [(0, &[0][..]), (101, MARKER)].map(|(key, row)| Ok(([key].into(), Some(row.into()))));
+    tree.write(&mut rows.into_iter()).unwrap();
+    tree.compact().unwrap();
+    flip(&dir.join("tables/0"));
+    assert!(tree.compact_all().is_err());
+    // While the fault lasts, a rewrite is not even tried.
+    tree.compact_all().unwrap();
+    flip(&dir.join("tables/0"));
+    tree
+}
+
+#[test]
+fn space_is_reclaimed_once_a_table_is_readable_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = after_a_fault(dir.path());
+    write(&tree, [(0, None), (101, None)]);
+    tree.compact_all().unwrap();
+    assert_eq!(tree.tree.table_count(), 0);
+}
+
+#[test]
+fn a_fault_that_has_passed_causes_no_rewrite_of_cold_data() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = after_a_fault(dir.path());
+    for value in 0..NEW_TABLES {
+        write(&tree, [(200, Some(value))]);
+    }
+    while tree.compact().unwrap() {}
+    assert!(tree.version().runs() < NEW_TABLES.into());
+    assert!(dir.path().join("tables/0").exists());
+}
+
 #[test]
 fn a_compaction_may_fail_to_write_a_table_but_not_the_manifest() {
     for is_manifest in [false, true] {
