@@ -92,8 +92,9 @@ pub(crate) const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) const FILES_MEASURED_EVERY: Duration = Duration::from_secs(2);
 /// How long a node that is stopping tries to transfer its leadership.
 pub const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long it then waits for its requests in flight, and for the clients to read the replies and close.
-pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long it then waits for its requests in flight, and for the clients to read the replies and close. A Redis pipeline
+/// may begin commands during the first second of that time.
+pub const DRAIN_TIMEOUT: Duration = Duration::from_millis(1500);
 /// How long a node that has failed waits for its background writes. A hung write must not hide the error.
 pub(crate) const LAST_WRITES_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -52,7 +52,7 @@ const RESET_AFTER_STALL_WITHIN: Duration = Duration::from_millis(200);
 
 /// How long a server that stops goes on with a pipeline. Libraries send an interrupted pipeline again as a
 /// whole, so it is better finished. But a client may never pause.
-const PIPELINE_GRACE: Duration = Duration::from_millis(500);
+const PIPELINE_GRACE: Duration = Duration::from_secs(1);
 
 impl Gateway {
     /// Whether the server has been stopping for so long that no command may begin.
@@ -180,7 +180,12 @@ impl Connection {
                 self.flush(&mut outbox, &mut output, &mut reader).await;
                 // A client that is still sending reads the answer afterwards. Closing now would take it away.
                 let rest = &mut (&mut reader).take(DISCARDED_BYTES_MAX);
-                let _ = timeout(WRITE_TIMEOUT, io::copy(rest, &mut io::sink())).await;
+                let mut discarded = io::sink();
+                tokio::select! {
+                    biased;
+                    () = &mut closing => break,
+                    _ = timeout(WRITE_TIMEOUT, io::copy(rest, &mut discarded)) => {}
+                }
             }
             together = if is_large {
                 1
@@ -269,9 +274,11 @@ impl Connection {
         may_have_left.store(false, Ordering::Relaxed);
         let tokens = Vec::from_iter(tokens(requests).map(Option::<&Bytes>::cloned));
         self.is_shared |= tokens.iter().any(Option::is_some);
+        let has_closed = Arc::clone(&self.has_closed);
         let watch = async {
             sleep(SILENCE_MAX).await;
-            let _ = reader.fill_buf().await;
+            let is_end = matches!(reader.fill_buf().await, Ok([]) | Err(_));
+            has_closed.store(is_end, Ordering::Relaxed);
             may_have_left.store(true, Ordering::Relaxed);
             pending().await
         };

@@ -1,5 +1,6 @@
 //! Counts the connected followers, as `WAIT` does in Redis if its connection has written nothing.
 
+use super::state::Connection;
 use crate::Gateway;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -9,6 +10,7 @@ use katakv_core::{NodeId, REPLICAS};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -45,8 +47,10 @@ impl Statuses {
     }
 }
 
-/// Waits until each partition's leader has so many followers, and returns the lowest number.
-pub(super) async fn wait_for_connected(gateway: &Gateway, wanted: u8, timeout: Duration) -> u8 {
+/// Waits until each partition's leader has so many followers, and returns the lowest number. The wait ends early if the
+/// client closes its end: otherwise the health checks that have given up would take the places of other clients.
+pub(super) async fn wait_for_connected(connection: &Connection, wanted: u8, timeout: Duration) -> u8 {
+    let gateway = &connection.gateway;
     let (mut since, mut followers) = (Instant::now(), 0);
     let end = since + timeout;
     loop {
@@ -62,7 +66,7 @@ pub(super) async fn wait_for_connected(gateway: &Gateway, wanted: u8, timeout: D
         }
         let now = Instant::now();
         let stops = timeout_at(end.min(now + POLL_INTERVAL), gateway.closing.begun()).await;
-        if stops.is_ok() || Instant::now() >= end {
+        if stops.is_ok() || Instant::now() >= end || connection.has_closed.load(Ordering::Relaxed) {
             return followers;
         }
         // The answer that this round has used must not do for the next.

@@ -104,7 +104,7 @@ async fn wait(
         }
     }
     if waiting.is_empty() {
-        return Ok(wait_for_connected(&connection.gateway, wanted, timeout).await);
+        return Ok(wait_for_connected(connection, wanted, timeout).await);
     }
     let mut followers = FOLLOWERS;
     while let Some(joined) = waiting.join_next().await {

@@ -89,6 +89,23 @@ async fn a_failed_flush_says_that_it_may_have_removed_keys() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn wait_without_writes_ends_when_its_client_has_closed_the_connection() {
+    let (mut connection, _) = connect(None);
+    for (has_closed, next_request) in [(false, ""), (false, "PING\r\n"), (true, "")] {
+        let (mut client, requests) = io::duplex(64);
+        client.write_all(next_request.as_bytes()).await.unwrap();
+        let _client = (!has_closed).then_some(client);
+        let (words, memory) = (vec!["WAIT".into(), "2".into(), "60000".into()], Vec::new());
+        let (began, mut reader) = (Instant::now(), Reader::new(Box::new(requests)));
+        let answers = connection
+            .answer_and_watch(&mut [Request { words, memory }].into(), &mut reader)
+            .await;
+        assert_eq!(answers, [Answer::Integer(0)]);
+        assert_eq!(began.elapsed() < Duration::from_secs(60), has_closed);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_slow_command_notices_that_its_client_has_closed_the_connection() {
     let (mut connection, _) = connect(None);
     for has_closed in [true, false] {

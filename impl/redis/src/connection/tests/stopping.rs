@@ -41,6 +41,13 @@ async fn an_idle_client_does_not_hold_up_the_server() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_client_that_stays_after_a_protocol_error_does_not_hold_up_the_server() {
+    let (answers, _, took) = stop_during(&["*x\r\n"], LINGER_SILENCE).await;
+    assert!(answers.starts_with("-ERR Protocol error"), "{answers}");
+    assert_eq!(took, 2 * LINGER_SILENCE);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_command_that_has_begun_is_answered() {
     let (answers, ..) = stop_during(&["GET k\r\n"], Duration::from_millis(1)).await;
     assert!(answers.starts_with("-CLUSTERDOWN"), "{answers}");
@@ -53,10 +60,10 @@ async fn a_command_that_arrives_later_is_not_executed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_short_pipeline_is_finished() {
-    let parts = ["PING\r\nPI", "NG\r\nPI", "NG\r\n"];
-    let (answers, ..) = stop_during(&parts, PIPELINE_GRACE / 10).await;
-    assert_eq!(answers, "+PONG\r\n".repeat(3));
+async fn a_pipeline_has_a_second_to_finish() {
+    let parts = [&["PING\r\nPI"][..], &["NG\r\nPI"; 9], &["NG\r\n"]].concat();
+    let (answers, ..) = stop_during(&parts, Duration::from_millis(100)).await;
+    assert_eq!(answers, "+PONG\r\n".repeat(11));
 }
 
 #[tokio::test(start_paused = true)]
