@@ -78,7 +78,7 @@ async fn a_damaged_file_is_reported_and_protects_the_other_nodes_until_the_rebui
     let table = nodes.data(NodeId(1)).join("store/tables/0");
     let file = std::fs::File::options().write(true).open(table).unwrap();
     std::os::unix::fs::FileExt::write_all_at(&file, b"rot", 40).unwrap();
-    answers(good, "/stopz", 503, "n1 has a damaged file, and must be rebuilt").await;
+    answers(good, "/stopz", 503, "n1 has a damaged or unreadable file").await;
     nodes
         .wait_for(NodeId(1), |replicas| {
             replicas.iter().all(|replica| !replica.serving)

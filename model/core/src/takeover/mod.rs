@@ -86,7 +86,7 @@ impl fmt::Display for Obstacle {
             }
             Obstacle::Congested => f.write_str("takes more than a second to answer"),
             Obstacle::Lossy => f.write_str("often answers late, as if packets were lost"),
-            Obstacle::Damaged => f.write_str("has a damaged file, and must be rebuilt"),
+            Obstacle::Damaged => f.write_str("has a damaged or unreadable file"),
         }
     }
 }
