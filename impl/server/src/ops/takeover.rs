@@ -302,7 +302,7 @@ mod tests {
             },
             &[0, 2],
             0,
-            "n1 has a damaged file",
+            "n1 has a damaged or unreadable file",
         );
         check(|it| it.p3(1).recalling = true, &[0, 2], 0, "n1 has restarted");
         check(
