@@ -274,11 +274,9 @@ impl Connection {
         may_have_left.store(false, Ordering::Relaxed);
         let tokens = Vec::from_iter(tokens(requests).map(Option::<&Bytes>::cloned));
         self.is_shared |= tokens.iter().any(Option::is_some);
-        let has_closed = Arc::clone(&self.has_closed);
         let watch = async {
             sleep(SILENCE_MAX).await;
-            let is_end = matches!(reader.fill_buf().await, Ok([]) | Err(_));
-            has_closed.store(is_end, Ordering::Relaxed);
+            let _ = reader.fill_buf().await;
             may_have_left.store(true, Ordering::Relaxed);
             pending().await
         };

@@ -48,7 +48,7 @@ impl Statuses {
 }
 
 /// Waits until each partition's leader has so many followers, and returns the lowest number. The wait ends early if the
-/// client closes its end: otherwise the health checks that have given up would take the places of other clients.
+/// client may have left: otherwise the health checks that have given up would take the places of other clients.
 pub(super) async fn wait_for_connected(connection: &Connection, wanted: u8, timeout: Duration) -> u8 {
     let gateway = &connection.gateway;
     let (mut since, mut followers) = (Instant::now(), 0);
@@ -66,7 +66,7 @@ pub(super) async fn wait_for_connected(connection: &Connection, wanted: u8, time
         }
         let now = Instant::now();
         let stops = timeout_at(end.min(now + POLL_INTERVAL), gateway.closing.begun()).await;
-        if stops.is_ok() || Instant::now() >= end || connection.has_closed.load(Ordering::Relaxed) {
+        if stops.is_ok() || Instant::now() >= end || connection.may_have_left.load(Ordering::Relaxed) {
             return followers;
         }
         // The answer that this round has used must not do for the next.

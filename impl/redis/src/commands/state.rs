@@ -65,8 +65,6 @@ pub(crate) struct Connection {
     pub(crate) timeouts: Option<Timeouts>,
     /// The present commands take long, and the client has closed its end, or unread requests may hide that.
     pub(crate) may_have_left: Arc<AtomicBool>,
-    /// Some commands have taken long, and the client has surely closed its end.
-    pub(crate) has_closed: Arc<AtomicBool>,
     /// The versions that keys had when they were watched.
     pub(crate) watched: Vec<Condition>,
     /// A `WATCH` has timed out in this pipeline. The next `EXEC` must fail, whichever token it has.
@@ -120,7 +118,6 @@ impl Connection {
             is_shared: false,
             timeouts: None,
             may_have_left: Arc::default(),
-            has_closed: Arc::default(),
             access_token: None,
             is_writer: None,
             gateway,

@@ -89,9 +89,9 @@ async fn a_failed_flush_says_that_it_may_have_removed_keys() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn wait_without_writes_ends_when_its_client_has_closed_the_connection() {
+async fn wait_without_writes_ends_when_its_client_may_have_left() {
     let (mut connection, _) = connect(None);
-    for (has_closed, next_request) in [(false, ""), (false, "PING\r\n"), (true, "")] {
+    for (has_closed, next_request) in [(false, ""), (true, "QUIT\r\n"), (true, "")] {
         let (mut client, requests) = io::duplex(64);
         client.write_all(next_request.as_bytes()).await.unwrap();
         let _client = (!has_closed).then_some(client);
