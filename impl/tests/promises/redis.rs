@@ -111,6 +111,19 @@ async fn ask_through_router(node: &FakeNode, commands: &[String]) -> Vec<String>
     answers
 }
 
+#[tokio::test]
+async fn wait_counts_no_follower_of_a_write_while_no_leader_answers() {
+    let node = FakeNode::start(0, |request, _| {
+        Reaction::Reply(match request.write_level() {
+            Some(_) => written(1, 5),
+            None => Refusal::NotLeader { leader: None }.into(),
+        })
+    })
+    .await;
+    let commands = ["SET k v", "WAIT 2 100"].map(String::from);
+    assert_eq!(ask_through_router(&node, &commands).await, ["OK", "0"]);
+}
+
 /// The keys are read 64 at a time. Each such round outlasts a follower's turn, because each read moves the
 /// simulated clock. Nothing else does, so no timeout fires however slow the machine is.
 #[tokio::test(start_paused = true)]

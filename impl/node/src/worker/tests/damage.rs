@@ -2,8 +2,9 @@
 
 use super::*;
 use crate::driver::scrub::State;
+use crate::driver::{OutgoingSnapshot, Output};
 use katakv_common::wire::Outlook;
-use katakv_core::Store;
+use katakv_core::{Log, Store};
 use katakv_serving::replica::{Data, Files};
 
 impl SingleWorker {
@@ -218,5 +219,37 @@ async fn a_halted_log_is_written_again_only_if_that_frees_space_and_fits() {
         single.worker.compact().unwrap();
         let compacted = single.worker.driver.node(P).log().compacted();
         assert_eq!(compacted > EntryId::ZERO, has_checkpoint, "{free} {other}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_suspect_leader_sends_no_snapshot_to_a_follower_that_may_be_rebuilt() {
+    for has_reconnected in [false, true] {
+        let mut single = SingleWorker::leading().await;
+        let (channels, mut queues) = snapshots::channels();
+        single.worker.snapshots = channels;
+        let mut scrub = State::default();
+        scrub.add_table(0);
+        scrub.findings[0].can_spread = true;
+        single.worker.health.scrub.publish(&mut scrub);
+        for follower in FOLLOWERS {
+            let outlooks = &single.worker.health.peer_outlooks;
+            outlooks.note_suspicion(follower, ready(Some(true))).await;
+        }
+        if has_reconnected {
+            single.worker.peer_connections.all()[1].notify_reachable();
+        }
+        single.worker.node_condition = single.worker.health.condition();
+        let node = single.worker.driver.node(P);
+        let outgoing = OutgoingSnapshot {
+            to: FOLLOWERS[1],
+            partition: P,
+            epoch: node.epoch(),
+            epoch_history: node.log().epoch_history(node.applied().index),
+            snapshot: single.worker.driver.stores().snapshot(P),
+        };
+        single.worker.outputs.push(Output::SendSnapshot(outgoing));
+        single.worker.execute_effects().unwrap();
+        assert_eq!(queues.send.try_recv().is_ok(), !has_reconnected);
     }
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::disk::lsm::dead_ranges::{DeadRange, REMOVED_MIN};
+use lsm_tree::compaction::{CompactionStrategy, MoveDown, PullDown};
 use std::ops::Range;
 
 const KEYS: u16 = 3000;
@@ -126,4 +127,22 @@ fn a_read_skips_the_tables_of_a_range_unless_its_version_is_older() {
     set(&tree, 2..3, Some(2));
     assert_eq!(rows(&*tree.version(), 0..9), [(0, 1), (2, 2), (4, 1)]);
     assert_eq!(rows(&*older, 0..9).len(), 5);
+}
+
+#[test]
+fn removed_keys_stay_removed_when_only_the_tables_of_their_values_are_merged() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
+    set(&tree, 0..KEYS, Some(1));
+    tree.compact_all().unwrap();
+    set(&tree, 0..KEYS, Some(2));
+    let compact = |strategy: Arc<dyn CompactionStrategy>| {
+        tree.compact_by(|| tree.tree.compact(strategy, NO_READERS))
+            .unwrap();
+    };
+    compact(Arc::new(MoveDown(0, 5)));
+    set(&tree, 1000..2000, None);
+    assert_eq!(rows(&*tree.version(), 1000..2000).len(), 0);
+    compact(Arc::new(PullDown(5, 6)));
+    assert_eq!(rows(&*tree.version(), 1000..2000).len(), 0);
 }
