@@ -10,6 +10,9 @@ from pathlib import Path
 #: In each third of the run.
 SAMPLES_MIN = 30
 
+#: The store rewrites its tables once a third of them is waste. Until then the files grow, which can take over half an hour.
+DISK_PERCENT_BEFORE_REWRITE = 150
+
 
 def memory_mb(pid: int) -> float:
     """Without the pages of files, which the kernel takes back when it needs them."""
@@ -43,6 +46,8 @@ class Series:
     growth_max: float
     #: The seconds since the load began, and the value.
     samples: list[tuple[float, float]] = field(default_factory=list)
+    #: Up to this level, the floor grows by design.
+    intended_max: float = 0
 
     def floors(self) -> list[float] | None:
         """The lower quartile of each third. Compactions and snapshots raise the peaks, but a leak raises the floor."""
@@ -55,9 +60,10 @@ class Series:
 
     def grows(self) -> bool:
         floors = self.floors()
-        return floors is not None and floors[2] - floors[1] > self.growth_max
+        return floors is not None and floors[2] > max(floors[1] + self.growth_max, self.intended_max)
 
     def __str__(self) -> str:
         floors = ", ".join(f"{floor:.0f}" for floor in self.floors() or []) or "too few samples"
         peak = max((value for _, value in self.samples), default=0)
-        return f"{self.name}: {floors} (may grow by {self.growth_max:.0f}); peak {peak:.0f}"
+        or_up_to = f", or up to {self.intended_max:.0f}" if self.intended_max else ""
+        return f"{self.name}: {floors} (may grow by {self.growth_max:.0f}{or_up_to}); peak {peak:.0f}"

@@ -12,7 +12,7 @@ from typing import Any
 from katakv_checks.cluster import ADDED, NODES, ROUTER, check
 from katakv_checks.soak.disks import Disks
 from katakv_checks.soak.network import Cuts, PeerLink
-from katakv_checks.soak.resources import Series, descriptors, disk_bytes, memory_mb
+from katakv_checks.soak.resources import DISK_PERCENT_BEFORE_REWRITE, Series, descriptors, disk_bytes, memory_mb
 from katakv_checks.soak.writer import TIMEOUT_SECONDS, Writer
 from katakv_checks.ward import PARTITIONS, REDIS_PORT, Ward
 
@@ -50,8 +50,8 @@ class Watched(Ward):
             Series("memory of the router, MB", 16),
             Series("descriptors of n0", 4),
             Series("descriptors of the router", 4),
-            Series("disk of n0, % of its live data", 20),
-            Series("all disks, % of their live data", 20),
+            Series("disk of n0, % of its live data", 20, intended_max=DISK_PERCENT_BEFORE_REWRITE),
+            Series("all disks, % of their live data", 20, intended_max=DISK_PERCENT_BEFORE_REWRITE),
         ]
 
     def found(self) -> None:

@@ -13,7 +13,7 @@ from katakv_checks.soak import faults
 from katakv_checks.soak.disks import mounted
 from katakv_checks.soak.network import Cuts, PeerLink
 from katakv_checks.soak.oracle import ABSENT, Key, Write, checksum
-from katakv_checks.soak.resources import Series, descriptors, disk_bytes, memory_mb
+from katakv_checks.soak.resources import DISK_PERCENT_BEFORE_REWRITE, Series, descriptors, disk_bytes, memory_mb
 from katakv_checks.soak.verdict import FAILS, HOLDS, INCONCLUSIVE, REQUIRED, judge
 from katakv_checks.soak.writer import LEVELS, Writer
 
@@ -156,6 +156,16 @@ def test_without_root_a_run_can_hold_and_says_what_it_lacks(tmp_path, monkeypatc
 def verdict(usage, seconds=3600, without=None, step=3):
     counts = Counter({*REQUIRED, "bytes written"} - {without})
     return judge(counts, [Series("memory", 48, [(at, usage(at)) for at in range(1, seconds, step)])], seconds, 1)[0]
+
+
+def test_waste_that_waits_for_a_rewrite_is_no_leak_in_any_phase():
+    def grows(percent):
+        samples = [(at, percent(at / 60)) for at in range(1, 3600, 4)]
+        return Series("disk", 20, samples, DISK_PERCENT_BEFORE_REWRITE).grows()
+
+    for phase in range(34):
+        assert not grows(lambda minute, phase=phase: 106 + 1.5 * ((minute + phase) % 34)), phase
+    assert grows(lambda minute: 106 + 1.5 * minute), "the store is never rewritten"
 
 
 def test_a_leak_fails_but_a_warm_up_and_peaks_do_not():
