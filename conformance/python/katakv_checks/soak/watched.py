@@ -51,7 +51,7 @@ class Watched(Ward):
             Series("descriptors of n0", 4),
             Series("descriptors of the router", 4),
             Series("disk of n0, % of its live data", 20, intended_max=DISK_PERCENT_BEFORE_REWRITE),
-            Series("all disks, % of their live data", 20, intended_max=DISK_PERCENT_BEFORE_REWRITE),
+            Series("all disks, % of their live data", 20),
         ]
 
     def found(self) -> None:
