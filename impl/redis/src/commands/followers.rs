@@ -1,7 +1,6 @@
 //! Counts the connected followers, as `WAIT` does in Redis if its connection has written nothing.
 
 use super::state::Connection;
-use crate::Gateway;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use katakv_client::client::{Cluster, Partition};
@@ -12,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 pub(super) const FOLLOWERS: u8 = REPLICAS as u8 - 1;
 
@@ -47,15 +46,18 @@ impl Statuses {
     }
 }
 
-/// Waits until each partition's leader has so many followers, and returns the lowest number. The wait ends early if the
-/// client may have left: otherwise the health checks that have given up would take the places of other clients.
+/// Whether the server stops, or the client may have left. Health checks that have given up must not keep their places.
+fn must_end_early(connection: &Connection) -> bool {
+    connection.gateway.closing.elapsed().is_some() || connection.may_have_left.load(Ordering::Relaxed)
+}
+
+/// Waits until each partition's leader has so many followers, and returns the lowest number.
 pub(super) async fn wait_for_connected(connection: &Connection, wanted: u8, timeout: Duration) -> u8 {
-    let gateway = &connection.gateway;
     let (mut since, mut followers) = (Instant::now(), 0);
     let end = since + timeout;
     loop {
-        let (counted, is_complete) = count_connected(gateway, wanted, since, end).await;
-        // A round that the timeout has cut short does not show that a follower has gone.
+        let (counted, is_complete) = count_connected(connection, wanted, since, end).await;
+        // A round that was cut short does not show that a follower has gone.
         followers = if is_complete {
             counted
         } else {
@@ -65,8 +67,8 @@ pub(super) async fn wait_for_connected(connection: &Connection, wanted: u8, time
             return followers;
         }
         let now = Instant::now();
-        let stops = timeout_at(end.min(now + POLL_INTERVAL), gateway.closing.begun()).await;
-        if stops.is_ok() || Instant::now() >= end || connection.may_have_left.load(Ordering::Relaxed) {
+        sleep_until(end.min(now + POLL_INTERVAL)).await;
+        if Instant::now() >= end || must_end_early(connection) {
             return followers;
         }
         // The answer that this round has used must not do for the next.
@@ -75,12 +77,22 @@ pub(super) async fn wait_for_connected(connection: &Connection, wanted: u8, time
 }
 
 /// Takes one answer from each node. Returns the lowest number of followers of any partition, and whether no answer is outstanding.
-async fn count_connected(gateway: &Gateway, wanted: u8, since: Instant, mut end: Instant) -> (u8, bool) {
+async fn count_connected(
+    connection: &Connection,
+    wanted: u8,
+    since: Instant,
+    mut end: Instant,
+) -> (u8, bool) {
+    let gateway = &connection.gateway;
     let ask = |node| gateway.statuses.of(&gateway.cluster, node, since);
     let mut asked = FuturesUnordered::from_iter(gateway.cluster.nodes().into_iter().map(ask));
     let (mut replicas, mut followers) = (Vec::new(), 0);
-    while let Ok(Some(of_node)) = timeout_at(end, asked.next()).await {
-        replicas.push(of_node);
+    loop {
+        match timeout_at(end.min(Instant::now() + POLL_INTERVAL), asked.next()).await {
+            Ok(Some(of_node)) => replicas.push(of_node),
+            Err(_) if Instant::now() < end && !must_end_early(connection) => continue,
+            Ok(None) | Err(_) => return (followers, asked.is_empty()),
+        }
         let counts = Partition::all().map(|partition| followers_of(partition, &replicas));
         followers = counts.fold(FOLLOWERS, u8::min);
         if followers >= wanted {
@@ -88,7 +100,6 @@ async fn count_connected(gateway: &Gateway, wanted: u8, since: Instant, mut end:
             end = end.min(Instant::now() + ANSWER_TIME);
         }
     }
-    (followers, asked.is_empty())
 }
 
 /// How many replicas on these `nodes` follow a leader of `partition` that is among them.
@@ -103,4 +114,44 @@ fn followers_of(partition: Partition, nodes: &[Replicas]) -> u8 {
                 .any(|leader| leader.serving && leader.epoch == replica.epoch)
     };
     own.iter().filter(follows).count() as u8
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::connection::tests::connect;
+    use tokio::time::sleep;
+
+    const TIMEOUT: Duration = Duration::from_secs(60);
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_node_does_not_delay_an_early_end() {
+        for (has_left, stops) in [(false, false), (true, false), (false, true)] {
+            let (connection, _) = connect(None);
+            let gateway = &connection.gateway;
+            // Another connection has asked this node, and gets no answer.
+            let last = Arc::clone(gateway.statuses.0.lock().entry(NodeId(0)).or_default());
+            let _asking = last.lock().await;
+            let event = async {
+                sleep(Duration::from_secs(1)).await;
+                connection.may_have_left.store(has_left, Ordering::Relaxed);
+                if stops {
+                    gateway.closing.begin();
+                }
+                Instant::now()
+            };
+            let began = Instant::now();
+            let (followers, event_at) = tokio::join!(wait_for_connected(&connection, 2, TIMEOUT), event);
+            assert_eq!(followers, 0);
+            if has_left || stops {
+                assert!(
+                    event_at.elapsed() <= 2 * POLL_INTERVAL,
+                    "{:?}",
+                    event_at.elapsed()
+                );
+            } else {
+                assert!(began.elapsed() >= TIMEOUT);
+            }
+        }
+    }
 }
