@@ -49,7 +49,6 @@ pub fn replay_on_redis_port(selection: Selection) -> anyhow::Result<()> {
 
 struct Port<'a> {
     gate: Gate,
-    connection: SharedConnection,
     /// The port's requests that have no reply. Those that a reply has caused come before older ones.
     held: Vec<Attempt>,
     /// The request that the model has sent last.
@@ -64,34 +63,37 @@ impl<'a> Port<'a> {
         let mut cluster = Cluster::new(&Plan::manual(0, REPLICAS), record);
         let gate = Gate::install(&cluster);
         cluster.run_until(ELECTIONS, || false)?;
-        let machines = Machines::of(&cluster);
-        let address = redis_address(&cluster.hosts[machines.router].machine);
-        let (opened, mut connection) = oneshot::channel();
-        cluster.operate(Box::pin(async move {
-            let _ = opened.send(SharedConnection::open(address));
-            pending().await
-        }));
-        cluster.run_only(&[machines.operator], Duration::ZERO)?;
-        let connection = connection.try_recv()?;
-        let mut port = Port {
+        Ok(Port {
             gate,
-            connection,
             held: Vec::new(),
             asked: None,
             running: None,
             cluster,
-        };
+        })
+    }
+
+    /// Opens a connection in place of the last one.
+    fn connect(&mut self) -> anyhow::Result<SharedConnection> {
+        let address = redis_address(&self.cluster.hosts[Machines::of(&self.cluster).router].machine);
+        let (opened, mut connection) = oneshot::channel();
+        self.cluster.operate(Box::pin(async move {
+            let _ = opened.send(SharedConnection::open(address));
+            pending().await
+        }));
+        self.settle()?;
+        let connection = connection.try_recv()?;
         // A new connection takes one request at a time, and twice as many in each further round.
         for _ in 0..4 {
-            port.send("PING")?;
+            connection.send("PING");
+            self.settle()?;
         }
-        Ok(port)
+        Ok(connection)
     }
 
     fn follow(&mut self, trace: &[Msg]) -> anyhow::Result<()> {
-        self.send("RESET")?;
+        let connection = self.connect()?;
         for (step, msg) in trace.iter().enumerate() {
-            if let Err(error) = self.take(msg) {
+            if let Err(error) = self.take(&connection, msg) {
                 let steps = String::from_iter(trace[..=step].iter().map(|msg| format!("\n  {msg:?}")));
                 bail!("{error:#}\nThe model's messages:{steps}");
             }
@@ -99,10 +101,14 @@ impl<'a> Port<'a> {
         Ok(())
     }
 
-    fn take(&mut self, msg: &Msg) -> anyhow::Result<()> {
+    fn take(&mut self, connection: &SharedConnection, msg: &Msg) -> anyhow::Result<()> {
         match msg {
             Msg::Pipeline(pipeline, token) => {
-                self.running = Some((pipeline.calls.clone(), self.send(&commands(pipeline, *token))?));
+                self.running = Some((
+                    pipeline.calls.clone(),
+                    connection.send(&commands(pipeline, *token)),
+                ));
+                self.settle()?;
             }
             Msg::Request(request) => self.asked = Some(self.await_request(request)?),
             Msg::Reply(reply) => {
@@ -154,12 +160,6 @@ impl<'a> Port<'a> {
         Ok(self.held.remove(place))
     }
 
-    fn send(&mut self, commands: &str) -> anyhow::Result<oneshot::Receiver<Vec<String>>> {
-        let replies = self.connection.send(commands);
-        self.settle()?;
-        Ok(replies)
-    }
-
     /// Runs the application and the port until they wait, and takes the port's new requests. No time passes.
     fn settle(&mut self) -> anyhow::Result<()> {
         let machines = Machines::of(&self.cluster);
@@ -182,7 +182,8 @@ fn commands(pipeline: &Pipeline, token: Seen) -> String {
     } else {
         "session"
     };
-    let mut commands = format!("KATAKV LEVEL {}; KATAKV READS {reads}; ", pipeline.level);
+    let settings = format!("KATAKV LEVEL {}; KATAKV READS {reads}; ", pipeline.level);
+    let mut commands = settings.clone();
     for call in &pipeline.calls {
         let (key, value) = (call.key(), call.value().unwrap_or_default());
         let with = match call.who {
@@ -196,6 +197,7 @@ fn commands(pipeline: &Pipeline, token: Seen) -> String {
             Command::Watch => format!("{with}WATCH {key}; "),
             Command::Exec => format!("MULTI; SET {key} {value}; {with}EXEC; "),
             Command::Wait => "WAIT 1 1000; ".to_owned(),
+            Command::Reset => format!("RESET; {settings}"),
         };
     }
     commands + "KATAKV TOKEN"
@@ -205,13 +207,15 @@ fn commands(pipeline: &Pipeline, token: Seen) -> String {
 fn lines(calls: &[Call], answers: &[(Answer, Option<Seen>)], own: Seen) -> Vec<String> {
     let mut lines = vec!["+OK".to_owned(); 2];
     for (call, (answer, token)) in calls.iter().zip(answers) {
-        if call.command == Command::Exec {
-            lines.extend(["+OK", "+QUEUED"].map(str::to_owned));
+        match call.command {
+            Command::Exec => lines.extend(["+OK", "+QUEUED"].map(str::to_owned)),
+            Command::Reset => lines.extend(["+RESET", "+OK"].map(str::to_owned)),
+            _ => {}
         }
         lines.push(match (answer, call.command) {
             (Answer::Done(_, Some(value)), _) => value.to_string(),
             (Answer::Done(..), Command::Get(_) | Command::GetSet) => "$-1".to_owned(),
-            (Answer::Done(..), _) => "+OK".to_owned(),
+            (Answer::Done(..) | Answer::Reset, _) => "+OK".to_owned(),
             (Answer::Aborted, _) => "*-1".to_owned(),
             (Answer::Followers(count), _) => format!(":{count}"),
             (Answer::Lost(range), _) => format!("-LOST a failover has truncated the entries {range} "),

@@ -83,7 +83,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
     Command {
         name: "RESET",
-        summary: "forgets everything about the connection, with its session",
+        summary: "forgets everything about the connection, with its session. WAIT still covers the earlier writes",
         access: Access::Anybody,
         is_never_queued: true,
         run: Run::Connection(|connection, _| {

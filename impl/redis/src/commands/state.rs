@@ -8,12 +8,12 @@ use crate::answer::Protocol;
 use crate::commands::keyspace::READS_MAX;
 use crate::failure::Failure;
 use crate::settings::Reads;
-use katakv_client::client::{AckLevel, Client, Condition, Session};
+use katakv_client::client::{AckLevel, Client, Condition, Partition, Session};
 use katakv_common::wire::AccessToken;
 use katakv_core::{Bytes, PARTITIONS};
 use katakv_net::capacity::budget::Share;
 use katakv_net::handle::ConnectionHandle;
-use katakv_serving::connection::{Floor, Positions};
+use katakv_serving::connection::{Floor, Observation, Positions};
 use parking_lot::Mutex;
 use std::mem;
 use std::net::SocketAddr;
@@ -163,9 +163,11 @@ impl Connection {
         }
     }
 
-    /// Forgets everything that the client has said and seen.
+    /// Forgets everything that the client has said and seen. Only `WAIT` still covers its writes.
     pub(crate) fn reset(&mut self) {
+        Partition::all().for_each(|partition| self.observe(&self.user, partition, Observation::Reset));
         *self = Connection {
+            positions: Arc::clone(&self.positions),
             reply_memory: mem::take(&mut self.reply_memory),
             own_name: self.own_name.take(),
             timeouts: self.timeouts.take(),

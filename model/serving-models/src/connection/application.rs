@@ -1,7 +1,7 @@
 //! The application: which pipelines it sends, and what it has been told.
 
 use super::vocabulary::{A, Answer, B, Call, Command, Msg, Pipeline, Seen, Who};
-use Command::{Exec, Get, GetSet, Set, Wait, Watch};
+use Command::{Exec, Get, GetSet, Reset, Set, Wait, Watch};
 use katakv_core::AckLevel::{Leader, Quorum};
 use katakv_core::session::Token;
 use katakv_core::{EntryId, Epoch, Index};
@@ -10,8 +10,9 @@ use std::fmt;
 
 /// The application follows one of these scripts. Either user may send each command, the script may be cut into pipelines
 /// anywhere, and each pipeline reads at the leader or at any replica. `GETSET` comes only last, because the port
-/// here lacks the server's retries of commands that have failed together.
-pub(super) const SCRIPTS: [&[Command]; 12] = [
+/// here lacks the server's retries of commands that have failed together. No read follows `RESET`, which ends the
+/// promises about reads.
+pub(super) const SCRIPTS: [&[Command]; 14] = [
     &[Set(Leader), Get(A), Get(B)],
     &[Set(Leader), Get(B), Get(A)],
     &[Set(Quorum), Get(B), Get(A)],
@@ -21,6 +22,8 @@ pub(super) const SCRIPTS: [&[Command]; 12] = [
     &[Set(Leader), Set(Leader), Set(Leader), Wait],
     &[Set(Leader), Set(Leader), Wait, Wait],
     &[Set(Leader), Set(Leader), Get(A), Wait],
+    &[Set(Leader), Set(Leader), Reset, Wait],
+    &[Set(Leader), Reset, Set(Leader), Wait],
     &[Watch, Get(A), Exec],
     &[Watch, Set(Leader), Exec, Get(B)],
     &[Set(Leader), Watch, Get(A), Exec],
@@ -62,7 +65,7 @@ impl Application {
         for rest in SCRIPTS.iter().filter_map(|script| script.strip_prefix(&done[..])) {
             let mut beginnings = vec![Vec::new()];
             for (number, &command) in (done.len() + 1..).zip(rest) {
-                let users = if command == Wait {
+                let users = if matches!(command, Wait | Reset) {
                     &[Who::Bob][..]
                 } else {
                     &[Who::Ann, Who::Bob]

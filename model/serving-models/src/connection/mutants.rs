@@ -107,7 +107,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         "WAIT covers only the last write with a token, although a failover may have lost an earlier one",
         fn awaited(&self, positions: &Positions, user: &User) -> Vec<EntryId> {
             let mut positions = positions.clone();
-            positions.written_with_tokens = Vec::from_iter(positions.written_with_tokens.pop());
+            positions.written_by_others = Vec::from_iter(positions.written_by_others.pop());
             Sound.awaited(&positions, user)
         }
     ),
@@ -138,8 +138,19 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
             Sound.observe(positions, user, observation);
             match (observation, user.identity) {
                 (Observation::Uncommitted(at, _), Identity::Connection) => positions.written = vec![at],
-                (Observation::Uncommitted(at, _), _) => positions.written_with_tokens.retain(|it| *it <= at),
+                (Observation::Uncommitted(at, _), _) => positions.written_by_others.retain(|it| *it <= at),
                 _ => {}
+            }
+        }
+    ),
+    mutant!(
+        "reset-forgets-the-writes",
+        WAIT_COVERS,
+        "as in 0.8.0, WAIT covers no write from before RESET",
+        fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
+            match observation {
+                Observation::Reset => (*positions, *user) = Default::default(),
+                _ => Sound.observe(positions, user, observation),
             }
         }
     ),

@@ -102,6 +102,7 @@ impl Run<'_> {
                 Command::Watch => answers.push(self.watch(first)?),
                 Command::Exec => answers.push(self.exec(first)?),
                 Command::Wait => answers.push(self.wait(first)?),
+                Command::Reset => answers.push(self.reset(first)),
             }
         }
         let tokens = calls
@@ -297,6 +298,12 @@ impl Run<'_> {
         Ok(Answer::Followers(followers))
     }
 
+    fn reset(&mut self, call: &Call) -> Answer {
+        self.observe(call, Observation::Reset);
+        self.connection.watched = None;
+        Answer::Reset
+    }
+
     /// What the client library does for a read: [`Read`] decides each step.
     fn session_read(
         &mut self,
@@ -401,8 +408,8 @@ impl fmt::Debug for Port {
             .field("session", &Seen::of(own.seen))
             .field("written", &format_args!("{}", list(&positions.written)))
             .field(
-                "written_with_tokens",
-                &format_args!("{}", list(&positions.written_with_tokens)),
+                "written_by_others",
+                &format_args!("{}", list(&positions.written_by_others)),
             )
             .field("is_watching", &watched.is_some())
             .field("replies_since", &format_args!("{}", list(replies)))

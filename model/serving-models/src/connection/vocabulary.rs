@@ -33,6 +33,8 @@ pub enum Command {
     Exec,
     /// `WAIT 1`. It takes no token.
     Wait,
+    /// `RESET`, after which the application repeats its settings. It takes no token.
+    Reset,
 }
 
 /// A command of a user.
@@ -68,6 +70,8 @@ pub enum Answer {
     Followers(u8),
     /// The error `LOST`.
     Lost(LostRange),
+    /// The reply to `RESET`.
+    Reset,
 }
 
 /// A message between two actors.
@@ -123,6 +127,7 @@ impl Debug for Command {
             Command::Watch => write!(f, "WATCH a"),
             Command::Exec => write!(f, "EXEC"),
             Command::Wait => write!(f, "WAIT"),
+            Command::Reset => write!(f, "RESET"),
         }
     }
 }
@@ -153,6 +158,7 @@ impl Debug for Answer {
             Answer::Aborted => write!(f, "aborted"),
             Answer::Followers(count) => write!(f, "followers: {count}"),
             Answer::Lost(range) => write!(f, "LOST {range}"),
+            Answer::Reset => write!(f, "reset"),
         }
     }
 }

@@ -4,7 +4,8 @@
 //! is a [`User`]. A token alone is not enough, because it knows nothing of the requests before it in a pipeline. So
 //! the connection keeps [`Positions`], which all its users share.
 //!
-//! The server reports each reply of a node to [`ConnectionRules::observe`]. Nothing else changes the positions.
+//! The server reports each reply of a node, and each `RESET`, to [`ConnectionRules::observe`]. Nothing else changes the
+//! positions.
 
 mod floor;
 
@@ -41,11 +42,12 @@ pub struct Positions {
     pub floor: Floor,
     /// The last write without a token. If a deposed leader has acknowledged it, the newest write of each later epoch follows.
     pub written: Vec<EntryId>,
-    /// The newest write with a token in each epoch, oldest first. A write says nothing about those of other epochs.
-    pub written_with_tokens: Vec<EntryId>,
+    /// The newest write of other sessions in each epoch, oldest first. Those are the sessions of requests with tokens, and
+    /// the ones that `RESET` has ended. A write says nothing about those of other epochs.
+    pub written_by_others: Vec<EntryId>,
 }
 
-/// What a reply of a node means for the connection.
+/// An event that changes what the connection remembers. All but the last are replies of nodes.
 #[derive(Clone, Copy, Debug)]
 pub enum Observation<'a> {
     /// A read, or a condition that failed, has seen this committed state.
@@ -64,6 +66,8 @@ pub enum Observation<'a> {
     AwaitedCommitted,
     /// The cluster has never written the floor, so it was recreated while the connection stayed open.
     Recreated,
+    /// `RESET` ends the connection's own session. As in Redis, `WAIT` still covers the writes before it.
+    Reset,
 }
 
 /// The rules of a connection. The default methods are the correct ones.
@@ -78,7 +82,7 @@ pub trait ConnectionRules {
             Observation::Committed(at) => {
                 // No earlier write has a later position, unless the cluster was recreated. `WAIT` must not wait for that one.
                 positions.written.retain(|written| *written <= at);
-                positions.written_with_tokens.retain(|written| *written <= at);
+                positions.written_by_others.retain(|written| *written <= at);
                 positions.record_write(user, at);
                 positions.floor.raise(at);
             }
@@ -89,7 +93,7 @@ pub trait ConnectionRules {
                     .floor
                     .raise_for(keys.iter().copied().chain(user.token_name()), at);
             }
-            // `written_with_tokens` keeps the lost writes, because some may be those of other users.
+            // `written_by_others` keeps the lost writes, because some may be those of other users.
             Observation::Lost(range) => {
                 user.seen.forget(&range);
                 positions.floor.forget(&range);
@@ -99,14 +103,22 @@ pub trait ConnectionRules {
             }
             Observation::FloorLost(range) => positions.floor.forget(&range),
             Observation::AwaitedLost(range) => {
-                positions.written_with_tokens.retain(|at| !range.contains(*at));
+                positions.written_by_others.retain(|at| !range.contains(*at));
                 self.observe(positions, user, Observation::Lost(range));
             }
             // From now on the newest write includes the others.
             Observation::AwaitedCommitted => {
-                positions.written_with_tokens = Vec::from_iter(positions.written_with_tokens.pop());
+                positions.written_by_others = Vec::from_iter(positions.written_by_others.pop());
             }
             Observation::Recreated => positions.floor = Floor::default(),
+            Observation::Reset => {
+                let mut writes = self.awaited(positions, user);
+                writes.sort();
+                (*positions, *user) = Default::default();
+                for at in writes {
+                    set_for_epoch(&mut positions.written_by_others, at);
+                }
+            }
         }
     }
 
@@ -140,7 +152,7 @@ pub trait ConnectionRules {
     fn awaited(&self, positions: &Positions, user: &User) -> Vec<EntryId> {
         let written = &positions.written;
         let in_doubt = (user.seen.in_doubt).filter(|at| !written.is_empty() && !written.contains(at));
-        let writes = written.iter().chain(&positions.written_with_tokens);
+        let writes = written.iter().chain(&positions.written_by_others);
         in_doubt.into_iter().chain(writes.copied()).collect()
     }
 
@@ -167,17 +179,21 @@ impl Positions {
     /// A deposed leader may acknowledge a write after the new leader has, so `at` need not be the newest one.
     fn record_write(&mut self, user: &mut User, at: EntryId) {
         user.seen.record_write(at);
-        let writes = if user.identity == Identity::Connection {
+        if user.identity == Identity::Connection {
             // The session's position in doubt covers the earlier epochs.
             self.written.retain(|write| write.epoch >= at.epoch);
-            &mut self.written
+            set_for_epoch(&mut self.written, at);
         } else {
-            &mut self.written_with_tokens
-        };
-        match writes.binary_search_by_key(&at.epoch, |write| write.epoch) {
-            Ok(place) => writes[place] = at,
-            Err(place) => writes.insert(place, at),
+            set_for_epoch(&mut self.written_by_others, at);
         }
+    }
+}
+
+/// Makes `at` the only write of its epoch in `writes`, which are sorted.
+fn set_for_epoch(writes: &mut Vec<EntryId>, at: EntryId) {
+    match writes.binary_search_by_key(&at.epoch, |write| write.epoch) {
+        Ok(place) => writes[place] = at,
+        Err(place) => writes.insert(place, at),
     }
 }
 

@@ -5,6 +5,7 @@ use crate::settings::Reads;
 use katakv_common::session::Session;
 use katakv_common::wire::{ClusterId, PartitionStatus, Status};
 use katakv_core::{AckLevel, Condition, LostRange};
+use katakv_serving::connection::{Observation, Positions};
 
 impl Connection {
     async fn ask(&mut self, command: &str) -> String {
@@ -84,8 +85,26 @@ async fn watched_keys_are_something_to_lose_and_so_is_a_session_that_the_setting
     }
 }
 
+/// The model has no read after `RESET`.
 #[tokio::test]
-async fn a_fork_has_the_choices_of_its_connection_and_a_reset_keeps_only_the_name_of_the_host() {
+async fn a_reset_forgets_the_floor_of_each_partition_and_keeps_its_write() {
+    let (mut connection, _) = connect(None);
+    let at = "e1:7".parse().unwrap();
+    for partition in Partition::all() {
+        connection.observe(&connection.user, partition, Observation::Committed(at));
+    }
+    connection.reset();
+    let expected = Positions {
+        written_by_others: vec![at],
+        ..Positions::default()
+    };
+    for partition in Partition::all() {
+        assert_eq!(*connection.positions(partition), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_fork_has_the_choices_of_its_connection_and_a_reset_keeps_the_name_of_the_host() {
     let (mut connection, _) = connect(None);
     (connection.level, connection.reads) = (AckLevel::All, Reads::Session);
     connection.user.take_over(Partition(0), &seen());
