@@ -5,15 +5,14 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use katakv_client::client::{Cluster, Partition};
 use katakv_common::wire::PartitionStatus;
-use katakv_core::{NodeId, REPLICAS};
+use katakv_core::NodeId;
+use katakv_serving::connection::FOLLOWERS;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout_at};
-
-pub(super) const FOLLOWERS: u8 = REPLICAS as u8 - 1;
 
 /// In less time no leader could say how many copies there are.
 pub(super) const ANSWER_TIME: Duration = Duration::from_millis(20);

@@ -1,6 +1,6 @@
 //! Commands that wait for copies of what the connection has written.
 
-use super::followers::{ANSWER_TIME, FOLLOWERS, wait_for_connected};
+use super::followers::{ANSWER_TIME, wait_for_connected};
 use super::{AnswerFuture, Command, Run};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
@@ -8,7 +8,7 @@ use crate::commands::user::User;
 use crate::failure::Failure;
 use katakv_client::client::{AckLevel, Error, Partition};
 use katakv_core::{Bytes, Sound, decimal};
-use katakv_serving::connection::{ConnectionRules, Observation};
+use katakv_serving::connection::{ConnectionRules, FOLLOWERS, Observation};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
@@ -85,8 +85,12 @@ async fn wait(
     // The client may have gone. So this connection may have to make room, like one without requests.
     connection.place.progress();
     let _blocked = super::info::Member::of(&connection.gateway.statistics.waiting);
-    let mut waiting = JoinSet::new();
+    let (mut waiting, mut followers) = (JoinSet::new(), FOLLOWERS);
     for partition in Partition::all() {
+        if let Some(known) = Sound.known_followers(&connection.positions(partition), wanted) {
+            followers = followers.min(known);
+            continue;
+        }
         for at in Sound.awaited(&connection.positions(partition), &user.in_partition(partition)) {
             let client = connection.client.with_timeout(timeout).checking_positions();
             let closing = connection.gateway.closing.clone();
@@ -104,9 +108,8 @@ async fn wait(
         }
     }
     if waiting.is_empty() {
-        return Ok(wait_for_connected(connection, wanted, timeout).await);
+        return Ok(followers.min(wait_for_connected(connection, wanted, timeout).await));
     }
-    let mut followers = FOLLOWERS;
     while let Some(joined) = waiting.join_next().await {
         let (partition, reached) = joined.expect("it does not panic");
         let copies = match reached {
@@ -126,8 +129,8 @@ async fn wait(
         followers = followers.min(counted);
     }
     if (1..=followers).contains(&wanted) {
-        Partition::all()
-            .for_each(|partition| connection.observe(user, partition, Observation::AwaitedCommitted));
+        let committed = Observation::AwaitedCommitted(followers);
+        Partition::all().for_each(|partition| connection.observe(user, partition, committed));
     }
     Ok(followers)
 }

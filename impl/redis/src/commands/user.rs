@@ -100,7 +100,7 @@ impl Connection {
         };
         Sound.observe(&mut positions, &mut observer, observation);
         *session.token_mut(partition) = observer.seen;
-        if let Observation::Committed(_) | Observation::Uncommitted(..) = observation {
+        if let Observation::Committed(..) | Observation::Uncommitted(..) = observation {
             user.0.has_written.store(true, Ordering::Relaxed);
         }
     }

@@ -154,4 +154,12 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
             }
         }
     ),
+    mutant!(
+        "reset-trusts-the-acknowledgement",
+        WAIT_COVERS,
+        "WAIT takes every write before RESET for committed, also one at level leader",
+        fn known_followers(&self, positions: &Positions, _: u8) -> Option<u8> {
+            positions.is_reset.then_some(1)
+        }
+    ),
 ];

@@ -271,6 +271,9 @@ impl Run<'_> {
 
     /// `WAIT` has no timeout here. Without writes it counts the two followers.
     fn wait(&mut self, call: &Call) -> Waits<Answer> {
+        if let Some(known) = self.rules.known_followers(&self.connection.positions, 1) {
+            return Ok(Answer::Followers(known));
+        }
         let mut followers = 2;
         for at in self
             .rules
@@ -293,7 +296,7 @@ impl Run<'_> {
             }
         }
         if followers > 0 {
-            self.observe(call, Observation::AwaitedCommitted);
+            self.observe(call, Observation::AwaitedCommitted(followers));
         }
         Ok(Answer::Followers(followers))
     }
@@ -378,7 +381,7 @@ impl Run<'_> {
     fn observe_write(&mut self, call: &Call, at: EntryId, copies: u8) {
         match copies {
             1 => self.observe(call, Observation::Uncommitted(at, &[Name::of(A.as_bytes())])),
-            _ => self.observe(call, Observation::Committed(at)),
+            _ => self.observe(call, Observation::Committed(at, copies)),
         }
     }
 }
@@ -411,6 +414,8 @@ impl fmt::Debug for Port {
                 "written_by_others",
                 &format_args!("{}", list(&positions.written_by_others)),
             )
+            .field("lagging", &positions.lagging)
+            .field("is_reset", &positions.is_reset)
             .field("is_watching", &watched.is_some())
             .field("replies_since", &format_args!("{}", list(replies)))
             .finish()

@@ -56,6 +56,8 @@ impl Prepared {
 pub(super) struct Written {
     pub(super) partition: Partition,
     pub(super) at: EntryId,
+    /// How many disks are known to have it.
+    pub(super) copies: u8,
     /// Its keys, unless it is committed.
     pub(super) uncommitted: Option<Vec<Name>>,
 }
@@ -64,7 +66,7 @@ impl Written {
     pub(super) fn observation(&self) -> Observation<'_> {
         match &self.uncommitted {
             Some(keys) => Observation::Uncommitted(self.at, keys),
-            None => Observation::Committed(self.at),
+            None => Observation::Committed(self.at, self.copies),
         }
     }
 }
@@ -194,6 +196,7 @@ impl Connection {
                 let written = Written {
                     partition,
                     at,
+                    copies: response.copies,
                     uncommitted,
                 };
                 Outcome::Answered(answers, Some(written))

@@ -91,11 +91,13 @@ async fn a_reset_forgets_the_floor_of_each_partition_and_keeps_its_write() {
     let (mut connection, _) = connect(None);
     let at = "e1:7".parse().unwrap();
     for partition in Partition::all() {
-        connection.observe(&connection.user, partition, Observation::Committed(at));
+        connection.observe(&connection.user, partition, Observation::Committed(at, 2));
     }
     connection.reset();
     let expected = Positions {
         written_by_others: vec![at],
+        lagging: 1,
+        is_reset: true,
         ..Positions::default()
     };
     for partition in Partition::all() {

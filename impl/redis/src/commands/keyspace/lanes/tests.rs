@@ -55,6 +55,7 @@ fn committed(partition: Partition, at: EntryId) -> Option<Written> {
     Some(Written {
         partition,
         at,
+        copies: 2,
         uncommitted: None,
     })
 }
