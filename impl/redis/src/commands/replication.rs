@@ -85,13 +85,17 @@ async fn wait(
     // The client may have gone. So this connection may have to make room, like one without requests.
     connection.place.progress();
     let _blocked = super::info::Member::of(&connection.gateway.statistics.waiting);
+    let awaited = |partition| Sound.awaited(&connection.positions(partition), &user.in_partition(partition));
+    if Partition::all().all(|partition| awaited(partition).is_empty()) {
+        return Ok(wait_for_connected(connection, wanted, timeout).await);
+    }
     let (mut waiting, mut followers) = (JoinSet::new(), FOLLOWERS);
     for partition in Partition::all() {
         if let Some(known) = Sound.known_followers(&connection.positions(partition), wanted) {
             followers = followers.min(known);
             continue;
         }
-        for at in Sound.awaited(&connection.positions(partition), &user.in_partition(partition)) {
+        for at in awaited(partition) {
             let client = connection.client.with_timeout(timeout).checking_positions();
             let closing = connection.gateway.closing.clone();
             waiting.spawn(async move {
@@ -106,9 +110,6 @@ async fn wait(
                 (partition, reached)
             });
         }
-    }
-    if waiting.is_empty() {
-        return Ok(followers.min(wait_for_connected(connection, wanted, timeout).await));
     }
     while let Some(joined) = waiting.join_next().await {
         let (partition, reached) = joined.expect("it does not panic");

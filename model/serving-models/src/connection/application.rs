@@ -12,7 +12,7 @@ use std::fmt;
 /// anywhere, and each pipeline reads at the leader or at any replica. `GETSET` comes only last, because the port
 /// here lacks the server's retries of commands that have failed together. No read follows `RESET`, which ends the
 /// promises about reads.
-pub(super) const SCRIPTS: [&[Command]; 15] = [
+pub(super) const SCRIPTS: [&[Command]; 16] = [
     &[Set(Leader), Get(A), Get(B)],
     &[Set(Leader), Get(B), Get(A)],
     &[Set(Quorum), Get(B), Get(A)],
@@ -24,6 +24,7 @@ pub(super) const SCRIPTS: [&[Command]; 15] = [
     &[Set(Leader), Set(Leader), Get(A), Wait],
     &[Set(Leader), Set(Leader), Reset, Wait],
     &[Set(Leader), Reset, Set(Leader), Wait],
+    &[Set(Leader), Set(Quorum), Reset, Wait],
     &[Set(Quorum), Reset, Wait],
     &[Watch, Get(A), Exec],
     &[Watch, Set(Leader), Exec, Get(B)],

@@ -3,7 +3,7 @@
 use super::properties::*;
 use crate::Mutant;
 use katakv_core::{Bytes, EntryId, LostRange, Sound};
-use katakv_serving::connection::{ConnectionRules, Identity, Observation, Positions, User};
+use katakv_serving::connection::{ConnectionRules, FOLLOWERS, Identity, Observation, Positions, User};
 
 macro_rules! mutant {
     ($name:literal, $violates:expr, $description:literal, $rule:item) => {{
@@ -155,11 +155,11 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         }
     ),
     mutant!(
-        "reset-trusts-the-acknowledgement",
+        "reset-trusts-the-last-write",
         WAIT_COVERS,
-        "WAIT takes every write before RESET for committed, also one at level leader",
+        "after RESET, WAIT counts the copies of the last write, although a failover may have lost an earlier one",
         fn known_followers(&self, positions: &Positions, _: u8) -> Option<u8> {
-            positions.is_reset.then_some(1)
+            (positions.is_reset && positions.lagging_last < FOLLOWERS).then_some(1)
         }
     ),
 ];

@@ -415,6 +415,7 @@ impl fmt::Debug for Port {
                 &format_args!("{}", list(&positions.written_by_others)),
             )
             .field("lagging", &positions.lagging)
+            .field("lagging_last", &positions.lagging_last)
             .field("is_reset", &positions.is_reset)
             .field("is_watching", &watched.is_some())
             .field("replies_since", &format_args!("{}", list(replies)))

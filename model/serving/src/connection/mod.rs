@@ -50,6 +50,8 @@ pub struct Positions {
     pub written_by_others: Vec<EntryId>,
     /// How many followers may lack one of the writes, by the replies so far.
     pub lagging: u8,
+    /// How many followers may lack the last write, by its reply.
+    pub lagging_last: u8,
     /// Whether the connection has sent `RESET`, and has not written to this partition since.
     pub is_reset: bool,
 }
@@ -119,18 +121,8 @@ pub trait ConnectionRules {
             }
             Observation::Recreated => positions.floor = Floor::default(),
             Observation::Reset => {
-                let mut writes = self.awaited(positions, user);
-                writes.sort();
+                positions.reset(self.awaited(positions, user));
                 *user = User::default();
-                *positions = Positions {
-                    lagging: positions.lagging,
-                    is_reset: true,
-                    ..Positions::default()
-                };
-                for at in writes {
-                    set_for_epoch(&mut positions.written_by_others, at);
-                }
-                positions.keep_newest_if_committed();
             }
         }
     }
@@ -201,9 +193,8 @@ impl Positions {
     /// A deposed leader may acknowledge a write after the new leader has, so `at` need not be the newest one.
     fn record_write(&mut self, user: &mut User, at: EntryId, copies: u8) {
         user.seen.record_write(at);
-        self.lagging = self
-            .lagging
-            .max(FOLLOWERS.saturating_sub(copies.saturating_sub(1)));
+        self.lagging_last = FOLLOWERS.saturating_sub(copies.saturating_sub(1));
+        self.lagging = self.lagging.max(self.lagging_last);
         self.is_reset = false;
         if user.identity == Identity::Connection {
             // The session's position in doubt covers the earlier epochs.
@@ -211,6 +202,25 @@ impl Positions {
             set_for_epoch(&mut self.written, at);
         } else {
             set_for_epoch(&mut self.written_by_others, at);
+        }
+    }
+
+    /// Keeps only the `awaited` writes and what is known of their copies.
+    fn reset(&mut self, mut awaited: Vec<EntryId>) {
+        *self = Positions {
+            lagging: self.lagging,
+            lagging_last: self.lagging_last,
+            is_reset: true,
+            ..Positions::default()
+        };
+        awaited.sort();
+        for at in awaited {
+            set_for_epoch(&mut self.written_by_others, at);
+        }
+        self.keep_newest_if_committed();
+        // Whoever has the last write then has all of them.
+        if self.written_by_others.len() == 1 {
+            self.lagging = self.lagging.min(self.lagging_last);
         }
     }
 
@@ -271,7 +281,13 @@ mod tests {
             (&[two, Reset], [None, Some(1), None], 1),
             (&[three, Reset], [Some(2); 3], 1),
             (&[one, Reset, three, Reset], [None; 3], 2),
-            (&[two, Reset, three, Reset], [None, Some(1), None], 1),
+            (&[two, Reset, three, Reset], [Some(2); 3], 1),
+            (&[three, Committed(at(4), 2), Reset], [None, Some(1), None], 1),
+            (
+                &[one, Reset, Committed(at(1), 2), Reset],
+                [None, Some(1), None],
+                1,
+            ),
             (&[one, AwaitedCommitted(1), Reset], [None, Some(1), None], 1),
             (&[one, Reset, AwaitedCommitted(2)], [Some(2); 3], 1),
             (&[three, Reset, AwaitedCommitted(1)], [Some(2); 3], 1),

@@ -97,11 +97,31 @@ async fn a_reset_forgets_the_floor_of_each_partition_and_keeps_its_write() {
     let expected = Positions {
         written_by_others: vec![at],
         lagging: 1,
+        lagging_last: 1,
         is_reset: true,
         ..Positions::default()
     };
     for partition in Partition::all() {
         assert_eq!(*connection.positions(partition), expected);
+    }
+}
+
+/// No node answers here, so no follower counts as connected.
+#[tokio::test(start_paused = true)]
+async fn wait_after_reset_needs_no_node_for_writes_with_enough_known_copies() {
+    let at = "e1:7".parse().unwrap();
+    for (copies, wait, followers) in [
+        (&[][..], "WAIT 1 100", 0),
+        (&[3], "WAIT 2 100", 2),
+        (&[2, 3], "WAIT 1 100", 1),
+        (&[3, 2], "WAIT 2 100", 0),
+    ] {
+        let (mut connection, _) = connect(None);
+        for (partition, copies) in Partition::all().zip(copies) {
+            connection.observe(&connection.user, partition, Observation::Committed(at, *copies));
+        }
+        connection.ask("RESET").await;
+        assert_eq!(connection.ask(wait).await, format!(":{followers}"), "{copies:?}");
     }
 }
 
