@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v7
-      - run: rustup update stable && rustup target add wasm32-unknown-unknown
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100 && rustup target add wasm32-unknown-unknown
       - run: model/page/build.py
       - uses: actions/upload-pages-artifact@v5
         with:
