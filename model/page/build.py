@@ -2,7 +2,8 @@
 """Builds the Explorer as one HTML file: target/page/site/index.html.
 
 The build needs Rust's target wasm32-unknown-unknown. If that is missing and micromamba is installed,
-conda-forge's Rust is fetched into target/page.
+conda-forge's Rust is fetched into target/page. That Rust is older than the one that the workspace requires,
+so the page's crates use nothing that it lacks.
 """
 
 import argparse
@@ -28,6 +29,7 @@ STYLES = ("../../diagram/picture.css", "../../diagram/figure/figure.css", "page.
 TITLE = "KataKV: a Raft-based key-value store to play with"
 TARGET = "wasm32-unknown-unknown"
 CONDA_RUST = "1.96.0"
+ANY_RUST = "--ignore-rust-version"
 PACKAGE = ("--locked", "--package", "katakv-model-page")
 MODULE = (*PACKAGE, "--features", "module", "--target", TARGET)
 #: The browser itself refuses every request to a network.
@@ -81,8 +83,9 @@ def build_module(registry: Path) -> None:
         f"--remap-path-prefix={registry}=crates",
         f"--remap-path-prefix={ROOT}=.",
     )
-    run("cargo", "build", *MODULE, "--profile", "page", CARGO_ENCODED_RUSTFLAGS="\x1f".join(flags))
-    run("cargo", "run", *PACKAGE, "--features", "bind", "--bin", "bind", BUILD / TARGET / "page/module.wasm", BUILD)
+    run("cargo", "build", ANY_RUST, *MODULE, "--profile", "page", CARGO_ENCODED_RUSTFLAGS="\x1f".join(flags))
+    module = BUILD / TARGET / "page/module.wasm"
+    run("cargo", "run", ANY_RUST, *PACKAGE, "--features", "bind", "--bin", "bind", module, BUILD)
 
 
 def licences(crates: dict[Path, dict[str, Any]], ui: Path) -> str:

@@ -96,6 +96,7 @@ impl ServerTrace {
 mod tests {
     use super::*;
     use katakv_simulation::replay::Obstacle;
+    use std::assert_matches;
     use std::path::Path;
 
     /// Only the model runs the mutant, so the correct servers must differ from it.
@@ -119,10 +120,7 @@ mod tests {
             ("fallback-drops-token", "does not send the model's request"),
         ] {
             let verdict = counterexample(mutant).replay().unwrap();
-            assert!(
-                matches!(&verdict, Verdict::Diverged(it) if it.to_string().contains(expected)),
-                "{mutant}: {verdict:?}"
-            );
+            assert_matches!(&verdict, Verdict::Diverged(it) if it.to_string().contains(expected), "{mutant}: {verdict:?}");
         }
     }
 
@@ -134,17 +132,14 @@ mod tests {
         let shrunk = trace.shrunk();
         assert_eq!(shrunk.trace.steps, trace.trace.steps[1..]);
         assert_eq!(shrunk.servers, trace.servers);
-        assert!(matches!(shrunk.replay().unwrap(), Verdict::Diverged(it) if it.step == 1));
+        assert_matches!(shrunk.replay().unwrap(), Verdict::Diverged(it) if it.step == 1);
     }
 
     #[test]
     fn a_trace_of_an_earlier_release_is_not_followed() {
         let text = include_str!("../../../specs/traces/saved/a-new-leader-knows-less.trace");
         let verdict = ServerTrace::of(Trace::from_text(text).unwrap()).replay().unwrap();
-        assert!(
-            matches!(verdict, Verdict::NotFollowed(Obstacle::EarlierRelease)),
-            "{verdict:?}"
-        );
+        assert_matches!(verdict, Verdict::NotFollowed(Obstacle::EarlierRelease));
     }
 
     #[test]
@@ -152,7 +147,7 @@ mod tests {
         for scope in ["restored-late", "expiry", "move-leader"] {
             let trace = Trace::from_text(&format!("scope: {scope}\nn2 hears no leader")).unwrap();
             let verdict = ServerTrace::of(trace).replay().unwrap();
-            assert!(matches!(verdict, Verdict::Passed), "{scope}: {verdict:?}");
+            assert_matches!(verdict, Verdict::Passed, "{scope}: {verdict:?}");
         }
     }
 

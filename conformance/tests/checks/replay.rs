@@ -7,6 +7,7 @@ use katakv_conformance::temporary_in_memory;
 use katakv_core::NodeId;
 use katakv_model::Action;
 use katakv_model::show::trace_source;
+use std::assert_matches;
 use std::path::Path;
 use std::slice;
 use std::sync::Mutex;
@@ -85,10 +86,7 @@ fn the_answers_to_sessions_are_compared() {
         |_| {},
     );
     let divergence = result.err().expect("a replica without the write answers");
-    assert!(
-        matches!(divergence.mismatch, Mismatch::Effects { .. }),
-        "{divergence}"
-    );
+    assert_matches!(divergence.mismatch, Mismatch::Effects { .. }, "{divergence}");
     assert_eq!(divergence.step, trace.steps.len(), "{divergence}");
 }
 
@@ -108,10 +106,7 @@ fn a_trace_that_is_no_path_of_the_model_is_refused_with_its_number() {
     let divergence = replay(&traces, temporary_in_memory().unwrap().path(), 2, |_| {})
         .err()
         .unwrap();
-    assert!(
-        matches!(divergence.mismatch, Mismatch::NotEnabled),
-        "{divergence}"
-    );
+    assert_matches!(divergence.mismatch, Mismatch::NotEnabled, "{divergence}");
     assert!(
         divergence.to_string().starts_with("trace 130, step 1, "),
         "{divergence}"

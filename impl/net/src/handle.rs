@@ -83,19 +83,20 @@ impl ConnectionHandle {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[tokio::test]
     async fn an_idle_connection_may_finish_and_a_stalled_one_may_not() {
         let connection = ConnectionHandle::new(([127, 0, 0, 1], 1).into());
         connection.close(CloseReason::Idle);
         connection.close(CloseReason::Replaced);
-        assert!(matches!(connection.closing().await, ConnectionError::Idle));
+        assert_matches!(connection.closing().await, ConnectionError::Idle);
         tokio::select! {
             biased;
             _ = connection.stalled() => panic!("it is only idle"),
             () = std::future::ready(()) => {}
         }
         connection.close(CloseReason::Stalled);
-        assert!(matches!(connection.stalled().await, ConnectionError::Stalled));
+        assert_matches!(connection.stalled().await, ConnectionError::Stalled);
     }
 }

@@ -110,6 +110,7 @@ mod tests {
     use crate::driver::Driver;
     use katakv_common::wire::ClusterId;
     use katakv_core::NodeId;
+    use std::assert_matches;
     use std::fs;
     use std::net::SocketAddr;
     use std::pin::pin;
@@ -210,7 +211,7 @@ mod tests {
         let watch = DirectoryWatch::begin(dir.path().to_owned(), DirWriter::default());
         dir.close().unwrap();
         let ended = timeout(2 * LOOKS_EVERY, watch.run()).await;
-        assert!(matches!(ended, Ok(OpenError::MissingPart { .. })), "{ended:?}");
+        assert_matches!(ended, Ok(OpenError::MissingPart { .. }));
         assert!(timeout(RENEWED_EVERY, unmarked.run()).await.is_err());
     }
 

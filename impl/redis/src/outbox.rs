@@ -168,6 +168,7 @@ async fn write(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[tokio::test(start_paused = true)]
     async fn a_client_that_reads_nothing_has_time_for_as_long_as_it_sends() {
@@ -186,9 +187,6 @@ mod tests {
             () = sending => {}
         }
         let ended = timeout(3 * WRITE_TIMEOUT, writing).await;
-        assert!(
-            matches!(ended, Ok(Err(ConnectionError::WriteTimeout))),
-            "{ended:?}"
-        );
+        assert_matches!(ended, Ok(Err(ConnectionError::WriteTimeout)));
     }
 }

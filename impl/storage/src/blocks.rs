@@ -69,6 +69,7 @@ fn has_a_whole_block(rest: &[u8], crc: u32) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_wrong_header_is_damage_and_only_a_short_file_is_cut_off() {
@@ -82,19 +83,21 @@ mod tests {
         {
             let mut file = file[block..].to_vec();
             file[bit / 8] ^= 1 << (bit % 8);
-            assert!(
-                matches!(read(&mut &file[..], u32::MAX), Err(BlockError::Damaged)),
+            assert_matches!(
+                read(&mut &file[..], u32::MAX),
+                Err(BlockError::Damaged),
                 "bit {bit}"
             );
         }
         for end in 1..second {
-            assert!(
-                matches!(read(&mut &file[..end], u32::MAX), Err(BlockError::Truncated)),
+            assert_matches!(
+                read(&mut &file[..end], u32::MAX),
+                Err(BlockError::Truncated),
                 "{end}"
             );
         }
         file[..8].fill(0xff);
-        assert!(matches!(read(&mut &file[..], u32::MAX), Err(BlockError::Damaged)));
+        assert_matches!(read(&mut &file[..], u32::MAX), Err(BlockError::Damaged));
     }
 
     #[test]
@@ -105,11 +108,11 @@ mod tests {
             let read = read(&mut &file[..], bytes_max);
             match fits {
                 true => assert_eq!(read.unwrap(), Some(b"12345".to_vec())),
-                false => assert!(matches!(read, Err(BlockError::Damaged)), "{read:?}"),
+                false => assert_matches!(read, Err(BlockError::Damaged)),
             }
         }
         file.pop();
-        assert!(matches!(read(&mut &file[..], 5), Err(BlockError::Truncated)));
+        assert_matches!(read(&mut &file[..], 5), Err(BlockError::Truncated));
         assert_eq!(read(&mut &file[..0], 5).unwrap(), None);
     }
 }

@@ -6,6 +6,7 @@ use katakv_core::{EntryId, Epoch, Index, Partition, Reply, ScanPage};
 use katakv_test_support::TEST_TIMEOUT;
 use katakv_test_support::cli::Cli;
 use katakv_test_support::fake_node::{CLUSTER, FakeNode, Reaction, lost, value, written};
+use std::assert_matches;
 use std::fs::File;
 use std::time::Duration;
 
@@ -142,7 +143,7 @@ async fn a_session_of_another_cluster_reaches_no_replica() {
         client.confirm(foreign).await.err(),
         client.merge(&mut own, foreign).await.err(),
     ] {
-        assert!(matches!(error, Some(Error::WrongCluster(_))), "{error:?}");
+        assert_matches!(error, Some(Error::WrongCluster(_)));
     }
     assert_eq!(own, Session::default());
     assert_eq!(node.requests(), []);

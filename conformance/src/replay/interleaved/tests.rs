@@ -5,6 +5,7 @@ use katakv_core::{Index, NodeId};
 use katakv_model_lib::{Loss, StoreAfterCrash};
 use katakv_model_show::trace_source;
 use katakv_model_trace::Trace;
+use std::assert_matches;
 
 const N0: NodeId = NodeId(0);
 
@@ -167,7 +168,7 @@ fn an_edited_schedule_that_is_impossible_is_refused() {
         let mut schedule = Schedule::of(walk(0)).unwrap();
         edit(&mut schedule);
         let refused = replay(0, &schedule, dir.path()).unwrap_err();
-        assert!(matches!(refused.mismatch, Mismatch::NotEnabled), "{refused}");
+        assert_matches!(refused.mismatch, Mismatch::NotEnabled, "{refused}");
     }
 }
 

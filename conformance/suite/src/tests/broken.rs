@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::process::Broken;
+use std::assert_matches;
 
 #[test]
 fn each_gets_an_error_with_its_stderr() {
@@ -59,7 +60,7 @@ fn lines_may_be_longer_than_a_pipe_and_as_long_as_the_limit() {
     assert_eq!(process.ask(&"x".repeat(999_999)).unwrap(), b"1000000\n");
     process.begin_case();
     assert_eq!(process.ask("").unwrap().len(), 16 << 20);
-    assert!(matches!(process.ask(""), Err(Broken::Floods)));
+    assert_matches!(process.ask(""), Err(Broken::Floods));
 }
 
 #[test]

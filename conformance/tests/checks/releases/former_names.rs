@@ -10,6 +10,7 @@ use katakv::client::{
 };
 use katakv::session::{OtherCluster, Session};
 use katakv_core::{AckLevel, Fate, NodeId, Partition, Reply, Transaction};
+use std::assert_matches;
 use std::time::Duration;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -32,7 +33,7 @@ async fn a_program_on_the_former_client_runs() -> Result<(), Box<dyn std::error:
         client.put_for(&mut session, "k", "v", HOUR, AckLevel::All).await;
     let at = written?.at;
     let got: Result<Got, ReadError> = client.get(&mut session, "k").await;
-    assert!(matches!(got?, Got { version, expires_ms: Some(_), .. } if version == Some(at)));
+    assert_matches!(got?, Got { version, expires_ms: Some(_), .. } if version == Some(at));
     let any: GotAny = client.get_any("k").await?;
     assert!(any.value.is_none_or(|value| value == "v".into()));
     let told: Told = client.fate(partition, at).await?;
@@ -42,7 +43,7 @@ async fn a_program_on_the_former_client_runs() -> Result<(), Box<dyn std::error:
     let conflict = client
         .compare_and_set(&mut session, "k", None, "w", AckLevel::Quorum)
         .await;
-    assert!(matches!(conflict, Err(TransactError::Conflict { version, .. }) if version == Some(at)));
+    assert_matches!(conflict, Err(TransactError::Conflict { version, .. }) if version == Some(at));
     let (conditions, ops) = (Vec::new(), vec![put_for("k".into(), "w".into(), HOUR)]);
     let at = client
         .transact(&mut session, Transaction { conditions, ops }, AckLevel::All)
@@ -55,19 +56,19 @@ async fn a_program_on_the_former_client_runs() -> Result<(), Box<dyn std::error:
         cluster.read("k".into(), at, HOUR).await?,
         cluster.linearizable_read("k".into()).await?,
     ] {
-        assert!(matches!(answer.reply, Reply::Value { version, .. } if version == Some(at)));
+        assert_matches!(answer.reply, Reply::Value { version, .. } if version == Some(at));
     }
-    assert!(matches!(
+    assert_matches!(
         cluster.fate(partition, at).await?.reply,
         Reply::Fate {
             fate: Fate::Committed,
             ..
         }
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(
         cluster.await_level(partition, at, AckLevel::Quorum).await?.reply,
         Reply::Written { .. }
-    ));
+    );
     assert!(cluster.register(Partition(99)).await.is_err());
     let other = katakv::wire::ClusterId(1);
     assert_eq!(session.join(other), Err(OtherCluster { own: CLUSTER, other }));

@@ -11,6 +11,7 @@ use katakv::{session, wal::Wal};
 use katakv_conformance::replay::traces;
 use katakv_conformance::validate::validate;
 use katakv_core::{NodeId, Store};
+use std::assert_matches;
 use std::fs;
 
 /// The releases whose formats today's nodes open as they are.
@@ -134,10 +135,7 @@ async fn a_backup_is_restored_with_every_key() {
 
         let (client, key) = (nodes.client(), &samples.expected["backup"][0]);
         let mut old = session::load(&samples.path("session.txt")).unwrap();
-        assert!(matches!(
-            client.get(&mut old, "first").await,
-            Err(Error::WrongCluster(_))
-        ));
+        assert_matches!(client.get(&mut old, "first").await, Err(Error::WrongCluster(_)));
         // A version that a client has kept still stands for its value, once.
         let (kept, mut session) = (key["version"].as_str().unwrap().parse().ok(), Session::default());
         let key = key["key"].as_str().unwrap();
@@ -147,7 +145,7 @@ async fn a_backup_is_restored_with_every_key() {
                 .await
         };
         assert!(Some(set().await.unwrap().at) > kept);
-        assert!(matches!(set().await, Err(Error::Conflict { .. })));
+        assert_matches!(set().await, Err(Error::Conflict { .. }));
     }
 }
 
@@ -211,7 +209,7 @@ async fn credentials_give_their_roles() {
                 .await
         };
         put("write").await.unwrap();
-        assert!(matches!(put("read").await, Err(Error::PermissionDenied { .. })));
+        assert_matches!(put("read").await, Err(Error::PermissionDenied { .. }));
         // The authority still issues certificates.
         run_in(samples.dir.path(), "katakv", "certs credentials --renew write", 0);
         put("write").await.unwrap();

@@ -6,6 +6,7 @@ use katakv_conformance::replay::traces::Suite;
 use katakv_conformance::validate::{EventError, ValidateError, validate};
 use katakv_core::{Epoch, Input, Log, Message, NodeId, Op, RequestBody, Timer};
 use katakv_model::Action;
+use std::assert_matches;
 use std::fs;
 use std::sync::OnceLock;
 
@@ -351,10 +352,7 @@ fn a_file_is_missing() {
     fs::remove_file(data_dir.path().join(format!("{node}-00000001.events"))).unwrap();
     let result = validate(data_dir.path());
     let is_missing = |error: &EventLogError| matches!(error, EventLogError::Missing { .. });
-    assert!(
-        matches!(&result, Err(ValidateError::EventLog(error)) if is_missing(error)),
-        "{result:?}"
-    );
+    assert_matches!(&result, Err(ValidateError::EventLog(error)) if is_missing(error));
 }
 
 #[test]

@@ -9,6 +9,7 @@ use katakv::node::event_log::Event;
 use katakv_conformance::replay::traces::Suite;
 use katakv_conformance::validate::{EventError, KnownFaults, validate_with};
 use katakv_core::{EntryId, Epoch, HardState, Input, MemLog, MemStore, Message, NodeId, Record, Recovery};
+use std::assert_matches;
 
 /// A replica restarts with another vote, another epoch, or a shorter log than it had synced.
 #[test]
@@ -29,7 +30,7 @@ fn a_restart_after_a_gap_loses_synced_records() {
     let mut event_logs = event_logs();
     let (node, start, _) = find(&event_logs, is_restarted_voter).unwrap();
     let ended = event_logs.0[usize::from(node.0)][start - 1].pop();
-    assert!(matches!(ended, Some(Event::Ended(_))));
+    assert_matches!(ended, Some(Event::Ended(_)));
     rejects_restart(
         event_logs,
         [

@@ -221,6 +221,7 @@ impl Watcher {
 mod tests {
     use super::*;
     use crate::security::authority::{self, Wanted};
+    use std::assert_matches;
     use std::fs;
 
     /// Credentials whose certificate lasts so many days.
@@ -270,7 +271,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (credentials, _) = open(dir.path(), 365);
         let days = (credentials.expiry_seconds().unwrap() - UnixTime::now().as_secs()) / (24 * 60 * 60);
-        assert!(matches!(days, 364 | 365), "{days}");
+        assert_matches!(days, 364 | 365);
     }
 
     #[test]
@@ -279,7 +280,7 @@ mod tests {
         let (credentials, mut watcher) = open(dir.path(), 10);
         let now = Instant::now();
         let mut check = |after| watcher.check_end(&credentials.0, now + after);
-        assert!(matches!(check(Duration::ZERO), Some(End::InDays(9 | 10))));
+        assert_matches!(check(Duration::ZERO), Some(End::InDays(9 | 10)));
         assert_eq!(check(WARNING_INTERVAL / 2), None);
         assert!(check(WARNING_INTERVAL).is_some());
     }

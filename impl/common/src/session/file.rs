@@ -172,6 +172,7 @@ fn linked_session(path: &Path) -> Option<PathBuf> {
 mod tests {
     use super::*;
     use katakv_core::{EntryId, Epoch, Index, Partition};
+    use std::assert_matches;
 
     #[test]
     fn a_stored_session_can_be_loaded_and_no_temporary_file_stays() {
@@ -275,12 +276,12 @@ mod tests {
     fn a_file_that_cannot_be_read_is_no_new_session() {
         let directory = tempfile::tempdir().unwrap();
         let loaded = load(directory.path());
-        assert!(matches!(loaded, Err(SessionFileError::Read { .. })), "{loaded:?}");
+        assert_matches!(loaded, Err(SessionFileError::Read { .. }));
     }
 
     #[test]
     fn a_file_that_cannot_be_replaced_is_an_error() {
         let stored = store("/no/such/directory".as_ref(), &Session::default());
-        assert!(matches!(stored, Err(SessionFileError::Write { .. })));
+        assert_matches!(stored, Err(SessionFileError::Write { .. }));
     }
 }

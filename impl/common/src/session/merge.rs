@@ -46,6 +46,7 @@ mod tests {
     use katakv_core::{Entry, EntryId, Epoch, Index, Log, MemLog, Payload, SessionRead, session_read};
     use rand::rngs::StdRng;
     use rand::{Rng, SeedableRng};
+    use std::assert_matches;
 
     const P: Partition = Partition(4);
 
@@ -94,7 +95,7 @@ mod tests {
             session.bind_cluster(ClusterId(cluster)).unwrap();
             session
         };
-        assert!(matches!(merged(&of(1), &of(2)), Err(MergeError::WrongCluster(_))));
+        assert_matches!(merged(&of(1), &of(2)), Err(MergeError::WrongCluster(_)));
         assert_eq!(merged(&Session::default(), &of(2)), Ok(of(2)));
     }
 

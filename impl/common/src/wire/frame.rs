@@ -232,6 +232,7 @@ pub async fn read_part(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[tokio::test]
     async fn the_largest_frame_is_read_and_a_larger_one_is_not() {
@@ -247,7 +248,7 @@ mod tests {
         let error = read_bounded::<String>(&mut &frame[..], bytes - 1)
             .await
             .unwrap_err();
-        assert!(matches!(error, FrameError::TooLarge { .. }), "{error}");
+        assert_matches!(error, FrameError::TooLarge { .. });
     }
 
     /// Some lengths begin like a record of TLS.
@@ -294,10 +295,10 @@ mod tests {
         encode(&mut frame, &"value".to_owned());
         for length in 1..frame.len() {
             let error = read::<String>(&mut &frame[..length]).await.unwrap_err();
-            assert!(matches!(error, FrameError::Io(_)), "{length}: {error}");
+            assert_matches!(error, FrameError::Io(_), "{length}: {error}");
         }
         // How a client begins that wants TLS.
         let error = read::<String>(&mut &b"\x16\x03\x01\x02\x00\x01\x00\x01"[..]).await;
-        assert!(matches!(error, Err(FrameError::Tls)), "{error:?}");
+        assert_matches!(error, Err(FrameError::Tls));
     }
 }

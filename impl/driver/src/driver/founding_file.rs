@@ -74,6 +74,7 @@ pub fn write(dir: &Path, origin: &Origin) -> io::Result<()> {
 mod tests {
     use super::*;
     use katakv_core::{Bootstrap, Founding, NodeId};
+    use std::assert_matches;
 
     /// The origins of n0 after it has proposed a founding, and after it has committed that.
     fn proposed_and_committed() -> [Origin; 2] {
@@ -119,6 +120,6 @@ mod tests {
         // As 0.3.0 has written it, with a checksum only in the last line.
         let text = small_file::read(&dir.path().join(FILE)).unwrap();
         std::fs::write(dir.path().join(FILE), text.replace("0a", "0b")).unwrap();
-        assert!(matches!(read(dir.path()), Err(OpenError::MissingPart { .. })));
+        assert_matches!(read(dir.path()), Err(OpenError::MissingPart { .. }));
     }
 }

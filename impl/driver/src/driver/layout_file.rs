@@ -58,12 +58,13 @@ pub fn write(dir: &Path, initialized_under: Placement, layout: Layout) -> io::Re
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_damaged_or_unreadable_file_is_not_taken_for_a_missing_one() {
         let dir = tempfile::tempdir().unwrap();
         let (dir, file) = (dir.path(), dir.path().join(FILE));
-        assert!(matches!(read(dir), Ok(None)));
+        assert_matches!(read(dir), Ok(None));
         let layout = Layout::of(&[std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3].into());
         let placement = Placement::spread(5).unwrap();
         write(dir, placement, layout.clone()).unwrap();
@@ -71,7 +72,7 @@ mod tests {
         assert_eq!((saved.initialized_under, saved.layout), (placement, layout));
         for damaged in [&b""[..], b"layout = 1", b"\xff"] {
             std::fs::write(&file, damaged).unwrap();
-            assert!(matches!(read(dir), Err(OpenError::MissingPart { .. })));
+            assert_matches!(read(dir), Err(OpenError::MissingPart { .. }));
         }
         std::fs::remove_file(&file).unwrap();
         std::fs::create_dir(&file).unwrap();

@@ -3,6 +3,7 @@ use crate::peer_connection::EncodedPart;
 use crate::peer_connection::have_room;
 use katakv_common::wire::SnapshotFrame;
 use katakv_core::Partition;
+use std::assert_matches;
 use tokio::net::UnixStream;
 
 fn three_nodes() -> KnownLayout {
@@ -100,7 +101,7 @@ async fn an_old_connection_ends_when_the_peer_connects_again() {
         (timeout(2 * OLD, serving).await, started.elapsed())
     };
     let ((served, after), ()) = tokio::join!(serving, peer);
-    assert!(matches!(served, Ok(Err(ConnectionError::Replaced))), "{served:?}");
+    assert_matches!(served, Ok(Err(ConnectionError::Replaced)));
     assert!(after >= OLD, "a new one stays");
 }
 

@@ -6,6 +6,7 @@ use katakv_core::{Epoch, Input, Limits, Message, NodeId, Partition, Reply, Reque
 use katakv_platform::sizes;
 use katakv_storage::blocks;
 use katakv_storage::wal::WalConfig;
+use std::assert_matches;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::{fs, thread};
@@ -68,7 +69,7 @@ fn recorded_events_are_read_and_each_start_has_a_file() {
     let mode = fs::metadata(&files[0]).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600, "it has what clients write");
     let (events, _) = read(&files[0]);
-    assert!(matches!(events[0], Event::Started { node: NodeId(1), .. }));
+    assert_matches!(events[0], Event::Started { node: NodeId(1), .. });
     assert_eq!(
         events[FIRST_EVENTS..],
         [timeout(3), Event::EffectsExecuted, Event::Ended(End::Stopped)]
@@ -241,10 +242,7 @@ async fn events_are_written_in_blocks_after_a_short_time() {
     let error = std::iter::repeat_with(|| reader.next_event())
         .take(100)
         .find_map(Result::err);
-    assert!(
-        matches!(error, Some(EventLogError::Damaged { offset, .. }) if offset == ends[0]),
-        "{error:?}"
-    );
+    assert_matches!(error, Some(EventLogError::Damaged { offset, .. }) if offset == ends[0]);
 }
 
 #[test]
@@ -272,9 +270,6 @@ fn any_flipped_bit_of_the_header_is_damage() {
         damaged[bit / 8] ^= 1 << (bit % 8);
         fs::write(&file, damaged).unwrap();
         let error = EventLogReader::open(&file).unwrap_err();
-        assert!(
-            matches!(error, EventLogError::Damaged { offset: 0, .. }),
-            "{bit}: {error}"
-        );
+        assert_matches!(error, EventLogError::Damaged { offset: 0, .. }, "{bit}: {error}");
     }
 }

@@ -103,6 +103,7 @@ mod tests {
     use katakv_common::wire::Response;
     use katakv_core::{Change, EntryId, Epoch, Index, Partition, Reply, Store};
     use katakv_storage::store::{self, PartitionStore, Stores};
+    use std::assert_matches;
     use tokio::time::advance;
 
     const P: Partition = Partition(3);
@@ -172,10 +173,7 @@ mod tests {
         assert_eq!(open(&mut snapshots, &stores).await, None, "all are being read");
         advance(bounds::CLIENT_SNAPSHOT_KEPT_FOR).await;
         let newest = open(&mut snapshots, &stores).await.unwrap();
-        assert!(matches!(
-            read_on(&mut snapshots, first).await,
-            Err(Error::Invalid(_))
-        ));
+        assert_matches!(read_on(&mut snapshots, first).await, Err(Error::Invalid(_)));
         read_on(&mut snapshots, newest).await.unwrap();
         assert!(
             read_on(&mut snapshots, newest).await.is_err(),
@@ -198,7 +196,7 @@ mod tests {
         for _ in 0..3 {
             let (snapshot, after) = (second, None);
             let page = ask(&mut snapshots, PageRequest::Next { snapshot, after }).await;
-            assert!(matches!(page, ClientReply::SnapshotPage { is_last: false, .. }));
+            assert_matches!(page, ClientReply::SnapshotPage { is_last: false, .. });
             advance(bounds::CLIENT_SNAPSHOT_TIMEOUT / 2).await;
             snapshots.drop_unused();
         }

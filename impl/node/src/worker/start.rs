@@ -279,6 +279,7 @@ pub(super) fn open(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
     use std::time::Duration;
     use tokio::sync::Notify;
     use tokio::time::timeout;
@@ -296,6 +297,6 @@ mod tests {
         helpers.spawn(async { panic!("as this test wants it") });
         let supervised = supervise(workers, &mut helpers, || stop.notify_one());
         let ran = timeout(Duration::from_secs(1), supervised).await;
-        assert!(matches!(ran, Ok(Err(ServeError::Panicked))), "{ran:?}");
+        assert_matches!(ran, Ok(Err(ServeError::Panicked)));
     }
 }

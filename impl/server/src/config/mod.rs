@@ -293,6 +293,7 @@ impl FromStr for ConfigFile {
 mod tests {
     use super::*;
     use katakv_common::placement::Placement;
+    use std::assert_matches;
 
     const MINIMAL: &str = r#"
         cluster = "0000000000000001"
@@ -344,7 +345,7 @@ mod tests {
     #[test]
     fn a_file_that_never_ends_is_an_error() {
         let error = ConfigFile::load(Path::new("/dev/zero")).unwrap_err();
-        assert!(matches!(error, ConfigError::TooLong), "{error}");
+        assert_matches!(error, ConfigError::TooLong);
     }
 
     #[test]

@@ -287,6 +287,7 @@ impl Router {
 mod tests {
     use super::*;
     use crate::server::tests::panicking_log;
+    use std::assert_matches;
     use std::future::pending;
     use std::net::SocketAddr;
 
@@ -315,7 +316,7 @@ mod tests {
         config.security.insecure = true;
         let router = Router::bind(config).await.unwrap();
         let ended = timeout(Duration::from_secs(60), router.run(pending())).await;
-        assert!(matches!(ended, Ok(Err(RouterError::Panicked))), "{ended:?}");
+        assert_matches!(ended, Ok(Err(RouterError::Panicked)));
     }
 
     #[test]
@@ -325,8 +326,9 @@ mod tests {
         assert!(credentials([local; 3]).is_ok());
         for addresses in [[open, local, local], [local, open, local], [local, local, open]] {
             let refused = credentials(addresses);
-            assert!(
-                matches!(refused, Err(SecurityError::Open { .. })),
+            assert_matches!(
+                refused,
+                Err(SecurityError::Open { .. }),
                 "{addresses:?}: {refused:?}"
             );
         }

@@ -99,6 +99,7 @@ impl Primary {
 mod tests {
     use super::*;
     use redis::IntoConnectionInfo;
+    use std::assert_matches;
 
     #[test]
     fn only_a_replica_without_its_primary_is_not_current() {
@@ -126,7 +127,7 @@ mod tests {
         );
         let addresses = Vec::from_iter(all.iter().map(|info| info.addr().to_string()));
         assert_eq!(addresses, ["127.0.0.1:7", "127.0.0.2:2", "localhost:4"]);
-        assert!(matches!(all[1].addr(), ConnectionAddr::TcpTls { .. }));
+        assert_matches!(all[1].addr(), ConnectionAddr::TcpTls { .. });
         assert_eq!(all[1].redis_settings().password(), Some("secret"));
         for (slots, why) in [("", "16383 of 16384"), (" 11 [11->-b]", "migrated")] {
             assert!(primaries(&nodes.replace(" 11", slots)).unwrap_err().contains(why));

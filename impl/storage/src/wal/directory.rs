@@ -84,6 +84,7 @@ pub(super) fn segments(dir: &Path) -> Result<Vec<u64>, WalError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_directory_that_cannot_be_synced_is_an_error() {
@@ -91,6 +92,6 @@ mod tests {
         let directory = Directory::open(dir.path()).unwrap();
         directory.sync().unwrap();
         dir.close().unwrap();
-        assert!(matches!(directory.sync(), Err(WalError::Io { .. })));
+        assert_matches!(directory.sync(), Err(WalError::Io { .. }));
     }
 }

@@ -11,6 +11,7 @@ use katakv_core::{
     AckLevel, Bytes, Condition, Entry, EntryId, Epoch, Index, NodeId, Op, Outcome, Partition, Payload, Reply,
     RequestBody, Transaction,
 };
+use std::assert_matches;
 use std::time::Duration;
 
 /// Other keys in the partition of `k`.
@@ -182,7 +183,7 @@ async fn a_key_that_was_lost_several_times_gets_each_of_its_writes_back() {
         lost("k", 3),
     ] {
         let applied = reapply.apply(&client, &lost).await.unwrap();
-        assert!(matches!(applied, Reapplied::Done(_)), "{lost}: {applied:?}");
+        assert_matches!(applied, Reapplied::Done(_), "{lost}: {applied:?}");
     }
     // In the wrong order, the newer one stays.
     let mut reapply = Reapply::default();

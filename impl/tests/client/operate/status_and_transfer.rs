@@ -8,6 +8,7 @@ use katakv::loopback::unused_addresses;
 use katakv::wire::{ClientFrame, ClientReply, ClusterStatus, Hello, ServerFrame, frame};
 use katakv_core::NodeId;
 use serde_json::Value;
+use std::assert_matches;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
@@ -61,7 +62,7 @@ async fn a_status_of_more_nodes_than_there_can_be_is_no_answer() {
     });
     let client = Client::with_router(address.into(), long_timeout());
     let status = client.status().await;
-    assert!(matches!(status, Err(Error::Unavailable { .. })), "{status:?}");
+    assert_matches!(status, Err(Error::Unavailable { .. }));
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@ use crate::support::fake_node::{FakeNode, Reaction, lost, value};
 use crate::{id, k, long_timeout, short_timeout};
 use katakv::client::{Client, Error, Partition, Session};
 use katakv_core::{Refusal, RequestBody};
+use std::assert_matches;
 
 /// A session that has written in two epochs of one partition, and has read in another partition.
 fn session() -> Session {
@@ -69,6 +70,6 @@ async fn an_undecided_position_is_an_error_and_changes_nothing() {
     let node = FakeNode::replying(0, [behind]).await;
     let mut after = session();
     let error = node.client(short_timeout()).confirm(&mut after).await;
-    assert!(matches!(error, Err(Error::Unavailable { .. })), "{error:?}");
+    assert_matches!(error, Err(Error::Unavailable { .. }));
     assert_eq!(after, session());
 }

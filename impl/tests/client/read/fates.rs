@@ -5,6 +5,7 @@ use crate::support::fake_node::FakeNode;
 use crate::{client, id, long_timeout, short_timeout, unused_address};
 use katakv::client::{Client, Error, FateReport};
 use katakv_core::{EntryId, Fate, NodeId, Partition, Reply};
+use std::assert_matches;
 
 async fn node(id: u8, at: EntryId, fate: Fate) -> FakeNode {
     let lost = None;
@@ -34,7 +35,7 @@ async fn a_fate_is_unknown_only_if_no_replica_that_answers_knows_it() {
 async fn the_fate_of_another_entry_is_ignored() {
     let node = node(0, id(2, 8), Fate::Committed).await;
     let report = node.client(short_timeout()).fate(Partition(3), id(2, 7)).await;
-    assert!(matches!(report, Err(Error::Unavailable { .. })), "{report:?}");
+    assert_matches!(report, Err(Error::Unavailable { .. }));
 }
 
 #[tokio::test]

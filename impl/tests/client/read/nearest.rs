@@ -8,6 +8,7 @@ use katakv::client::{Client, ClientOptions, Error, ReadPreference};
 use katakv::session::Session;
 use katakv::wire::ClusterId;
 use katakv_core::{AckLevel::Quorum, NodeId};
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -145,5 +146,5 @@ async fn a_read_ends_although_no_node_listens() {
     };
     let client = Client::with_nodes([unused_address(); 3], options);
     let read = client.get(&mut Session::default(), "k").await;
-    assert!(matches!(read, Err(Error::Unavailable { .. })), "{read:?}");
+    assert_matches!(read, Err(Error::Unavailable { .. }));
 }

@@ -9,6 +9,7 @@ use katakv::loopback::unused_addresses;
 use katakv::session::Session;
 use katakv::wire::ClusterId;
 use katakv_core::{EntryId, Partition, Reply, ScanPage, Versioned};
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 fn page(keys: &[&str], more: bool, at: EntryId) -> Reply {
@@ -85,17 +86,17 @@ async fn stale_pages_foreign_cursors_and_invalid_limits_are_rejected() {
     let mut session = Session::default();
     session.record_read(Partition(0), id(1, 5));
     let stale = client.scan(&mut session, "k", None, 2).await;
-    assert!(matches!(stale, Err(Error::Unavailable { .. })), "{stale:?}");
+    assert_matches!(stale, Err(Error::Unavailable { .. }));
     let mut foreign = cursor(0, "k", id(1, 1));
     foreign.cluster = ClusterId(1);
     let foreign = client.scan(&mut Session::default(), "k", Some(&foreign), 2).await;
-    assert!(matches!(foreign, Err(Error::WrongCluster(_))), "{foreign:?}");
+    assert_matches!(foreign, Err(Error::WrongCluster(_)));
     for (after, keys_max) in [("k1", 0), ("k1", 1025), ("j", 2)] {
         let cursor = cursor(0, after, id(1, 1));
         let invalid = client
             .scan(&mut Session::default(), "k", Some(&cursor), keys_max)
             .await;
-        assert!(matches!(invalid, Err(Error::Invalid(_))), "{invalid:?}");
+        assert_matches!(invalid, Err(Error::Invalid(_)));
     }
 }
 

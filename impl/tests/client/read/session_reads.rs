@@ -6,6 +6,7 @@ use katakv::client::{Client, Error};
 use katakv::session::Session;
 use katakv::wire::ClusterId;
 use katakv_core::{AckLevel, NodeId, Refusal, Reply, RequestBody};
+use std::assert_matches;
 
 fn behind() -> Reply {
     Refusal::NotCaughtUp { applied: id(1, 3) }.into()
@@ -136,7 +137,7 @@ async fn replies_of_another_cluster_are_rejected() {
     let mut session = Session::default();
     session.bind_cluster(ClusterId(7)).unwrap();
     let error = client.get(&mut session, "k").await.unwrap_err();
-    assert!(matches!(error, Error::WrongCluster(_)), "{error}");
+    assert_matches!(error, Error::WrongCluster(_));
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@ use crate::support::nodes::Nodes;
 use crate::{TEST_TIMEOUT, client, id, long_timeout, reading_from, short_timeout, unused_address};
 use katakv::client::{Client, Error};
 use katakv_core::{NodeId, Refusal, Reply};
+use std::assert_matches;
 use std::time::Instant;
 
 fn stale_value(lag: u64, leader: Option<NodeId>) -> Reply {
@@ -42,7 +43,7 @@ async fn tries_the_next_replica_during_a_rebuild() {
 async fn a_reply_to_another_kind_of_read_is_an_error() {
     let n0 = FakeNode::replying(0, [value(1, 5)]).await;
     let error = n0.client(short_timeout()).get_stale("k").await.unwrap_err();
-    assert!(matches!(error, Error::Unavailable { .. }), "{error}");
+    assert_matches!(error, Error::Unavailable { .. });
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ use crate::support::fake_node::{FakeNode, Reaction, lost, value, written, writte
 use crate::support::redis_client::RedisClient;
 use crate::{id, key_elsewhere};
 use katakv_core::{AckLevel, EntryId, Reply, RequestBody};
+use std::assert_matches;
 
 /// A failover has truncated what the first reply includes.
 async fn node_with_a_loss() -> FakeNode {
@@ -92,8 +93,9 @@ async fn what_decides_about_a_change_is_read_from_the_leader() {
         let (_router, address) = route_for_redis(node.as_all_nodes()).await;
         RedisClient::connect(address).await.ask(command).await;
         let first = node.requests().remove(0);
-        assert!(
-            matches!(first, RequestBody::LinearizableRead { .. }),
+        assert_matches!(
+            first,
+            RequestBody::LinearizableRead { .. },
             "{command}: {first:?}"
         );
     }
@@ -214,10 +216,7 @@ async fn waiting_ends_as_soon_as_so_many_followers_have_the_writes() {
         for command in ["WAIT", "WAITAOF 1"] {
             client.ask(&format!("{command} {followers} 60000")).await;
             let asked = node.requests().pop();
-            assert!(
-                matches!(asked, Some(RequestBody::AwaitLevel { level, .. }) if level == awaited),
-                "{command}: {asked:?}"
-            );
+            assert_matches!(asked, Some(RequestBody::AwaitLevel { level, .. }) if level == awaited, "{command}: {asked:?}");
         }
     }
 }

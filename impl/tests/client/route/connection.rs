@@ -8,6 +8,7 @@ use katakv::client::{CallError, Cluster, Connection, IN_FLIGHT_MAX};
 use katakv::wire::frame;
 use katakv::wire::{ClientFrame, ClientReply, ClientRequest, Error, Hello, Response, ServerFrame};
 use katakv_core::{NodeId, Reply, RequestBody};
+use std::assert_matches;
 use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -166,7 +167,7 @@ async fn a_request_that_fits_into_no_frame_is_not_sent_and_the_others_are() {
     let connection = Connection::open(node.address).await.unwrap();
     let too_large = "k".repeat(frame::FRAME_BYTES_MAX);
     let error = connection.call(None, read_of(&too_large), TEST_TIMEOUT).await;
-    assert!(matches!(error, Err(CallError::TooLarge { .. })), "{error:?}");
+    assert_matches!(error, Err(CallError::TooLarge { .. }));
     connection.call(None, read_of("k"), TEST_TIMEOUT).await.unwrap();
     assert_eq!(node.requests().len(), 1);
 }
@@ -191,10 +192,7 @@ async fn a_request_that_was_given_up_while_it_waited_is_not_sent_later() {
     let begin = [stream.read_u8().await.unwrap()];
     let within = Duration::from_millis(1);
     let given_up = connection.call(None, read_of("given up"), within).await;
-    assert!(
-        matches!(given_up, Err(CallError::TimedOut { sent: false, .. })),
-        "{given_up:?}"
-    );
+    assert_matches!(given_up, Err(CallError::TimedOut { sent: false, .. }));
     let _later = call("later".to_owned());
     let mut stream = begin.as_slice().chain(stream);
     for key in [large.as_str(), "later"] {

@@ -10,6 +10,7 @@ use katakv::session::Session;
 use katakv::wire::frame;
 use katakv::wire::{ClientReply, ClientRequest, ClusterId, Hello, Role};
 use katakv_core::{AckLevel::Quorum, NodeId, Op, Partition, Refusal, Reply, RequestBody};
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -158,14 +159,14 @@ async fn a_router_passes_errors_on() {
         .put(&mut session, "k", "v", Quorum)
         .await
         .unwrap_err();
-    assert!(matches!(error, Error::OutcomeUnknown { .. }), "{error}");
+    assert_matches!(error, Error::OutcomeUnknown { .. });
     assert!(closing.requests().len() > 1, "a write with an id is sent again");
 
     drop(closing);
     let router = route(nodes, short_timeout()).await;
     let client = router.client();
     let error = client.put(&mut session, "k", "v", Quorum).await.unwrap_err();
-    assert!(matches!(error, Error::Unavailable { .. }), "{error}");
+    assert_matches!(error, Error::Unavailable { .. });
     let error = client.get(&mut session, "k").await.unwrap_err().to_string();
     assert!(
         ["n0", "n1", "n2"].iter().all(|node| error.contains(node)),
@@ -221,7 +222,7 @@ async fn invalid_bytes_close_only_their_own_connection() {
         // The router closes the connection. If it has left bytes unread, the system resets it.
         let mut buffer = [0; 16];
         let end = tokio::time::timeout(TEST_TIMEOUT, stream.read(&mut buffer)).await;
-        assert!(matches!(end, Ok(Ok(0) | Err(_))), "{end:?}");
+        assert_matches!(end, Ok(Ok(0) | Err(_)));
     }
     other.get(&mut Session::default(), "k").await.unwrap();
 }
@@ -251,7 +252,7 @@ async fn a_write_for_another_cluster_is_not_passed_on() {
         .put(&mut session, "k", "v", Quorum)
         .await
         .unwrap_err();
-    assert!(matches!(error, Error::WrongCluster(_)), "{error}");
+    assert_matches!(error, Error::WrongCluster(_));
     assert!(node.requests().is_empty());
 }
 
@@ -280,14 +281,11 @@ async fn the_router_rejects_an_unknown_partition() {
         },
     ] {
         let reply = connection.call(None, request, TEST_TIMEOUT).await.unwrap();
-        assert!(
-            matches!(reply, ClientReply::Failed(Error::Invalid(_))),
-            "{reply:?}"
-        );
+        assert_matches!(reply, ClientReply::Failed(Error::Invalid(_)));
     }
     assert!(node.requests().is_empty());
     let error = node.client(long_timeout()).fate(partition, at).await.unwrap_err();
-    assert!(matches!(error, Error::Invalid(_)), "{error}");
+    assert_matches!(error, Error::Invalid(_));
 }
 
 #[tokio::test]
@@ -301,10 +299,7 @@ async fn a_write_has_an_unknown_outcome_if_the_router_dies_during_it() {
         }
         drop(router);
     });
-    assert!(
-        matches!(result, Err(CallError::Broken { sent: true, .. })),
-        "{result:?}"
-    );
+    assert_matches!(result, Err(CallError::Broken { sent: true, .. }));
 }
 
 #[tokio::test]
@@ -319,7 +314,7 @@ async fn a_write_stays_in_doubt_if_the_router_does_not_return() {
         }
         drop(router);
     });
-    assert!(matches!(result, Err(Error::OutcomeUnknown { .. })), "{result:?}");
+    assert_matches!(result, Err(Error::OutcomeUnknown { .. }));
 }
 
 #[tokio::test]
@@ -328,7 +323,7 @@ async fn a_write_that_a_router_reports_as_refused_was_not_executed() {
     let client = Client::with_router(router.address.into(), short_timeout());
     let written = client.put(&mut Session::default(), "k", "v", Quorum).await;
     let error = written.unwrap_err();
-    assert!(matches!(error, Error::Unavailable { .. }), "{error}");
+    assert_matches!(error, Error::Unavailable { .. });
 }
 
 /// The leader has stepped down before the write was decided. Its fate can be asked for later.
@@ -338,10 +333,7 @@ async fn a_router_names_the_entry_of_a_write_that_is_in_doubt() {
     let router = FakeNode::replying(0, [Reply::Unknown { at: named }]).await;
     let client = Client::with_router(router.address.into(), long_timeout());
     let written = client.put(&mut Session::default(), "k", "v", Quorum).await;
-    assert!(
-        matches!(written, Err(Error::OutcomeUnknown { at: Some(at), .. }) if at == named),
-        "{written:?}"
-    );
+    assert_matches!(written, Err(Error::OutcomeUnknown { at: Some(at), .. }) if at == named);
 }
 
 #[tokio::test]
@@ -389,6 +381,6 @@ async fn a_write_stays_in_doubt_whatever_a_later_attempt_is_answered() {
         let client = Client::with_router(router.address.into(), long_timeout());
         let written = client.put(&mut Session::default(), "k", "v", Quorum).await;
         let error = written.unwrap_err();
-        assert!(matches!(error, Error::OutcomeUnknown { at: None, .. }), "{error}");
+        assert_matches!(error, Error::OutcomeUnknown { at: None, .. });
     }
 }

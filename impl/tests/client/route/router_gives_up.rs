@@ -6,6 +6,7 @@ use katakv::client::{Client, ClientOptions, Error};
 use katakv::session::Session;
 use katakv::wire::ClientReply;
 use katakv_core::{AckLevel, EntryId};
+use std::assert_matches;
 use std::time::Duration;
 
 /// The result of a put whose first attempt is in doubt, and how often it was sent. Without an id, the router never
@@ -38,7 +39,7 @@ async fn a_write_with_an_id_is_sent_to_the_router_again() {
 #[tokio::test]
 async fn a_write_without_an_id_is_sent_to_the_router_once() {
     let put = put(false, long_timeout()).await;
-    assert!(matches!(put, (Err(Error::OutcomeUnknown { .. }), 1)), "{put:?}");
+    assert_matches!(put, (Err(Error::OutcomeUnknown { .. }), 1));
 }
 
 #[tokio::test]
@@ -48,5 +49,5 @@ async fn a_client_that_has_no_time_left_does_not_ask_the_router_again() {
         ..long_timeout()
     };
     let put = put(true, options).await;
-    assert!(matches!(put, (Err(_), 0 | 1)), "{put:?}");
+    assert_matches!(put, (Err(_), 0 | 1));
 }

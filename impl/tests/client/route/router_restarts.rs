@@ -10,6 +10,7 @@ use katakv::loopback::unused_addresses;
 use katakv::session::Session;
 use katakv::wire::{ClientReply, ClientRequest, Elections};
 use katakv_core::{AckLevel, Epoch, NodeId};
+use std::assert_matches;
 use std::time::Duration;
 
 #[tokio::test]
@@ -57,10 +58,7 @@ async fn a_write_stays_in_doubt_although_the_next_router_reports_that_nothing_wa
     let client = Client::with_router(router.address.into(), short_timeout());
     let session = &mut Session::default();
     let written = client.put(session, "k", "v", AckLevel::Quorum).await;
-    assert!(
-        matches!(written, Err(Error::OutcomeUnknown { .. })),
-        "{written:?}"
-    );
+    assert_matches!(written, Err(Error::OutcomeUnknown { .. }));
 }
 
 #[tokio::test]

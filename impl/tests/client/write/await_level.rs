@@ -8,6 +8,7 @@ use crate::{TEST_TIMEOUT, client, id, k, long_timeout, short_timeout};
 use katakv::client::{ClientOptions, Cluster, Error, WriteResponse};
 use katakv::session::Session;
 use katakv_core::{AckLevel, NodeId, Partition, Reply, RequestBody};
+use std::assert_matches;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -62,10 +63,7 @@ async fn a_level_is_not_reached_yet_if_the_nodes_fall_silent() {
         .client(short_timeout())
         .await_level(P, at, AckLevel::All)
         .await;
-    assert!(
-        matches!(reached, Err(Error::NotYet { copies: 1, .. })),
-        "{reached:?}"
-    );
+    assert_matches!(reached, Err(Error::NotYet { copies: 1, .. }));
 }
 
 #[tokio::test]
@@ -79,7 +77,7 @@ async fn replies_about_another_entry_are_ignored() {
         let node = FakeNode::replying(0, [reply]).await;
         let client = node.client(short_timeout());
         let error = client.await_level(P, id(2, 7), AckLevel::All).await;
-        assert!(matches!(error, Err(Error::Unavailable { .. })), "{error:?}");
+        assert_matches!(error, Err(Error::Unavailable { .. }));
     }
 }
 
@@ -123,12 +121,9 @@ async fn a_level_is_reached_when_the_followers_return() {
         .client(short_timeout())
         .await_level(k(), at, AckLevel::Quorum)
         .await;
-    assert!(
-        matches!(
-            early,
-            Err(Error::NotYet { copies: 1, .. } | Error::Unavailable { .. })
-        ),
-        "{early:?}"
+    assert_matches!(
+        early,
+        Err(Error::NotYet { copies: 1, .. } | Error::Unavailable { .. })
     );
 
     // The first node to return lacks the write. So the old leader wins the election, perhaps in another
@@ -156,9 +151,6 @@ async fn waiting_for_a_truncated_write_reports_it_as_lost() {
     let client = nodes.client(long_timeout());
     for level in [AckLevel::Quorum, AckLevel::All] {
         let reached = client.await_level(k(), at, level).await;
-        assert!(
-            matches!(reached, Err(Error::Lost { range, .. }) if range.last == at.index),
-            "{reached:?}"
-        );
+        assert_matches!(reached, Err(Error::Lost { range, .. }) if range.last == at.index);
     }
 }

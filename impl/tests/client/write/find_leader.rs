@@ -9,6 +9,7 @@ use katakv_core::{
     AckLevel, AckLevel::Quorum, NodeId, Op, Outcome, Refusal, Reply, RequestBody, WRITES_IN_FLIGHT_MAX,
     WriteId,
 };
+use std::assert_matches;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -119,7 +120,7 @@ async fn a_write_without_any_reply_has_an_unknown_outcome() {
         session.record_read(k(), id(1, 4));
         let client = n0.client(short_timeout());
         let error = client.put(&mut session, "k", "v", Quorum).await.unwrap_err();
-        assert!(matches!(error, Error::OutcomeUnknown { .. }), "{error}");
+        assert_matches!(error, Error::OutcomeUnknown { .. });
         assert!(error.to_string().contains("n0"), "{error}");
         assert_eq!(session.seen(k()), id(1, 4));
     }
@@ -165,10 +166,7 @@ async fn an_entry_is_named_only_if_no_other_attempt_can_have_left_one() {
         .await;
         let client = n0.client(long_timeout());
         let result = client.put(&mut Session::default(), "k", "v", Quorum).await;
-        assert!(
-            matches!(result, Err(Error::OutcomeUnknown { at, .. }) if at == expected),
-            "{result:?}"
-        );
+        assert_matches!(result, Err(Error::OutcomeUnknown { at, .. }) if at == expected);
     }
 }
 
@@ -182,8 +180,8 @@ async fn a_write_without_an_id_is_never_sent_again() {
         let (key, value) = ("k".into(), "v".into());
         let (op, level) = (Op::Put { key, value }, Quorum);
         match cluster.request(k(), &RequestBody::Write { op, level }, 0).await {
-            Ok(response) => assert!(matches!(response.reply, Reply::Unknown { .. })),
-            Err(error) => assert!(matches!(error, Error::OutcomeUnknown { .. }), "{error}"),
+            Ok(response) => assert_matches!(response.reply, Reply::Unknown { .. }),
+            Err(error) => assert_matches!(error, Error::OutcomeUnknown { .. }),
         }
         assert_eq!((n0.requests().len(), n1.requests().len()), (1, 0));
     }
@@ -208,7 +206,7 @@ async fn a_write_does_not_wait_for_keys_to_expire() {
     let session = &mut Session::default();
     let put = client.put_with_ttl(session, "k", "v", ttl, Quorum).await;
     let error = put.unwrap_err();
-    assert!(matches!(error, Error::Unavailable { .. }), "{error}");
+    assert_matches!(error, Error::Unavailable { .. });
     assert_eq!(node.requests().len(), 1);
 }
 
@@ -219,7 +217,7 @@ async fn a_write_does_not_wait_for_room_on_the_disk() {
     let client = node.client(long_timeout());
     let put = client.put(&mut Session::default(), "k", "v", Quorum).await;
     let error = put.unwrap_err();
-    assert!(matches!(error, Error::Unavailable { .. }), "{error}");
+    assert_matches!(error, Error::Unavailable { .. });
     // A follower may be the one without room, so each node is asked once.
     assert_eq!(node.requests().len(), 3);
 }
@@ -242,7 +240,7 @@ async fn an_expired_client_registers_again_if_that_is_safe() {
     .await;
     let client = n0.client(long_timeout());
     let error = client.put(&mut session, "k", "v", Quorum).await.unwrap_err();
-    assert!(matches!(error, Error::OutcomeUnknown { .. }), "{error}");
+    assert_matches!(error, Error::OutcomeUnknown { .. });
 }
 
 #[tokio::test]
@@ -273,11 +271,11 @@ async fn invalid_requests_are_not_sent() {
     let mut session = Session::default();
     for (key, value) in [(1, 16 << 20), (1 << 20, 1)].map(|(key, value)| (vec![0; key], vec![0; value])) {
         let error = client.put(&mut session, key, value, Quorum).await.unwrap_err();
-        assert!(matches!(error, Error::Invalid(_)), "{error}");
+        assert_matches!(error, Error::Invalid(_));
     }
     session.bind_cluster(ClusterId(7)).unwrap();
     let error = client.put(&mut session, "k", "v", Quorum).await.unwrap_err();
-    assert!(matches!(error, Error::WrongCluster(_)), "{error}");
+    assert_matches!(error, Error::WrongCluster(_));
     assert!(n0.requests().is_empty());
 }
 

@@ -7,6 +7,7 @@ use katakv::client::{Client, Error};
 use katakv::session::Session;
 use katakv_core::limits::EXTENDED_BYTES_MAX;
 use katakv_core::{AckLevel::Quorum, Bytes, EntryId, Op, Partition, Transaction};
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::task::JoinSet;
@@ -133,10 +134,7 @@ async fn an_extension_beyond_the_limit_changes_nothing() {
         ),
     ] {
         let error = client.transact(&mut session, ops, Quorum).await.unwrap_err();
-        assert!(
-            matches!(error, Error::TooLong { op, .. } if op == place),
-            "{error}"
-        );
+        assert_matches!(error, Error::TooLong { op, .. } if op == place);
     }
     assert_eq!(
         client.extend(&mut session, "k", "xy").await,

@@ -5,6 +5,7 @@ use crate::{id, short_timeout};
 use katakv::client::Error;
 use katakv::session::Session;
 use katakv_core::{AckLevel, RequestBody};
+use std::assert_matches;
 
 #[tokio::test]
 async fn only_writes_at_level_leader_are_sent_without_an_id() {
@@ -19,12 +20,9 @@ async fn only_writes_at_level_leader_are_sent_without_an_id() {
 
     let error = client.put(&mut session, "k", "v", AckLevel::Quorum).await;
     let error = error.unwrap_err();
-    assert!(matches!(error, Error::Unavailable { .. }), "{error}");
+    assert_matches!(error, Error::Unavailable { .. });
     let requests = leader.requests();
-    assert!(
-        matches!(requests[..], [RequestBody::Transact { .. }]),
-        "{requests:?}"
-    );
+    assert_matches!(requests[..], [RequestBody::Transact { .. }], "{requests:?}");
 }
 
 #[tokio::test]
@@ -35,6 +33,6 @@ async fn a_write_without_an_id_is_not_sent_again() {
         .put(&mut Session::default(), "k", "v", AckLevel::Leader)
         .await;
     let error = error.unwrap_err();
-    assert!(matches!(error, Error::OutcomeUnknown { .. }), "{error}");
+    assert_matches!(error, Error::OutcomeUnknown { .. });
     assert_eq!(leader.requests().len(), 1);
 }

@@ -9,6 +9,7 @@ use katakv_core::limits::{
     TRANSACTION_PARTS_MAX, TTL_MS_MAX, VALUE_BYTES_MAX,
 };
 use katakv_core::{AckLevel, Op};
+use std::assert_matches;
 
 /// A key of so many bytes. All are in one partition.
 fn key(number: usize, bytes: usize) -> String {
@@ -229,7 +230,7 @@ async fn extensions_and_pages_have_limits_that_the_redis_port_does_not_show() {
     let page = native.scan(session, format!("{tag}n"), None, SCAN_KEYS_MAX).await;
     assert_eq!(page.unwrap().items.len(), most);
     let refused = native.scan(session, "", None, SCAN_KEYS_MAX + 1).await;
-    assert!(matches!(refused, Err(Error::Invalid(_))));
+    assert_matches!(refused, Err(Error::Invalid(_)));
     for (size, count) in [(SCAN_BYTES_MAX, 2), (SCAN_BYTES_MAX + 1, 1)] {
         let rest = text(size as usize - 2 * (tag.len() + 2) - 1);
         client.ask(&format!("MSET {tag}b1 1 {tag}b2 {rest}")).await;

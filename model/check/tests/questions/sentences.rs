@@ -7,6 +7,7 @@ use katakv_core::{EntryId, Log};
 use katakv_model::show::golden;
 use katakv_model::{Action, State, System, Trace, diagram, mutants};
 use katakv_model_show::explain::{Explained, Explainer, Mistake};
+use std::assert_matches;
 use std::path::Path;
 
 pub(crate) fn counterexamples() -> impl Iterator<Item = (System, Explained)> {
@@ -97,10 +98,7 @@ fn what_is_said_of_earlier_steps_has_happened_in_them() {
                 let fault = &steps[restart - 1];
                 assert!(sent < restart && restart < now, "{text}");
                 assert!(run(sent).is_source_of(&steps[now - 1]), "{text}");
-                assert!(
-                    matches!(fault, Action::Crash { .. } | Action::Lose { .. }),
-                    "{text}"
-                );
+                assert_matches!(fault, Action::Crash { .. } | Action::Lose { .. }, "{text}");
                 assert!(line.contains(&fault.node().to_string()), "{text}");
                 checked[0] += 1;
             } else if line.starts_with("# Epoch ") {

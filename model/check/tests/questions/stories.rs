@@ -8,6 +8,7 @@ use katakv_model_lib::words::records::without_ids;
 use katakv_model_show::explain::{Explained, Explainer, lacked_path};
 use serde_json::json;
 use stateright::Model;
+use std::assert_matches;
 
 /// Each piece of `markup` from after `start` to before `end`.
 fn between<'a>(markup: &'a str, start: &str, end: &str) -> Vec<&'a str> {
@@ -259,10 +260,7 @@ fn a_repeated_rebuild_id_is_shown_at_both_rebuilds_and_beside_the_correct_one() 
     for name in ["rebuild-id-used-again", "life-id-from-logs", "rules-of-0-2-0"] {
         let page = view(&opened(name));
         let ids = between(&page, "new rebuild, id ", "<");
-        assert!(
-            matches!(ids[..], [first, second] if first == second),
-            "{name}: {ids:?}"
-        );
+        assert_matches!(ids[..], [first, second] if first == second, "{name}: {ids:?}");
         let drawn = between(&page, "rebuild</small><b>id ", "<");
         assert!(
             drawn.len() == 2 && drawn[0] == ids[0] && drawn[1] != ids[0],

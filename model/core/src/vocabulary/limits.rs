@@ -220,6 +220,7 @@ impl fmt::Display for InvalidRequest {
 mod tests {
     use super::*;
     use crate::{AckLevel, Condition, EntryId, IdempotentWrite, Scan, WriteId};
+    use std::assert_matches;
 
     /// The partition of "a"; that of "b" is another one.
     fn partition() -> Partition {
@@ -328,7 +329,7 @@ mod tests {
         assert_eq!(two_puts(largest), Ok(()));
         assert!(two_puts(largest + 1).is_err());
         let too_large = check(vec![], vec![put(half); 3]);
-        assert!(matches!(too_large, Err(InvalidRequest::Transaction(_))));
+        assert_matches!(too_large, Err(InvalidRequest::Transaction(_)));
         let other = Err(InvalidRequest::OtherPartition {
             key: Partition::of_key(b"b"),
             request: partition(),
@@ -378,11 +379,8 @@ mod tests {
         };
         assert_eq!(check(9, SCAN_KEYS_MAX, "ab"), Ok(()));
         assert_eq!(check(9, 1, "b"), Err(InvalidRequest::OutsidePrefix));
-        assert!(matches!(
-            check(9, 0, "ab"),
-            Err(InvalidRequest::Page { keys: 0, .. })
-        ));
-        assert!(matches!(check(9, 1025, "ab"), Err(InvalidRequest::Page { .. })));
+        assert_matches!(check(9, 0, "ab"), Err(InvalidRequest::Page { keys: 0, .. }));
+        assert_matches!(check(9, 1025, "ab"), Err(InvalidRequest::Page { .. }));
         let (prefix, after) = ("a".into(), None);
         let scan = Scan {
             prefix,
@@ -392,9 +390,6 @@ mod tests {
         };
         let seen = EntryId::ZERO;
         assert!(RequestBody::Scan { scan, seen }.check(partition()).is_err());
-        assert!(matches!(
-            check(10, 1, "ab"),
-            Err(InvalidRequest::NoSuchPartition(_))
-        ));
+        assert_matches!(check(10, 1, "ab"), Err(InvalidRequest::NoSuchPartition(_)));
     }
 }

@@ -223,6 +223,7 @@ mod tests {
     use crate::replay::model_run::ModelRun;
     use crate::replay::real::background::stepped;
     use katakv_model_show::trace_source;
+    use std::assert_matches;
 
     #[test]
     fn background_work_that_removes_live_data_is_noticed() {
@@ -255,10 +256,7 @@ mod tests {
                     .starts_with("the recovered store at e1:2 differs"),
                 "{error}"
             );
-            assert!(matches!(
-                cluster.compare_node(&now, true),
-                Err(Mismatch::State { .. })
-            ));
+            assert_matches!(cluster.compare_node(&now, true), Err(Mismatch::State { .. }));
         });
     }
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::promises::{alarm::Kind, recovery::TIME_LIMIT, search::Search, world::ask_for_offers};
+use std::assert_matches;
 
 #[test]
 fn the_verdict_names_the_scenarios_that_never_reach_their_goals() {
@@ -30,7 +31,7 @@ fn mistakes_of_storage_are_found_on_paths_that_replay() {
         let offers = ask_for_offers(&mut search.nodes, &Map::new()).unwrap();
         let (path, alarm) = *search.run(&offers).expect_err(mistake);
         let replayed = path.replay(&mut search.nodes, &offers, TIME_LIMIT).alarm;
-        assert!(matches!(alarm.kind, Kind::Breaks(_)), "{mistake}: {}", alarm.why);
+        assert_matches!(alarm.kind, Kind::Breaks(_), "{mistake}: {}", alarm.why);
         assert_eq!(replayed.map(|again| again.kind), Some(alarm.kind), "{mistake}");
     }
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use katakv_core::{ClientUpdate, Effect, Promise, SnapshotData, Versioned};
+use std::assert_matches;
 
 /// n0 had the vote of n1 in e3, and has started with four entries, of which two were applied. Since then it has
 /// applied the other two, and two further ones are on their way to its disk.
@@ -131,7 +132,7 @@ fn a_replica_comes_back_from_a_gap_with_less_than_it_had() {
         Disk::new(4, &[1, 1, 3, 3], 4),
     ] {
         let found = restart(&mut running(), &disk.recorded(0), true);
-        assert!(matches!(found, Ok(Restart::WithDisk { .. })), "{found:?}");
+        assert_matches!(found, Ok(Restart::WithDisk { .. }));
     }
 }
 
@@ -263,7 +264,7 @@ fn a_disk_is_empty_only_after_a_rebuild() {
     assert_eq!(restart(&mut group, &empty, false), Ok(Restart::Rebuilt(7)));
     // The same rebuild again is no other one.
     let again = restart(&mut group, &empty, false);
-    assert!(matches!(again, Ok(Restart::WithDisk { .. })), "{again:?}");
+    assert_matches!(again, Ok(Restart::WithDisk { .. }));
 
     let error = restart(&mut running(), &used, false).unwrap_err();
     assert!(error.contains("rebuild 7, which is not empty"), "{error}");
@@ -413,7 +414,7 @@ fn a_dismissed_replica_comes_back_without_its_data() {
             assert_eq!(group.replica(NodeId(0)).unwrap().node.applied(), EntryId::ZERO);
         }
         let found = restart(&mut group, &vacant, false);
-        assert!(matches!(found, Ok(Restart::WithDisk { .. })), "{found:?}");
+        assert_matches!(found, Ok(Restart::WithDisk { .. }));
     }
     // Only a gap can hide the dismissal.
     let unrecorded = |gap| restart(&mut started([&disk; REPLICAS]), &vacant, gap);

@@ -4,6 +4,7 @@ use super::*;
 use katakv_core::{Effect, Regroup};
 use katakv_model_lib::{Action, State, StoreAfterCrash, System, first_start_id};
 use katakv_model_trace::Trace;
+use std::assert_matches;
 
 /// For each node: its replica if it restarted after each step, and the input of that step.
 fn lives(witness: &str) -> Vec<Vec<(RecordedNode, Option<Input>)>> {
@@ -94,7 +95,7 @@ fn a_replica_that_was_followed_through_its_dismissal_restarts_with_its_disk() {
             let has_moved = replica.has_moved;
             assert_eq!(replica.node.applied(), recorded.applied());
             let (replica, kind) = replica.restart(recorded, false).unwrap();
-            assert!(matches!(kind, Restart::WithDisk { .. }));
+            assert_matches!(kind, Restart::WithDisk { .. });
             assert!(replica.has_moved == has_moved && replica.judged.is_some());
         }
     }

@@ -343,6 +343,7 @@ mod tests {
     use super::*;
     use crate::client::ClientOptions;
     use katakv_core::{Epoch, Index, limits::VALUE_BYTES_MAX};
+    use std::assert_matches;
     use std::net::SocketAddr;
 
     #[tokio::test(start_paused = true)]
@@ -356,6 +357,6 @@ mod tests {
         }
         let value = vec![0_u8; VALUE_BYTES_MAX + 1];
         let put = client.put(&mut session, "k", value, AckLevel::Quorum).await;
-        assert!(matches!(put, Err(Error::Invalid(_))), "{put:?}");
+        assert_matches!(put, Err(Error::Invalid(_)));
     }
 }

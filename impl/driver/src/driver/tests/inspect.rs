@@ -3,6 +3,7 @@ use super::*;
 use crate::driver::{Inspection, inspect};
 use katakv_storage::store::SnapshotCheck;
 use katakv_storage::wal::WalError;
+use std::assert_matches;
 use std::fs;
 
 /// Makes the directory of a node that has written and compacted, and has stopped.
@@ -87,12 +88,9 @@ fn each_kind_of_damage_is_reported() {
         bytes[100] ^= 1;
         fs::write(segment(dir), bytes).unwrap();
     });
-    assert!(
-        matches!(flipped, Err(OpenError::Wal(WalError::Damaged { .. }))),
-        "{flipped:?}"
-    );
+    assert_matches!(flipped, Err(OpenError::Wal(WalError::Damaged { .. })));
     let gone = damaged("gone", &|dir| fs::remove_dir_all(dir.join("store")).unwrap());
-    assert!(matches!(gone, Err(OpenError::NoSuchDirectory { .. })), "{gone:?}");
+    assert_matches!(gone, Err(OpenError::NoSuchDirectory { .. }));
     let empty = damaged("empty", &reset_store).unwrap();
     assert!(!empty.is_valid());
     assert!(

@@ -1,6 +1,7 @@
 use super::*;
 use katakv_core::{Entry, Payload, Refusal};
 use katakv_storage::store;
+use std::assert_matches;
 
 #[test]
 fn an_invalid_peer_message_is_refused_and_changes_nothing() {
@@ -17,7 +18,7 @@ fn an_invalid_peer_message_is_refused_and_changes_nothing() {
     ] {
         assert!(single.driver.would_accept(P, PEER, &never_sent).is_err());
         let error = single.receive(never_sent).unwrap_err();
-        assert!(matches!(error, HandleError::Violation(_)), "{error}");
+        assert_matches!(error, HandleError::Violation(_));
     }
     assert!(single.outputs.is_empty(), "{:?}", single.outputs);
     assert_eq!(single.driver.status(), status);
@@ -48,7 +49,7 @@ fn an_entry_with_a_key_that_is_too_long_is_refused_and_the_longest_key_is_applie
     };
     let status = single.driver.status();
     let error = single.receive(append(store::KEY_BYTES_MAX + 1)).unwrap_err();
-    assert!(matches!(error, HandleError::Limit(_)), "{error}");
+    assert_matches!(error, HandleError::Limit(_));
     assert_eq!(single.driver.status(), status);
 
     let wal = WalConfig::default();
@@ -68,10 +69,7 @@ fn a_node_without_partitions_and_one_of_another_placement_are_refused() {
         id: NodeId(3),
         ..config()
     };
-    assert!(matches!(
-        open(without_partitions),
-        Err(OpenError::NoSuchNode(NodeId(3)))
-    ));
+    assert_matches!(open(without_partitions), Err(OpenError::NoSuchNode(NodeId(3))));
     let spread = |nodes| DriverConfig {
         placement: Placement::spread(nodes).unwrap(),
         ..config()
@@ -79,7 +77,7 @@ fn a_node_without_partitions_and_one_of_another_placement_are_refused() {
     assert_eq!(open(spread(5)).unwrap().partitions().count(), 6);
     for other in [config(), spread(4)] {
         let error = open(other).unwrap_err();
-        assert!(matches!(error, OpenError::PlacementChanged { .. }), "{error}");
+        assert_matches!(error, OpenError::PlacementChanged { .. });
         assert!(!error.needs_rebuild(), "nothing is lost");
     }
     open(spread(5)).unwrap();
@@ -107,6 +105,6 @@ fn a_failed_read_is_refused_and_an_entry_that_needs_it_is_not_answered() {
     single.outputs.clear();
     let (epoch, matched) = (single.node().epoch(), single.last().index);
     let error = single.receive(Message::Appended { epoch, matched }).unwrap_err();
-    assert!(matches!(error, HandleError::Store(_)), "{error}");
+    assert_matches!(error, HandleError::Store(_));
     assert!(single.outputs.is_empty(), "{:?}", single.outputs);
 }

@@ -3,6 +3,7 @@ use crate::driver::RecordError;
 use katakv_codec as codec;
 use katakv_core::{HardState, Record, RecoverError, Refusal, Tail, Versioned};
 use katakv_storage::wal::{Lsn, WalError};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -51,7 +52,7 @@ fn acknowledged_writes_survive_a_crash_and_an_unflushed_store_is_filled_again_fr
     assert_eq!((single.node().hard(), single.node().applied()), (hard, applied));
     assert_eq!(single.last(), second, "the record that was not synced is lost");
     let read = single.read("on one disk", first);
-    assert!(matches!(read, Reply::Value { value: Some(_), .. }));
+    assert_matches!(read, Reply::Value { value: Some(_), .. });
 
     // The log has all entries. They are applied when a leader says that they are committed.
     drop(single);
@@ -64,7 +65,7 @@ fn acknowledged_writes_survive_a_crash_and_an_unflushed_store_is_filled_again_fr
     let commit = heartbeat(hard.epoch.0 + 1, second, second.index);
     single.receive(commit).unwrap();
     let read = single.read("on two disks", second);
-    assert!(matches!(read, Reply::Value { value: Some(_), .. }));
+    assert_matches!(read, Reply::Value { value: Some(_), .. });
     let expected = [("on one disk", first), ("on two disks", second)].map(|(key, version)| {
         let value = key.into();
         (key.into(), Versioned { value, version })
@@ -126,10 +127,10 @@ fn refusal(partition: u8, payload: &[u8]) -> RecordError {
 #[test]
 fn an_intact_record_that_is_not_valid_is_refused() {
     let empty = codec::encode(&Record::default());
-    assert!(matches!(refusal(10, &empty), RecordError::NoSuchPartition));
-    assert!(matches!(refusal(3, b"\x07"), RecordError::Decode(_)));
+    assert_matches!(refusal(10, &empty), RecordError::NoSuchPartition);
+    assert_matches!(refusal(3, b"\x07"), RecordError::Decode(_));
     let too_long = [&empty[..], &[0]].concat();
-    assert!(matches!(refusal(3, &too_long), RecordError::Decode(_)));
+    assert_matches!(refusal(3, &too_long), RecordError::Decode(_));
     let gap = Record {
         hard: Some(HardState {
             epoch: Epoch(1),
@@ -142,10 +143,7 @@ fn an_intact_record_that_is_not_valid_is_refused() {
         base: None,
     };
     let error = refusal(3, &codec::encode(&gap));
-    assert!(
-        matches!(error, RecordError::Recover(RecoverError::Gap { .. })),
-        "{error}"
-    );
+    assert_matches!(error, RecordError::Recover(RecoverError::Gap { .. }));
 }
 
 fn assert_store_ahead(dir: &Path) {
@@ -196,23 +194,23 @@ fn a_directory_whose_making_was_interrupted_is_made_again_and_a_whole_one_is_not
     let data_dir = tempfile::tempdir().unwrap();
     let dir = data_dir.path().join("node");
     Driver::init(&dir, config()).unwrap();
-    assert!(matches!(
+    assert_matches!(
         Driver::init(&dir, config()),
         Err(OpenError::AlreadyInitialized { .. })
-    ));
+    );
     Driver::check_directory(&dir).unwrap();
 
     // What is there when the process is killed before its last step.
     fs::remove_file(dir.join("origin")).unwrap();
-    assert!(matches!(
+    assert_matches!(
         Driver::init(&dir, config()),
         Err(OpenError::AlreadyInitialized { .. })
-    ));
+    );
     fs::write(dir.join("unfinished"), "").unwrap();
-    assert!(matches!(
+    assert_matches!(
         Driver::check_directory(&dir),
         Err(OpenError::NotInitialized { .. })
-    ));
+    );
     Driver::init(&dir, config()).unwrap();
     Driver::check_directory(&dir).unwrap();
 }
@@ -236,10 +234,7 @@ fn a_rebuild_keeps_the_old_data_each_time_and_refuses_that_of_a_running_node() {
     let dir = data_dir.path().join("node");
     let running = SingleNode::open(&dir);
     let refused = Driver::rebuild(&dir, config(), 1);
-    assert!(
-        matches!(refused, Err(OpenError::Wal(WalError::InUse { .. }))),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(OpenError::Wal(WalError::InUse { .. })));
     assert!(segment(&dir).exists());
     drop(running);
     for number in 1..=3 {

@@ -2,6 +2,7 @@
 
 use super::*;
 use katakv_storage::store::MEMTABLE_BYTES_MAX;
+use std::assert_matches;
 
 const FOLLOWED: Partition = Partition(4);
 const VALUE_BYTES: usize = 1 << 20;
@@ -20,7 +21,7 @@ async fn first_writes_are_refused_then_entries_are_dropped_until_the_engine_goes
     let (get_event, mut get_answer) = request(P, read(P, EntryId::ZERO));
     single.iterate([put_event, get_event]);
     assert_eq!(reply(&mut put_answer), Some(Refusal::Busy.into()));
-    assert!(matches!(reply(&mut get_answer), Some(Reply::Value { .. })));
+    assert_matches!(reply(&mut get_answer), Some(Reply::Value { .. }));
 
     for _ in 0..FULL / 4 + 3 {
         single.append(FOLLOWED, vec![put(FOLLOWED, VALUE_BYTES)]).await;

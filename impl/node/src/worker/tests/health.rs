@@ -6,6 +6,7 @@ use katakv_common::wire::greeting::Release;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_core::Ailment;
 use katakv_core::Incarnation;
+use std::assert_matches;
 use tokio::time::advance;
 
 impl SingleWorker {
@@ -271,13 +272,13 @@ async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_an
     assert!(!standing.admits(one) && standing.waits().unwrap().contains("when n1, n2 can be reached"));
     standing.hear(one, 0, founded(1), true).await.unwrap();
     let stored = crate::driver::founding_file::read(single.data_dir.path());
-    assert!(matches!(
+    assert_matches!(
         stored,
         Ok(Some(Origin::Committed {
             is_founder: false,
             ..
         }))
-    ));
+    );
     assert!(standing.joined() == Joined::Later && !standing.lets_new_replicas_go_on());
     for (id, is_stranger) in [(2, true), (1, false)] {
         standing.hear(other, 0, founded(id), true).await.unwrap();

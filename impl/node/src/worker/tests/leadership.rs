@@ -3,6 +3,7 @@
 use super::*;
 use katakv_common::wire::Elections;
 use katakv_core::Epoch;
+use std::assert_matches;
 
 #[tokio::test(start_paused = true)]
 async fn a_watcher_is_notified_without_news_when_its_time_is_up() {
@@ -13,7 +14,7 @@ async fn a_watcher_is_notified_without_news_when_its_time_is_up() {
     assert_eq!(answer(), None);
     advance(bounds::WATCH_TIMEOUT).await;
     single.iterate([]);
-    assert!(matches!(answer(), Some(ClientReply::Elected(Elections { won, .. })) if won.is_empty()));
+    assert_matches!(answer(), Some(ClientReply::Elected(Elections { won, .. })) if won.is_empty());
 }
 
 /// A transfer that began again would never time out.
@@ -65,10 +66,7 @@ async fn a_leader_that_steps_down_cancels_its_snapshots() {
     let (channels, mut queues) = snapshots::channels();
     single.worker.snapshots = channels;
     single.input(P, Input::StepDown);
-    assert!(matches!(
-        queues.send.try_recv(),
-        Ok(snapshots::send::Event::Cancel(P))
-    ));
+    assert_matches!(queues.send.try_recv(), Ok(snapshots::send::Event::Cancel(P)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -26,6 +26,7 @@ use katakv_core::{
 };
 use katakv_net::handle::ConnectionHandle;
 use katakv_net::replies::ReplyPermit;
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -138,7 +139,7 @@ impl SingleWorker {
         let (event, mut answer) = request(partition, write(op));
         self.iterate([event]);
         self.acknowledge(partition, &FOLLOWERS).await;
-        assert!(matches!(reply(&mut answer), Some(Reply::Written { .. })));
+        assert_matches!(reply(&mut answer), Some(Reply::Written { .. }));
     }
 
     /// n1 leads `partition`, and sends these changes as committed entries.

@@ -4,6 +4,7 @@ use super::*;
 use katakv_codec as codec;
 use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_core::{Index, Scan};
+use std::assert_matches;
 
 #[tokio::test(start_paused = true)]
 async fn a_read_waits_for_its_replica_until_its_time_is_up() {
@@ -36,7 +37,7 @@ async fn without_memory_for_replies_reads_are_refused_at_once_and_writes_go_on()
     single.iterate([reading, writing]);
     single.acknowledge(P, &FOLLOWERS).await;
     assert_eq!(reply(&mut read), Some(Refusal::Busy.into()));
-    assert!(matches!(reply(&mut written), Some(Reply::Written { .. })));
+    assert_matches!(reply(&mut written), Some(Reply::Written { .. }));
 }
 
 #[tokio::test(start_paused = true)]
@@ -179,25 +180,19 @@ async fn nobody_reads_or_extends_a_key_in_the_backlog_of_expiries() {
     advance(Duration::from_secs(1)).await;
     single.hear_from(P, &FOLLOWERS);
     single.sync(P).await;
-    assert!(
-        matches!(reply(&mut early), Some(Reply::Refused(_))),
-        "its time is up"
-    );
+    assert_matches!(reply(&mut early), Some(Reply::Refused(_)), "its time is up");
 
     let (get, mut got) = request(P, read(P, EntryId::ZERO));
     let (add, mut added) = request(P, write(Op::Increment { key: key(P), by: 1 }));
     let (other, mut served) = request(P, RequestBody::StaleRead { key: neighbour });
     single.iterate([get, add, other]);
-    assert!(matches!(
-        reply(&mut served),
-        Some(Reply::StaleValue { value: None, .. })
-    ));
+    assert_matches!(reply(&mut served), Some(Reply::StaleValue { value: None, .. }));
     assert_eq!(reply(&mut got), None);
     single.acknowledge(P, &FOLLOWERS).await;
-    assert!(matches!(reply(&mut got), Some(Reply::Value { value: None, .. })));
+    assert_matches!(reply(&mut got), Some(Reply::Value { value: None, .. }));
     single.acknowledge(P, &FOLLOWERS).await;
     let from_zero = katakv_core::Outcome::Incremented { value: 1 };
-    assert!(matches!(reply(&mut added), Some(Reply::Written { outcome, .. }) if outcome == from_zero));
+    assert_matches!(reply(&mut added), Some(Reply::Written { outcome, .. }) if outcome == from_zero);
 }
 
 #[tokio::test(start_paused = true)]
@@ -211,5 +206,5 @@ async fn a_follower_serves_no_key_whose_expiry_it_has_yet_to_get() {
     assert_eq!(reply(&mut got), None);
     let delete = Op::Delete { key: key(followed) };
     single.append(followed, vec![delete]).await;
-    assert!(matches!(reply(&mut got), Some(Reply::Value { value: None, .. })));
+    assert_matches!(reply(&mut got), Some(Reply::Value { value: None, .. }));
 }

@@ -6,6 +6,7 @@ use crate::commands::{self, Run};
 use crate::connection::tests::connect;
 use katakv_client::client::GetResponse;
 use katakv_core::{AckLevel, EntryId, Epoch, Index, NodeId, Op};
+use std::assert_matches;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -89,10 +90,10 @@ fn each_job_has_its_own_answer_and_each_key_one_change() {
             "{text}"
         );
     }
-    assert!(matches!(
+    assert_matches!(
         run("DEL c&SETRANGE a 999999 x&SETRANGE b 999999 x&PING"),
         Err(Stop::Missing(_))
-    ));
+    );
     assert_eq!(
         run("SETNX c 1;GET d").unwrap_err(),
         Stop::Missing(vec![("c".into(), Detail::Outline), ("d".into(), Detail::Value)])

@@ -4,6 +4,7 @@ use super::*;
 use crate::commands::keyspace::deadline::Deadline;
 use crate::failure::Failure;
 use katakv_client::client::{Partition, Session};
+use std::assert_matches;
 use tokio::io::BufReader;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -82,10 +83,7 @@ async fn a_failed_flush_says_that_it_may_have_removed_keys() {
     let answers = connection
         .answer_first(&mut [Request { words, memory }].into())
         .await;
-    assert!(
-        matches!(&answers[0], Answer::Failed(it) if it.0.ends_with("may have been removed")),
-        "{answers:?}"
-    );
+    assert_matches!(&answers[0], Answer::Failed(it) if it.0.ends_with("may have been removed"), "{answers:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -213,6 +213,7 @@ fn parse_partition(line: &str, format: u32) -> Option<PartitionManifest> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_manifest_is_read_as_it_was_written_and_refused_if_a_byte_has_changed() {
@@ -239,6 +240,6 @@ mod tests {
             assert!(Manifest::load(dir.path()).is_err(), "byte {place}");
         }
         fs::remove_file(&file).unwrap();
-        assert!(matches!(Manifest::load(dir.path()), Err(BackupError::Io { .. })));
+        assert_matches!(Manifest::load(dir.path()), Err(BackupError::Io { .. }));
     }
 }

@@ -147,6 +147,7 @@ mod tests {
     use katakv_common::wire::ClusterId;
     use katakv_core::{EntryId, Limits, NodeId, Partition};
     use katakv_storage::wal::WalConfig;
+    use std::assert_matches;
 
     #[test]
     fn a_node_that_lacks_an_item_of_the_backup_is_not_used() {
@@ -171,6 +172,6 @@ mod tests {
         );
         let partition = Partition(3);
         let compared = compare(&manifest, dir.path(), config);
-        assert!(matches!(compared, Err(BackupError::Mismatch { partition: found }) if found == partition));
+        assert_matches!(compared, Err(BackupError::Mismatch { partition: found }) if found == partition);
     }
 }

@@ -5,6 +5,7 @@ use katakv_common::security::authority::{self, Wanted};
 use katakv_common::wire::ClusterId;
 use katakv_node::inbox::Inbox;
 use katakv_node::metrics::Metrics;
+use std::assert_matches;
 use tokio::net::UnixStream;
 
 /// The answers of a node of which nothing runs but this.
@@ -95,7 +96,7 @@ async fn a_silent_connection_is_closed_as_soon_as_another_one_takes_its_place() 
         let serving = serve(Socket::Unix(socket), silent, place, http_state);
         let _place = places.enter(&newer).unwrap();
         let served = serving.await;
-        assert!(matches!(served, Err(ConnectionError::Idle)), "{served:?}");
+        assert_matches!(served, Err(ConnectionError::Idle));
     }
 }
 

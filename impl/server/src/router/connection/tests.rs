@@ -8,6 +8,7 @@ use katakv_common::wire::{ClientRequest, ClusterId, Response, ServerFrame, frame
 use katakv_core::{EntryId, NodeId, Refusal, Reply, RequestBody};
 use katakv_net::capacity::ConnectionBounds;
 use katakv_net::capacity::counters::BoundCounters;
+use std::assert_matches;
 use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
@@ -183,10 +184,7 @@ async fn a_backlog_ends_at_the_deadline_of_its_reads() {
     let mut client = send_reads(&router, 1, 200).await;
     for _ in 0..200 {
         let reply = next_reply(&mut client).await;
-        assert!(
-            matches!(reply, ClientReply::Failed(Error::Unavailable { .. })),
-            "{reply:?}"
-        );
+        assert_matches!(reply, ClientReply::Failed(Error::Unavailable { .. }));
         assert_eq!(began.elapsed(), TIMEOUT);
     }
 }

@@ -5,6 +5,7 @@ use katakv_common::placement::Placement;
 use katakv_core::{AckLevel, EntryId, Limits, NodeId, Partition};
 use katakv_node::driver::{DriverConfig, inspect};
 use katakv_storage::wal::WalConfig;
+use std::assert_matches;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
@@ -31,7 +32,7 @@ async fn a_backup_of_a_running_cluster_can_be_restored_and_every_changed_byte_is
     let manifest = manifest.unwrap();
     assert_eq!(manifest.partitions.iter().map(|of| of.items).sum::<u64>(), 60);
     let again = backup::create(&nodes, &dir).await;
-    assert!(matches!(again, Err(BackupError::NotEmpty { .. })));
+    assert_matches!(again, Err(BackupError::NotEmpty { .. }));
     assert_eq!(backup::verify(&dir).unwrap(), manifest);
 
     for index in 0..3 {
@@ -45,7 +46,7 @@ async fn a_backup_of_a_running_cluster_can_be_restored_and_every_changed_byte_is
             wal: WalConfig::default(),
         };
         let error = backup::restore(&dir, &data, config).unwrap_err();
-        assert!(matches!(error, BackupError::NotEmpty { .. }), "{error}");
+        assert_matches!(error, BackupError::NotEmpty { .. });
         fs::remove_dir_all(&data).unwrap();
         assert_eq!(backup::restore(&dir, &data, config).unwrap(), manifest);
         assert!(inspect(&data).unwrap().is_valid());
@@ -123,7 +124,7 @@ async fn without_a_majority_there_is_no_backup() {
     let error = guarded(backup::create(&nodes, data_dir.path()))
         .await
         .unwrap_err();
-    assert!(matches!(error, BackupError::Unavailable { .. }), "{error}");
+    assert_matches!(error, BackupError::Unavailable { .. });
     assert!(backup::verify(data_dir.path()).is_err());
     cluster.stop_all().await;
 }
@@ -138,5 +139,5 @@ async fn a_directory_takes_one_backup_at_a_time() {
     let waits = timeout(Duration::ZERO, &mut first).await.is_err();
     assert!(waits, "no node answers");
     let second = guarded(backup::create(&nodes, dir.path())).await;
-    assert!(matches!(second, Err(BackupError::NotEmpty { .. })), "{second:?}");
+    assert_matches!(second, Err(BackupError::NotEmpty { .. }));
 }

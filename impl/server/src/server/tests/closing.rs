@@ -13,6 +13,7 @@ use katakv_net::handle::ConnectionHandle;
 use katakv_node::inbox::Inbox;
 use katakv_node::service::client::NodeService;
 use katakv_node::service::connection;
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
@@ -38,7 +39,7 @@ async fn connect_until_served(cluster: &Cluster) -> Client {
             // Another connection has kept the place for too short a time.
             ClientReply::GoAway => tokio::time::sleep(Duration::from_millis(50)).await,
             reply => {
-                assert!(matches!(reply, ClientReply::Status(_)), "{reply:?}");
+                assert_matches!(reply, ClientReply::Status(_));
                 return client;
             }
         }
@@ -113,7 +114,7 @@ async fn a_client_without_a_place_gets_a_go_away_and_its_requests_are_not_execut
             .map(|newcomer| capacity.places.enter(newcomer))
             .collect();
         let place = capacity.places.enter(&connection).unwrap();
-        assert!(matches!(place, Place::Arriving(_)));
+        assert_matches!(place, Place::Arriving(_));
         connection::serve(Socket::Tcp(Box::new(stream)), connection, place, shared).await
     });
     let mut client = Client::connect(addr).await;
@@ -122,10 +123,7 @@ async fn a_client_without_a_place_gets_a_go_away_and_its_requests_are_not_execut
     client.stream.get_mut().shutdown().await.unwrap();
     closed(&mut client.stream).await;
     let ended = guarded(serving).await.unwrap();
-    assert!(
-        matches!(ended, Err(ConnectionError::TooManyConnections)),
-        "{ended:?}"
-    );
+    assert_matches!(ended, Err(ConnectionError::TooManyConnections));
     assert!(events[0].try_recv().is_err(), "no request reached the worker");
 }
 
@@ -153,5 +151,5 @@ async fn a_peer_does_not_keep_the_place_of_a_client() {
     ));
     assert!(guarded(events[0].recv()).await.is_some(), "it has said who it is");
     let client = Arc::new(ConnectionHandle::new(from));
-    assert!(matches!(capacity.places.enter(&client), Some(Place::Taken(_))));
+    assert_matches!(capacity.places.enter(&client), Some(Place::Taken(_)));
 }

@@ -24,6 +24,7 @@ use katakv_node::service::connection::{self, Shared};
 use katakv_node::service::peer::InboundPeers;
 use katakv_node::snapshots;
 use katakv_node::upgrade::Upgrade;
+use std::assert_matches;
 use std::sync::Arc;
 use tokio::io::AsyncWriteExt;
 use tokio::net::UnixStream;
@@ -117,15 +118,9 @@ async fn a_connection_without_a_valid_hello_is_closed() {
 async fn a_peer_that_wants_to_reach_another_node_or_cluster_is_refused() {
     let shared = node_with(ConnectionBounds::default(), Inbox::new(1).0);
     let ended = serve_bytes(Arc::clone(&shared), &hello(CLUSTER, 1, 2)).await;
-    assert!(
-        matches!(ended, Err(ConnectionError::WrongNode { .. })),
-        "{ended:?}"
-    );
+    assert_matches!(ended, Err(ConnectionError::WrongNode { .. }));
     let ended = serve_bytes(shared, &peer_hello(ClusterId(1), 1)).await;
-    assert!(
-        matches!(ended, Err(ConnectionError::WrongCluster { .. })),
-        "{ended:?}"
-    );
+    assert_matches!(ended, Err(ConnectionError::WrongCluster { .. }));
 }
 
 /// Serves a connection that sends `bytes` and ends.
@@ -148,7 +143,7 @@ async fn a_peer_that_sends_a_snapshot_as_a_message_is_refused() {
     };
     let epoch = Epoch(1);
     let ended = serve_bytes(shared, &message(P, Message::Snapshot { epoch, snapshot })).await;
-    assert!(matches!(ended, Err(ConnectionError::Limit(_))), "{ended:?}");
+    assert_matches!(ended, Err(ConnectionError::Limit(_)));
 }
 
 /// Its configuration has another placement. No worker could handle the message.
@@ -159,10 +154,7 @@ async fn a_peer_that_has_a_message_for_a_partition_of_others_is_refused() {
     assert!(!placement.holds(NodeId(0), P));
     Arc::get_mut(&mut shared).unwrap().config.nodes.placement = placement;
     let ended = serve_bytes(shared, &message(P, Message::Vote { epoch: Epoch(1) })).await;
-    assert!(
-        matches!(ended, Err(ConnectionError::PartitionNotHeld(_))),
-        "{ended:?}"
-    );
+    assert_matches!(ended, Err(ConnectionError::PartitionNotHeld(_)));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

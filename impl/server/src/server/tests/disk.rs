@@ -25,6 +25,7 @@ use katakv_node::snapshots;
 use katakv_node::worker::{self, WorkerContext};
 use katakv_storage::disk::disk;
 use katakv_storage::wal::{GroupResult, WalError};
+use std::assert_matches;
 use std::fs;
 use std::future::{pending, ready};
 use std::num::NonZeroUsize;
@@ -71,7 +72,7 @@ async fn a_failed_sync_ends_the_workers() {
     let (inbox, running) = workers(config(data_dir.path(), 0), 2);
     inbox.push_wal_result(GroupResult::Failed);
     let ended = guarded(running).await;
-    assert!(matches!(ended, Err(ServeError::Wal(WalError::Poisoned))));
+    assert_matches!(ended, Err(ServeError::Wal(WalError::Poisoned)));
 }
 
 #[tokio::test]
@@ -79,7 +80,7 @@ async fn a_node_does_not_start_with_the_data_of_another_one() {
     let data_dir = tempfile::tempdir().unwrap();
     serve(config(data_dir.path(), 0), ready(())).await.unwrap();
     let error = serve(config(data_dir.path(), 1), pending()).await.unwrap_err();
-    assert!(matches!(error, ServeError::Open(_)), "{error}");
+    assert_matches!(error, ServeError::Open(_));
     assert!(
         error.to_string().contains("the log belongs to n0 of cluster "),
         "{error}"
@@ -97,10 +98,7 @@ async fn a_node_that_is_started_twice_connects_to_no_peer() {
     let mut config = config(data_dir.path(), 0);
     config.nodes.addresses[1] = peer.local_addr().unwrap().into();
     let error = guarded(serve(config, pending())).await.unwrap_err();
-    assert!(
-        matches!(error, ServeError::Open(OpenError::Wal(WalError::InUse { .. }))),
-        "{error}"
-    );
+    assert_matches!(error, ServeError::Open(OpenError::Wal(WalError::InUse { .. })));
     let connected = peer.into_std().unwrap().accept();
     assert!(connected.is_err(), "{connected:?}");
 }

@@ -5,6 +5,7 @@ use katakv_client::client::Connection;
 use katakv_common::placement::Placement;
 use katakv_common::wire::ClientRequest;
 use katakv_core::{AckLevel, EntryId, NodeId, Partition};
+use std::assert_matches;
 use std::future::pending;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -118,5 +119,5 @@ async fn a_node_ends_when_a_task_in_the_background_panics() {
     let data_dir = tempfile::tempdir().unwrap();
     let config = ServerConfig::new(CLUSTER, NodeId(0), addrs, data_dir.path().join("0"));
     let served = guarded(serve_on(config, own, pending())).await;
-    assert!(matches!(served, Err(ServeError::Panicked)), "{served:?}");
+    assert_matches!(served, Err(ServeError::Panicked));
 }

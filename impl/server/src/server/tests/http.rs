@@ -3,6 +3,7 @@ use crate::server::ServerConfig;
 use katakv_common::Address;
 use katakv_common::wire::ClientRequest;
 use katakv_core::{AckLevel, EntryId, Epoch, Index, PARTITIONS, Partition, Refusal, Reply, RequestBody};
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -148,10 +149,7 @@ async fn only_session_reads_count_as_waiting_for_this_replica() {
     );
     let ahead = EntryId::new(Epoch(u64::MAX / 2), Index(1 << 40));
     let read = client.get("k", ahead, wait_ms).await;
-    assert!(
-        matches!(read, Reply::Refused(Refusal::NotCaughtUp { .. })),
-        "{read:?}"
-    );
+    assert_matches!(read, Reply::Refused(Refusal::NotCaughtUp { .. }));
     assert_line(
         &metrics(&cluster, leader).await,
         "katakv_read_wait_seconds_count 1",

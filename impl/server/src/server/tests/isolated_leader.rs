@@ -7,6 +7,7 @@ use katakv_common::session::Session;
 use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_core::{AckLevel, NodeId, Refusal, Reply};
 use katakv_net::bounds::REQUESTS_KIB_MAX;
+use std::assert_matches;
 
 /// How many entries it may acknowledge alone.
 const ALONE_MAX: u32 = 3;
@@ -92,7 +93,7 @@ async fn it_acknowledges_some_writes_lets_some_wait_and_refuses_the_rest() {
     assert_eq!(replies.pop(), Some((all, Refusal::Busy.into())));
     for (expected, (id, reply)) in (1..).zip(&replies) {
         assert_eq!(*id, expected);
-        assert!(matches!(reply, Reply::Written { copies: 1, .. }), "{reply:?}");
+        assert_matches!(reply, Reply::Written { copies: 1, .. });
     }
     assert_eq!(unreplicated(&cluster, leader).await, Some(ALONE_MAX.into()));
 
@@ -102,7 +103,7 @@ async fn it_acknowledges_some_writes_lets_some_wait_and_refuses_the_rest() {
         let frame = client.receive().await;
         assert_eq!(frame.id, id);
         let reply = protocol(frame.reply);
-        assert!(matches!(reply, Reply::Written { copies: 2.., .. }), "{reply:?}");
+        assert_matches!(reply, Reply::Written { copies: 2.., .. });
     }
     cluster.stop_all().await;
 }

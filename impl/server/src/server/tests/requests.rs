@@ -6,6 +6,7 @@ use katakv_common::wire::{ClientFrame, ClientReply, ClientRequest, ClusterId, Er
 use katakv_core::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use katakv_core::{AckLevel, EntryId, Epoch, Index, NodeId, Partition, Refusal, Reply, RequestBody};
 use katakv_node::bounds;
+use std::assert_matches;
 use std::collections::BTreeSet;
 use tokio::io::AsyncWriteExt;
 use tokio::task::JoinSet;
@@ -33,10 +34,8 @@ async fn a_session_reads_its_writes_of_each_level_on_each_replica() {
     }
     let mut follower = cluster.client((leader + 1) % 3).await;
     let refused = follower.put(KEY, "x", AckLevel::Quorum).await;
-    assert!(matches!(
-        refused,
-        Reply::Refused(Refusal::NotLeader { leader: Some(node) }) if usize::from(node.0) == leader
-    ));
+    assert_matches!(refused,
+        Reply::Refused(Refusal::NotLeader { leader: Some(node) }) if usize::from(node.0) == leader);
     cluster.stop_all().await;
 }
 
@@ -48,14 +47,11 @@ async fn a_session_that_is_ahead_of_the_replica_gets_an_error_after_its_wait() {
     let ahead = EntryId::new(at.epoch, Index(at.index.0 + 1000));
     for wait_ms in [0, 50] {
         let read = client.get(KEY, ahead, wait_ms).await;
-        assert!(
-            matches!(read, Reply::Refused(Refusal::NotCaughtUp { applied }) if applied >= at),
-            "{read:?}"
-        );
+        assert_matches!(read, Reply::Refused(Refusal::NotCaughtUp { applied }) if applied >= at);
     }
     // Another epoch owns this index.
     let lost = client.get(KEY, EntryId::new(Epoch(0), at.index), 10_000).await;
-    assert!(matches!(lost, Reply::Lost(_)), "{lost:?}");
+    assert_matches!(lost, Reply::Lost(_));
     cluster.stop_all().await;
 }
 
@@ -90,10 +86,7 @@ async fn a_request_above_the_limits_is_refused_and_the_connection_continues() {
         ClientRequest::for_key(b"elsewhere", RequestBody::StaleRead { key: KEY.into() }),
     ] {
         let reply = client.ask(request).await;
-        assert!(
-            matches!(reply, ClientReply::Failed(Error::Invalid(_))),
-            "{reply:?}"
-        );
+        assert_matches!(reply, ClientReply::Failed(Error::Invalid(_)));
     }
     let largest = "v".repeat(VALUE_BYTES_MAX);
     written(client.put(KEY, &largest, AckLevel::All).await);
@@ -116,10 +109,7 @@ async fn a_write_for_another_cluster_is_refused() {
     };
     client.send(&frame).await;
     let reply = client.receive().await.reply;
-    assert!(
-        matches!(reply, ClientReply::Failed(Error::WrongCluster(_))),
-        "{reply:?}"
-    );
+    assert_matches!(reply, ClientReply::Failed(Error::WrongCluster(_)));
     cluster.stop_all().await;
 }
 
@@ -159,9 +149,9 @@ async fn a_request_for_the_quarantine_of_another_node_is_rejected() {
         from: EntryId::ZERO,
     };
     let own = client.ask(quarantine(1)).await;
-    assert!(matches!(own, ClientReply::Quarantine(page) if page.entries.is_empty()));
+    assert_matches!(own, ClientReply::Quarantine(page) if page.entries.is_empty());
     let other = client.ask(quarantine(2)).await;
-    assert!(matches!(other, ClientReply::Failed(Error::Invalid(why)) if why.contains("n1, not n2")));
+    assert_matches!(other, ClientReply::Failed(Error::Invalid(why)) if why.contains("n1, not n2"));
     cluster.stop_all().await;
 }
 

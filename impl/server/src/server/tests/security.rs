@@ -13,6 +13,7 @@ use katakv_common::wire::greeting::{FIRST, SPOKEN};
 use katakv_common::wire::{ClientRequest, Hello, NodeFrame, PeerFrame, Role, SnapshotFrame, SnapshotPart};
 use katakv_core::{AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Partition};
 use katakv_node::driver::version_file;
+use std::assert_matches;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -301,7 +302,7 @@ async fn any_client_finds_the_nodes_from_one_and_only_an_admin_changes_them_afte
         change("write").await,
         Err(Error::PermissionDenied { needed: Role::Admin })
     );
-    assert!(matches!(change("admin").await, Err(Error::Invalid(why)) if why.contains("upgrade finish")));
+    assert_matches!(change("admin").await, Err(Error::Invalid(why)) if why.contains("upgrade finish"));
     cluster.stop_all().await;
 }
 
@@ -349,10 +350,7 @@ async fn a_replica_forwards_a_request_with_the_token_of_its_caller_and_no_other_
         .await
     {
         Ok(written) => assert_ne!(written.node, leader),
-        Err(error) => assert!(
-            matches!(error, Error::Unavailable { .. } | Error::OutcomeUnknown { .. }),
-            "{error}"
-        ),
+        Err(error) => assert_matches!(error, Error::Unavailable { .. } | Error::OutcomeUnknown { .. }),
     }
     cluster.stop_all().await;
 }

@@ -1,6 +1,7 @@
 use super::{Cluster, P, delete, keys_of, write};
 use katakv_client::client::put_with_ttl;
 use katakv_core::{AckLevel, Refusal, Reply};
+use std::assert_matches;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_a_limited_number_of_keys_can_have_a_ttl() {
@@ -15,13 +16,13 @@ async fn only_a_limited_number_of_keys_can_have_a_ttl() {
     // A key that has a TTL may get another one.
     for key in [&keys[0], &keys[1], &keys[0]] {
         let reply = client.protocol(with_ttl(key)).await;
-        assert!(matches!(reply, Reply::Written { .. }), "{reply:?}");
+        assert_matches!(reply, Reply::Written { .. });
     }
     let reply = client.protocol(with_ttl(&keys[2])).await;
     assert_eq!(reply, Refusal::TooManyTtlKeys.into());
     for request in [write(delete(&keys[0]), AckLevel::All), with_ttl(&keys[2])] {
         let reply = client.protocol(request).await;
-        assert!(matches!(reply, Reply::Written { .. }), "{reply:?}");
+        assert_matches!(reply, Reply::Written { .. });
     }
     cluster.stop_all().await;
 }
@@ -35,12 +36,12 @@ async fn with_too_many_ttl_keys_all_other_writes_go_on() {
     let leader = cluster.leader(P).await;
     let with_ttl = write(op, AckLevel::All);
     let reply = cluster.client(leader).await.protocol(with_ttl).await;
-    assert!(matches!(reply, Reply::Written { .. }), "{reply:?}");
+    assert_matches!(reply, Reply::Written { .. });
     cluster.configure = |config| config.ttl_keys_max = 0;
     cluster.restart_all().await;
     let leader = cluster.leader(P).await;
     let mut client = cluster.client(leader).await;
     let reply = client.put(&keys[1], "v", AckLevel::Quorum).await;
-    assert!(matches!(reply, Reply::Written { .. }), "{reply:?}");
+    assert_matches!(reply, Reply::Written { .. });
     cluster.stop_all().await;
 }

@@ -11,6 +11,7 @@ use katakv_core::{
     AckLevel, EntryId, Epoch, Index, Message, NodeId, Origin, UpgradeState, WireVersion, WireVersions,
 };
 use katakv_node::driver::{Driver, version_file};
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -144,7 +145,7 @@ async fn no_node_promises_while_one_is_old_or_away_or_named_twice() {
     let twice = Client::with_nodes([n0, n1, n1], client_options())
         .finish_upgrade()
         .await;
-    assert!(matches!(twice, Err(Error::Unavailable { .. })), "{twice:?}");
+    assert_matches!(twice, Err(Error::Unavailable { .. }));
 
     cluster.stop(2).await;
     let away = Client::with_nodes(cluster.addrs, client_options())
@@ -289,10 +290,7 @@ async fn a_client_that_cannot_talk_to_a_server_names_both_versions() {
                 .unwrap_err();
             let names_both =
                 |why: &str| why.contains(theirs) && why.contains(&format!("needs version {SPOKEN}"));
-            assert!(
-                matches!(&error, Error::Invalid(why) if names_both(why)),
-                "{error}"
-            );
+            assert_matches!(&error, Error::Invalid(why) if names_both(why));
         }
     }
 }

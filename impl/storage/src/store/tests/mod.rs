@@ -12,6 +12,7 @@ use super::*;
 use katakv_core::{Change, Entry, EntryId, Epoch, Index, Op, Payload, Store};
 use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
+use std::assert_matches;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fs, io, thread};
@@ -226,10 +227,7 @@ fn a_panic_of_the_engine_is_reported_as_a_failure() {
         panic!("as this test wants it");
     };
     assert!(thread::scope(|scope| scope.spawn(flush).join().is_err()));
-    assert!(matches!(
-        memtable.failure().as_deref(),
-        Some(StoreError::Panicked)
-    ));
+    assert_matches!(memtable.failure().as_deref(), Some(StoreError::Panicked));
 }
 
 #[test]
@@ -252,9 +250,9 @@ fn a_store_of_another_node_or_format_is_refused() {
         Stores::open(data_dir.path(), IDENTITY).unwrap_err()
     };
     let error = with_row(&[4, 0], b"a position");
-    assert!(matches!(error, StoreError::NoIdentity { .. }), "{error}");
+    assert_matches!(error, StoreError::NoIdentity { .. });
     let error = with_row(&[255], &IDENTITY.0);
-    assert!(matches!(error, StoreError::UnknownFormat { .. }), "{error}");
+    assert_matches!(error, StoreError::UnknownFormat { .. });
     let error = with_row(&[255], &[&[200], &IDENTITY.0[..]].concat());
     let names_both = error.to_string().contains("version 200, and katakv")
         && error.to_string().contains("reads version 7");
@@ -266,7 +264,7 @@ fn a_store_of_another_node_or_format_is_refused() {
     // A store with a journal has this file. It must not be taken for an empty one.
     fs::write(data_dir.path().join("version"), "FJL").unwrap();
     let error = Stores::open(data_dir.path(), IDENTITY).unwrap_err();
-    assert!(matches!(error, StoreError::UnknownFormat { .. }), "{error}");
+    assert_matches!(error, StoreError::UnknownFormat { .. });
 }
 
 #[test]

@@ -4,6 +4,7 @@ use crate::store::{KEY_BYTES_MAX, PartitionStore, StoreError, StoreSnapshot, Sto
 use katakv_codec::Items;
 use katakv_core::{Bytes, Change, ClientUpdate, Scan, SnapshotData, Store};
 use katakv_platform::sizes;
+use std::assert_matches;
 use std::{slice, thread};
 
 /// A key and its row.
@@ -220,15 +221,12 @@ fn an_item_that_no_store_can_hold_is_refused() {
         let error = staging
             .put(P, name, &items_of(&[(key.into(), row.into())]))
             .unwrap_err();
-        assert!(matches!(error, StoreError::Item { .. }), "{error}");
+        assert_matches!(error, StoreError::Item { .. });
     }
     let item: Item = (key.into(), version.into());
     staging.put(P, name, &items_of(slice::from_ref(&item))).unwrap();
     let again = staging.put(P, name, &items_of(&[item]));
-    assert!(
-        matches!(again, Err(StoreError::Item { .. })),
-        "they come in order"
-    );
+    assert_matches!(again, Err(StoreError::Item { .. }), "they come in order");
 }
 
 /// A client says after which key, and the engine panics at one that is too long.

@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::env;
 use std::fs;
 use std::io;
@@ -143,9 +144,7 @@ fn a_payload_that_does_not_fit_is_refused_and_the_log_continues() {
     assert_eq!(max, 200 - HEADER_BYTES - RECORD_HEADER_BYTES);
     wal.append(0, b"before").unwrap();
     let error = wal.append(0, &vec![1; max + 1]).unwrap_err();
-    assert!(
-        matches!(error, WalError::PayloadTooLarge { bytes, max: limit } if bytes == max + 1 && limit == max)
-    );
+    assert_matches!(error, WalError::PayloadTooLarge { bytes, max: limit } if bytes == max + 1 && limit == max);
     let largest = wal.append(0, &vec![2; max]).unwrap();
     assert_eq!(largest.lsn, Lsn(2), "alone in its segment");
     wal.append(0, b"").unwrap();
@@ -167,7 +166,7 @@ fn by_default_the_largest_payload_fits() {
         wal.append(n, &vec![n; PAYLOAD_BYTES_MAX]).unwrap();
     }
     let error = wal.append(0, &vec![0; PAYLOAD_BYTES_MAX + 1]).unwrap_err();
-    assert!(matches!(error, WalError::PayloadTooLarge { .. }));
+    assert_matches!(error, WalError::PayloadTooLarge { .. });
     wal.sync().unwrap();
     drop(wal);
     let replayed = test_dir.records();
@@ -181,13 +180,13 @@ fn by_default_the_largest_payload_fits() {
 fn a_segment_without_room_for_a_record_is_a_wrong_configuration() {
     let test_dir = TestDirectory::new((HEADER_BYTES + RECORD_HEADER_BYTES) as u64);
     let error = test_dir.try_open().unwrap_err();
-    assert!(matches!(
+    assert_matches!(
         error,
         WalError::SegmentTooSmall {
             segment_bytes: 73,
             min: 74
         }
-    ));
+    );
     assert!(!test_dir.dir().exists());
     assert_eq!(TestDirectory::new(74).open().0.payload_bytes_max(), 1);
 }
@@ -196,7 +195,7 @@ fn a_segment_without_room_for_a_record_is_a_wrong_configuration() {
 fn a_directory_has_one_log_at_a_time() {
     let test_dir = TestDirectory::new(200);
     let (wal, _, _) = test_dir.open();
-    assert!(matches!(test_dir.try_open(), Err(WalError::InUse { dir }) if dir == test_dir.dir()));
+    assert_matches!(test_dir.try_open(), Err(WalError::InUse { dir }) if dir == test_dir.dir());
     drop(wal);
     test_dir.open();
 }
@@ -239,9 +238,9 @@ fn a_failed_flush_sync_or_rotation_poisons_the_log() {
             panic!("{error}")
         };
         assert_eq!((action, file), (expected, test_dir.segment(1)));
-        assert!(matches!(wal.append(0, b"more"), Err(WalError::Poisoned)));
-        assert!(matches!(wal.flush(), Err(WalError::Poisoned)));
-        assert!(matches!(wal.sync(), Err(WalError::Poisoned)));
+        assert_matches!(wal.append(0, b"more"), Err(WalError::Poisoned));
+        assert_matches!(wal.flush(), Err(WalError::Poisoned));
+        assert_matches!(wal.sync(), Err(WalError::Poisoned));
         assert_eq!(wal.synced_through(), Lsn(0));
     }
 }
@@ -261,10 +260,8 @@ fn a_segment_that_cannot_be_created_poisons_the_log() {
     let (mut wal, _, _) = test_dir.open();
     fs::create_dir(test_dir.segment(2)).unwrap();
     let error = (0..100).find_map(|_| wal.append(0, b"fill the segment").err());
-    assert!(
-        matches!(error, Some(WalError::Io { action: "create", file, .. }) if file == test_dir.segment(2))
-    );
-    assert!(matches!(wal.sync(), Err(WalError::Poisoned)));
+    assert_matches!(error, Some(WalError::Io { action: "create", file, .. }) if file == test_dir.segment(2));
+    assert_matches!(wal.sync(), Err(WalError::Poisoned));
 }
 
 #[test]
@@ -272,7 +269,7 @@ fn the_parent_of_the_directory_has_to_exist() {
     let test_dir = TestDirectory::new(200);
     let dir = test_dir.dir().join("deeper");
     let error = Wal::open(&dir, IDENTITY, test_dir.config, |_, _, _| Ok(())).unwrap_err();
-    assert!(matches!(error, WalError::Io { action: "create", file, .. } if file == dir));
+    assert_matches!(error, WalError::Io { action: "create", file, .. } if file == dir);
 }
 
 #[test]

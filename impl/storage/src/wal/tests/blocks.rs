@@ -3,6 +3,7 @@
 use super::super::format::{BLOCK_BYTES, Header, VERSION, VERSION_2};
 use super::super::{DamagedPart, Lsn, Wal, WalError, WalHandle};
 use super::{IDENTITY, TestDirectory, append_all, flip, overwrite, record, records};
+use std::assert_matches;
 use std::fs;
 
 /// The smallest segments with real blocks.
@@ -92,15 +93,12 @@ async fn damage_to_the_last_group_of_a_log_that_rests_is_no_torn_tail() {
         assert!(test_dir.files() == files, "a sealed log needs no repair");
         flip(&test_dir.segment(1), last.start + 9);
         let error = test_dir.refuses();
-        assert!(
-            matches!(
-                error,
-                WalError::Damaged {
-                    part: DamagedPart::Record(Lsn(2)),
-                    ..
-                }
-            ),
-            "{error}"
+        assert_matches!(
+            error,
+            WalError::Damaged {
+                part: DamagedPart::Record(Lsn(2)),
+                ..
+            }
         );
         test_dir.restore(&files);
         test_dir.write_synced([2]);

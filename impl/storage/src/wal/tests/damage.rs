@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::fs;
 
 use super::super::{Appended, DamagedPart, Identity, Lsn, Wal, WalError};
@@ -274,7 +275,7 @@ fn the_loss_of_any_segment_with_records_is_noticed_although_it_is_the_newest() {
             log.restore(&whole);
         }
         std::fs::remove_file(log.segment(newest)).unwrap();
-        assert!(matches!(log.refuses(), WalError::MissingSegment { .. }));
+        assert_matches!(log.refuses(), WalError::MissingSegment { .. });
     }
 }
 
@@ -291,6 +292,6 @@ fn an_open_log_notices_that_a_segment_was_removed_or_replaced_by_a_copy() {
         if is_replaced {
             fs::write(&segment, content).unwrap();
         }
-        assert!(matches!(wal.check_names(), Err(WalError::MissingSegment { file }) if file == segment));
+        assert_matches!(wal.check_names(), Err(WalError::MissingSegment { file }) if file == segment);
     }
 }

@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
@@ -227,13 +228,10 @@ fn a_failed_sync_is_reported_once_and_ends_group_commit() {
     let test_dir = TestDirectory::new(4096);
     let (handle, results) = spawn(diverted(&test_dir, "/dev/null"), 1);
     handle.append(records(0..3)).unwrap();
-    assert!(matches!(results.recv(), Ok(GroupResult::Failed)));
+    assert_matches!(results.recv(), Ok(GroupResult::Failed));
     // By then submitting fails.
-    assert!(matches!(handle.append(records(3..4)), Err(WalError::Poisoned)));
-    assert!(matches!(
-        shutdown(handle),
-        Err(WalError::Io { action: "sync", .. })
-    ));
+    assert_matches!(handle.append(records(3..4)), Err(WalError::Poisoned));
+    assert_matches!(shutdown(handle), Err(WalError::Io { action: "sync", .. }));
     assert!(results.recv().is_err(), "reported once");
 }
 
@@ -242,10 +240,7 @@ fn a_submission_is_accepted_whole_or_not_at_all() {
     let test_dir = TestDirectory::new(200);
     let (handle, _results) = spawn(test_dir.open().0, 1);
     let error = handle.append(vec![(1, vec![1]), (2, vec![2; 500])]).unwrap_err();
-    assert!(
-        matches!(error, WalError::PayloadTooLarge { bytes: 500, max: 127 }),
-        "{error}"
-    );
+    assert_matches!(error, WalError::PayloadTooLarge { bytes: 500, max: 127 });
     handle.append(vec![]).unwrap();
     handle.append(vec![(3, vec![3; 127])]).unwrap();
     shutdown(handle).unwrap();

@@ -7,6 +7,7 @@ use katakv_model::Action;
 use katakv_model_search::play::Game;
 use katakv_model_search::scenarios;
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::collections::HashMap;
 
 /// What the page gets for each scene of a lesson.
@@ -107,10 +108,7 @@ fn the_leader_crashes_right_after_acknowledging() {
         GONE,
     );
     let acknowledged = game.states.iter().position(|state| !state.ledger.acks.is_empty());
-    assert!(matches!(
-        game.trace.steps[acknowledged.unwrap()],
-        Action::Crash { .. }
-    ));
+    assert_matches!(game.trace.steps[acknowledged.unwrap()], Action::Crash { .. });
 }
 
 #[test]

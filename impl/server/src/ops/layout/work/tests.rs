@@ -1,6 +1,7 @@
 use super::*;
 use katakv_common::wire::{ClusterId, ClusterStatus, NodeVersions, PartitionStatus};
 use katakv_core::{Ailment, Epoch};
+use std::assert_matches;
 use std::net::SocketAddr;
 
 const MOVE: PlannedMove = PlannedMove {
@@ -108,15 +109,9 @@ async fn a_change_that_no_leader_makes_fails_in_the_end() {
     let began = Instant::now();
     let mut work = work(false, "++++");
     let stuck = work.make_move(MOVE).await.unwrap_err();
-    assert!(
-        matches!(&stuck, Failure::Unavailable(why) if why.contains("--undo")),
-        "{stuck:?}"
-    );
+    assert_matches!(&stuck, Failure::Unavailable(why) if why.contains("--undo"));
     assert!(began.elapsed() >= STUCK_MAX);
-    assert!(matches!(
-        work.remove(MOVE.to).await,
-        Err(Failure::OutcomeUnknown(_))
-    ));
+    assert_matches!(work.remove(MOVE.to).await, Err(Failure::OutcomeUnknown(_)));
     assert!(
         tokio::time::timeout(STUCK_MAX, work.wait_for(MOVE.to))
             .await

@@ -1,6 +1,7 @@
 //! Clusters and directories of programs before version 15.
 
 use super::*;
+use std::assert_matches;
 
 #[test]
 fn the_first_former_founding_that_a_node_hears_of_decides_what_it_is() {
@@ -19,7 +20,7 @@ fn the_first_former_founding_that_a_node_hears_of_decides_what_it_is() {
         node.hear(NodeId(0), 0, heard, !has_begun);
         assert!(!node.lets_new_replicas_go_on());
         node.wait(TIMEOUT_MS);
-        assert!(matches!(node.origin, Origin::Known(_, arrival) if arrival == expected));
+        assert_matches!(node.origin, Origin::Known(_, arrival) if arrival == expected);
         assert_eq!(node.strangers().next(), None);
         assert_eq!(node.is_successor(), expected == Successor);
         assert_eq!(node.lets_new_replicas_go_on(), expected == Founder);
