@@ -19,7 +19,7 @@ use katakv_storage::disk;
 use parking_lot::Mutex;
 use platform::Simulated;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};

@@ -83,7 +83,7 @@ impl Workspace {
         }
         let mut wrong = Vec::new();
         for (path, mut content) in sources {
-            let mut unchanged_since = Some(fs::metadata(root.join(&path))?.modified()?).filter(|_| is_seeded);
+            let mut unchanged_since = is_seeded.then_some(fs::metadata(root.join(&path))?.modified()?);
             if path.extension().is_some_and(|extension| extension == "rs")
                 && let Some(changed) = change(&path, str::from_utf8(&content)?)?
             {

@@ -44,10 +44,9 @@ pub fn whole_numbers(value: &mut Value) {
 pub fn field<'a>(object: &'a str, key: &str) -> Option<&'a str> {
     let is_key = |text: &str| text.parse::<Value>().is_ok_and(|name| name == key);
     let parts = parts(object);
-    parts
-        .chunks_exact(2)
-        .rfind(|pair| is_key(pair[0]))
-        .map(|pair| pair[1])
+    let (members, _) = parts.as_chunks();
+    let [_, value] = members.iter().rfind(|[name, _]| is_key(name))?;
+    Some(value)
 }
 
 /// The texts of the elements of the list `key` in a valid JSON object.

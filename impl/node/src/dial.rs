@@ -19,7 +19,7 @@ use katakv_net as net;
 use katakv_net::error::ConnectionError;
 use katakv_platform as platform;
 use katakv_platform::wait::{self, seldom};
-use rand::Rng;
+use rand::RngExt;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;

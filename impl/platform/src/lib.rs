@@ -30,8 +30,9 @@ pub use tasks::Tasks;
 pub use threads::{BackgroundTask, Begun, DiskWork, begin, blocking, disk_latency};
 pub use watched::Watched;
 
-use rand::RngCore;
+use rand::{Rng, TryRng};
 use std::cell::Cell;
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::task::{Context, Poll};
@@ -42,7 +43,7 @@ use tcp::{BoxFuture, TcpListener, TcpStream};
 /// A machine, as a process sees it.
 pub trait Platform: Sync {
     /// Lets `draw` use the machine's randomness.
-    fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn RngCore));
+    fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn Rng));
 
     /// The time since the Unix epoch; zero before it.
     fn unix_time(&self) -> Duration;
@@ -160,26 +161,29 @@ pub fn unix_ms() -> u64 {
 }
 
 /// Randomness.
-pub fn rng() -> impl rand::Rng {
+pub fn rng() -> impl Rng {
     Random
 }
 
 struct Random;
 
-impl RngCore for Random {
-    fn next_u32(&mut self) -> u32 {
+impl TryRng for Random {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
         let mut drawn = 0;
         current().with_rng(&mut |rng| drawn = rng.next_u32());
-        drawn
+        Ok(drawn)
     }
 
-    fn next_u64(&mut self) -> u64 {
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
         let mut drawn = 0;
         current().with_rng(&mut |rng| drawn = rng.next_u64());
-        drawn
+        Ok(drawn)
     }
 
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
         current().with_rng(&mut |rng| rng.fill_bytes(bytes));
+        Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use super::sending::Sending;
 use super::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
 use super::{DiskWork, Platform, Sizes, keepalive};
-use rand::RngCore;
+use rand::Rng;
 use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -12,7 +12,7 @@ use tokio::net;
 pub(super) struct Os;
 
 impl Platform for Os {
-    fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn RngCore)) {
+    fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn Rng)) {
         draw(&mut rand::rng());
     }
 

@@ -1,26 +1,26 @@
 //! A value for which tasks wait. `tokio::sync::watch` wakes them in a random order, which no seed of a simulation decides.
 
-use parking_lot::{RwLock, RwLockReadGuard};
+use parking_lot::{RecursiveRwLock, RecursiveRwLockReadGuard};
 use tokio::sync::Notify;
 
 /// See the module.
 #[derive(Debug, Default)]
 pub struct Watched<T> {
-    value: RwLock<T>,
+    value: RecursiveRwLock<T>,
     changed: Notify,
 }
 
 impl<T> Watched<T> {
     pub fn new(value: T) -> Watched<T> {
         Watched {
-            value: RwLock::new(value),
+            value: RecursiveRwLock::new(value),
             changed: Notify::new(),
         }
     }
 
     /// Nobody can change it while the result is kept.
-    pub fn now(&self) -> RwLockReadGuard<'_, T> {
-        self.value.read_recursive()
+    pub fn now(&self) -> RecursiveRwLockReadGuard<'_, T> {
+        self.value.read()
     }
 
     /// `change` returns whether it has changed anything.

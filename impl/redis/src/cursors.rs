@@ -4,7 +4,7 @@
 use katakv_client::client::{Cursor, Partition};
 use katakv_platform as platform;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use std::collections::VecDeque;
 
 /// How many cursors each list keeps. An older one is an error: the scan has to start again.

@@ -41,7 +41,7 @@ use katakv_net::closing::Closing;
 use katakv_net::listener::Listener;
 use katakv_platform as platform;
 use katakv_platform::tcp::BoxFuture;
-use rand::Rng;
+use rand::RngExt;
 use std::sync::Arc;
 use tokio::time::Instant;
 

@@ -2,7 +2,7 @@
 
 use hdrhistogram::Histogram;
 use rand::rngs::StdRng;
-use rand::{Rng, RngCore, SeedableRng};
+use rand::{Rng, RngExt, SeedableRng};
 use std::future::Future;
 use std::time::Duration;
 use tokio::task::JoinSet;

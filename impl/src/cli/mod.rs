@@ -178,7 +178,9 @@ pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
 
 /// Logs to stderr from `level` on, unless `RUST_LOG` says otherwise.
 fn init_logs(level: &str) {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(level));
+    // With more than eight cores, `lsm-tree` asks for a larger cache whenever it opens a store. No user can set that size.
+    let by_default = || EnvFilter::new(format!("{level},lsm_tree::tree=error"));
+    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| by_default());
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(|| stderr::Stderr)

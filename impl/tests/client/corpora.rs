@@ -12,7 +12,7 @@ use katakv_core::{
     Entry, EntryId, Epoch, Index, Log, Message, NodeId, Op, Partition, Payload, RequestBody, Scan,
 };
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -3,7 +3,7 @@
 use crate::STEP;
 use katakv_platform::{DiskWork, Mechanism};
 use katakv_storage::disk::tree::read_error;
-use rand::Rng;
+use rand::RngExt;
 use std::io;
 use std::time::Duration;
 
@@ -105,7 +105,7 @@ impl DiskFaults {
     };
 
     /// Draws how long an operation takes.
-    pub(crate) fn latency(&self, work: DiskWork, rng: &mut impl Rng) -> Duration {
+    pub(crate) fn latency(&self, work: DiskWork, rng: &mut impl RngExt) -> Duration {
         let max = self.conditions.latency_max[work as usize];
         let steady = match work {
             DiskWork::Log => self.conditions.sync_takes,
@@ -167,7 +167,7 @@ impl DiskFaults {
     }
 
     /// Fails if the disk refuses this write.
-    pub(crate) fn check_write(&mut self, rng: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn check_write(&mut self, rng: &mut impl RngExt) -> io::Result<()> {
         self.check_aim()?;
         match self.conditions.failures > 0.0 && rng.random_bool(self.conditions.failures) {
             true => Err(io::Error::other("the disk has failed")),
@@ -176,13 +176,13 @@ impl DiskFaults {
     }
 
     /// Fails if this read of the tables meets damage.
-    pub(crate) fn check_read(&mut self, rng: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn check_read(&mut self, rng: &mut impl RngExt) -> io::Result<()> {
         let is_cold = std::mem::take(&mut self.reads_snapshot) && self.conditions.has_cold_damage;
         self.check_block(is_cold, rng)
     }
 
     /// The same for the read of one row. `is_damaged` leaves nothing to chance.
-    pub(crate) fn check_block(&mut self, is_damaged: bool, rng: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn check_block(&mut self, is_damaged: bool, rng: &mut impl RngExt) -> io::Result<()> {
         self.read(is_damaged, rng).map_err(|error| {
             self.has_refused_call |= error.raw_os_error().is_some();
             self.has_met_damage |= error.raw_os_error().is_none();
@@ -192,7 +192,7 @@ impl DiskFaults {
     }
 
     /// What the disk makes of one read of the tables.
-    pub(crate) fn read(&self, is_damaged: bool, rng: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn read(&self, is_damaged: bool, rng: &mut impl RngExt) -> io::Result<()> {
         if let Some(errno) = self.conditions.read_errno {
             return Err(io::Error::from_raw_os_error(errno));
         }

@@ -8,7 +8,7 @@
 
 use crate::machine::{check_disk, check_power, current};
 use katakv_storage::disk::{self, Metadata, Mode};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
@@ -84,7 +84,7 @@ impl PageCache {
     }
 
     /// The power fails: files hold again what was on the disk.
-    pub(crate) fn lose_power(&mut self, rng: &mut impl Rng) {
+    pub(crate) fn lose_power(&mut self, rng: &mut impl RngExt) {
         self.synced = None;
         self.is_torn = true;
         let ruins = rng.random_bool(0.5);

@@ -10,7 +10,7 @@ use katakv_platform::tcp::{BoxFuture, TcpListener, TcpStream};
 use katakv_platform::{DiskWork, Mechanism, Platform, Sizes};
 use katakv_storage::disk::tree::Tree;
 use katakv_storage::disk::{self, Disk, Lock, Metadata, Mismatch, Mode, TableFile};
-use rand::RngCore;
+use rand::Rng;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ const PREALLOCATED_BYTES_MAX: u64 = 16 << 10;
 pub(crate) struct Simulated;
 
 impl Platform for Simulated {
-    fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn RngCore)) {
+    fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn Rng)) {
         current(|machine| draw(&mut machine.rng));
     }
 

@@ -28,7 +28,7 @@ use katakv_platform::Mechanism;
 use katakv_server::server::ServerConfig;
 use process::{Main, Target};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};

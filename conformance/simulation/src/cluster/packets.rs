@@ -2,7 +2,7 @@
 
 use crate::plan::{Fault, FaultKind};
 use katakv_machines::Fate;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use std::net::IpAddr;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use katakv_client::client::ClientOptions;
 use katakv_core::{AckLevel, Partition, REPLICAS};
 use katakv_machines::{STEP, Strike};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 
 /// How often the work is provoked, and how long it may then take to begin.

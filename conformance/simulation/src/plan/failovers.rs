@@ -1,7 +1,7 @@
 //! The faults of a `W` seed: one node after the other fails, so that tokens span many epochs.
 
 use super::{CALM, Fault, FaultKind};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //! other machines are healthy. They are a majority of every partition, so the cluster has to serve.
 
 use super::{Fault, FaultKind};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use std::time::Duration;
@@ -32,7 +32,7 @@ pub(super) fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Faul
     let mut machines: Vec<usize> = (0..nodes).collect();
     machines.shuffle(rng);
     let count = *[1, 1, 1, 2, 2, 3].choose(rng).expect("there are some");
-    let kinds: Vec<FaultKind> = KINDS.choose_multiple(rng, count).copied().collect();
+    let kinds: Vec<FaultKind> = KINDS.sample(rng, count).copied().collect();
     let fault = |kind| {
         let [mut machine, mut other] = [machines[0], machines[1]];
         if kind == FaultKind::CutLink && rng.random() {

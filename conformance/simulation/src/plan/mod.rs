@@ -21,7 +21,7 @@ use clap::ValueEnum;
 use katakv_core::Limits;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -193,7 +193,7 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
     let kinds = kinds.filter(|kind| !not_drawn.contains(kind) && !FaultKind::ONLY_IN_OUTAGES.contains(kind));
     let kinds = kinds.filter(|kind| !FaultKind::ONLY_IN_LASTING_OUTAGES.contains(kind));
     let count = rng.random_range(1..=6);
-    let mut kinds = kinds.choose_multiple(rng, count);
+    let mut kinds = kinds.sample(rng, count);
     // It has many places to hit.
     kinds.extend(rng.random_ratio(1, 3).then_some(FaultKind::AimedPowerFailure));
     let mut faults = Vec::new();

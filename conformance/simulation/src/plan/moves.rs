@@ -5,7 +5,7 @@ use katakv_common::placement::Placement;
 use katakv_core::{NodeId, Partition, REPLICAS};
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::ops::Range;
 use std::time::Duration;
 

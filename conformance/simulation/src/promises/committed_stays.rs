@@ -17,10 +17,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     }
     let mut log = evidence.committed.clone();
     log.sort_by_key(|(partition, at, _)| (*partition, at.index, at.epoch));
-    for pair in log.windows(2) {
-        let [(partition, first, one), (other_partition, second, other)] = pair else {
-            continue;
-        };
+    for [(partition, first, one), (other_partition, second, other)] in log.array_windows() {
         let fits = first.index < second.index && first.epoch <= second.epoch || first == second;
         if partition == other_partition && !fits {
             violations.push(format!(

@@ -5,7 +5,7 @@ use super::sessions::{Operation, SESSIONS, Sessions};
 use katakv_core::{AckLevel, Bytes};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// The first values are padded, to make checkpoints due. A checkpoint with all of them must fit into one simulated segment.
 const VALUE_BYTES: usize = 100;

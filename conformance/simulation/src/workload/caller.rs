@@ -5,7 +5,7 @@ use super::requests::partitions;
 use crate::history::{Answer, History, Request};
 use katakv_client::client::{AckLevel, Bytes, Client, Cursor, EntryId, Error, Partition, Session};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

@@ -6,7 +6,7 @@
 use crate::history::{History, RedisCommand, RedisOperation, Touch};
 use katakv_client::client::Partition;
 use katakv_machines::{STEP, TcpStream};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use std::net::SocketAddr;
 use std::time::Duration;

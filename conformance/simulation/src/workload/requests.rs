@@ -7,7 +7,7 @@
 use super::caller::{Caller, Mix};
 use crate::history::{Read, Request};
 use katakv_client::client::{AckLevel, Bytes, Client, Condition, Op, Partition, Transaction, put_with_ttl};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::ops::Range;
 use std::sync::LazyLock;

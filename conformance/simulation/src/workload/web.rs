@@ -10,7 +10,7 @@ use crate::plan::WEB_CLIENTS;
 use katakv_client::client::{Partition, Session};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::mem;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -13,7 +13,7 @@ use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterStatus, Sess
 use katakv_common::placement::Placement;
 use katakv_core::{Index, Mishap, NodeId, Partition, survives};
 use katakv_machines::{STEP, accept_and_close};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::task::JoinSet;

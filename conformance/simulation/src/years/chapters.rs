@@ -13,7 +13,7 @@ use katakv_server::ops::layout::Command;
 use katakv_server::ops::status::partitions;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 
 /// With the kind of fault by which `--without` leaves it out.
@@ -60,7 +60,7 @@ const ELECTION_DELAYS_MAX: u32 = 20;
 /// Four chapters, between which all founders go, and then one about taking over.
 pub fn draw(seed: u64) -> Vec<Chapter> {
     let mut rng = StdRng::seed_from_u64(!seed);
-    let mut chapters = Vec::from_iter(CHAPTERS.choose_multiple(&mut rng, 4).copied());
+    let mut chapters = Vec::from_iter(CHAPTERS.sample(&mut rng, 4).copied());
     chapters.extend([(FaultKind::Move, founder_goes as _); REPLICAS]);
     chapters.shuffle(&mut rng);
     chapters.extend(TAKEOVERS.choose(&mut rng));

@@ -10,7 +10,7 @@ use katakv_machines::DATA;
 use katakv_node::driver::{Driver, layout_file};
 use katakv_server::ops::layout::Command;
 use katakv_storage::disk::{directory, disk};
-use rand::Rng;
+use rand::RngExt;
 use std::path::Path;
 
 const SMALL_FILES: [&str; 4] = ["founding", "layout", "origin", "version"];

@@ -7,7 +7,7 @@ use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterStatus, Erro
 use katakv_core::{Epoch, NodeId, PARTITIONS, Partition};
 use katakv_machines::Fate;
 use katakv_server::ops::status::partitions;
-use rand::Rng;
+use rand::RngExt;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;

@@ -11,7 +11,7 @@ use katakv_core::NodeId;
 use katakv_node::driver::Driver;
 use katakv_server::ops::backup;
 use katakv_server::ops::layout::{self, Command, Failure, Options};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use crate::plan::FaultKind;
 use katakv_client::client::{AckLevel, Error, Session};
 use katakv_core::{NodeId, Partition, REPLICAS};
 use katakv_machines::Fate;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use std::sync::Arc;

@@ -19,7 +19,7 @@ use katakv_server::router::Router;
 use katakv_server::server::{Extras, ServeError, ServerConfig, serve_with_extras};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;

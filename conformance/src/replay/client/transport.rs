@@ -9,7 +9,7 @@ use katakv_platform::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, 
 use katakv_platform::{DiskWork, Platform, Sizes};
 use katakv_server::router::{Router, RouterConfig};
 use rand::rngs::SmallRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::{pending, ready};
@@ -181,7 +181,7 @@ impl Platform for InMemory {
         Box::pin(ready(Ok(Box::new(Listener::bind(addresses[0])) as _)))
     }
 
-    fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn RngCore)) {
+    fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn Rng)) {
         RNG.with_borrow_mut(|rng| draw(rng));
     }
 

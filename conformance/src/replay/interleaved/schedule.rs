@@ -8,7 +8,7 @@ use katakv_model_lib::{Action, MemNode, State, StoreAfterCrash};
 use katakv_model_trace::Trace;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

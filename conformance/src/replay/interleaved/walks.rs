@@ -7,7 +7,7 @@ use katakv_model_lib::{Action, CLIENT, State, System, scopes};
 use katakv_model_trace::Trace;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 const BOUNDS: &str = "epochs=9,heartbeats=20,compactions=12,crashes=4,push_commit=true,quarantine=true";
 

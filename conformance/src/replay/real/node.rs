@@ -393,7 +393,6 @@ impl RealNode {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::assert_matches;
 
     const P: Partition = Partition(0);
 
@@ -417,7 +416,7 @@ mod tests {
         }
         for is_synced in [false, true] {
             node.handle(P, Input::Synced(1)).unwrap();
-            assert_matches!(node.program(), Program::Here(node) if node.is_synced() == is_synced);
+            assert!(matches!(node.program(), Program::Here(node) if node.is_synced() == is_synced));
         }
     }
 

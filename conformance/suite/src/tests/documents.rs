@@ -8,6 +8,9 @@ use crate::promises::schema::{PromisesAnswer, PromisesInput};
 use crate::rule;
 use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::world::digest::digest;
+use schemars::Schema;
+use schemars::generate::SchemaSettings;
+use schemars::transform::RecursiveTransform;
 
 /// A line to a node is an `Input`, a line from it an `Answer`, and a test vector a `Case`. See your-node.md.
 /// Under `test --promises` the lines are a `PromisesInput` and a `PromisesAnswer`.
@@ -25,7 +28,12 @@ enum Line {
 #[test]
 fn the_schema_is_that_of_the_types() {
     let file = "specs/your-node.schema.json";
-    let schema = serde_json::to_string_pretty(&schemars::schema_for!(Line)).unwrap() + "\n";
+    // Users' validators know draft 7, and the schema has never bounded small integers from above.
+    let unbounded = RecursiveTransform(|schema: &mut Schema| drop(schema.remove("maximum")));
+    let generator = SchemaSettings::draft07()
+        .with_transform(unbounded)
+        .into_generator();
+    let schema = serde_json::to_string_pretty(&generator.into_root_schema_for::<Line>()).unwrap() + "\n";
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         std::fs::write(path(file), &schema).unwrap();
     }

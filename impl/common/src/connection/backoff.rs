@@ -3,7 +3,7 @@
 use crate::timeout::{LONGEST, Timeout};
 use katakv_core::NodeId;
 use katakv_platform as platform;
-use rand::Rng;
+use rand::RngExt;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 

@@ -45,7 +45,7 @@ mod tests {
     use katakv_core::session::Token;
     use katakv_core::{Entry, EntryId, Epoch, Index, Log, MemLog, Payload, SessionRead, session_read};
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
     use std::assert_matches;
 
     const P: Partition = Partition(4);

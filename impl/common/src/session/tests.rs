@@ -3,7 +3,7 @@
 use super::*;
 use katakv_core::{Epoch, Index};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 const P: Partition = Partition(4);
 

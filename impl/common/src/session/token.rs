@@ -171,7 +171,7 @@ mod tests {
     use super::*;
     use katakv_core::Partition;
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     fn with_checksum(text: &str) -> String {
         format!("{text}:{:08x}", crc32c::crc32c(text.as_bytes()))

@@ -5,7 +5,7 @@ use katakv_codec as codec;
 use katakv_core::{EntryId, HardState, Log, Logs, Origin, Pending};
 use katakv_storage::disk::small_file;
 use katakv_storage::wal::WalError;
-use rand::Rng;
+use rand::RngExt;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 

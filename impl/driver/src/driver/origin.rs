@@ -16,7 +16,7 @@
 use super::survey::{self, LISTED};
 use katakv_core::data_dir::Part;
 use katakv_storage::disk::{File, Metadata, Mode, directory, disk, small_file};
-use rand::Rng;
+use rand::RngExt;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind, Write};

@@ -130,7 +130,7 @@ mod tests {
     use katakv_codec as codec;
     use katakv_core::{MemLog, Op, Payload};
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     fn assert_same(log: &ReplicaLog, model: &MemLog, random: &mut StdRng) {
         assert_eq!(log.last(), model.last());

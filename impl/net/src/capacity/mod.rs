@@ -195,7 +195,6 @@ impl Capacity {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::assert_matches;
 
     #[tokio::test(start_paused = true)]
     async fn arriving_connections_that_do_not_say_who_they_are_make_room_for_a_peer() {
@@ -214,7 +213,7 @@ mod tests {
         let peer = connect(100);
         assert!(places.enter(&peer).is_none());
         tokio::time::advance(bounds::ARRIVING_KEPT_FOR).await;
-        assert_matches!(places.enter(&peer), Some(Place::Arriving(_)));
+        assert!(matches!(places.enter(&peer), Some(Place::Arriving(_))));
         assert!(arriving[0].is_closed());
     }
 

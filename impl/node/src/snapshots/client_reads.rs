@@ -8,7 +8,7 @@ use katakv_core::{Bytes, EpochHistory, Refusal};
 use katakv_net::bounds::SNAPSHOT_PAGE_BYTES;
 use katakv_platform::{self as platform, blocking};
 use katakv_storage::store::{Page, StoreSnapshot};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 

@@ -13,7 +13,7 @@ use katakv_common::wire::{SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, Index, NodeId, Partition};
 use katakv_platform as platform;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::mpsc::UnboundedReceiver;

@@ -17,7 +17,7 @@ use katakv_common::wire::greeting::BOOTSTRAPS;
 use katakv_core::{Bootstrap, Founding, Joined, NodeId, Origin, Partition};
 use katakv_platform::Watched;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -8,7 +8,7 @@ use katakv_common::wire::Starts;
 use katakv_core::{
     Envelope, Incarnation, Incarnations, Input, Joined, Message, NodeId, Partition, Sound, Startup, Timer,
 };
-use rand::Rng;
+use rand::RngExt;
 use std::sync::atomic::Ordering;
 
 #[derive(Debug)]

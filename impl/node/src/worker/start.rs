@@ -28,7 +28,7 @@ use katakv_core::Incarnation;
 use katakv_platform::{self as platform, blocking};
 use katakv_storage::store::Staging;
 use katakv_storage::wal::{GroupResult, WalHandle};
-use rand::Rng;
+use rand::RngExt;
 use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;

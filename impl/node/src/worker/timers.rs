@@ -8,7 +8,7 @@
 use crate::config::Timing;
 use katakv_core::{PARTITIONS, Partition, Timer};
 use katakv_platform as platform;
-use rand::Rng;
+use rand::RngExt;
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -224,9 +224,9 @@ fn set_for(view: &mut View<'_>, words: &[Bytes], unit: &str) -> Result<Answer, S
 }
 
 fn set_all(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    for pair in words[1..].chunks_exact(2) {
-        let (bytes, expires_ms) = (pair[1].clone(), None);
-        view.put(&pair[0], Value { bytes, expires_ms });
+    for [key, value] in words[1..].as_chunks().0 {
+        let (bytes, expires_ms) = (value.clone(), None);
+        view.put(key, Value { bytes, expires_ms });
     }
     Ok(Answer::OK)
 }

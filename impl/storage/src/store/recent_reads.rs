@@ -28,8 +28,7 @@ impl Weighter<Bytes, Versioned> for Memory {
 
 impl Default for RecentReads {
     fn default() -> RecentReads {
-        let keys = BYTES_MAX / VALUE_BYTES_MAX;
-        RecentReads(Mutex::new(Cache::with_weighter(keys, BYTES_MAX as u64, Memory)))
+        RecentReads(Mutex::new(Cache::with_weighter(BYTES_MAX as u64, Memory)))
     }
 }
 

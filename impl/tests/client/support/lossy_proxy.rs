@@ -44,7 +44,7 @@ async fn pass_on(client: TcpStream, server: TcpStream, dropped: &DroppedReplies)
             }) = reply.reply
                 && dropped
                     .due
-                    .fetch_update(SeqCst, SeqCst, |due| due.checked_sub(1))
+                    .try_update(SeqCst, SeqCst, |due| due.checked_sub(1))
                     .is_ok()
             {
                 dropped.lost.fetch_add(1, SeqCst);

@@ -3,7 +3,7 @@
 
 use super::directories::replace_folder;
 use katakv_test_support::samples::files;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::collections::BTreeSet;
 use std::fs;
@@ -175,9 +175,9 @@ pub fn singles(dir: &Path) -> Vec<Damage> {
 }
 
 /// Two damages to different files.
-pub fn pair(singles: &[Damage], rng: &mut impl Rng) -> Vec<Damage> {
+pub fn pair(singles: &[Damage], rng: &mut impl RngExt) -> Vec<Damage> {
     loop {
-        let [one, other] = singles.choose_multiple_array(rng).unwrap();
+        let [one, other] = singles.sample_array(rng).unwrap();
         // Hiding the change of one table would also hide that a program has replaced another.
         let is_hidden = [&one, &other]
             .iter()

@@ -81,10 +81,7 @@ fn matrix(kind: Kind) {
                 .clone()
                 .map(|store| vec![Damage::rollback(store)]),
         );
-        cases.extend(
-            all.choose_multiple(&mut rng, singles)
-                .map(|one| vec![one.clone()]),
-        );
+        cases.extend(all.sample(&mut rng, singles).map(|one| vec![one.clone()]));
         cases.extend((0..pairs).map(|_| harm::pair(&all, &mut rng)));
         tally.try_stopped(&directory, cases);
     }
@@ -120,7 +117,7 @@ fn a_node_of_each_release_is_refused_or_intact() {
         let mut cases = harm::losses(&directory.path());
         cases.extend(harm::singles(&directory.path()).into_iter().map(|one| vec![one]));
         let count = if is_long() { usize::MAX } else { 3 };
-        tally.try_stopped(&directory, cases.choose_multiple(&mut rng, count).cloned());
+        tally.try_stopped(&directory, cases.sample(&mut rng, count).cloned());
     }
     tally.finish("releases");
 }

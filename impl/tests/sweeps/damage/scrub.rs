@@ -42,7 +42,7 @@ fn the_scrub_names_each_damaged_table_and_closed_segment() {
         let cases = Vec::from_iter(cases.iter().filter(|case| case.path.starts_with(folder)));
         assert!(!cases.is_empty());
         let count = if is_long() { usize::MAX } else { 25 };
-        for case in cases.choose_multiple(&mut StdRng::seed_from_u64(0), count) {
+        for case in cases.sample(&mut StdRng::seed_from_u64(0), count) {
             let copy = directory.copy();
             let node = Follower::start(&copy.path(), copy.config).unwrap();
             case.apply(&copy.path());

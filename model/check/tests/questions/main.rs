@@ -36,7 +36,6 @@ use katakv_model::search::shortest;
 use katakv_model::search::verdicts::PropertyVerdict;
 use katakv_model::{Scope, State, System, Trace, diagram, mutants, scopes};
 use serde_json::{Value, json};
-use std::assert_matches;
 use std::path::Path;
 use std::process::Command;
 
@@ -135,7 +134,7 @@ fn an_answer_is_a_shortest_path_or_unreachable_or_open() {
     assert_eq!(steps("nodes.filter(n, n.role == 'leader').size() > 1"), None);
     let mut small = scope("tiny");
     small.stop.states_max = 50;
-    assert_matches!(ask(small, "writes == 2"), Ok(Answer::NotExhausted(_)));
+    assert!(matches!(ask(small, "writes == 2"), Ok(Answer::NotExhausted(_))));
     let (deep, long) = (
         "(".repeat(400) + "true" + &")".repeat(400),
         "true || ".repeat(200),

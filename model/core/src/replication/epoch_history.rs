@@ -100,11 +100,11 @@ impl EpochHistory {
     /// Whether epochs and indexes grow from run to run, and there are not too many runs. Bytes from outside may break
     /// that.
     pub fn is_valid(&self) -> bool {
-        let grows = |pair: &[Run]| pair[0].epoch < pair[1].epoch && pair[0].last < pair[1].last;
+        let grows = |[run, next]: &[Run; 2]| run.epoch < next.epoch && run.last < next.last;
         let begins = |run: &Run| run.epoch > Epoch::ZERO && run.last > Index::ZERO;
         self.runs.len() <= EPOCHS_MAX
             && self.runs.first().is_none_or(begins)
-            && self.runs.windows(2).all(grows)
+            && self.runs.array_windows().all(grows)
     }
 
     /// The last group among its entries, if it has kept one.

@@ -28,7 +28,7 @@ impl Config {
         let mut sorted = members;
         sorted.sort();
         assert!(
-            sorted.windows(2).all(|pair| pair[0] != pair[1]),
+            sorted.array_windows().all(|[one, next]| one != next),
             "members are distinct: {members:?}"
         );
         let peers: Vec<NodeId> = sorted.into_iter().filter(|member| *member != id).collect();

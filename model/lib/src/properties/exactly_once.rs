@@ -19,8 +19,8 @@ fn why(system: &System, state: &State) -> Option<String> {
         let entries = entries(state, log, log.last().index);
         let mut writes = Vec::from_iter(entries.filter_map(|entry| Some((write_id(entry)?, entry.id))));
         writes.sort();
-        let pair = writes.windows(2).find(|pair| pair[0].0 == pair[1].0)?;
-        let (((_, seq), first), (_, second)) = (pair[0], pair[1]);
+        let twice = writes.array_windows().find(|[one, next]| one.0 == next.0)?;
+        let [((_, seq), first), (_, second)] = *twice;
         Some(format!(
             "the log of {} holds write {seq} of the client twice, as {first} and as {second}",
             node.id()

@@ -14,15 +14,17 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         let epoch = |state: &State| Some(state.router.as_ref()?.directory.elected()?.epoch);
         // They are sorted, so two results of one epoch are neighbours.
         let published = &step.transition.state.ledger.published;
-        let is_unique = published.windows(2).all(|pair| pair[0].epoch != pair[1].epoch);
+        let is_unique = published
+            .array_windows()
+            .all(|[one, next]| one.epoch != next.epoch);
         let is_reset = matches!(step.action, Action::ResetRouter);
         is_unique && (is_reset || epoch(step.before) <= epoch(&step.transition.state))
     },
 };
 
 fn why(_: &System, step: &Step<'_>) -> Option<String> {
-    let mut pairs = step.transition.state.ledger.published.windows(2);
-    if let Some([one, other]) = pairs.find(|pair| pair[0].epoch == pair[1].epoch) {
+    let mut pairs = step.transition.state.ledger.published.array_windows();
+    if let Some([one, other]) = pairs.find(|[one, next]| one.epoch == next.epoch) {
         let (epoch, one, other) = (one.epoch.0, one.leader, other.leader);
         return Some(format!(
             "both {one} and {other} are published as the leader of epoch {epoch}"

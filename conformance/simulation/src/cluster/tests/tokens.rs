@@ -6,7 +6,7 @@ use crate::workload::SharedConnection;
 use katakv_client::client::Session;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::net::SocketAddr;
 
 /// `A` and `B` stand for two keys of one partition, `C` for a key of another one, and `#` for a number. A command with

@@ -38,7 +38,7 @@ pub(super) fn run_for(runtime: &Runtime, time: Duration) {
 }
 
 impl Platform for Stepped {
-    fn with_rng(&self, _: &mut dyn FnMut(&mut dyn rand::RngCore)) {
+    fn with_rng(&self, _: &mut dyn FnMut(&mut dyn rand::Rng)) {
         unreachable!("{UNUSED}")
     }
 

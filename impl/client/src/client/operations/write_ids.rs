@@ -148,7 +148,6 @@ impl Drop for WriteIdGuard<'_> {
 mod tests {
     use super::*;
     use katakv_core::{Epoch, Index, WRITES_IN_FLIGHT_MAX};
-    use std::assert_matches;
     use std::time::Duration;
     use tokio::time::timeout;
 
@@ -208,7 +207,7 @@ mod tests {
         let write_ids = with_client_id(2);
         let old = next(&write_ids);
         old.forget_client_id();
-        assert_matches!(write_ids.next(P), Allocation::Unregistered);
+        assert!(matches!(write_ids.next(P), Allocation::Unregistered));
         write_ids.set_client_id(P, EntryId::new(Epoch(1), Index(9)));
         let new = next(&write_ids);
         drop(old);

@@ -6,7 +6,7 @@ use crate::placement::{LISTING, Nodes, notes};
 use katakv_core::node_list::NodeList;
 use katakv_core::{Group, Index, Members, PARTITIONS, Partition};
 use katakv_platform::Watched;
-use parking_lot::{Mutex, RwLockReadGuard};
+use parking_lot::{Mutex, RecursiveRwLockReadGuard};
 use std::sync::Arc;
 
 /// The latest layout of which a process knows. Clones share it.
@@ -49,7 +49,7 @@ impl KnownLayout {
     }
 
     /// Nobody can change it while the result is kept.
-    pub fn now(&self) -> RwLockReadGuard<'_, Layout> {
+    pub fn now(&self) -> RecursiveRwLockReadGuard<'_, Layout> {
         self.layout.now()
     }
 

@@ -66,7 +66,10 @@ async fn a_leader_that_steps_down_cancels_its_snapshots() {
     let (channels, mut queues) = snapshots::channels();
     single.worker.snapshots = channels;
     single.input(P, Input::StepDown);
-    assert_matches!(queues.send.try_recv(), Ok(snapshots::send::Event::Cancel(P)));
+    assert!(matches!(
+        queues.send.try_recv(),
+        Ok(snapshots::send::Event::Cancel(P))
+    ));
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,7 +8,7 @@ use crate::commands::scripts::Allowance;
 use crate::commands::user::User;
 use crate::failure::Failure;
 use katakv_core::{Bytes, Condition, Op, Transaction};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

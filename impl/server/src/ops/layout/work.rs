@@ -198,7 +198,7 @@ impl<'a> Work<'a> {
 
     /// Waits for as long as it takes somebody to start a new node.
     pub(super) async fn wait_for(&mut self, node: NodeId) -> Result<(), Failure> {
-        self.seen.awaited = Some(node).filter(|_| self.options.dry_run);
+        self.seen.awaited = self.options.dry_run.then_some(node);
         let mut shown = Instant::now();
         while !self.options.dry_run && self.seen.status_of(node).is_none() {
             if shown.elapsed() > 5 * SHOWN_EVERY {

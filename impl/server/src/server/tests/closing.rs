@@ -114,7 +114,7 @@ async fn a_client_without_a_place_gets_a_go_away_and_its_requests_are_not_execut
             .map(|newcomer| capacity.places.enter(newcomer))
             .collect();
         let place = capacity.places.enter(&connection).unwrap();
-        assert_matches!(place, Place::Arriving(_));
+        assert!(matches!(place, Place::Arriving(_)));
         connection::serve(Socket::Tcp(Box::new(stream)), connection, place, shared).await
     });
     let mut client = Client::connect(addr).await;
@@ -151,5 +151,5 @@ async fn a_peer_does_not_keep_the_place_of_a_client() {
     ));
     assert!(guarded(events[0].recv()).await.is_some(), "it has said who it is");
     let client = Arc::new(ConnectionHandle::new(from));
-    assert_matches!(capacity.places.enter(&client), Some(Place::Taken(_)));
+    assert!(matches!(capacity.places.enter(&client), Some(Place::Taken(_))));
 }

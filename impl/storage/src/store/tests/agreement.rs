@@ -8,7 +8,7 @@ use katakv_core::{
 };
 use rand::prelude::IteratorRandom;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::sync::Arc;
 
 fn any_key(random: &mut StdRng) -> Bytes {

@@ -11,7 +11,7 @@ use super::test_support::{IDENTITY, write_row};
 use super::*;
 use katakv_core::{Change, Entry, EntryId, Epoch, Index, Op, Payload, Store};
 use rand::rngs::StdRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use std::assert_matches;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;

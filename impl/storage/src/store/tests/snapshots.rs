@@ -80,7 +80,7 @@ fn a_snapshot_is_of_one_moment() {
 #[test]
 fn a_staged_snapshot_replaces_the_old_data_atomically() {
     let (sender, receiver) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let register = |wanted| Some(ClientUpdate::Registered { forgets: None }).filter(|_| wanted);
+    let register = |wanted: bool| wanted.then_some(ClientUpdate::Registered { forgets: None });
     let (stores, mut partitions) = open(&sender);
     for index in 1..=50 {
         let changes = [put(&format!("k{index}"), "sent")];
