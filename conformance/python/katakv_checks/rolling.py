@@ -26,7 +26,7 @@ REDIS_PORT = 7300
 #: So many values of 64 KiB keep a newcomer busy for some seconds.
 BALLAST = 64
 #: The releases that speak the newest version of the wire already.
-AT_NEWEST_VERSION = ("0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0")
+AT_NEWEST_VERSION = ("0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0")
 
 
 def is_level(partition: Any) -> bool:
