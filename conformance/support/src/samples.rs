@@ -17,9 +17,9 @@ use tempfile::TempDir;
 use tokio::task::JoinSet;
 
 /// The commits that are released, the oldest first.
-pub const RELEASES: [&str; 9] = [
+pub const RELEASES: [&str; 10] = [
     "03a69246", "8eb902ca", "41acab82", "d16d5332", "2f9d5708", "291321a3", "22d6922f", "b1df8152",
-    "a95fba8e",
+    "a95fba8e", "53879693",
 ];
 
 /// The cluster that has written the samples.
