@@ -5,7 +5,8 @@
 - `soak`: an hour of load and faults on gigabytes of data
 - `speed`: this store against Redis and etcd
 - `cost`, with `upkeep`: what operations and background work cost
-- `offered`, `public_paths`, `rolling`, `samples`: what the releases have offered and stored, and an upgrade from them
-- `commands`: the same command lines on the last releases and on today's programs
+- `rolling`, `samples`: an upgrade from the last release, and the samples of what a release stores
+- `baseline`: what a refactoring must leave as it is
+- `commands`: the same command lines on the last release and on today's programs
 - `ci`: which parts CI runs, and how
 """

@@ -14,17 +14,30 @@ import sys
 import tempfile
 import tomllib
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from katakv_checks.cluster import run
-from katakv_checks.offered import PROGRAMS, of_help
 
+PROGRAMS = ("katakv", "katakv-model", "katakv-conformance")
 HERE = Path(__file__).parent
 RULES = tomllib.loads((HERE / "examples.toml").read_text())
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc"]
 #: Ends a page that hangs, even if this process is killed.
 BOUNDED = ["timeout", "--foreground", "--signal=KILL", "600"]
+
+
+def help_pages(programs: Path, command: str) -> Iterator[tuple[str, str]]:
+    """A command and all commands below it, each with its help text."""
+    program, *words = command.split()
+    text = run(programs / program, *words, "--help").stdout
+    yield command, text
+    lists = re.findall(r"^[\w ]*[Cc]ommands:\n((?:.+\n)+)", text, re.MULTILINE)
+    # A wrapped description goes on in a line that is indented further.
+    for word in re.findall(r"^ {2}(\S+)", "".join(lists), re.MULTILINE):
+        if word != "help":
+            yield from help_pages(programs, f"{command} {word}")
 
 
 def examples(text: str) -> list[str]:
@@ -71,13 +84,11 @@ def passes(programs: Path, text: str) -> bool:
 
 
 def main(programs: Path, only: str) -> None:
-    offered = [line for program in PROGRAMS for line in of_help(programs, [program])]
-    pages = [line.removeprefix("command ") for line in offered if line.startswith("command ")]
+    pages = {page: text for program in PROGRAMS for page, text in help_pages(programs, program)}
     used: set[str] = set()
     failed, kinds = [], Counter[str]()
     for page in filter(re.compile(only).search, pages):
-        program, *words = page.split()
-        commands = examples(run(programs / program, *words, "--help").stdout)
+        commands = examples(pages[page])
         text = script(page, commands, used)
         kinds.update(how_to_run(command, used).split()[0] for command in commands)
         if commands and not passes(programs, text):

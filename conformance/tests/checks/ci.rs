@@ -20,7 +20,7 @@ mkdir -p programs project/.ci project/conformance/{python,redis,releases} projec
 printf %s "$PROGRAM" > program
 chmod +x program
 for name in programs/{actionlint,apt-get,cargo,git,lychee,tclsh} project/target/release/katakv \
-    project/conformance/{python/run,releases/build,releases/client-tests}; do
+    project/conformance/{python/run,releases/build}; do
     ln -s "$PWD/program" "$name"
 done
 cp --remove-destination "$1/$2" "project/$2"
@@ -84,7 +84,7 @@ fn a_script_fails_if_one_of_its_steps_fails() {
         ".ci/audit",
         ".ci/links",
         ".ci/purity",
-        ".ci/promises",
+        ".ci/compatibility",
         ".ci/regenerate",
         ".ci/workflow",
     ] {

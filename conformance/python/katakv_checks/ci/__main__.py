@@ -1,4 +1,4 @@
-"""Runs the checks. By default: lints, tests, sweeps, the main job, the promises to the releases, the parts that changed paths
+"""Runs the checks. By default: lints, tests, sweeps, the main job, the parts that changed paths
 call for, and one of the others in turn. If it cannot tell what has changed, it runs all of them. An optional part
 starts only if twice its estimate fits into the run's 83 minutes. Parts that you name, and `--all`, always start. A part
 that reaches that limit, or takes ten times its estimate, has failed. The first optional part of a run, which changes with

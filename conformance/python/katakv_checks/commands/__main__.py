@@ -1,7 +1,6 @@
-"""Runs generated command lines on releases and on today's programs, and compares exit codes and JSON keys.
+"""Runs generated command lines on the last release and on today's programs, and compares exit codes and JSON keys.
 
-Usage: run -m katakv_checks.commands PROGRAMS COMMIT=PROGRAMS...
-PROGRAMS is a folder with the three programs: first today's, such as target/debug, and then those of each release.
+Usage: run -m katakv_checks.commands TODAY RELEASED, where each is a folder with the three programs.
 """
 
 import sys
@@ -11,25 +10,19 @@ from pathlib import Path
 from katakv_checks.commands import differences, lines, outcomes
 
 
-def main(programs: Path, releases: dict[str, str]) -> int:
+def main(programs: Path, released_programs: Path) -> int:
     generated = lines.generate()
-    today = outcomes.of(programs.resolve(), generated)
+    today = outcomes.of(programs, generated)
     codes = Counter(str(outcome.code) for outcome in today.values())
     print(f"{len(generated)} command lines; by exit code: {dict(sorted(codes.items()))}", flush=True)
-    has_failed = False
-    for release, folder in releases.items():
-        released = outcomes.of(Path(folder).resolve(), generated)
-        failures, permitted = differences.judge(released, today, differences.permits(release))
-        print(*failures, f"{release}: {len(failures)} failures, {permitted} permitted differences", sep="\n", flush=True)
-        has_failed |= bool(failures)
-    if has_failed:
-        print(f"Restore what the release did. If that was wrong, say why in {differences.PERMITTED}.")
-    return int(has_failed)
+    failures, permitted = differences.judge(outcomes.of(released_programs, generated), today, differences.permits())
+    print(*failures, f"{len(failures)} failures, {permitted} permitted differences", sep="\n")
+    if failures:
+        print(f"Restore what the release did, or say in {differences.PERMITTED} what users gain by the change.")
+    return int(bool(failures))
 
 
 if __name__ == "__main__":
-    match sys.argv[1:]:
-        case [first, *others] if others and all("=" in other for other in others):
-            sys.exit(main(Path(first), dict(other.split("=", 1) for other in others)))
-        case _:
-            sys.exit(__doc__)
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    sys.exit(main(Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve()))

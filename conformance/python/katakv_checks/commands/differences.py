@@ -2,6 +2,7 @@
 
 import re
 import tomllib
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,14 +18,15 @@ class Permit:
     lines: str
     was: Code
     now: int
-    wrong_result: str
+    why: str
+    gone: Sequence[str] = ()
 
     def covers(self, line: str, was: Code, now: Code) -> bool:
         return (was, now) == (self.was, self.now) and re.search(self.lines, line) is not None
 
 
-def permits(release: str) -> list[Permit]:
-    return [Permit(**entry) for entry in tomllib.loads(PERMITTED.read_text()).get(release, [])]
+def permits() -> list[Permit]:
+    return [Permit(**entry) for entry in tomllib.loads(PERMITTED.read_text()).get("permit", [])]
 
 
 def judge(released: dict[str, Outcome], today: dict[str, Outcome], permitted: list[Permit]) -> tuple[list[str], int]:
@@ -37,7 +39,7 @@ def judge(released: dict[str, Outcome], today: dict[str, Outcome], permitted: li
         elif was.code != now.code or now.code == "hangs":
             failures.append(f"EXIT CODE was {was.code}, now {now.code}: {line}\n    {now.last_words}")
             continue
-        if gone := was.keys - now.keys:
+        if gone := was.keys.difference(now.keys, permit.gone if permit else ()):
             failures.append(f"KEYS GONE: {line}\n    {' '.join(sorted(gone))}")
     failures += [f"UNUSED: delete the permit for {permit.lines}" for permit in permitted if permit not in used]
     return failures, len(used)

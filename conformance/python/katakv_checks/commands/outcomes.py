@@ -5,13 +5,13 @@ import os
 import signal
 import subprocess
 import tempfile
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 from katakv_checks.cluster import NODES, ROUTER, Cluster
-from katakv_checks.offered import keys
 
 Code = int | Literal["hangs"]
 
@@ -31,6 +31,17 @@ class Outcome:
     keys: frozenset[str] = frozenset()
     #: The end of the output, for the report of a difference.
     last_words: str = ""
+
+
+def keys(value: Any, path: str = "") -> Iterator[str]:
+    """The paths of all keys in a JSON value."""
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield f"{path}.{key}"
+            yield from keys(inner, f"{path}.{key}")
+    elif isinstance(value, list):
+        for inner in value:
+            yield from keys(inner, f"{path}[]")
 
 
 def json_keys(printed: str) -> frozenset[str]:

@@ -9,7 +9,7 @@ from katakv_checks.ci import plan
 from katakv_checks.ci.lanes import Run
 from katakv_checks.ci.parts import BUILD_SECONDS, PARTS, Part
 
-ALWAYS = {"tests", "sweeps", "pages", "lints", "promises", "main"}
+ALWAYS = {"tests", "sweeps", "pages", "lints", "main"}
 OTHERS = {
     "upgrades",
     "commands",
@@ -51,7 +51,7 @@ def chosen(*paths, commits=0):
         ("model/page/worker.js", {"explorer"}),
         ("model/proof/src/protocol.txt", {"golden", "explorer", "cvc5", "long"}),
         ("Cargo.lock", OTHERS | {"mutate"}),
-        (".ci/promises", OTHERS | {"mutate"}),
+        (".ci/compatibility", OTHERS | {"mutate"}),
     ],
 )
 def test_a_path_calls_for_its_parts_and_one_other_has_its_turn(path, parts):

@@ -4,7 +4,7 @@ import pytest
 from katakv_checks.commands.differences import Permit, judge
 from katakv_checks.commands.outcomes import Outcome, json_keys
 
-PERMIT = Permit("--mutant", was=0, now=3, wrong_result="It says that an untriggered mutant holds.")
+PERMIT = Permit("--mutant", was=0, now=3, why="It says that an untriggered mutant holds.")
 
 
 @pytest.mark.parametrize(
@@ -35,4 +35,11 @@ def test_a_permit_covers_one_change_of_its_own_lines(line, was, now, failures):
 def test_keys_may_only_be_added_even_if_the_exit_code_may_change(printed, passes):
     released = {"--mutant": Outcome(0, json_keys('{"a": [{"b": 1}]}'))}
     failures, _ = judge(released, {"--mutant": Outcome(3, json_keys(printed))}, [PERMIT])
+    assert (not failures) == passes
+
+
+@pytest.mark.parametrize(("gone", "passes"), [([".a"], False), ([".a", ".b"], True)])
+def test_a_permit_covers_only_the_keys_that_it_names(gone, passes):
+    released = {"status": Outcome(0, json_keys('{"a": 1, "b": 1}'))}
+    failures, _ = judge(released, {"status": Outcome(0)}, [Permit("status", was=0, now=0, why="", gone=gone)])
     assert (not failures) == passes

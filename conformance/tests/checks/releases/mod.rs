@@ -1,5 +1,5 @@
-//! What each release has stored opens, whole, and what it has offered to programs is still there. The samples are in
-//! `conformance/releases`. Each was written once, by its release.
+//! What each release has stored opens, whole. The samples are in `conformance/releases`. Each was written once, by its
+//! release.
 
 #![allow(clippy::unwrap_used)]
 
@@ -23,15 +23,9 @@ fn the_samples_are_as_their_releases_wrote_them() {
             );
         }
     }
-    // The entry `-` (stdin) is the checksum of the released lines of `offered.txt`, the list of the public
-    // API.
-    assert!(checksums.contains("  -\n"));
-    let mut check = Command::new("sh");
-    let checked = check
-        .args([
-            "-c",
-            "grep -v '^next ' offered.txt | sha256sum --check --quiet SHA256SUMS",
-        ])
-        .current_dir(samples::folder());
-    assert!(checked.status().unwrap().success());
+    let checked = Command::new("sha256sum")
+        .args(["--check", "--quiet", "SHA256SUMS"])
+        .current_dir(samples::folder())
+        .status();
+    assert!(checked.unwrap().success());
 }
