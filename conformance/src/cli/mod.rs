@@ -21,7 +21,6 @@
 
 #[doc(hidden)]
 pub mod args;
-mod former;
 mod generated;
 mod guarantee;
 mod main_job;
@@ -63,7 +62,6 @@ use std::process::ExitCode;
 pub fn main() -> ExitCode {
     let matches = help::with_groups(Args::command(), &args::GROUPS).get_matches();
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-    former::hint();
     let junit = args.junit.as_deref();
     let name = matches.subcommand_name().unwrap_or("main job");
     // Whatever ends a check early, the reader of the file must not find an earlier success there.
@@ -108,21 +106,12 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
             directory,
             job,
             matrix,
-            with_matrix,
         } => {
             // Read first: everything else takes minutes.
-            let mut matrix = matrix.map(|file| Matrix::read(&file)).transpose()?;
-            if let Some(text) = with_matrix {
-                matrix = Some(wrong_code::matrix(&text)?);
-            }
+            let matrix = matrix.map(|file| Matrix::read(&file)).transpose()?;
             return main_job::run(job, Some(&directory), matrix.as_ref(), junit);
         }
         Command::Node { json } => return serde_json::from_str::<NodeProcess>(&json)?.run().map(|()| true),
-        Command::Katakv { args } => return Err(former::katakv(&args)),
-        Command::All => {
-            let (all, verbose, json) = (true, true, false);
-            return main_job::run(JobFlags { all, verbose, json }, None, None, junit);
-        }
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Args::command(), "katakv-conformance", &mut script);

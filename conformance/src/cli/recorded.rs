@@ -1,7 +1,6 @@
 //! The checks that validate what nodes have recorded.
 
 use super::args::Excerpt;
-use super::former;
 use super::part::{Part, number};
 use super::visited_edges::VisitedEdges;
 use crate::machine::with_logs;
@@ -147,7 +146,6 @@ fn with_coverage(report: &Report, scopes: &[Scope]) -> Part {
     let visited = VisitedEdges::new(&report.transitions, scopes);
     let mut json = visited.json;
     json["validated"] = json!(report);
-    former::add_keys(&mut json, report);
     Part {
         text: format!("{report}\n{}\n\n{}", visited.text.trim_end(), verdict(report)),
         summary: validated(report),

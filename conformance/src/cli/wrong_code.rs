@@ -2,10 +2,9 @@
 
 use crate::replay::traces::Shard;
 use crate::seeded_bugs::catalog::{self, SeededBug};
-use crate::seeded_bugs::matrix::Matrix;
 use anyhow::{Context, ensure};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 const NO_CARGO: &str = "cargo does not start, and this command builds code";
 
@@ -22,14 +21,6 @@ pub fn bugs(only: &[String], shard: Option<Shard>) -> anyhow::Result<Vec<&'stati
 pub(super) fn pass_on() -> anyhow::Result<bool> {
     let status = tool(sources())?.args(std::env::args_os().skip(1)).status();
     Ok(status.context(NO_CARGO)?.success())
-}
-
-/// Tries the seeded bugs with `text` in their names.
-pub(super) fn matrix(text: &str) -> anyhow::Result<Matrix> {
-    let mut tool = tool(sources())?;
-    tool.args(["matrix", "--json", &format!("--only={text}")]);
-    let output = tool.stderr(Stdio::inherit()).output().context(NO_CARGO)?;
-    serde_json::from_slice(&output.stdout).context("the seeded bugs could not be tried")
 }
 
 /// Where this crate was built from.

@@ -2,7 +2,7 @@
 
 use super::{Case, Test, name};
 use crate::replay::interleaved::walk_in;
-use crate::replay::servers::{FORMER_OUTAGES, ServerTrace};
+use crate::replay::servers::ServerTrace;
 use katakv_model_lib::{Action, State};
 use katakv_model_trace::Trace;
 use katakv_simulation::outage::{Load, Outage, Work};
@@ -16,12 +16,9 @@ const SERVER: &str =
     "server with network=Unordered,epochs=9,pre_votes=12,heartbeats=12,crashes=2,stores=[Kept,Lost]";
 
 /// The scripted sessions follow a walk with one of these bounds.
-const WALKS: [(&str, &str); 2] = [
-    (
-        "concurrent writes",
-        "writes=6,reads=2,levels=[Leader,Quorum,All],batches=[1,2]",
-    ),
-    ("a session", "writes=0,client={writes=[Leader,Leader],reads=6}"),
+const WALKS: [&str; 2] = [
+    "writes=6,reads=2,levels=[Leader,Quorum,All],batches=[1,2]",
+    "writes=0,client={writes=[Leader,Leader],reads=6}",
 ];
 
 /// What an outage covers.
@@ -182,7 +179,7 @@ fn name_of(outage: &Outage) -> String {
 fn test(outage: &Outage) -> Test {
     let seed = crc32c::crc32c(outage.to_string().as_bytes());
     let mut trace = if outage.load.follows_trace() {
-        after_walk(WALKS[seed as usize % WALKS.len()].1, seed.into())
+        after_walk(WALKS[seed as usize % WALKS.len()], seed.into())
     } else {
         ServerTrace::of(Trace::new("server", None, Vec::new()))
     };
@@ -222,31 +219,11 @@ pub fn all_pairs(filter: &str) -> Vec<Test> {
         .collect()
 }
 
-/// The tests that run only if `filter` asks for them: any feasible outage, and those under the names of 0.7.0.
+/// Every feasible outage that has `filter` in its name. These tests run only if a user asks for them.
 pub fn on_request(filter: &str) -> Vec<Test> {
-    let mut tests = Vec::new();
-    for (number, (guarantee, former, _)) in (0..).zip(FORMER_OUTAGES) {
-        for (before, bounds) in WALKS {
-            let name = name(&[guarantee, &format!("{former} after {before}"), "on servers"]);
-            if name.contains(filter) {
-                let mut trace = after_walk(bounds, number);
-                trace.servers.outage = Some(former.to_owned());
-                tests.push(Test {
-                    name,
-                    case: Case::Servers(trace),
-                });
-            }
-        }
-    }
-    if tests.is_empty() {
-        tests.extend(
-            Outage::all()
-                .iter()
-                .filter(|it| name_of(it).contains(filter))
-                .map(test),
-        );
-    }
-    tests
+    let outages = Outage::all();
+    let wanted = outages.iter().filter(|it| name_of(it).contains(filter));
+    wanted.map(test).collect()
 }
 
 #[cfg(test)]
@@ -266,18 +243,9 @@ mod tests {
     }
 
     #[test]
-    fn each_former_name_stands_for_an_outage_that_can_follow_a_trace() {
-        for (_, former, present) in FORMER_OUTAGES {
-            assert!(Outage::named(present).unwrap().load.follows_trace(), "{former}");
-        }
-        for name in [
-            "failover::the_leader_is_paused_after_a_session::on_servers",
-            "replication::outage::clock_jump_during_flush_with_cookies::on_servers",
-        ] {
-            assert_eq!(
-                Vec::from_iter(on_request(name).into_iter().map(|it| it.name)),
-                [name]
-            );
-        }
+    fn an_outage_outside_the_main_job_runs_by_its_name() {
+        let name = "replication::outage::clock_jump_during_flush_with_cookies::on_servers";
+        let found = on_request(name).into_iter().map(|it| it.name);
+        assert_eq!(Vec::from_iter(found), [name]);
     }
 }

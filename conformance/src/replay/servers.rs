@@ -9,25 +9,25 @@ use serde::{Deserialize, Serialize};
 
 const REPLAYS_MAX: usize = 60;
 
-/// The outages that 0.7.0 has named in tests and files: the guarantee, that name, and the nearest generated outage.
+/// The outages that 0.7.0 has named in saved traces: that name, and the nearest generated outage.
 #[rustfmt::skip]
-pub(crate) const FORMER_OUTAGES: [(&str, &str, &str); 16] = [
-    ("replication", "a follower is killed twice", "kill during recovery with sessions"),
-    ("replication", "a follower loses power", "power-failure during flush with sessions"),
-    ("replication", "a follower loses its disk", "lost-disk during flush with sessions"),
-    ("replication", "two leaders lose power in turn", "power-failure during rollback with sessions"),
-    ("failover", "the leader is killed on a slow network", "kill during congestion with sessions"),
-    ("failover", "a leader whose links had stalled is killed", "kill during congestion with sessions"),
-    ("failover", "the leader is stopped", "stop during flush with sessions"),
-    ("failover", "the leader is paused", "pause during flush with sessions"),
-    ("failover", "the log of the leader hangs", "hung-disk during flush with sessions"),
-    ("failover", "an idle leader is unreachable", "isolation during idleness with sessions"),
-    ("read-your-writes", "two leaders are cut off in turn", "cut-from-peers during rollback with sessions"),
-    ("read-your-writes", "an idle leader is cut off from its peers", "cut-from-peers during idleness with sessions"),
-    ("read-your-writes", "a failover loses the writes of many sessions", "cut-from-peers during flush with many-sessions"),
-    ("read-your-writes", "the replies of the leader are lost", "cut-link during flush with sessions"),
-    ("read-your-writes", "a follower is cut off from its peers", "cut-from-peers during flush with sessions"),
-    ("read-your-writes", "a follower is unreachable", "isolation during flush with sessions"),
+const OUTAGES_OF_0_7_0: [(&str, &str); 16] = [
+    ("a follower is killed twice", "kill during recovery with sessions"),
+    ("a follower loses power", "power-failure during flush with sessions"),
+    ("a follower loses its disk", "lost-disk during flush with sessions"),
+    ("two leaders lose power in turn", "power-failure during rollback with sessions"),
+    ("the leader is killed on a slow network", "kill during congestion with sessions"),
+    ("a leader whose links had stalled is killed", "kill during congestion with sessions"),
+    ("the leader is stopped", "stop during flush with sessions"),
+    ("the leader is paused", "pause during flush with sessions"),
+    ("the log of the leader hangs", "hung-disk during flush with sessions"),
+    ("an idle leader is unreachable", "isolation during idleness with sessions"),
+    ("two leaders are cut off in turn", "cut-from-peers during rollback with sessions"),
+    ("an idle leader is cut off from its peers", "cut-from-peers during idleness with sessions"),
+    ("a failover loses the writes of many sessions", "cut-from-peers during flush with many-sessions"),
+    ("the replies of the leader are lost", "cut-link during flush with sessions"),
+    ("a follower is cut off from its peers", "cut-from-peers during flush with sessions"),
+    ("a follower is unreachable", "isolation during flush with sessions"),
 ];
 
 /// As JSON, this is a trace with one more key. So every command that reads traces opens it.
@@ -52,10 +52,10 @@ impl ServerTrace {
 
     pub fn replay(&self) -> anyhow::Result<Verdict> {
         let mut setup = self.servers.clone();
-        let former = FORMER_OUTAGES
+        let former = OUTAGES_OF_0_7_0
             .iter()
-            .find(|(_, name, _)| setup.outage.as_deref() == Some(name));
-        if let Some((.., present)) = former {
+            .find(|(name, _)| setup.outage.as_deref() == Some(name));
+        if let Some((_, present)) = former {
             setup.outage = Some((*present).to_owned());
         }
         replay(&self.trace.system()?, &self.trace.steps, &setup)
@@ -198,6 +198,14 @@ mod tests {
                 (Verdict::NotFollowed(found), Some(expected)) if found == expected => {}
                 (verdict, _) => panic!("{text}\n{verdict:?}"),
             }
+        }
+    }
+
+    #[test]
+    fn each_outage_of_0_7_0_stands_for_one_that_can_follow_a_trace() {
+        for (former, present) in OUTAGES_OF_0_7_0 {
+            let outage = katakv_simulation::outage::Outage::named(present).unwrap();
+            assert!(outage.load.follows_trace(), "{former}");
         }
     }
 }

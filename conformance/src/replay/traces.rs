@@ -92,16 +92,6 @@ pub fn of_specification(specs: &Path, is_chosen: fn(&Scope) -> bool) -> anyhow::
     Ok(traces)
 }
 
-#[deprecated = "real nodes can follow every scope"]
-pub fn is_replayable(_: &Scope) -> bool {
-    true
-}
-
-#[deprecated = "real nodes can follow every scope"]
-pub fn ensure_replayable(_: &Scope) -> anyhow::Result<()> {
-    Ok(())
-}
-
 /// Writes traces to `file`, one a line.
 pub fn save(traces: &[Trace], file: &Path) -> anyhow::Result<()> {
     let cannot = || format!("cannot write {}", file.display());

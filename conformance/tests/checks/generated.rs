@@ -75,20 +75,23 @@ fn a_saved_trace_runs_on_whole_servers_with_its_setup() {
         ["lockstep", "servers"]
     );
 
+    save("a.json", Some("the leader is stopped"));
+    replay(&["--traces", folder], 0);
+
     save("a.json", Some("a flood"));
     let (code, _, err) = run(&["replay", "--traces", folder]);
     assert!(code == 1 && err.contains("kill during catch-up"), "{err}");
 }
 
 #[test]
-fn the_outages_of_0_7_0_still_run_by_name_and_each_is_a_junit_case() {
+fn an_outage_runs_by_its_name_and_is_a_junit_case() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let junit = file.path().to_str().unwrap();
-    replay(&["--generated", "the_leader_is_stopped", "--junit", junit], 0);
+    let name = "replication::outage::clock_jump_during_flush_with_cookies::on_servers";
+    replay(&["--generated", name, "--junit", junit], 0);
     let xml = fs::read_to_string(junit).unwrap();
-    let name = "failover::the_leader_is_stopped_after_a_session::on_servers";
     assert!(
-        xml.contains(r#"tests="2" failures="0""#) && xml.contains(name),
+        xml.contains(r#"tests="1" failures="0""#) && xml.contains(name),
         "{xml}"
     );
 }

@@ -12,7 +12,6 @@ use clap_complete::Shell;
 use groups::scope;
 use katakv_model_lib::Scope;
 use katakv_model_lib::scopes::{self, Guarantee, ScopeError};
-use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// The headings in `--help`, each with its commands.
@@ -90,13 +89,7 @@ Examples:
         /// Add the seeded bugs that `matrix --json` has written to FILE.
         #[arg(long, value_name = "FILE")]
         matrix: Option<PathBuf>,
-        /// The former way to run `matrix --only TEXT` and `report --matrix` in one.
-        #[arg(long, hide = true, num_args = 0..=1, default_missing_value = "", conflicts_with = "matrix")]
-        with_matrix: Option<String>,
     },
-    /// The former name of `--long`.
-    #[command(hide = true)]
-    All,
     /// Check a guarantee or scopes in the model. `katakv-model check` has more options.
     Check {
         /// A set (quick, standard, full, deep) or scopes by name.
@@ -193,12 +186,6 @@ JSON:
     /// Be one of the nodes of `failover` and `lifecycle`.
     #[command(hide = true)]
     Node { json: String },
-    /// Run the program `katakv` beside this one. Deprecated.
-    #[command(hide = true, disable_help_flag = true)]
-    Katakv {
-        #[arg(allow_hyphen_values = true, trailing_var_arg = true)]
-        args: Vec<OsString>,
-    },
     /// Print a script that completes this command in a shell.
     Completions { shell: Shell },
     /// Test the suite: show which layer catches each bug that we have seeded in the server.
@@ -278,7 +265,6 @@ JSON:
     },
     /// Run three real processes through load, kills, a lost disk and a rolling restart, and validate the
     /// recording.
-    #[command(alias = "coverage")]
     Lifecycle {
         /// Compare the recorded steps with these scopes, besides the replayed ones.
         #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED)]
