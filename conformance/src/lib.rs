@@ -14,7 +14,7 @@
 //! | `cli` | the commands, and the main job that runs every check |
 #![allow(
     missing_docs,
-    reason = "this crate is mainly used as a program. Its public paths are stable all the same"
+    reason = "the library serves only the program, its tests and `katakv-mutate`"
 )]
 
 pub mod cli;
@@ -25,16 +25,3 @@ mod processes;
 pub mod replay;
 #[doc(hidden)]
 pub mod seeded_bugs;
-
-/// Processes to model: what real nodes have recorded is replayed through the protocol, and checked.
-pub mod validate {
-    #[doc(inline)]
-    pub use katakv_validate::{
-        EventError, KnownFaults, Rejection, Report, ValidateError, validate, validate_with,
-    };
-}
-
-#[doc(hidden)]
-pub use katakv_simulation::data_dir;
-#[doc(inline)]
-pub use katakv_simulation::data_dir::temporary_in_memory;

@@ -1,8 +1,8 @@
 //! The limits of the machine that runs the suite. Trouble with them is no verdict on the protocol.
 
-use crate::data_dir;
 use crate::replay::harness::Divergence;
 use katakv_model_show::report::PartResult;
+use katakv_simulation::data_dir;
 use katakv_storage::disk::{Mode, disk};
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit, setrlimit};
@@ -169,7 +169,7 @@ pub fn clusters(wanted: usize, files: u64, bytes: u64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::data_dir::DataDir;
+    use katakv_simulation::data_dir::DataDir;
 
     #[test]
     fn no_more_clusters_run_than_fit() {

@@ -4,8 +4,8 @@
 use katakv_conformance::generated::{self, Test};
 use katakv_conformance::replay::harness::Harness;
 use katakv_conformance::replay::traces::load;
-use katakv_conformance::temporary_in_memory;
-use katakv_model::trace::file;
+use katakv_model_trace::file;
+use katakv_simulation::data_dir::temporary_in_memory;
 use libtest_mimic::{Arguments, Failed, Trial};
 use std::path::Path;
 use std::process::ExitCode;

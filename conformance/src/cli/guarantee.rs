@@ -179,7 +179,7 @@ mod tests {
             properties: &[],
             ..GUARANTEES[2]
         };
-        let data_dir = crate::temporary_in_memory().unwrap();
+        let data_dir = katakv_simulation::data_dir::temporary_in_memory().unwrap();
         let tests = generated::named(Some(&guarantee), "a read passes a stale follower", false).unwrap();
         let replayed = || generated::replay(&tests, data_dir.path()).unwrap();
         let report = &mut Report::default();

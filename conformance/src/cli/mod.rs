@@ -41,7 +41,6 @@ mod visited_edges;
 #[doc(hidden)]
 pub mod wrong_code;
 
-use crate::data_dir::DataDir;
 use crate::processes::NodeProcess;
 use crate::seeded_bugs::layers::{self, Layer};
 use crate::seeded_bugs::matrix::Matrix;
@@ -53,6 +52,7 @@ use katakv_model_search::check::Verdict;
 use katakv_model_show::help;
 use katakv_model_show::junit::{self, Case};
 use katakv_model_show::report::Report;
+use katakv_simulation::data_dir::DataDir;
 use recorded::print_step;
 use std::io::{stdin, stdout};
 use std::path::Path;

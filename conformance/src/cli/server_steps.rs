@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_divergence_fails_the_part_and_its_file_is_replayed_with_its_server_steps() {
-        let dir = crate::temporary_in_memory().unwrap();
+        let dir = katakv_simulation::data_dir::temporary_in_memory().unwrap();
         let file = dir.path().join("divergence.json");
         let run = |schedules: &[Schedule]| {
             let mut part = Part {

@@ -121,7 +121,7 @@ fn the_test_of_each_mutant_fails_with_that_mutant() {
             let name = name(&[guarantee.name, "mutant", mutant.name]);
             let trace = &traces[&*name];
             let wrong = Trace::new(&trace.scope, Some(mutant.name), trace.steps.clone());
-            let dir = crate::temporary_in_memory().unwrap();
+            let dir = katakv_simulation::data_dir::temporary_in_memory().unwrap();
             let fails = if mutant.name == ONLY_IN_THE_SCRIPT {
                 check_script(&name, &wrong)
                     .is_err_and(|error| error.to_string().contains("sends writes to n0"))
@@ -181,7 +181,7 @@ fn a_script_with_another_reply_message_or_log_fails() {
 
 #[test]
 fn two_names_of_one_trace_replay_it_once_unless_it_fails() {
-    let dir = crate::temporary_in_memory().unwrap();
+    let dir = katakv_simulation::data_dir::temporary_in_memory().unwrap();
     let run = |name: &str, mutant| {
         let text = format!(
             "scope: restart\nmutant: {mutant}\na client writes at n0, to be acknowledged at level leader"

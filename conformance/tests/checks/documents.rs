@@ -3,9 +3,10 @@
 
 use katakv::server::{CHECKPOINT_BYTES, DISK_RESERVE_BYTES, TTL_KEYS_MAX, Timing};
 use katakv_core::{Limits, Message, Rules, Sound, WRITES_IN_FLIGHT_MAX};
-use katakv_model::show::table::grouped;
-use katakv_model::{ScopeSet, mutants, properties, scopes};
+use katakv_model_lib::process::text::grouped;
 use katakv_model_lib::scopes::Guarantee;
+use katakv_model_lib::{ScopeSet, properties, scopes};
+use katakv_model_mutants as mutants;
 use katakv_model_search::mix::{FEATURES, Features};
 use katakv_model_search::scenarios::{self, Scenario};
 use std::collections::{BTreeMap, BTreeSet};

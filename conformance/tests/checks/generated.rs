@@ -56,7 +56,7 @@ fn a_trace_that_servers_cannot_follow_is_counted_and_does_not_pass() {
 fn a_saved_trace_runs_on_whole_servers_with_its_setup() {
     let dir = tempfile::tempdir().unwrap();
     let save = |name: &str, outage: Option<&str>| {
-        let mut trace = json!(katakv_model::Trace::new("server", None, Vec::new()));
+        let mut trace = json!(katakv_model_trace::Trace::new("server", None, Vec::new()));
         trace["servers"] = json!({"seed": 1, "through_redis": true, "outage": outage});
         fs::write(dir.path().join(name), trace.to_string()).unwrap();
     };

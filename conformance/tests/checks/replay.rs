@@ -3,10 +3,10 @@
 use katakv_conformance::replay::harness::{Harness, replay};
 use katakv_conformance::replay::real::Mismatch;
 use katakv_conformance::replay::traces::of_specification;
-use katakv_conformance::temporary_in_memory;
 use katakv_core::NodeId;
-use katakv_model::Action;
-use katakv_model::show::trace_source;
+use katakv_model_lib::Action;
+use katakv_model_show::trace_source;
+use katakv_simulation::data_dir::temporary_in_memory;
 use std::assert_matches;
 use std::path::Path;
 use std::slice;

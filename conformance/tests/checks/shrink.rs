@@ -5,9 +5,9 @@ use katakv_conformance::replay::harness::{Divergence, replay};
 use katakv_conformance::replay::real::Mismatch;
 use katakv_conformance::replay::shrink::shrink;
 use katakv_conformance::replay::traces::{load, save};
-use katakv_conformance::temporary_in_memory;
-use katakv_model::Trace;
-use katakv_model::show::trace_source;
+use katakv_model_show::trace_source;
+use katakv_model_trace::Trace;
+use katakv_simulation::data_dir::temporary_in_memory;
 use std::path::Path;
 use std::slice;
 

@@ -2,7 +2,7 @@
 
 use crate::programs::run_in;
 use katakv_conformance::replay::traces;
-use katakv_model::Trace;
+use katakv_model_trace::Trace;
 use katakv_test_support::samples::{RELEASES, Samples, files};
 use std::fs;
 

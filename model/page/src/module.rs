@@ -1,6 +1,6 @@
 //! The model as WebAssembly. `worker.js` runs this module, and has the functions that it imports.
 
-use katakv_model::search::expression::Cel;
+use katakv_model::expression::Cel;
 use katakv_model_lib::process::panic_guard;
 use katakv_model_show::explore::Explorer;
 use wasm_bindgen::prelude::wasm_bindgen;

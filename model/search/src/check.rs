@@ -34,14 +34,7 @@ use std::time::{Duration, Instant};
 /// Checks a scope under the sound rules. After Ctrl-C, the report has what was found until then.
 pub fn run(scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
     let searched = run_watched(scope, None, &own::NONE, None, options, progress);
-    searched.expect("there is no trace to follow").report
-}
-
-/// A report, and what its released type has no room for.
-pub(crate) struct Searched {
-    pub(crate) report: ScopeReport,
-    /// Whether the search for a shorter counterexample has given up.
-    pub(crate) has_long_path: bool,
+    searched.expect("there is no trace to follow")
 }
 
 /// Checks `scope` with the user's `own` properties, and under the rules of `mutant` if one is given. Fails if
@@ -53,7 +46,7 @@ pub(crate) fn run_watched(
     spent: Option<&Spent>,
     options: SearchOptions,
     progress: impl FnMut(Stage) + Send,
-) -> Result<Searched, String> {
+) -> Result<ScopeReport, String> {
     crate::watchdog::release_memory();
     scope.stop.seconds_max = options.seconds_max.unwrap_or(scope.stop.seconds_max);
     let search = |system, rules| {
@@ -77,16 +70,15 @@ pub(crate) fn run_watched(
         .with_refinement();
     system.watchers.push(Box::new(coverage));
     // What happens after the search does not count as covered.
-    let mut searched = search(system, &Sound)?;
-    let report = &mut searched.report;
+    let mut report = search(system, &Sound)?;
     report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
-    Ok(searched)
+    Ok(report)
 }
 
 /// The same under any rules.
 pub fn run_system(system: System, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
     let afterwards = System::new(system.scope, system.rules);
-    search_and_explain(system, afterwards, options, progress).report
+    search_and_explain(system, afterwards, options, progress)
 }
 
 /// Searches `system`. The follow-up searches, for a shortest counterexample and for stuck states, use
@@ -96,7 +88,7 @@ fn search_and_explain(
     mut afterwards: System,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
-) -> Searched {
+) -> ScopeReport {
     let scope = system.scope;
     afterwards.checks_refinement = system.checks_refinement;
     if scope.set == ScopeSet::Deep && !options.actors {
@@ -104,10 +96,7 @@ fn search_and_explain(
         if let Some(trace) = &mut report.counterexample {
             shrink_violation(&afterwards, trace);
         }
-        return Searched {
-            report,
-            has_long_path: false,
-        };
+        return report;
     }
     let drains = scope.recoverability.then(Drains::default);
     if let Some(drains) = &drains {
@@ -130,17 +119,13 @@ fn search_and_explain(
         recovery
     });
     require_scenario(&mut report, afterwards.rules);
-    let mut has_long_path = false;
     if !report.violated.is_empty() {
-        has_long_path = !shorten_violation(&mut afterwards, &mut report, progress);
+        report.has_long_path = !shorten_violation(&mut afterwards, &mut report, progress);
     } else if let Some(recovery) = recovery {
         report.counterexample.clone_from(&recovery.nearest);
         report.recovery = Some(recovery);
     }
-    Searched {
-        report,
-        has_long_path,
-    }
+    report
 }
 
 /// The actors of `system`, with the properties of its scope's guarantees by name.
@@ -321,6 +306,7 @@ fn report(system: &System, started: Instant) -> ScopeReport {
         recovery: None,
         coverage: None,
         counterexample: None,
+        has_long_path: false,
     }
 }
 

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 /// Among so many states, a shortest counterexample is looked for.
 const SHORTEST_AMONG: usize = 300_000;
 
-/// What a [`ScopeReport`] has no room for.
+/// What the searches of several scopes have found for a user's own question.
 #[derive(Default)]
 pub struct OwnReport {
     /// One for each property of the user.
@@ -51,9 +51,8 @@ pub fn run(
         Ok::<_, String>(violated.map(|place| own.always.remove(place)))
     };
     let report = loop {
-        let searched = check::run_watched(scope, mutant, &own, Some(&spent), options, &mut progress)?;
-        let mut report = searched.report;
-        if searched.has_long_path {
+        let mut report = check::run_watched(scope, mutant, &own, Some(&spent), options, &mut progress)?;
+        if report.has_long_path {
             found.with_long_path.insert(scope.name);
         }
         // With a constraint, the main search does not look for stuck states, so look for them now.

@@ -41,6 +41,8 @@ pub struct ScopeReport {
     pub coverage: Option<coverage::Seen>,
     /// A path to a violation, if there is one: the shortest that is known.
     pub counterexample: Option<Trace>,
+    /// Whether the search for a shorter counterexample has given up.
+    pub has_long_path: bool,
 }
 
 impl ScopeReport {

@@ -1,10 +1,10 @@
 use super::schedule::{Inserted, may_flush, realizable};
 use super::*;
-use crate::temporary_in_memory;
 use katakv_core::{Index, NodeId};
 use katakv_model_lib::{Loss, StoreAfterCrash};
 use katakv_model_show::trace_source;
 use katakv_model_trace::Trace;
+use katakv_simulation::data_dir::temporary_in_memory;
 use std::assert_matches;
 
 const N0: NodeId = NodeId(0);

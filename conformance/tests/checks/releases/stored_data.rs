@@ -9,8 +9,8 @@ use katakv::security::Credentials;
 use katakv::store::Stores;
 use katakv::{session, wal::Wal};
 use katakv_conformance::replay::traces;
-use katakv_conformance::validate::validate;
 use katakv_core::{NodeId, Store};
+use katakv_validate::validate;
 use std::assert_matches;
 use std::fs;
 
@@ -51,7 +51,7 @@ fn scope_files_open_and_so_do_traces_with_restarts_and_moves() {
                 let text = std::fs::read_to_string(file).unwrap();
                 std::fs::write(file, format!("extends = \"sandbox\"\n{text}")).unwrap();
             }
-            let scope = katakv_model::scopes::chosen(file.to_str().unwrap(), "");
+            let scope = katakv_model_lib::scopes::chosen(file.to_str().unwrap(), "");
             assert!(scope.is_ok(), "{}: {scope:?}", file.display());
         }
         for scope in ["restored", "init-early", "move-back", "move-restored"] {

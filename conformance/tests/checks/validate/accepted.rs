@@ -4,10 +4,11 @@ use super::event_logs::{EventLogs, QUESTIONS};
 use super::tampered::event_logs;
 use katakv::node::event_log::{End, Event};
 use katakv_conformance::replay::traces::{Suite, of_specification, sample};
-use katakv_conformance::validate::{Report, validate};
 use katakv_core::{Base, Effect, Message, Record};
-use katakv_model::show::trace_source;
-use katakv_model::{Action, Msg, Scope, Trace};
+use katakv_model_lib::{Action, Msg, Scope};
+use katakv_model_show::trace_source;
+use katakv_model_trace::Trace;
+use katakv_validate::{Report, validate};
 use std::path::Path;
 
 pub fn delivers_a_snapshot(step: &Action) -> bool {

@@ -4,11 +4,11 @@ use super::event_logs::{EventLogs, QUESTIONS};
 use super::tampered::is_message;
 use katakv::node::event_log::Event;
 use katakv_conformance::replay::traces::{Suite, sample};
-use katakv_conformance::validate::{EventError, KnownFaults, ValidateError, validate_with};
 use katakv_core::{Effect, EntryId, Fate, Input, LostRange, Message, Outcome, Refusal, Reply, Role, Timer};
-use katakv_model::mutants::protocol::{MemNode, Protocol};
-use katakv_model::show::trace_source;
-use katakv_model::{DynRules, System, mutants};
+use katakv_model_lib::{DynRules, MemNode, Protocol, System};
+use katakv_model_mutants as mutants;
+use katakv_model_show::trace_source;
+use katakv_validate::{EventError, KnownFaults, ValidateError, validate_with};
 
 /// A test for each mutant of the model: this property rejects the recording of its counterexample.
 macro_rules! rejects {

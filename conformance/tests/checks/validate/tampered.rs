@@ -3,9 +3,9 @@
 use super::event_logs::EventLogs;
 use katakv::node::event_log::{Checksum, Event, EventLogError};
 use katakv_conformance::replay::traces::Suite;
-use katakv_conformance::validate::{EventError, ValidateError, validate};
 use katakv_core::{Epoch, Input, Log, Message, NodeId, Op, RequestBody, Timer};
-use katakv_model::Action;
+use katakv_model_lib::Action;
+use katakv_validate::{EventError, ValidateError, validate};
 use std::assert_matches;
 use std::fs;
 use std::sync::OnceLock;

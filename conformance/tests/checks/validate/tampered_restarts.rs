@@ -7,8 +7,8 @@ use super::tampered::{
 };
 use katakv::node::event_log::Event;
 use katakv_conformance::replay::traces::Suite;
-use katakv_conformance::validate::{EventError, KnownFaults, validate_with};
 use katakv_core::{EntryId, Epoch, HardState, Input, MemLog, MemStore, Message, NodeId, Record, Recovery};
+use katakv_validate::{EventError, KnownFaults, validate_with};
 use std::assert_matches;
 
 /// A replica restarts with another vote, another epoch, or a shorter log than it had synced.

@@ -8,11 +8,11 @@ use super::tampered::{
 };
 use katakv::node::event_log::Event;
 use katakv_conformance::replay::traces::Suite;
-use katakv_conformance::validate::{EventError, validate};
 use katakv_core::{
     EntryId, Index, Input, Log, MemStore, Membership, Message, Partition, RequestBody, RequestId,
     SnapshotData, Store,
 };
+use katakv_validate::{EventError, validate};
 use std::sync::OnceLock;
 
 /// The first run of `scope` for which `find` finds something. At its end, all nodes restart.

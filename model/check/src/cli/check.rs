@@ -9,16 +9,16 @@ use super::onward::Prefix;
 use super::own_args::client_steps_hint;
 use super::{FAILURE, USAGE, code, error, interrupt};
 use katakv_core::Sound;
-use katakv_model::process::terminal::{Progress, note, say};
-use katakv_model::search::check::{ScopeReport, SearchOptions, Stage};
-use katakv_model::search::{coverage, recoverability};
-use katakv_model::{Scope, scopes};
+use katakv_model_lib::process::terminal::{Progress, note, say};
 use katakv_model_lib::scopes::{Guarantee, Selection};
+use katakv_model_lib::{Scope, scopes};
+use katakv_model_search::check::{ScopeReport, SearchOptions, Stage};
 use katakv_model_search::check_own::{self, OwnReport};
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::own::onward::keep_budgets;
 use katakv_model_search::own::{Outcome, Own};
 use katakv_model_search::trigger::Trigger;
+use katakv_model_search::{recoverability, unseen};
 use katakv_model_show::{junit, live_check, table};
 use katakv_model_trace::{Claimed, Question, comment};
 use results::Results;
@@ -91,7 +91,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         if !report.is_restricted {
             report = report.with_scenarios(prefix.mutant.map_or(&Sound, |mutant| mutant.rules));
         }
-        if reports.len() < scopes.len() || katakv_model::process::interrupt::requested() {
+        if reports.len() < scopes.len() || katakv_model_lib::process::interrupt::requested() {
             report.caveat = Some("the search was interrupted");
         } else if never_triggered.is_some() {
             report.caveat = Some("the mutant was never triggered");
@@ -153,8 +153,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         return Ok(code);
     }
     if args.coverage {
-        say(format_args!("\n{}", coverage::render(&reports).trim_end()));
-        if coverage::is_whole(&reports) == Some(false) {
+        say(format_args!("\n{}", unseen::render(&reports).trim_end()));
+        if unseen::is_whole(&reports) == Some(false) {
             return Ok(ExitCode::FAILURE);
         }
     }
@@ -232,7 +232,7 @@ fn check_safety(
                 (report, found)
             })
             .inspect_err(|_| {
-                katakv_model::process::interrupt::request();
+                katakv_model_lib::process::interrupt::request();
             })
     };
     let restricted = match (args.own.only.is_empty(), prefix.scope_name()) {

@@ -2,7 +2,7 @@
 
 use clap::CommandFactory;
 use clap_complete::Shell;
-use katakv_model::process::terminal::say;
+use katakv_model_lib::process::terminal::say;
 use std::process::ExitCode;
 
 #[derive(clap::Args)]

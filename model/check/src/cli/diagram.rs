@@ -3,7 +3,7 @@
 use super::output::{Output, Show, note_servers};
 use super::scope_args::{Limits, With};
 use super::{USAGE, error};
-use katakv_model::process::terminal::say;
+use katakv_model_lib::process::terminal::say;
 use katakv_model_show::trace_source;
 use std::process::ExitCode;
 

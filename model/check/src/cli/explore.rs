@@ -5,18 +5,18 @@ use super::own_args::OwnArgs;
 use super::scope_args::{Limits, With};
 use super::{FAILURE, USAGE, error, interrupt};
 use clap::ArgGroup;
-use katakv_model::process::terminal::{ParallelProgress, note, say};
-use katakv_model::search::{expression::Cel, shortest};
-use katakv_model::{ScopeSet, System, Trace};
+use katakv_model::expression::Cel;
+use katakv_model_lib::process::terminal::{ParallelProgress, note, say};
 use katakv_model_lib::process::text_file;
 use katakv_model_lib::scopes::Guarantee;
+use katakv_model_lib::{ScopeSet, System};
 use katakv_model_mutants::guarantees::assignments;
 use katakv_model_search::liveness::BuiltIn;
-use katakv_model_search::mutant_search;
 use katakv_model_search::own::Own;
+use katakv_model_search::{mutant_search, shortest};
 use katakv_model_show::explore::{Divergence, ExploreError, Setting, Test, server::Server};
 use katakv_model_show::trace_source;
-use katakv_model_trace::Claimed;
+use katakv_model_trace::{Claimed, Trace};
 use std::process::ExitCode;
 
 pub(super) const PORT: u16 = 3000;
@@ -121,7 +121,7 @@ impl Args {
             return self.scope.as_deref();
         };
         // Prefer the scope in which the guarantee catches the mutant: the others may not show the bug.
-        let mutant = self.mutant.as_deref().and_then(katakv_model::mutants::find);
+        let mutant = self.mutant.as_deref().and_then(katakv_model_mutants::find);
         let catching = mutant.and_then(|mutant| {
             let assigned = assignments(mutant).find(|it| it.guarantee == guarantee.name)?;
             Some(assigned.scope.unwrap_or(mutant.scope))

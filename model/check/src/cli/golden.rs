@@ -1,8 +1,8 @@
 //! `golden`.
 
 use super::{FAILURE, error, success};
-use katakv_model::process::terminal::{Progress, note, say};
-use katakv_model::show::golden;
+use katakv_model_lib::process::terminal::{Progress, note, say};
+use katakv_model_show::golden;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 

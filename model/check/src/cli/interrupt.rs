@@ -1,7 +1,7 @@
 //! Ctrl-C.
 
-use katakv_model::process::interrupt;
-use katakv_model::process::terminal::note;
+use katakv_model_lib::process::interrupt;
+use katakv_model_lib::process::terminal::note;
 use std::process::ExitCode;
 
 /// As shells have it: 128 and the number of the signal.

@@ -1,13 +1,13 @@
 //! `scopes` and `properties`.
 
-use katakv_model::diagram::wrap;
-use katakv_model::mutants::{self, Killer};
-use katakv_model::process::terminal::say;
-use katakv_model::properties::witnesses;
-use katakv_model::{Scope, ScopeSet, properties, scopes};
+use katakv_model_lib::process::terminal::say;
 use katakv_model_lib::process::text::joined;
-use katakv_model_mutants::guarantees;
+use katakv_model_lib::properties::witnesses;
+use katakv_model_lib::{Scope, ScopeSet, properties, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_mutants::{Killer, guarantees};
 use katakv_model_search::scenarios;
+use katakv_model_show::diagram::wrap;
 use std::process::ExitCode;
 
 pub(crate) fn scopes() -> ExitCode {

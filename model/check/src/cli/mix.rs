@@ -2,13 +2,14 @@
 
 use super::output::Then;
 use super::{USAGE, code, error, interrupt, mutant, own_args};
-use katakv_model::process::terminal::{Progress, note, say};
-use katakv_model::search::check::Verdict;
-use katakv_model::search::shard::Shard;
-use katakv_model::{Trace, mutants};
+use katakv_model_lib::process::terminal::{Progress, note, say};
+use katakv_model_mutants as mutants;
+use katakv_model_search::check::Verdict;
 use katakv_model_search::mix::{Mixed, OWN, Plan, blind};
+use katakv_model_search::shard::Shard;
 use katakv_model_search::{check_own, own};
 use katakv_model_show::mix as show;
+use katakv_model_trace::Trace;
 use serde_json::json;
 use std::fs;
 use std::path::PathBuf;

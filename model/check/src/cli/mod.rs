@@ -23,10 +23,10 @@ mod scope_args;
 mod serving;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use katakv_model::mutants::Mutant;
-use katakv_model::process::terminal::note;
-use katakv_model::search::check::Verdict;
-use katakv_model::show::suggest;
+use katakv_model_lib::process::suggest;
+use katakv_model_lib::process::terminal::note;
+use katakv_model_mutants::Mutant;
+use katakv_model_search::check::Verdict;
 use katakv_model_show::help;
 use std::fmt::Display;
 use std::process::ExitCode;
@@ -146,8 +146,8 @@ pub(crate) fn run() -> ExitCode {
 }
 
 fn mutant(name: &str) -> Result<&'static Mutant, ExitCode> {
-    let known = || Vec::from_iter(katakv_model::mutants::ALL.iter().map(|mutant| mutant.name));
-    katakv_model::mutants::find(name).ok_or_else(|| no_such("mutant", name, &known()))
+    let known = || Vec::from_iter(katakv_model_mutants::ALL.iter().map(|mutant| mutant.name));
+    katakv_model_mutants::find(name).ok_or_else(|| no_such("mutant", name, &known()))
 }
 
 /// A mutant or a property.

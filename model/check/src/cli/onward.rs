@@ -3,10 +3,12 @@
 use super::scope_args::Limits;
 use super::{USAGE, error};
 use katakv_core::Sound;
-use katakv_model::mutants::Mutant;
-use katakv_model::{Action, Scope, Trace, mutants, scopes};
+use katakv_model_lib::{Action, Scope, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_mutants::Mutant;
 use katakv_model_search::own::onward;
 use katakv_model_show::trace_source::{self, SourceError};
+use katakv_model_trace::Trace;
 use std::process::ExitCode;
 
 /// The trace after which a search begins, if there is one, and the rules of the search.

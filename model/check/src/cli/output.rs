@@ -1,14 +1,15 @@
 //! What becomes of a path: it is explained, written to a file whose name says in which form, and opened in the Explorer.
 
 use super::{FAILURE, USAGE, error, explore, interrupt};
-use katakv_model::diagram::{self, TraceSteps};
-use katakv_model::process::terminal::note;
-use katakv_model::search::expression::Cel;
-use katakv_model::{ReplayError, Scope};
+use katakv_model::expression::Cel;
+use katakv_model_lib::Scope;
+use katakv_model_lib::process::terminal::note;
 use katakv_model_search::own::{Language, Outcome, Own};
+use katakv_model_show::diagram;
+use katakv_model_show::diagram::TraceSteps;
 use katakv_model_show::explain::{Explained, Explainer};
-use katakv_model_trace::Claimed;
 use katakv_model_trace::file::read_visiting;
+use katakv_model_trace::{Claimed, ReplayError};
 use std::process::ExitCode;
 
 const SAVED_BYTES_MAX: u64 = 16 << 20;

@@ -1,8 +1,8 @@
 //! The flags with a user's own expressions.
 
 use super::{USAGE, error};
-use katakv_model::Scope;
-use katakv_model::search::expression::Cel;
+use katakv_model::expression::Cel;
+use katakv_model_lib::Scope;
 use katakv_model_search::liveness::Liveness;
 use katakv_model_search::own::{Language, Own};
 use std::process::ExitCode;

@@ -1,10 +1,12 @@
 //! `prove`.
 
 use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, success};
-use katakv_model::diagram::{self, TraceSteps};
-use katakv_model::process::terminal::{ParallelProgress, say};
-use katakv_model::proof::{self, Counterexample, ProofError, WrongProtocol};
-use katakv_model::show::suggest;
+use katakv_model_lib::process::suggest;
+use katakv_model_lib::process::terminal::{ParallelProgress, say};
+use katakv_model_proof as proof;
+use katakv_model_proof::{Counterexample, ProofError, WrongProtocol};
+use katakv_model_show::diagram;
+use katakv_model_show::diagram::TraceSteps;
 use serde_json::json;
 use std::process::ExitCode;
 

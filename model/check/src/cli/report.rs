@@ -2,13 +2,14 @@
 
 use super::mutants::search_mutants;
 use super::{FAILURE, USAGE, error, interrupt, success};
-use katakv_model::mutants::{self, Mutant};
-use katakv_model::process::terminal::say;
-use katakv_model::report::{PartResult, Report};
-use katakv_model::search::check::{ScopeReport, SearchOptions};
-use katakv_model::search::matrix::Matrix;
-use katakv_model::show::live_check;
-use katakv_model::{ScopeSet, scopes};
+use katakv_model_lib::process::terminal::say;
+use katakv_model_lib::{ScopeSet, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_mutants::Mutant;
+use katakv_model_search::check::{ScopeReport, SearchOptions};
+use katakv_model_search::matrix::Matrix;
+use katakv_model_show::live_check;
+use katakv_model_show::report::{PartResult, Report};
 use std::path::PathBuf;
 use std::process::ExitCode;
 

@@ -1,8 +1,8 @@
 //! The flags that change a scope, and those that end its search.
 
 use super::{NOT_EXHAUSTED, USAGE, error};
-use katakv_model::{Scope, scopes};
 use katakv_model_lib::scopes::Selection;
+use katakv_model_lib::{Scope, scopes};
 use katakv_model_search::watchdog;
 use std::process::ExitCode;
 

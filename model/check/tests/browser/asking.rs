@@ -4,7 +4,9 @@ use crate::SIDEWAYS;
 use crate::driver::{ARROW_LEFT, Browser, END};
 use crate::explorer::Explorer;
 use katakv_core::Sound;
-use katakv_model::{System, scopes, search::check, trace::file};
+use katakv_model_lib::{System, scopes};
+use katakv_model_search::check;
+use katakv_model_trace::file;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 

@@ -2,8 +2,8 @@
 
 use crate::UNREADABLE;
 use crate::driver::Browser;
-use katakv_model::Trace;
-use katakv_model::show::trace_source;
+use katakv_model_show::trace_source;
+use katakv_model_trace::Trace;
 use serde_json::json;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};

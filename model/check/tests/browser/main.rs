@@ -7,9 +7,9 @@ mod playing;
 mod report;
 
 use driver::{ARROW_DOWN, ARROW_LEFT, Browser, END, HOME};
-use katakv_model::Trace;
-use katakv_model::diagram::{self, Divergence, TraceSteps};
-use katakv_model::show::trace_source;
+use katakv_model_show::diagram::{Divergence, TraceSteps};
+use katakv_model_show::{diagram, trace_source};
+use katakv_model_trace::Trace;
 use serde_json::json;
 use std::path::PathBuf;
 

@@ -2,11 +2,12 @@
 
 use crate::SIDEWAYS;
 use crate::driver::Browser;
-use katakv_model::report::{Edges, PartResult, Report, SeededBug, SeededBugs};
-use katakv_model::search::check::{self, SearchOptions};
-use katakv_model::search::mutant_search;
-use katakv_model::show::trace_source;
-use katakv_model::{mutants, scopes};
+use katakv_model_lib::scopes;
+use katakv_model_mutants as mutants;
+use katakv_model_search::check::SearchOptions;
+use katakv_model_search::{check, mutant_search};
+use katakv_model_show::report::{Edges, PartResult, Report, SeededBug, SeededBugs};
+use katakv_model_show::trace_source;
 use serde_json::json;
 
 /// A run with some results of every kind.

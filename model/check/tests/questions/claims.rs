@@ -1,10 +1,9 @@
 //! A trace says which question it answers, in every form.
 
 use crate::{in_file, run};
-use katakv_model::Trace;
-use katakv_model::search::expression::Cel;
+use katakv_model::expression::Cel;
 use katakv_model_show::explain::{Explained, Explainer};
-use katakv_model_trace::{Claimed, Question};
+use katakv_model_trace::{Claimed, Question, Trace};
 use serde_json::{Value, json};
 
 fn claimed(text: &str) -> Result<Claimed, String> {

@@ -3,7 +3,8 @@
 use crate::phrases::{Run, phrases};
 use crate::sentences::counterexamples;
 use katakv_core::Sound;
-use katakv_model::{Action, State, System, mutants};
+use katakv_model_lib::{Action, State, System};
+use katakv_model_mutants as mutants;
 use katakv_model_search::liveness::{BuiltIn, Point, Runs};
 use katakv_model_show::explain::{Explained, Explainer};
 

@@ -3,8 +3,8 @@
 use crate::explorer::explorer;
 use crate::{in_file, read, run, scope};
 use katakv_core::Sound;
-use katakv_model::search::expression::Expression;
-use katakv_model::search::question::{Answer, Question};
+use katakv_model::expression::Expression;
+use katakv_model::question::{Answer, Question};
 use katakv_model_search::own::Condition;
 use serde_json::{Value, json};
 

@@ -2,8 +2,8 @@
 
 use crate::{in_file, read, run, scope};
 use katakv_core::Limits;
-use katakv_model::search::expression::Expression;
-use katakv_model::{Scope, scopes};
+use katakv_model::expression::Expression;
+use katakv_model_lib::{Scope, scopes};
 use serde_json::Value;
 
 fn parsed(text: &str) -> Result<Scope, String> {
@@ -148,7 +148,7 @@ fn the_limits_are_those_of_the_manual() {
 fn prove_prints_its_text_or_its_questions() {
     assert_eq!(
         run(&["prove", "--protocol"], 0).trim_end(),
-        katakv_model::proof::TEXT.trim_end()
+        katakv_model_proof::TEXT.trim_end()
     );
     assert!(run(&["prove", "--smt"], 0).contains("(check-sat)"));
     for (words, hint) in [

@@ -2,11 +2,12 @@
 
 use crate::explorer::explorer;
 use crate::run;
-use katakv_model::search::expression::Cel;
-use katakv_model::{Trace, mutants};
+use katakv_model::expression::Cel;
 use katakv_model_lib::scopes::GUARANTEES;
+use katakv_model_mutants as mutants;
 use katakv_model_mutants::guarantees::assignments;
 use katakv_model_show::explore::Test;
+use katakv_model_trace::Trace;
 use serde_json::{Value, json};
 
 pub fn answer(request: Value) -> String {

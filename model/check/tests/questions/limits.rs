@@ -3,8 +3,11 @@
 use crate::explorer::explorer;
 use crate::{read, run};
 use katakv_core::Sound;
-use katakv_model::show::explore;
-use katakv_model::{System, Trace};
+use katakv_model::expression::Cel;
+use katakv_model_lib::System;
+use katakv_model_show::explore::Setting;
+use katakv_model_show::explore::server::Server;
+use katakv_model_trace::Trace;
 use serde_json::{Value, json};
 use stateright::{Checker, Model};
 use std::io::{self, BufRead, BufReader, Write};
@@ -270,7 +273,14 @@ fn what_is_too_large_is_refused_in_words() {
 fn the_explorer_refuses_an_oversized_request_and_serves_the_next() {
     let (ready, address) = mpsc::channel();
     let trace = Trace::new("base", None, Vec::new());
-    std::thread::spawn(move || explore::serve(&trace, false, 0, 1, |it| ready.send(it.to_owned()).unwrap()));
+    std::thread::spawn(move || {
+        let server = Server {
+            port: 0,
+            states_max: 1,
+            ready: |it: &str| ready.send(it.to_owned()).unwrap(),
+        };
+        server.of_protocol(Some((&trace.into(), Setting::default())), &Cel(&[]))
+    });
     let address = address.recv().unwrap();
     let start = r#"{"ask":"start"}"#;
     let padded = start.to_owned() + &" ".repeat((16 << 20) - start.len());

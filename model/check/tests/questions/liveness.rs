@@ -3,11 +3,13 @@
 use crate::claims::explained;
 use crate::expressions::rows;
 use crate::{read, run};
-use katakv_model::diagram::{self, TraceSteps};
-use katakv_model::search::mutant_search;
-use katakv_model::{mutants, scopes};
+use katakv_model_lib::scopes;
+use katakv_model_mutants as mutants;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
+use katakv_model_search::mutant_search;
+use katakv_model_show::diagram;
+use katakv_model_show::diagram::TraceSteps;
 
 #[test]
 fn a_goal_is_reached_or_missed_for_ever_or_left_open() {

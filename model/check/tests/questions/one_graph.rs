@@ -3,8 +3,9 @@
 
 use crate::{read, run};
 use katakv_core::Sound;
-use katakv_model::search::shortest;
-use katakv_model::{System, mutants, scopes};
+use katakv_model_lib::{System, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_search::shortest;
 
 #[test]
 fn no_reduction_changes_the_first_state() {
@@ -84,7 +85,7 @@ fn the_crash_of_a_leader_and_of_a_follower_are_two_paths() {
 
 #[test]
 fn find_looks_for_the_violation_of_a_named_property() {
-    for name in ["election safety", katakv_model::proof::refinement::NAME] {
+    for name in ["election safety", katakv_model_proof::refinement::NAME] {
         let printed = run(&["find", "votes", name, "--mutant=two-votes-an-epoch"], 0);
         assert_eq!(
             printed.matches(&format!("“{name}” is violated")).count(),

@@ -3,7 +3,8 @@
 use crate::claims::{explained, written};
 use crate::explorer::explorer;
 use crate::{in_file, read, run};
-use katakv_model::{Action, Trace};
+use katakv_model_lib::Action;
+use katakv_model_trace::Trace;
 use serde_json::json;
 use std::collections::BTreeSet;
 

@@ -4,9 +4,11 @@
 
 use crate::phrases::Run;
 use katakv_core::{EntryId, Log};
-use katakv_model::show::golden;
-use katakv_model::{Action, State, System, Trace, diagram, mutants};
+use katakv_model_lib::{Action, State, System};
+use katakv_model_mutants as mutants;
 use katakv_model_show::explain::{Explained, Explainer, Mistake};
+use katakv_model_show::{diagram, golden};
+use katakv_model_trace::Trace;
 use std::assert_matches;
 use std::path::Path;
 

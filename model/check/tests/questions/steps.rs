@@ -4,8 +4,8 @@ use crate::claims::explained;
 use crate::expressions::rows;
 use crate::{run, scope};
 use katakv_core::{Log, NodeId, Sound};
-use katakv_model::search::question::{Answer, Question};
-use katakv_model::{Action, State, System};
+use katakv_model::question::{Answer, Question};
+use katakv_model_lib::{Action, State, System};
 use std::collections::HashSet;
 
 type IsIt = fn(&State, &Action, &State) -> bool;

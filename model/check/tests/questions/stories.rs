@@ -2,10 +2,12 @@
 
 use crate::guarantee_pages::{answer, view, view_at};
 use katakv_core::{Effect, EntryId, Sound};
-use katakv_model::mutants::{self, Killer};
-use katakv_model::{Action, Trace};
+use katakv_model_lib::Action;
 use katakv_model_lib::words::records::without_ids;
+use katakv_model_mutants as mutants;
+use katakv_model_mutants::Killer;
 use katakv_model_show::explain::{Explained, Explainer, lacked_path};
+use katakv_model_trace::Trace;
 use serde_json::json;
 use stateright::Model;
 use std::assert_matches;

@@ -1,7 +1,7 @@
 //! Two client actors, and a token that goes from one to the other.
 
 use super::*;
-use katakv_model::actors::ProcessState;
+use katakv_model_lib::actors::ProcessState;
 use stateright::Model;
 
 #[test]

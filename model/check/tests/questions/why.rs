@@ -4,9 +4,11 @@ use crate::claims::explained;
 use crate::expressions::rows;
 use crate::{COUNTEREXAMPLE, run};
 use katakv_core::Sound;
-use katakv_model::show::golden;
-use katakv_model::{State, Trace, mutants, properties};
+use katakv_model_lib::{State, properties};
+use katakv_model_mutants as mutants;
 use katakv_model_show::explain::Explainer;
+use katakv_model_show::golden;
+use katakv_model_trace::Trace;
 use std::path::Path;
 
 /// Whether `trace` still violates a property if only the steps `wrong` are the mutant's. `None` if its steps are not possible then.

@@ -220,13 +220,13 @@ fn a_result_that_cannot_be_printed_is_an_error_but_a_closed_pipe_is_quiet() {
 fn lists_are_complete() {
     let list = run(&["scopes"], 0);
     assert!(
-        katakv_model::scopes::all()
+        katakv_model_lib::scopes::all()
             .iter()
             .all(|scope| list.contains(scope.name))
     );
     let list = run(&["properties"], 0);
     assert!(
-        katakv_model::properties::ALL
+        katakv_model_lib::properties::ALL
             .iter()
             .all(|property| list.contains(property.name))
     );

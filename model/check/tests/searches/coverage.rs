@@ -1,9 +1,10 @@
 //! Coverage reports what occurs in a scope, and fails if something occurs in none.
 
 use katakv_core::Branch;
-use katakv_model::search::check::{self, ScopeReport, SearchOptions};
-use katakv_model::search::coverage::{self, Section, Seen};
-use katakv_model::{Scope, ScopeSet, scopes};
+use katakv_model_lib::{Scope, ScopeSet, scopes};
+use katakv_model_search::check::{ScopeReport, SearchOptions};
+use katakv_model_search::coverage::{Section, Seen};
+use katakv_model_search::{check, coverage, unseen};
 
 fn cover(name: &str) -> ScopeReport {
     let how = SearchOptions {
@@ -79,6 +80,7 @@ fn report(scope: Scope, seen: Seen) -> ScopeReport {
         recovery: None,
         coverage: Some(seen),
         counterexample: None,
+        has_long_path: false,
     }
 }
 
@@ -89,7 +91,7 @@ fn everything() -> Seen {
 }
 
 fn excused() -> Seen {
-    let of_nothing = coverage::unseen(&[]);
+    let of_nothing = unseen::unseen(&[]);
     let excused = of_nothing.iter().filter(|unseen| unseen.reason.is_some());
     excused.map(|unseen| place(unseen.section, unseen.name)).collect()
 }
@@ -107,14 +109,14 @@ fn full(seen: Seen) -> Vec<ScopeReport> {
 #[test]
 fn what_never_occurs_is_reported() {
     let whole: Seen = everything().difference(&excused()).copied().collect();
-    assert_eq!(coverage::is_whole(&full(whole.clone())), Some(true));
+    assert_eq!(unseen::is_whole(&full(whole.clone())), Some(true));
     for missing in &whole {
         let mut seen = whole.clone();
         seen.remove(missing);
         let reports = full(seen);
-        assert_eq!(coverage::is_whole(&reports), Some(false));
+        assert_eq!(unseen::is_whole(&reports), Some(false));
         let name = missing.0.names()[missing.1];
-        let text = coverage::render(&reports);
+        let text = unseen::render(&reports);
         assert!(text.contains(&format!("{name} ({}): NO REASON IS GIVEN", missing.0.name())));
     }
 }
@@ -125,8 +127,8 @@ fn a_reason_for_what_occurs_is_out_of_date() {
         let mut seen: Seen = everything().difference(&self::excused()).copied().collect();
         seen.insert(excused);
         let reports = full(seen);
-        assert_eq!(coverage::is_whole(&reports), Some(false));
-        assert!(coverage::render(&reports).contains("OUT OF DATE"));
+        assert_eq!(unseen::is_whole(&reports), Some(false));
+        assert!(unseen::render(&reports).contains("OUT OF DATE"));
     }
 }
 
@@ -134,8 +136,8 @@ fn a_reason_for_what_occurs_is_out_of_date() {
 fn less_than_the_full_set_gives_no_verdict() {
     let mut reports = full(everything());
     reports[0].exhausted = false;
-    assert_eq!(coverage::is_whole(&reports), None);
-    assert_eq!(coverage::is_whole(&[cover("tiny")]), None);
+    assert_eq!(unseen::is_whole(&reports), None);
+    assert_eq!(unseen::is_whole(&[cover("tiny")]), None);
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Pictures and texts of traces: whatever happens in a scope can be drawn, and be written and read again.
 
-use katakv_model::diagram::{self, TraceSteps};
-use katakv_model::show::trace_source;
-use katakv_model::{Trace, scopes};
+use katakv_model_lib::scopes;
+use katakv_model_show::diagram::TraceSteps;
+use katakv_model_show::{diagram, trace_source};
+use katakv_model_trace::Trace;
 
 /// A random walk through a scope.
 fn walk(scope: &str, steps: usize, number: u64) -> Trace {

@@ -2,14 +2,16 @@
 //! replay.
 
 use katakv_core::Sound;
-use katakv_model::diagram::{self, TraceSteps};
-use katakv_model::mutants::Killer;
-use katakv_model::properties::witnesses;
-use katakv_model::search::shortest;
-use katakv_model::show::golden;
-use katakv_model::{System, Trace, mutants, properties};
+use katakv_model_lib::properties::witnesses;
+use katakv_model_lib::{System, properties};
+use katakv_model_mutants as mutants;
+use katakv_model_mutants::Killer;
 use katakv_model_search::liveness::BuiltIn;
+use katakv_model_search::shortest;
+use katakv_model_show::diagram::TraceSteps;
 use katakv_model_show::explain::Explainer;
+use katakv_model_show::{diagram, golden};
+use katakv_model_trace::Trace;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

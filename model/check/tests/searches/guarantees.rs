@@ -1,15 +1,15 @@
 //! The three guarantees: the bugs that they catch, their scenarios, and what `check` says of them.
 
 use crate::cli::{output, run};
-use katakv_model::actors::Actors;
-use katakv_model::search::check::{self, SystemModel, Verdict};
-use katakv_model::{System, mutants, scopes};
-use katakv_model_lib::properties;
+use katakv_model_lib::actors::Actors;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
+use katakv_model_lib::{System, properties, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_search::check::{SystemModel, Verdict};
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::named::Named;
-use katakv_model_search::scenarios;
 use katakv_model_search::trigger::Trigger;
+use katakv_model_search::{check, scenarios};
 use katakv_model_show::trace_source;
 use serde_json::Value;
 use stateright::{Checker, Model};
@@ -235,7 +235,10 @@ fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
     assert_eq!(text.lines().next(), Some(first));
     assert!(!text.contains("\nwindow "), "{text}");
     assert_says(&text, &["VIOLATED n0 leads", "Not searched: 1 of 2 scopes."]);
-    assert_eq!(katakv_model::Trace::from_text(&text).unwrap().scope, "figure-8");
+    assert_eq!(
+        katakv_model_trace::Trace::from_text(&text).unwrap().scope,
+        "figure-8"
+    );
 }
 
 #[test]

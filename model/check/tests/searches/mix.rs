@@ -2,9 +2,11 @@
 
 use crate::mixing::{WALKS, mix, run, violations};
 use katakv_core::NodeId;
-use katakv_model::search::check::{self, SearchOptions, Verdict};
-use katakv_model::{Action, Loss, Trace, scopes};
+use katakv_model_lib::{Action, Loss, scopes};
+use katakv_model_search::check;
+use katakv_model_search::check::{SearchOptions, Verdict};
 use katakv_model_search::mix::Plan;
+use katakv_model_trace::Trace;
 use serde_json::Value;
 use std::path::Path;
 

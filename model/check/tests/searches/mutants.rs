@@ -1,11 +1,13 @@
 //! The list of mutants, and single mistakes that a property must catch.
 
 use katakv_core::{Op, RequestBody};
-use katakv_model::mutants::{Killer, Mutant};
-use katakv_model::search::matrix::Matrix;
-use katakv_model::search::mutant_search::{self, MutantResult};
-use katakv_model::{Trace, mutants, scopes};
-use katakv_model_lib::{MemNode, Protocol};
+use katakv_model_lib::{MemNode, Protocol, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_mutants::{Killer, Mutant};
+use katakv_model_search::matrix::Matrix;
+use katakv_model_search::mutant_search;
+use katakv_model_search::mutant_search::MutantResult;
+use katakv_model_trace::Trace;
 
 #[test]
 fn the_matrix_does_not_hold_if_a_mutant_survives() {

@@ -2,11 +2,11 @@
 
 use crate::cli::{output, run};
 use crate::guarantees::{assert_says, check_in};
-use katakv_model::scopes;
-use katakv_model::search::check::{self, Verdict};
+use katakv_model_lib::scopes;
 use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
-use katakv_model_search::check_own;
+use katakv_model_search::check::Verdict;
 use katakv_model_search::guarantee::GuaranteeReport;
+use katakv_model_search::{check, check_own};
 
 #[test]
 fn no_verdict_on_less_than_a_guarantee_passes_for_one_on_the_guarantee() {

@@ -1,11 +1,12 @@
 //! The proof, and its tie to the code. Without z3 the tests that need it say so and pass, unless `KATAKV_Z3` is `required`.
 
 use katakv_core::{Rules, Sound};
-use katakv_model::proof::{self, refinement};
-use katakv_model::search::check::{self, SearchOptions, Verdict};
-use katakv_model::search::shortest;
-use katakv_model::{State, System, mutants, scopes};
-use katakv_model_proof::is_there_for_tests;
+use katakv_model_lib::{State, System, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_proof as proof;
+use katakv_model_proof::{is_there_for_tests, refinement};
+use katakv_model_search::check::{SearchOptions, Verdict};
+use katakv_model_search::{check, shortest};
 use std::collections::BTreeSet;
 use std::process::Command;
 

@@ -3,9 +3,10 @@
 use crate::cli::run;
 use crate::guarantees::{assert_says, check_in};
 use katakv_core::Sound;
-use katakv_model::search::check;
-use katakv_model::{Action, Msg, System, Trace, scopes};
 use katakv_model_lib::actors::Actors;
+use katakv_model_lib::{Action, Msg, System, scopes};
+use katakv_model_search::check;
+use katakv_model_trace::Trace;
 
 #[test]
 fn a_bound_brings_what_it_needs_and_lowers_no_larger_budget() {

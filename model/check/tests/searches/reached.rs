@@ -2,10 +2,9 @@
 
 use crate::cli::run;
 use katakv_core::Sound;
-use katakv_model::search::check;
-use katakv_model::{Scope, System, scopes};
 use katakv_model_lib::scopes::GUARANTEES;
-use katakv_model_search::advice;
+use katakv_model_lib::{Scope, System, scopes};
+use katakv_model_search::{advice, check};
 use serde_json::{Value, json};
 
 #[test]
@@ -51,7 +50,8 @@ fn files_and_traces_keep_the_former_budgets_of_a_corrected_scope() {
     }
     let write = "a client writes at n0, to be acknowledged at level leader";
     let trace =
-        katakv_model::Trace::from_text(&format!("scope: two-failovers\n1. {write}\n2. {write}")).unwrap();
+        katakv_model_trace::Trace::from_text(&format!("scope: two-failovers\n1. {write}\n2. {write}"))
+            .unwrap();
     assert_eq!(trace.mutant, None);
     assert_eq!(trace.replay(&trace.system().unwrap()).unwrap().len(), 3);
 }
@@ -116,7 +116,7 @@ fn each_guarantee_searches_what_a_server_runs() {
     for guarantee in &GUARANTEES {
         let mut scopes = guarantee.all_scopes();
         scopes.retain(|it| it.has_server_switches() && it.all_writes() > 0);
-        assert!(scopes.iter().any(|it| it.start == katakv_model::Start::Fresh));
+        assert!(scopes.iter().any(|it| it.start == katakv_model_lib::Start::Fresh));
         assert!(scopes.iter().any(|it| it.crashes > 1));
         assert!(scopes.iter().any(|it| it.epochs > 2));
     }

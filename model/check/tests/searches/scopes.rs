@@ -2,14 +2,15 @@
 
 use crate::cli::run;
 use katakv_core::{AckLevel, Limits, NodeId, Sound};
-use katakv_model::properties::witnesses;
-use katakv_model::search::check::{self, Progress, ScopeReport, SearchOptions, Stage, Verdict};
-use katakv_model::search::recoverability::Recoverability;
-use katakv_model::search::shortest;
-use katakv_model::{
-    Action, NetworkKind, Scope, ScopeSet, Start, State, StoreAfterCrash, System, mutants, properties, scopes,
-};
+use katakv_model_lib::properties::witnesses;
 use katakv_model_lib::scopes::GUARANTEES;
+use katakv_model_lib::{
+    Action, NetworkKind, Scope, ScopeSet, Start, State, StoreAfterCrash, System, properties, scopes,
+};
+use katakv_model_mutants as mutants;
+use katakv_model_search::check::{Progress, ScopeReport, SearchOptions, Stage, Verdict};
+use katakv_model_search::recoverability::Recoverability;
+use katakv_model_search::{check, shortest};
 
 fn find(name: &str) -> Scope {
     scopes::find(name).expect("it is a scope")

@@ -1,6 +1,6 @@
 //! Asks the Explorer without a browser.
 
-use katakv_model::search::expression::Cel;
+use katakv_model::expression::Cel;
 use katakv_model_show::explore::Explorer;
 use serde_json::Value;
 

@@ -1,8 +1,8 @@
 //! Runs `mix`, as a function and as a command.
 
-use katakv_model::Trace;
-use katakv_model::search::shard::Shard;
 use katakv_model_search::mix::{Mixed, Plan};
+use katakv_model_search::shard::Shard;
+use katakv_model_trace::Trace;
 use std::process::Command;
 use std::time::Duration;
 

@@ -1,9 +1,10 @@
 //! Plays games of the sandbox.
 
-use katakv_model::{Scope, Trace};
+use katakv_model_lib::Scope;
 use katakv_model_search::play::{Command, Game};
 use katakv_model_search::watchdog::Deadline;
 use katakv_model_show::harm::Futures;
+use katakv_model_trace::Trace;
 use serde_json::{Value, json};
 
 pub fn game(scope: &str, mutant: Option<&str>, commands: &str) -> Game {

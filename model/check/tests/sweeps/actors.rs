@@ -1,10 +1,11 @@
 //! The Stateright actors against the faster model.
 
 use katakv_core::{Epoch, Message, Rules, Sound};
-use katakv_model::actors::{Actors, ActorsState};
-use katakv_model::search::{check, mutant_search};
-use katakv_model::{Disks, NetworkKind, Scope, System, mutants, properties, scopes};
+use katakv_model_lib::actors::{Actors, ActorsState};
 use katakv_model_lib::world::digest::{Digest, Digests, digest};
+use katakv_model_lib::{Disks, NetworkKind, Scope, System, properties, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_search::{check, mutant_search};
 use katakv_model_show::trace_source;
 use stateright::Model;
 use std::collections::HashSet;

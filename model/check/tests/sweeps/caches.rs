@@ -1,8 +1,8 @@
 //! The caches of a search change nothing: each step and each verdict is that of a system which has seen no other.
 
 use katakv_core::Sound;
-use katakv_model::{DynRules, System, mutants, scopes};
-use katakv_model_lib::properties;
+use katakv_model_lib::{DynRules, System, properties, scopes};
+use katakv_model_mutants as mutants;
 use std::collections::HashSet;
 
 /// Visits the first states of a scope. Returns how many of them violate a property.
@@ -17,7 +17,7 @@ fn compare(scope: &str, rules: &'static DynRules) -> usize {
         for action in &actions {
             let [first, again] =
                 [&System::new(scope, rules), &cached].map(|system| system.perform(&state, action));
-            let parts = |next: &katakv_model::Transition| {
+            let parts = |next: &katakv_model_lib::Transition| {
                 (
                     next.state.replicas.clone(),
                     next.state.digest(),

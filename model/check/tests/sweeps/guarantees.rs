@@ -1,13 +1,14 @@
 //! Each guarantee catches its mutants, and has its scenarios.
 
 use katakv_core::Sound;
-use katakv_model::search::check::{self, SearchOptions, Verdict};
-use katakv_model::{System, mutants, scopes};
 use katakv_model_lib::scopes::Guarantee;
+use katakv_model_lib::{System, scopes};
+use katakv_model_mutants as mutants;
 use katakv_model_mutants::guarantees::assignments;
+use katakv_model_search::check::{SearchOptions, Verdict};
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::trigger::Trigger;
-use katakv_model_search::{find, scenarios};
+use katakv_model_search::{check, find, scenarios};
 
 #[test]
 fn each_guarantee_catches_the_mutants_that_are_assigned_to_it() {

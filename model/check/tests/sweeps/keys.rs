@@ -2,7 +2,7 @@
 
 use crate::bounds::{bounds, key, scope};
 use crate::program::output;
-use katakv_model::{Scope, scopes};
+use katakv_model_lib::{Scope, scopes};
 use std::collections::BTreeSet;
 
 /// A bound | other bounds beside which it takes effect | other bounds beside which it gets a warning or is

@@ -37,12 +37,12 @@ mod playing;
 #[path = "../support/program.rs"]
 mod program;
 
-use katakv_model::Scope;
+use katakv_model_lib::Scope;
 
 /// As in the program: searches are faster than with the allocator of the system.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn scope(name: &str) -> Scope {
-    katakv_model::scopes::chosen(name, "").expect("it is a scope")
+    katakv_model_lib::scopes::chosen(name, "").expect("it is a scope")
 }

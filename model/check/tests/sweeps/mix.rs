@@ -2,9 +2,12 @@
 
 use crate::mixing::{WALKS, mix, run, violations};
 use katakv_core::Sound;
-use katakv_model::search::check::{self, SearchOptions, Verdict};
-use katakv_model::{System, Trace, mutants, scopes};
+use katakv_model_lib::{System, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_search::check;
+use katakv_model_search::check::{SearchOptions, Verdict};
 use katakv_model_search::mix::{Features, Plan, blind};
+use katakv_model_trace::Trace;
 use std::path::Path;
 
 /// Without a leader only faults and reads of nothing can occur, whatever the scopes allow.

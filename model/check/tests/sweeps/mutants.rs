@@ -1,12 +1,15 @@
 //! Every mutant is killed as expected, by a counterexample as long as its golden trace. Every property is
 //! needed.
 
-use katakv_model::mutants::Mutant;
-use katakv_model::search::matrix::Matrix;
-use katakv_model::search::mutant_search::{self, MutantResult};
-use katakv_model::show::golden;
-use katakv_model::{Trace, mutants, properties};
+use katakv_model_lib::properties;
+use katakv_model_mutants as mutants;
+use katakv_model_mutants::Mutant;
 use katakv_model_proof::threads::side_by_side;
+use katakv_model_search::matrix::Matrix;
+use katakv_model_search::mutant_search;
+use katakv_model_search::mutant_search::MutantResult;
+use katakv_model_show::golden;
+use katakv_model_trace::Trace;
 use std::path::Path;
 use std::sync::OnceLock;
 

@@ -1,8 +1,8 @@
 //! Each wrong protocol and each mutant against the proof. The former need z3, and pass without it unless `KATAKV_Z3` is `required`.
 
-use katakv_model::proof::{self};
-use katakv_model::search::mutant_search;
+use katakv_model_proof as proof;
 use katakv_model_proof::is_there_for_tests;
+use katakv_model_search::mutant_search;
 use std::process::Command;
 
 /// The folder of a `z3` that solves each script only once. Without it, the list at the end would repeat all the solving.

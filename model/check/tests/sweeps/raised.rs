@@ -1,12 +1,13 @@
 //! Raising any bound of any guarantee is safe.
 
 use katakv_core::Sound;
-use katakv_model::search::check;
-use katakv_model::{Scope, System, Trace};
 use katakv_model_lib::actors::Actors;
 use katakv_model_lib::scopes::{GUARANTEES, Selection};
 use katakv_model_lib::world::digest::mix;
+use katakv_model_lib::{Scope, System};
+use katakv_model_search::check;
 use katakv_model_search::own::onward;
+use katakv_model_trace::Trace;
 use stateright::Model;
 use std::collections::BTreeSet;
 

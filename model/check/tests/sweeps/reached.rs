@@ -1,7 +1,7 @@
 //! Every scope reaches the bounds that it prints.
 
 use katakv_core::Sound;
-use katakv_model::{ScopeSet, State, System, scopes};
+use katakv_model_lib::{ScopeSet, State, System, scopes};
 use katakv_model_search::reached::bounds;
 use stateright::Model;
 use std::cmp::Reverse;

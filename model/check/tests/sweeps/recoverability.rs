@@ -1,10 +1,11 @@
 //! Recoverability: the sound rules have it, and some mutants lose it.
 
 use katakv_core::{Index, Rules, Sound};
-use katakv_model::search::check::{self, SearchOptions};
-use katakv_model::search::mutant_search;
-use katakv_model::search::recoverability::{self, Recoverability};
-use katakv_model::{Scope, System, mutants, scopes};
+use katakv_model_lib::{Scope, System, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_search::check::SearchOptions;
+use katakv_model_search::recoverability::Recoverability;
+use katakv_model_search::{check, mutant_search, recoverability};
 use std::ops::ControlFlow;
 
 /// Searches the whole graph. `check` takes a shortcut, and must come to the same result.
@@ -114,15 +115,15 @@ fn a_replaced_disk_is_a_lost_one_again_if_it_restarts_empty() {
         n1 → n2: Promised e0: in e0 durable up to e0:0, last e0:0
         n0 loses its disk, and is rebuilt
         n2 crashes, with nothing unsynced, and restarts";
-    let trace = katakv_model::Trace::from_text(path).unwrap();
+    let trace = katakv_model_trace::Trace::from_text(path).unwrap();
     let states = trace.replay(&trace.system().unwrap()).unwrap();
     let today = System::new(scopes::find(&trace.scope).unwrap(), &katakv_core::Sound);
     let may_crash = |after: usize, node| {
-        let crash = katakv_model::Action::Crash {
+        let crash = katakv_model_lib::Action::Crash {
             node: katakv_core::NodeId(node),
             keep: 0,
             of: 0,
-            store: katakv_model::StoreAfterCrash::Kept,
+            store: katakv_model_lib::StoreAfterCrash::Kept,
         };
         today.assumes(&states[after], &crash)
     };

@@ -1,9 +1,10 @@
 //! Each reduction compared with its absence: the verdict stays the same.
 
 use katakv_core::{AckLevel, Sound};
-use katakv_model::search::check::{self, ScopeReport};
-use katakv_model::search::shortest;
-use katakv_model::{Scope, System, mutants, properties, scopes};
+use katakv_model_lib::{Scope, System, properties, scopes};
+use katakv_model_mutants as mutants;
+use katakv_model_search::check::ScopeReport;
+use katakv_model_search::{check, shortest};
 use std::sync::LazyLock;
 
 fn exhaust(scope: Scope) -> ScopeReport {

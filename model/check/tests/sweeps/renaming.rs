@@ -2,7 +2,7 @@
 //! every action renamed.
 
 use katakv_core::Sound;
-use katakv_model::{Action, Renaming, State, System, scopes};
+use katakv_model_lib::{Action, Renaming, State, System, scopes};
 use std::collections::BTreeSet;
 
 const WALKS: u64 = 100;

@@ -1,7 +1,7 @@
 //! `katakv recover` may be run in any state, on any of the disks. The log that it keeps has what it says.
 
 use katakv_core::{AckLevel, Epoch, Log, Salvage, Sound, Survivor, salvage};
-use katakv_model::{State, System, scopes};
+use katakv_model_lib::{State, System, scopes};
 use katakv_model_search::graph::Graph;
 use std::cell::Cell;
 

@@ -2,8 +2,8 @@
 
 use crate::scope;
 use katakv_core::Sound;
-use katakv_model::search::check::{self};
-use katakv_model::{Scope, System, scopes};
+use katakv_model_lib::{Scope, System, scopes};
+use katakv_model_search::check;
 use serde_json::{Value, json};
 
 /// A count that changes means that the protocol or the model has changed: find out why, then pin the new one.

@@ -2,10 +2,11 @@
 //! at stake. Not every decision of the core is a `Branch`, so they must also show every witness of the features that
 //! the guarantees' own scopes lack.
 
-use katakv_model::search::check::{self, ScopeReport, SearchOptions};
-use katakv_model::search::coverage::{self, Section};
 use katakv_model_lib::properties::witnesses::THEMES;
 use katakv_model_lib::scopes::GUARANTEES;
+use katakv_model_search::check::{ScopeReport, SearchOptions};
+use katakv_model_search::coverage::Section;
+use katakv_model_search::{check, unseen};
 use std::collections::BTreeSet;
 
 /// These need a client actor, or a write at level `leader` that is lost. Each guarantee's own scopes have those.
@@ -37,7 +38,7 @@ const ONLY_IN_LARGE_SCOPES: [&str; 2] = [
 ];
 
 fn unseen(reports: &[ScopeReport], section: Section) -> BTreeSet<&'static str> {
-    let unseen = coverage::unseen(reports).into_iter();
+    let unseen = unseen::unseen(reports).into_iter();
     unseen
         .filter(|it| it.section == section)
         .map(|it| it.name)

@@ -253,7 +253,7 @@ mod tests {
 
     #[test]
     fn a_crash_interrupts_a_flush_and_discards_what_was_not_synced() {
-        let dir = crate::temporary_in_memory().unwrap();
+        let dir = katakv_simulation::data_dir::temporary_in_memory().unwrap();
         let setup = Setup {
             dir: dir.path().to_owned(),
             id: NodeId(0),

@@ -105,7 +105,7 @@ mod tests {
             .map(|(next, trace)| siblings(trace, &suite.traces[next..]));
         let least = counts.filter(|count| *count > 0).min();
         assert_eq!(least, Some(SIBLINGS_MIN));
-        let data_dir = crate::temporary_in_memory().unwrap();
+        let data_dir = katakv_simulation::data_dir::temporary_in_memory().unwrap();
         let coverage = replay(&suite.traces, data_dir.path(), 1, |_| {}).unwrap();
         assert_eq!(coverage.edges(), suite.edges);
     }

@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn background_work_that_removes_live_data_is_noticed() {
-        let dir = crate::temporary_in_memory().unwrap();
+        let dir = katakv_simulation::data_dir::temporary_in_memory().unwrap();
         let trace = trace_source::walk("base with start=Leading,writes=1", 1, 0, 99).unwrap();
         let mut model = ModelRun::new(&trace).unwrap();
         model.follow(&trace);

@@ -5,9 +5,9 @@ use crate::cli::output::Then;
 use crate::cli::own_args::{LivenessArgs, OwnArgs};
 use crate::cli::scope_args::{Limits, With};
 use crate::cli::{USAGE, error};
-use katakv_model::search::shard::Shard;
-use katakv_model::{Scope, ScopeSet};
 use katakv_model_lib::scopes::{Guarantee, Selection};
+use katakv_model_lib::{Scope, ScopeSet};
+use katakv_model_search::shard::Shard;
 use std::path::PathBuf;
 use std::process::ExitCode;
 

@@ -1,9 +1,9 @@
 //! What `check` has found: as text, as JSON, and as tests for CI systems. All three have the same verdict.
 
 use crate::cli::output::Path;
-use katakv_model::mutants::Mutant;
-use katakv_model::search::check::{ScopeReport, Verdict};
 use katakv_model_lib::process::text::grouped;
+use katakv_model_mutants::Mutant;
+use katakv_model_search::check::{ScopeReport, Verdict};
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::own::Outcome;
 use katakv_model_search::reached::Reached;

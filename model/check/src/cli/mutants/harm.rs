@@ -2,14 +2,14 @@
 
 use super::title;
 use crate::cli::{NOT_EXHAUSTED, error, interrupt};
-use katakv_model::mutants::Mutant;
-use katakv_model::process::terminal::say;
-use katakv_model::{Scope, Trace};
+use katakv_model_lib::Scope;
+use katakv_model_lib::process::terminal::say;
 use katakv_model_lib::process::text::grouped;
+use katakv_model_mutants::Mutant;
 use katakv_model_search::watchdog::Deadline;
 use katakv_model_show::harm::{Futures, WALKS_MAX};
 use katakv_model_show::trace_source;
-use katakv_model_trace::comment;
+use katakv_model_trace::{Trace, comment};
 use std::process::ExitCode;
 
 /// Prints what a client suffers from each mutant.

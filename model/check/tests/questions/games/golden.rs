@@ -10,9 +10,9 @@ use super::{futures, game, request};
 use crate::explorer::explorer;
 use crate::read;
 use goldenscript::Argument;
-use katakv_model::show::trace_source;
 use katakv_model_search::play::{Command, Game};
 use katakv_model_show::harm::WALKS_MAX;
+use katakv_model_show::trace_source;
 use serde_json::{Value, json};
 use std::error::Error;
 
@@ -118,7 +118,7 @@ fn the_menu_has_each_bug_in_a_scope_with_its_features() {
     let markup = board["answer"]["markup"].as_str().unwrap();
     assert_eq!(
         markup.matches("<option").count(),
-        katakv_model::mutants::ALL.len() + 1
+        katakv_model_mutants::ALL.len() + 1
     );
     for option in [
         "scope=sandbox&amp;mutant=no-token-check&amp;do=\" selected>",

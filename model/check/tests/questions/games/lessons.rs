@@ -3,7 +3,7 @@
 use super::game;
 use crate::explorer::explorer;
 use katakv_core::NodeId;
-use katakv_model::Action;
+use katakv_model_lib::Action;
 use katakv_model_search::play::Game;
 use katakv_model_search::scenarios;
 use serde_json::{Value, json};

@@ -6,11 +6,11 @@ mod lessons;
 use crate::explorer::{address, explorer};
 pub(crate) use crate::playing::{futures, game, request};
 use crate::{COUNTEREXAMPLE, read, run, scope};
-use katakv_model::Trace;
-use katakv_model::search::expression::Cel;
+use katakv_model::expression::Cel;
 use katakv_model_lib::scopes::{self, playable};
 use katakv_model_search::play::Command;
 use katakv_model_show::explore::Explorer;
+use katakv_model_trace::Trace;
 use serde_json::json;
 
 #[test]

@@ -2,8 +2,7 @@
 
 use super::Run;
 use katakv_core::{Effect, Log, Message, NodeId, Reply, Role, Timer};
-use katakv_model::{Action, Msg};
-use katakv_model_lib::MemNode;
+use katakv_model_lib::{Action, MemNode, Msg};
 
 impl Run<'_> {
     fn receivers(&self, kind: &str) -> Vec<String> {

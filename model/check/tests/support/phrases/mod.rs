@@ -3,9 +3,8 @@
 mod messages;
 
 use katakv_core::{Effect, Log, NodeId, Role, SessionRead};
-use katakv_model::{Action, Msg, State, System};
 use katakv_model_lib::words::records::{record_text, without_ids};
-use katakv_model_lib::{MemNode, Replica};
+use katakv_model_lib::{Action, MemNode, Msg, Replica, State, System};
 
 /// One step as a system takes it.
 pub struct Run<'a> {

@@ -3,8 +3,8 @@
 mod truth;
 
 use crate::playing::{futures, game, request};
-use katakv_model::Trace;
 use katakv_model_search::play::Command;
+use katakv_model_trace::Trace;
 
 /// Guards against false alarms. If the client reported harm under the correct protocol, its reports about
 /// mutants would mean nothing.

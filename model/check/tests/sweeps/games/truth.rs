@@ -3,11 +3,14 @@
 use super::{futures, game, request};
 use crate::explorer::{address, explorer};
 use crate::phrases::{Run, phrases};
-use katakv_model::{Action, Trace, diagram, mutants};
+use katakv_model_lib::Action;
 use katakv_model_lib::world::digest::mix;
+use katakv_model_mutants as mutants;
 use katakv_model_search::own::onward;
 use katakv_model_search::play::{Answer, Command, Game};
+use katakv_model_show::diagram;
 use katakv_model_show::harm::Futures;
+use katakv_model_trace::Trace;
 use serde_json::json;
 use std::path::Path;
 use std::sync::LazyLock;

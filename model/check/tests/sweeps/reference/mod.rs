@@ -7,12 +7,14 @@ mod predicates;
 mod queries;
 
 use katakv_core::Sound;
-use katakv_model::show::trace_source;
-use katakv_model::{Scope, ScopeSet, Trace, mutants, scopes};
 use katakv_model_lib::process::terminal::say;
+use katakv_model_lib::{Scope, ScopeSet, scopes};
+use katakv_model_mutants as mutants;
 use katakv_model_search::mix::dice::Dice;
 use katakv_model_search::own::onward;
 use katakv_model_search::random_walks;
+use katakv_model_show::trace_source;
+use katakv_model_trace::Trace;
 use naive::Graph;
 use predicates::Predicate;
 use queries::Case;

@@ -4,7 +4,7 @@
 //! fair. States are compared field by field, and each is expanded by a new system with empty caches.
 
 use super::predicates::{At, Predicate};
-use katakv_model::{Action, DynRules, Scope, State, System};
+use katakv_model_lib::{Action, DynRules, Scope, State, System};
 use katakv_model_search::liveness::{Point, Runs};
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;

@@ -1,8 +1,8 @@
 //! Random expressions. Each is written twice: in CEL for the real searches, and in Rust for the reference.
 
 use katakv_core::{Log, NodeId, Role, Timer};
-use katakv_model::{Action, Msg, Replica, State};
 use katakv_model_lib::properties::is_member;
+use katakv_model_lib::{Action, Msg, Replica, State};
 use katakv_model_search::mix::dice::Dice;
 use std::fmt;
 use std::rc::Rc;

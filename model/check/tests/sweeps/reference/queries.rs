@@ -4,17 +4,17 @@
 use super::naive::{Graph, LeadsTo};
 use super::predicates::{At, Predicate};
 use crate::explorer::{address, explorer};
-use katakv_model::mutants::Mutant;
-use katakv_model::search::check::{SearchOptions, Verdict};
-use katakv_model::search::expression::Cel;
-use katakv_model::search::question::{Answer, Question};
-use katakv_model::{Action, DynRules, NetworkKind, Scope, System, Trace, properties};
+use katakv_model::expression::Cel;
+use katakv_model::question::{Answer, Question};
+use katakv_model_lib::{Action, DynRules, NetworkKind, Scope, System, properties};
+use katakv_model_mutants::Mutant;
+use katakv_model_search::check::{SearchOptions, Verdict};
 use katakv_model_search::check_own;
 use katakv_model_search::liveness::Liveness;
 use katakv_model_search::mix::dice::Dice;
 use katakv_model_search::own::{Language, Own};
 use katakv_model_show::explain::Explainer;
-use katakv_model_trace::Claimed;
+use katakv_model_trace::{Claimed, Trace};
 use serde_json::json;
 use std::collections::BTreeSet;
 
