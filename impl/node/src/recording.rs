@@ -4,7 +4,7 @@ use crate::driver::{Driver, DriverConfig};
 use crate::error::ServeError;
 use crate::event_log::shared::SharedLog;
 use crate::event_log::{Event, EventLogConfig, EventLogError, EventLogWriter, Recorder, files};
-use katakv_core::{EntryId, Input, Log, MemStore, SnapshotData, Store};
+use katakv_core::{EntryId, Log, MemStore, SnapshotData, Store};
 use katakv_storage::store::StoreError;
 use std::fs;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ impl Recorder {
         let shared = SharedLog::new(writer, config.bytes_max.saturating_sub(used));
         let shared = shared.map_err(EventLogError::io(&config.dir))?;
         let mut recorder = Recorder::new(Some(Arc::new(shared)));
-        recorder.put(&Event::<Input, ()>::Started {
+        recorder.put(&Event::Started {
             cluster: node.cluster,
             node: node.id,
         });
@@ -49,8 +49,9 @@ impl Recorder {
                 let dir = "store".into();
                 return Err(ServeError::Store(StoreError::Damaged { dir, partition }.into()));
             }
-            let replica = replica.to_mem(MemStore::new(applied, data, quarantine), SnapshotData::clone);
-            recorder.put(&Event::<Input, _>::Recovered { partition, replica });
+            let store = MemStore::new(applied, data, quarantine);
+            let replica = Box::new(replica.to_mem(store, SnapshotData::clone));
+            recorder.put(&Event::Recovered { partition, replica });
         }
         Ok(recorder)
     }

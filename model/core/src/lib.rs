@@ -56,6 +56,7 @@
 //! | `takeover/` | whether the other replicas can do without one of them |
 //! | `health.rs`, `clocks.rs` | when a node is too sick to lead, and which time counts if clocks disagree |
 //! | `node_list/`, `upgrade.rs` | which nodes a cluster has, and which version they use |
+//! | [`stored`] | the layouts of replicas, inputs and messages in files and on the wire |
 //! | `rules.rs` | the decisions that a mutant of the checker can break |
 //! | `coverage.rs` | the branches that the checker counts |
 //!
@@ -107,6 +108,7 @@ mod rules;
 pub mod session;
 mod state_machine;
 mod step;
+pub mod stored;
 mod sync_queue;
 #[doc(hidden)]
 pub mod takeover;
@@ -138,8 +140,8 @@ pub use crate::life::founding::{Arrival, Bootstrap, Founders, Founding, Logs, Or
 pub use crate::life::incarnation::{Envelope, Incarnation, Incarnations};
 pub use crate::life::promotion::rebuild;
 #[doc(hidden)]
-pub use crate::life::startup::{Joined, Startup};
-pub use crate::moves::stages::Regroup;
+pub use crate::life::startup::{Joined, StartFact, Startup};
+pub use crate::moves::stages::MembershipChange;
 pub use crate::node::Node;
 pub use crate::reads::fate::{Fate, fate};
 pub use crate::reads::level_status::level_status;

@@ -41,13 +41,9 @@ pub struct Node<L, S> {
     pub(crate) recall: Option<Recall>,
     /// What each of the two initial peers has promised to this replica, in the order of `Config::peers`.
     pub(crate) promises: [Promise; REPLICAS - 1],
-    /// The state of membership changes. Binary formats omit it: event logs hold only replicas that have just
-    /// started, for which [`Node::allow_moves`] restores it.
-    #[serde(default, with = "crate::vocabulary::in_text")]
+    /// The state of membership changes.
     pub(crate) moves: Moves,
-    /// The next rebuild id, and whether votes name their log. Binary formats omit this, too: the caller sets
-    /// both after each start.
-    #[serde(default, with = "crate::vocabulary::in_text")]
+    /// The next rebuild id, and whether votes name their log. The caller sets both after each start.
     pub(crate) lives: Lives,
 }
 

@@ -3,8 +3,8 @@
 
 use crate::sync_queue::HeldEffect;
 use crate::{
-    Base, Branch, Effect, Entries, Entry, EntryId, HardState, Index, Input, Log, Membership, Message, Node,
-    NodeId, Payload, Record, Regroup, Rules, Store, Tail, Timer,
+    Base, Branch, Effect, Entries, Entry, EntryId, Index, Input, Log, Membership, Message, Node, NodeId,
+    Payload, Record, Rules, Store, Tail, Timer,
 };
 
 /// One atomic transition of one replica. It is deterministic: no clock, no randomness, no IO.
@@ -42,7 +42,12 @@ where
         Input::Synced(count) => step.on_synced(count),
         Input::Compact { to } => step.compact(to),
         Input::Transfer { to } => step.transfer(to),
-        Input::Regroup(wish) => step.regroup(wish),
+        Input::ChangeMembers(change) => step.change_group(change),
+        Input::Start(fact) => step.on_start(fact),
+        Input::AskIfDismissed(member) => step.ask_if_dismissed(member),
+        Input::UncountedHeartbeat if step.node.leads() => step.send_heartbeats(),
+        Input::UncountedHeartbeat => {}
+        Input::Resume => step.resume(),
         Input::StepDown => step.step_down(),
         Input::Clock { now_ms } => step.expire(now_ms),
         Input::Connected { peer } => step.on_connected(peer),
@@ -127,26 +132,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    fn regroup(&mut self, wish: Regroup) {
-        match wish {
-            Regroup::Allow { start_id } => self.node.allow_moves(start_id),
-            Regroup::Join { start_id } if self.node.hard == HardState::default() => self.join(start_id),
-            Regroup::Seed(random) => self.node.lives.next_id = Some(random),
-            Regroup::NameVotes => self.node.lives.names_votes = true,
-            Regroup::Founder => self.on_founder(),
-            Regroup::Successor => self.on_successor(),
-            Regroup::Begun => self.on_begun(),
-            Regroup::AskIfDismissed(member) => self.ask_if_dismissed(member),
-            Regroup::UncountedHeartbeat if self.node.leads() => self.send_heartbeats(),
-            Regroup::Join { .. } | Regroup::UncountedHeartbeat => {}
-            Regroup::Move { .. } | Regroup::Undo | Regroup::Note(_) => self.change_group(wish),
-        }
-    }
-
-    /// The oldest `count` records are durable. Releases the effects that were held for these records, and
-    /// lets a leader count its own copies.
+    /// The oldest `count` records are durable.
     fn on_synced(&mut self, count: u32) {
         self.node.sync_queue.synced(count);
+        self.resume();
+    }
+
+    /// Releases the effects whose records are synced, and lets a leader count its own copies.
+    fn resume(&mut self) {
         // Releasing a candidate's own vote may win the election. The new leader's barrier then goes into this
         // step's record.
         self.release();

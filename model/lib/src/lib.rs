@@ -34,7 +34,7 @@ pub mod words;
 pub mod world;
 
 pub use system::System;
-pub use system::action::Action;
+pub use system::action::{Action, Wish};
 pub use system::step::Transition;
 pub use system::step_cache::ReplicaStep;
 pub use world::client::{CLIENT, Client, SECOND_CLIENT, Script};

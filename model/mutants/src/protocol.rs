@@ -7,7 +7,7 @@ use katakv_core::{
 pub(crate) use katakv_model_lib::{MemNode, Protocol};
 
 /// An input that changes nothing: a mutant puts it in the place of one that it suppresses.
-pub(super) const NOTHING: Input = Input::Synced(0);
+pub(super) const NOTHING: Input = Input::Resume;
 
 /// The records among the effects.
 pub(super) fn records(effects: &mut [Effect]) -> impl Iterator<Item = &mut Record> {

@@ -47,7 +47,7 @@ impl EdgeClass {
             Action::Compact { .. } => EdgeClass::Compaction,
             Action::Transfer { .. } | Action::StepDown { .. } => EdgeClass::Transfer,
             Action::Tick { .. } | Action::Expire { .. } => EdgeClass::Time,
-            Action::Regroup { .. } => EdgeClass::Move,
+            Action::Ask { .. } => EdgeClass::Move,
             Action::NoOp { .. } => EdgeClass::NoOp,
             Action::Lose { .. } => EdgeClass::Loss,
             Action::NotifyRouter { .. } | Action::ResetRouter => EdgeClass::Router,

@@ -2,7 +2,7 @@
 
 use katakv_core::{Message, NodeId};
 use katakv_model_lib::world::digest::digest;
-use katakv_model_lib::{Action, Msg};
+use katakv_model_lib::{Action, Msg, Wish};
 use std::mem::discriminant;
 
 /// An action's kind, its sender and its receiver. A local action has its node as both.
@@ -18,7 +18,11 @@ pub(crate) fn kind(action: &Action) -> u64 {
     match action {
         Action::Deliver { msg, .. } => kind_of_message(msg),
         Action::Timeout { timer, .. } => digest(&(discriminant(action), timer)),
-        Action::Regroup { wish, .. } => digest(&(discriminant(action), discriminant(wish))),
+        Action::Ask { wish, .. } => match wish {
+            Wish::ChangeMembers(change) => digest(&("change", discriminant(change))),
+            Wish::Start(fact) => digest(&("start", discriminant(fact))),
+            Wish::AskIfDismissed(_) => digest(&discriminant(action)),
+        },
         Action::Lose { loss, .. } => digest(&(discriminant(action), loss)),
         _ => digest(&discriminant(action)),
     }

@@ -48,8 +48,8 @@ use anyhow::{Context, ensure};
 use disk::Disk;
 use gate::{Gate, Sent};
 use katakv_common::placement::Placement;
-use katakv_core::{Limits, Message, NodeId, Partition, REPLICAS, Regroup};
-use katakv_model_lib::{Action, MEMBERS, System};
+use katakv_core::{Limits, MembershipChange, Message, NodeId, Partition, REPLICAS};
+use katakv_model_lib::{Action, MEMBERS, System, Wish};
 use katakv_model_show::diagram::TraceSteps;
 use katakv_server::server::ServerConfig;
 use katakv_validate::excerpt::{Selection, excerpt};
@@ -229,8 +229,8 @@ impl<'a> Servers<'a> {
             ..system.scope.limits
         };
         let named = actions.iter().map(|action| match action {
-            Action::Regroup {
-                wish: Regroup::Move { to, .. },
+            Action::Ask {
+                wish: Wish::ChangeMembers(MembershipChange::Move { to, .. }),
                 ..
             } => usize::from(to.0) + 1,
             _ => REPLICAS,

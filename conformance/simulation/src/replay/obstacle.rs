@@ -2,9 +2,10 @@
 
 use anyhow::Context;
 use katakv_core::{
-    Epoch, Input, MemLog, MemStore, NodeId, Regroup, Request, RequestBody, Role, Timer, recover,
+    Epoch, Input, MemLog, MemStore, MembershipChange, NodeId, Request, RequestBody, Role, StartFact, Timer,
+    recover,
 };
-use katakv_model_lib::{Action, Loss, MEMBERS, Msg, State, StoreAfterCrash, System};
+use katakv_model_lib::{Action, Loss, MEMBERS, Msg, State, StoreAfterCrash, System, Wish};
 
 /// Why whole servers cannot follow a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -51,7 +52,7 @@ pub fn obstacle_of_trace(system: &System, steps: &[Action]) -> anyhow::Result<Op
         MemStore::default(),
         &mut Vec::new(),
     )?;
-    if !first.first_inputs(&empty).contains(&Regroup::NameVotes) {
+    if !first.first_inputs(&empty).contains(&StartFact::NameVotes) {
         return Ok(Some(Obstacle::EarlierRelease));
     }
     for (taken, action) in steps.iter().enumerate() {
@@ -114,9 +115,11 @@ pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> O
         Action::Transfer { to, .. } => {
             (replica.node().transfer_target() == Some(*to)).then_some(Obstacle::OwnDecision)
         }
-        Action::Regroup { wish, .. } => {
-            (!matches!(wish, Regroup::Move { .. } | Regroup::Undo)).then_some(Obstacle::OwnDecision)
-        }
+        Action::Ask { wish, .. } => (!matches!(
+            wish,
+            Wish::ChangeMembers(MembershipChange::Move { .. }) | Wish::ChangeMembers(MembershipChange::Undo)
+        ))
+        .then_some(Obstacle::OwnDecision),
         Action::Lose { loss, .. } => matches!(loss, Loss::Latest(_)).then_some(Obstacle::OldDisk),
         Action::Tick { .. } | Action::Expire { .. } | Action::StepDown { .. } => Some(Obstacle::OwnDecision),
         Action::Deliver { .. }

@@ -7,8 +7,9 @@ use katakv_client::client::{Client, ClientOptions};
 use katakv_common::placement::KnownLayout;
 use katakv_common::wire::greeting::UPGRADES;
 use katakv_common::wire::{ClientReply, ClientRequest, LayoutChange, PeerNote, Response};
-use katakv_core::{NodeId, Refusal, Regroup, Reply};
+use katakv_core::{MembershipChange, NodeId, Refusal, Reply};
 use katakv_model_lib::MemNode;
+use katakv_model_lib::Wish;
 use katakv_node::driver::Driver;
 
 impl Servers<'_> {
@@ -49,15 +50,15 @@ impl Servers<'_> {
     }
 
     /// Has a real client ask `node` once to begin or to undo a move.
-    pub(super) fn change_layout(&mut self, node: NodeId, wish: &Regroup) -> anyhow::Result<()> {
+    pub(super) fn change_layout(&mut self, node: NodeId, wish: &Wish) -> anyhow::Result<()> {
         let change = match *wish {
-            Regroup::Move { from, to } => LayoutChange::Move {
+            Wish::ChangeMembers(MembershipChange::Move { from, to }) => LayoutChange::Move {
                 partition: partition(),
                 from,
                 to,
                 bytes_per_second: None,
             },
-            Regroup::Undo => LayoutChange::Undo(partition()),
+            Wish::ChangeMembers(MembershipChange::Undo) => LayoutChange::Undo(partition()),
             _ => bail!(Obstacle::OwnDecision),
         };
         let server = address(&self.cluster.hosts[usize::from(node.0)].machine);

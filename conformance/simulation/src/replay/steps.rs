@@ -5,7 +5,7 @@ use super::requests::{own_connections, to_replica};
 use super::{KEY, Obstacle, Servers, partition};
 use anyhow::{Context, bail, ensure};
 use katakv_common::wire::{ClientReply, ClientRequest, PartitionStatus};
-use katakv_core::{Effect, EntryId, Input, Log, NodeId, Partition, Regroup, RequestBody, Timer};
+use katakv_core::{Effect, EntryId, Input, Log, NodeId, Partition, RequestBody, Timer};
 use katakv_machines::STEP;
 use katakv_model_lib::transitions::no_op_request;
 use katakv_model_lib::{Action, Disks, Msg, State, StoreAfterCrash, Transition};
@@ -62,7 +62,7 @@ impl Servers<'_> {
             (Action::Crash { keep, store, .. }, _) => self.crash(node, *keep, *store)?,
             (Action::Lose { .. }, _) => self.rebuild(node, next.state.ledger.losses.into()),
             (Action::Transfer { to, .. }, _) => self.transfer_leadership(node, *to)?,
-            (Action::Regroup { wish, .. }, _) => self.change_layout(node, wish)?,
+            (Action::Ask { wish, .. }, _) => self.change_layout(node, wish)?,
             (Action::Compact { .. }, _) => {
                 let replica = before.replica(node).node();
                 self.compact(node, replica.log().compacted().index, replica.applied().index)?;
@@ -104,7 +104,7 @@ impl Servers<'_> {
                         );
                         return Ok(());
                     }
-                    Input::Regroup(Regroup::UncountedHeartbeat) => bail!(Obstacle::StretchedTimer),
+                    Input::UncountedHeartbeat => bail!(Obstacle::StretchedTimer),
                     Input::StepDown | Input::Transfer { .. } => bail!(Obstacle::OwnDecision),
                     _ => {}
                 }

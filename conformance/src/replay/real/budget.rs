@@ -2,8 +2,8 @@
 //! own count is not used.
 
 use super::node::place;
-use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Regroup, Sound, Timer};
-use katakv_model_lib::{Action, DynRules, MemNode, Scope, Start};
+use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Sound, Timer};
+use katakv_model_lib::{Action, DynRules, MemNode, Scope, Start, Wish};
 
 #[derive(Clone)]
 pub struct Budget {
@@ -56,8 +56,8 @@ impl Budget {
                 }
             },
             Action::Transfer { .. } | Action::StepDown { .. } => (&mut left.transfers, 1),
-            Action::Regroup {
-                wish: Regroup::AskIfDismissed(_),
+            Action::Ask {
+                wish: Wish::AskIfDismissed(_),
                 ..
             } => (&mut left.pre_votes, 1),
             Action::Compact { .. } => (&mut left.compactions, 1),

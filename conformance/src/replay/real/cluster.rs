@@ -225,7 +225,7 @@ impl RealCluster {
         // The model chooses what a server draws at random.
         let started = self.nodes[place(id)].read(self.partition)?;
         for input in model.replica(id).first_inputs(started) {
-            effects.extend(self.input(id, Input::Regroup(input))?);
+            effects.extend(self.input(id, Input::Start(input))?);
         }
         if config.limits.recall_attempts > 0 {
             self.network.restart(id);

@@ -23,10 +23,10 @@ use super::mismatch::Mismatch;
 use super::network::{Envelope, SimulatedNetwork};
 use super::node::{NodeError, RealNode, place};
 use katakv_core::{
-    Effect, EntryId, Log, Message, NodeId, Partition, Regroup, Reply, Snapshot, SnapshotData, Sound, Store,
+    Effect, EntryId, Log, Message, NodeId, Partition, Reply, Snapshot, SnapshotData, Sound, StartFact, Store,
     Timer,
 };
-use katakv_model_lib::{Action, Loss, MemNode, Msg, Scope, State, StoreAfterCrash, System};
+use katakv_model_lib::{Action, Loss, MemNode, Msg, Scope, State, StoreAfterCrash, System, Wish};
 
 #[derive(Clone)]
 pub struct EnabledSteps {
@@ -136,15 +136,15 @@ impl EnabledSteps {
                 | Action::NotifyRouter { .. }
                 | Action::ResetRouter
                 | Action::NoOp { .. } => true,
-                Action::Regroup {
+                Action::Ask {
                     node,
-                    wish: Regroup::Begun | Regroup::Successor,
+                    wish: Wish::Start(StartFact::Begun) | Wish::Start(StartFact::Successor),
                 } => nodes[place(*node)].replica().is_new(),
-                Action::Regroup {
+                Action::Ask {
                     node,
-                    wish: Regroup::AskIfDismissed(_),
+                    wish: Wish::AskIfDismissed(_),
                 } => nodes[place(*node)].replica().leader().is_none(),
-                Action::Regroup { node, .. } => nodes[place(*node)].replica().leader() == Some(*node),
+                Action::Ask { node, .. } => nodes[place(*node)].replica().leader() == Some(*node),
                 action => real_steps.contains(action),
             };
             if !is_real {

@@ -334,7 +334,7 @@ impl RealNode {
     pub fn first_start(&mut self, partition: Partition, unstarted: &Replica) -> Result<(), NodeError> {
         self.answer_questions(partition)?;
         for input in unstarted.first_inputs(self.read(partition)?) {
-            self.handle(partition, Input::Regroup(input))?;
+            self.handle(partition, Input::Start(input))?;
         }
         let records = self.read(partition)?.records_in_flight();
         if records > 0 {

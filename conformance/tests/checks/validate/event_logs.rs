@@ -6,7 +6,7 @@ use katakv::node::event_log::{Checksum, End, Event, EventLogWriter};
 use katakv::wire::ClusterId;
 use katakv_core::{
     AckLevel, Base, Effect, EntryId, Input, Log, MemLog, MemStore, Membership, Message, Node, NodeId,
-    Partition, REPLICAS, Request, RequestBody, RequestId, SnapshotData, Timer, rebuild, recover,
+    Partition, REPLICAS, Request, RequestBody, RequestId, SnapshotData, Timer, rebuild, recover, stored,
 };
 use katakv_model_lib::process::panic_guard::guard_panic;
 use katakv_model_lib::{Action, Disks, Replica, State, StoreAfterCrash, System, Transition};
@@ -260,10 +260,11 @@ fn started(node: NodeId, of_model: &Replica) -> Vec<Event> {
     let timer = Timer::Election;
     events.extend(Partition::all().map(|partition| Event::Armed { partition, timer }));
     events.push(Event::EffectsExecuted);
-    // The bytes of a replica lack what those inputs have told it.
-    let recovered = codec::decode(&codec::encode(replica)).unwrap();
-    for wish in of_model.first_inputs(&recovered) {
-        let (partition, input) = (PARTITION, Input::Regroup(wish));
+    // An event log lacks what those inputs have told the replica.
+    let written = stored::node::serialize(replica, serde_json::value::Serializer).unwrap();
+    let recovered = stored::node::deserialize(written).unwrap();
+    for fact in of_model.first_inputs(&recovered) {
+        let (partition, input) = (PARTITION, Input::Start(fact));
         events.extend([Event::Input { partition, input }, Event::EffectsExecuted]);
     }
     events

@@ -4,7 +4,7 @@
 //! a cluster that has run for months and one of a small scope are of the same kind if they are the same
 //! decision.
 
-use katakv_core::Regroup;
+use katakv_core::MembershipChange;
 use katakv_core::{
     Effect, EntryId, Epoch, Index, Input, Log, Message, Node, RequestBody, Role, Store, Timer,
 };
@@ -104,17 +104,18 @@ impl Cause {
                 });
                 if writes { EdgeClass::Write } else { EdgeClass::Read }
             }
-            Input::Synced(_) => EdgeClass::Sync,
+            Input::Synced(_) | Input::Resume => EdgeClass::Sync,
             // The model has this input only within a restart, but a server gets it for every new connection.
             Input::Connected { .. } => EdgeClass::Delivery,
             Input::Compact { .. } => EdgeClass::Compaction,
             Input::Transfer { .. } | Input::StepDown => EdgeClass::Transfer,
             Input::Clock { .. } => EdgeClass::Time,
-            Input::Regroup(Regroup::Move { .. } | Regroup::Undo | Regroup::AskIfDismissed(_)) => {
-                EdgeClass::Move
-            }
+            Input::ChangeMembers(MembershipChange::Move { .. } | MembershipChange::Undo)
+            | Input::AskIfDismissed(_) => EdgeClass::Move,
             // The others come with a start, or change no member.
-            Input::Regroup(_) => EdgeClass::NoOp,
+            Input::ChangeMembers(MembershipChange::Note(_)) | Input::Start(_) | Input::UncountedHeartbeat => {
+                EdgeClass::NoOp
+            }
         };
         Cause { class, variants }
     }

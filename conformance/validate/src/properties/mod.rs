@@ -31,7 +31,7 @@ use client_replies::Asked;
 use history::History;
 use katakv_core::{
     Base, Effect, Entry, EntryId, Epoch, Index, Input, Log, Members, Membership, Message, NodeId, REPLICAS,
-    Record, Regroup, RequestBody, Role,
+    Record, RequestBody, Role, StartFact,
 };
 use katakv_model_proof::refinement::Judged;
 use katakv_node::event_log::Checksum;
@@ -84,13 +84,13 @@ impl Before {
             is_transferring: node.transfer_target().is_some(),
             membership: node.membership(),
             // A restored directory that the founding does not name may stand for a lost one, as an empty one may.
-            is_new: node.is_new() || matches!(input, Input::Regroup(Regroup::Successor)),
+            is_new: node.is_new() || matches!(input, Input::Start(StartFact::Successor)),
             compacted: node.log().compacted(),
             receives_message: matches!(input, Input::Receive { .. }),
             transfer_epoch,
             requests_to_refuse,
             members: node.members(),
-            joins: matches!(input, Input::Regroup(Regroup::Join { .. })),
+            joins: matches!(input, Input::Start(StartFact::Join { .. })),
             dismissal,
         }
     }

@@ -15,8 +15,8 @@ use crate::error::EventError;
 use expected::ExpectedEffects;
 use katakv_common::wire::limits;
 use katakv_core::{
-    Config, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, Record, Recovery, Regroup, Rules,
-    Snapshot, SnapshotData, Sound, Timer, step,
+    Config, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, Record, Recovery, Rules, Snapshot,
+    SnapshotData, Sound, StartFact, Timer, step,
 };
 use katakv_model_lib::DynRules;
 use katakv_model_lib::process::panic_guard::guard_panic;
@@ -186,7 +186,7 @@ fn wrong_step(mutant: &DynRules, node: &mut ModelNode, mut input: Input, effects
 /// Whether an input shows that the members of the partition have changed.
 pub(crate) fn is_of_move(input: &Input, config: &Config) -> bool {
     match input {
-        Input::Regroup(wish) => matches!(wish, Regroup::Join { .. }),
+        Input::Start(StartFact::Join { .. }) => true,
         Input::Receive { from, message } => {
             !config.peers.contains(from)
                 || matches!(message, Message::PromisedAmong { .. } | Message::Dismissed { .. })

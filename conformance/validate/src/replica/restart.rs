@@ -6,7 +6,7 @@ use crate::coverage::transition::Cause;
 use crate::error::EventError;
 use katakv_core::{
     Entries, EntryId, HardState, Index, Input, Log, MemLog, MemStore, Membership, Message, Node, NodeId,
-    Record, Recovery, Snapshot, Sound, StoreData, rebuild, step,
+    Record, Recovery, Snapshot, Sound, StoreData, rebuild, step, stored,
 };
 use katakv_model_proof::refinement;
 
@@ -259,8 +259,7 @@ fn recover(
     let mut effects = Vec::new();
     let node = durable.clone().finish(*recorded.config(), store, &mut effects)?;
     // An event log leaves out what follows from the log.
-    let is_same = katakv_codec::encode(&node.without_data())
-        == katakv_codec::encode(&recorded.without_data())
+    let is_same = stored::node::kept(&node.without_data()) == stored::node::kept(&recorded.without_data())
         && node.log() == recorded.log()
         && node.applied() == recorded.applied()
         && node.store().now().in_quarantine() == recorded.store().in_quarantine();

@@ -321,7 +321,7 @@ mod tests {
         use katakv_codec::{decode, encode};
         let (known, node, other) = (founded(), NodeId(3), Partition(4));
         let commit = |partition, wish| {
-            let katakv_core::Regroup::Note(note) = wish else {
+            let katakv_core::MembershipChange::Note(note) = wish else {
                 panic!("{wish}")
             };
             known.committed(

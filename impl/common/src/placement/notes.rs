@@ -4,7 +4,7 @@
 use crate::Address;
 use katakv_codec::{decode, decode_prefix, encode, encode_into};
 use katakv_core::node_list::{Marks, NodeList, Remarks};
-use katakv_core::{Group, Partition, Regroup};
+use katakv_core::{Group, MembershipChange, Partition};
 
 /// The partition that keeps the list of nodes.
 pub const LISTING: Partition = Partition(0);
@@ -26,18 +26,18 @@ pub fn marks_of(partition: Partition, group: Option<&Group>) -> Marks {
 }
 
 /// What makes the leader of [`LISTING`] keep `list`.
-pub fn keep_list(list: &NodeList<Address>) -> Result<Regroup, String> {
+pub fn keep_list(list: &NodeList<Address>) -> Result<MembershipChange, String> {
     let mut note = encode(list);
     if list.remarks != Remarks::default() {
         encode_into(&mut note, &list.remarks);
     }
     match note.len() {
-        ..=Group::NOTE_BYTES_MAX => Ok(Regroup::Note(note.into())),
+        ..=Group::NOTE_BYTES_MAX => Ok(MembershipChange::Note(note.into())),
         _ => Err("the addresses of all nodes together are too long".to_owned()),
     }
 }
 
 /// What makes the leader of another partition keep `marks`.
-pub fn keep_marks(marks: &Marks) -> Regroup {
-    Regroup::Note(encode(marks).into())
+pub fn keep_marks(marks: &Marks) -> MembershipChange {
+    MembershipChange::Note(encode(marks).into())
 }

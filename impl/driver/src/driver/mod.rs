@@ -246,7 +246,7 @@ impl Driver {
     }
 
     /// Adds a replica of a partition that has never been on this node, if `partition` is one. The replica has no record. Its first
-    /// input must be `Regroup::Join`.
+    /// input must be `StartFact::Join`.
     pub fn add(&mut self, partition: Partition, outputs: &mut Vec<Output>) -> bool {
         let config = self.config.replica(partition);
         let new = |store| recover(config, [], ReplicaLog::default(), store, &mut self.effects).ok();

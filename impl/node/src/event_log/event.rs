@@ -6,19 +6,22 @@ use katakv_core::{Epoch, EpochHistory, Input, MemLog, MemStore, Node, NodeId, Pa
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// An input of the node, or something that it did. It is generic over what is large, so that recording can
-/// borrow it. Borrowed and owned events have the same bytes.
+/// An input of the node, or something that it did.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the fields are named after their types")]
-pub enum Event<I = Input, N = Box<Node<MemLog, MemStore>>> {
+pub enum Event {
     /// The process has opened the node's directory. This is the first event of a file. A `Recovered` for each
     /// partition of the node follows.
     Started { cluster: ClusterId, node: NodeId },
     /// A replica after recovery. It has the content of its store only if its log is compacted: otherwise the
     /// log has all.
-    Recovered { partition: Partition, replica: N },
+    Recovered {
+        partition: Partition,
+        #[serde(with = "katakv_core::stored::node")]
+        replica: Box<Node<MemLog, MemStore>>,
+    },
     /// The driver got an input.
-    Input { partition: Partition, input: I },
+    Input { partition: Partition, input: Input },
     /// The driver refused the last input, because no well-behaved peer sends it. Nothing has changed.
     Refused,
     /// A record went to the WAL.

@@ -15,7 +15,6 @@ use super::event::Event;
 use katakv_codec::{self as codec, DecodeError};
 use katakv_core::NodeId;
 use katakv_storage::blocks::{self, BlockError};
-use serde::Serialize;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
@@ -149,7 +148,7 @@ impl EventLogWriter {
     ///
     /// # Errors
     /// As [`EventLogWriter::block`].
-    pub fn events<I: Serialize, N: Serialize>(&mut self, events: &[Event<I, N>]) -> io::Result<()> {
+    pub fn events(&mut self, events: &[Event]) -> io::Result<()> {
         let mut bytes = Vec::new();
         for event in events {
             codec::encode_into(&mut bytes, event);

@@ -6,7 +6,6 @@ use crate::driver::{OutgoingSnapshot, Replica};
 use katakv_codec as codec;
 use katakv_common::wire::PeerFrame;
 use katakv_core::{Input, MemStore, Message, NodeId, Partition, Reply, RequestId, SnapshotData, Timer};
-use serde::Serialize;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -44,18 +43,21 @@ impl Recorder {
 
     /// The driver has added a replica, which has nothing yet.
     pub(crate) fn added(&mut self, partition: Partition, replica: &Replica) {
-        let replica = replica.to_mem(MemStore::default(), SnapshotData::clone);
-        self.put(&Event::<Input, _>::Recovered { partition, replica });
+        let replica = Box::new(replica.to_mem(MemStore::default(), SnapshotData::clone));
+        self.put(&Event::Recovered { partition, replica });
     }
 
     /// The driver is about to get an input.
     pub fn input(&mut self, partition: Partition, input: &Input) {
-        self.put(&Event::<&Input, ()>::Input { partition, input });
+        if self.shared.is_some() {
+            let input = input.clone();
+            self.put(&Event::Input { partition, input });
+        }
     }
 
     /// The driver has refused the input.
     pub fn refused(&mut self) {
-        self.put(&Event::<Input, ()>::Refused);
+        self.put(&Event::Refused);
     }
 
     /// Records are about to go to the WAL, in this order.
@@ -64,7 +66,7 @@ impl Recorder {
             return;
         }
         for (partition, record) in records {
-            self.put(&Event::<Input, ()>::Appended {
+            self.put(&Event::Appended {
                 partition: Partition(*partition),
                 record: Checksum::of_bytes(record),
             });
@@ -78,7 +80,7 @@ impl Recorder {
         }
         for frame in frames {
             let message = self.sum_of(frame);
-            self.put(&Event::<Input, ()>::Sent {
+            self.put(&Event::Sent {
                 partition: frame.partition,
                 to,
                 message,
@@ -105,31 +107,31 @@ impl Recorder {
     pub fn snapshot_sent(&mut self, outgoing: &OutgoingSnapshot) {
         let state = Checksum::of_state(outgoing.epoch, &outgoing.epoch_history, &mut self.scratch);
         let (partition, to) = (outgoing.partition, outgoing.to);
-        self.put(&Event::<Input, ()>::SnapshotSent { partition, to, state });
+        self.put(&Event::SnapshotSent { partition, to, state });
     }
 
     /// A client is about to get a reply.
     pub fn replied(&mut self, request: RequestId, reply: &Reply) {
         if self.shared.is_some() {
             let reply = Checksum::of(reply, &mut self.scratch);
-            self.put(&Event::<Input, ()>::Replied { request, reply });
+            self.put(&Event::Replied { request, reply });
         }
     }
 
     /// A request was deferred.
     pub fn deferred(&mut self, request: RequestId) {
-        self.put(&Event::<Input, ()>::Deferred { request });
+        self.put(&Event::Deferred { request });
     }
 
     /// A timer was restarted.
     pub fn armed(&mut self, partition: Partition, timer: Timer) {
-        self.put(&Event::<Input, ()>::Armed { partition, timer });
+        self.put(&Event::Armed { partition, timer });
     }
 
     /// All effects so far are executed, except that the messages are yet to leave. The iteration must have
     /// its place in the log before a peer can react to them.
     pub fn effects_executed(&mut self) {
-        self.put(&Event::<Input, ()>::EffectsExecuted);
+        self.put(&Event::EffectsExecuted);
         self.recent_sums.clear();
         self.end_iteration();
     }
@@ -149,7 +151,7 @@ impl Recorder {
         }
     }
 
-    pub(crate) fn put<I: Serialize, N: Serialize>(&mut self, event: &Event<I, N>) {
+    pub(crate) fn put(&mut self, event: &Event) {
         if self.shared.is_some() {
             codec::encode_into(&mut self.buffer, event);
         }

@@ -7,7 +7,6 @@
 use super::event::{End, Event};
 use super::file::EventLogWriter;
 use katakv_codec as codec;
-use katakv_core::Input;
 use katakv_platform::{Outlet, sizes};
 use katakv_storage::blocks;
 use parking_lot::Mutex;
@@ -110,7 +109,7 @@ impl State {
         if end != End::Stopped {
             tracing::warn!(reason = %end, "recording ends");
         }
-        codec::encode_into(&mut self.block, &Event::<Input, ()>::Ended(end));
+        codec::encode_into(&mut self.block, &Event::Ended(end));
         self.flush();
         self.ended = true;
     }

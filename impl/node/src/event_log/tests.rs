@@ -127,6 +127,47 @@ fn everything_that_a_worker_does_has_an_event() {
 }
 
 #[test]
+fn each_input_keeps_the_bytes_that_the_releases_have_recorded() {
+    use katakv_core::{Index, MembershipChange, StartFact};
+    let (from, to) = (NodeId(1), NodeId(3));
+    let message = Message::Vote { epoch: Epoch(5) };
+    let inputs: [(Input, &[u8]); 22] = [
+        (Input::Receive { from, message }, &[0, 1, 1, 5]),
+        (Input::Timeout(Timer::Heartbeat), &[1, 1]),
+        (Input::Requests(Vec::new()), &[2, 0]),
+        (Input::Resume, &[3, 0]),
+        (Input::Synced(2), &[3, 2]),
+        (Input::Compact { to: Index(5) }, &[4, 5]),
+        (Input::Transfer { to: Some(to) }, &[5, 1, 3]),
+        (Input::Connected { peer: to }, &[6, 3]),
+        (Input::Clock { now_ms: 5 }, &[7, 5]),
+        (Input::StepDown, &[8]),
+        (
+            Input::ChangeMembers(MembershipChange::Move { from, to }),
+            &[9, 0, 1, 3],
+        ),
+        (Input::ChangeMembers(MembershipChange::Undo), &[9, 1]),
+        (
+            Input::ChangeMembers(MembershipChange::Note("a".into())),
+            &[9, 2, 1, b'a'],
+        ),
+        (Input::Start(StartFact::Allow { start_id: 5 }), &[9, 3, 5]),
+        (Input::Start(StartFact::Join { start_id: 5 }), &[9, 4, 5]),
+        (Input::Start(StartFact::Seed(5)), &[9, 5, 5]),
+        (Input::Start(StartFact::NameVotes), &[9, 6]),
+        (Input::Start(StartFact::Begun), &[9, 7]),
+        (Input::AskIfDismissed(to), &[9, 8, 3]),
+        (Input::UncountedHeartbeat, &[9, 9]),
+        (Input::Start(StartFact::Founder), &[9, 10]),
+        (Input::Start(StartFact::Successor), &[9, 11]),
+    ];
+    for (input, bytes) in inputs {
+        assert_eq!(katakv_codec::encode(&input), bytes, "{input:?}");
+        assert_eq!(katakv_codec::decode::<Input>(bytes).unwrap(), input);
+    }
+}
+
+#[test]
 fn recording_ends_at_its_limit_and_says_so() {
     let data_dir = tempfile::tempdir().unwrap();
     let bytes_max = 2000;

@@ -64,7 +64,6 @@ impl Worker {
     pub(super) fn resume(&mut self, partition: Partition) -> Result<(), ServeError> {
         tracing::info!(%partition, "the replica applies entries again");
         self.driver.resume(partition);
-        // This input says nothing, but every step applies the entries that wait.
-        self.handle(partition, Input::Synced(0))
+        self.handle(partition, Input::Resume)
     }
 }

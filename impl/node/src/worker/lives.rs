@@ -90,7 +90,7 @@ impl Worker {
             has_changed: replica.is_new() && !self.moves.layout.now().is_as_founded(partition),
         };
         let mut inputs = startup.inputs(replica);
-        inputs.try_for_each(|input| self.handle(partition, Input::Regroup(input)))
+        inputs.try_for_each(|input| self.handle(partition, Input::Start(input)))
     }
 
     /// A timer has fired. A replica that must not go on only asks again, if it has a question.

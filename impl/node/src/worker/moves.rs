@@ -11,7 +11,7 @@ use katakv_common::placement::{KnownLayout, LISTING, Layout, PlannedMove, notes}
 use katakv_common::wire::greeting::FOUNDINGS;
 use katakv_common::wire::{Error, LayoutChange, UpgradeReply};
 use katakv_core::node_list::NodeList;
-use katakv_core::{Index, Input, NodeId, PARTITIONS, Partition, Refusal, Regroup};
+use katakv_core::{Index, Input, MembershipChange, NodeId, PARTITIONS, Partition, Refusal};
 use katakv_platform::Mechanism;
 use std::sync::atomic::Ordering;
 
@@ -111,9 +111,9 @@ impl Worker {
                 // If only its own log has the mark, it does nothing until it has heard of that, and refuses.
                 let is_admitted =
                     notes::marks_of(partition, node.group()).admit(&layout.list().remarks.marks, to);
-                is_left.map(|is_left| (is_left && is_admitted).then_some(Regroup::Move { from, to }))
+                is_left.map(|is_left| (is_left && is_admitted).then_some(MembershipChange::Move { from, to }))
             }
-            LayoutChange::Undo(_) => Ok(Some(Regroup::Undo)),
+            LayoutChange::Undo(_) => Ok(Some(MembershipChange::Undo)),
             change => {
                 let own = node.group().and_then(notes::list_of);
                 let has_remarks = self.health.standing.uses_foundings.load(Ordering::Relaxed);
@@ -125,7 +125,7 @@ impl Worker {
             }
         };
         match wish {
-            Ok(Some(wish)) => self.handle(partition, Input::Regroup(wish)).map(Ok),
+            Ok(Some(wish)) => self.handle(partition, Input::ChangeMembers(wish)).map(Ok),
             Ok(None) => Ok(Ok(())),
             Err(why) => Ok(Err(UpgradeReply::Failed(Error::Invalid(why)))),
         }
@@ -144,7 +144,7 @@ impl Worker {
                     (noted != heard.version && notes::marks_of(partition, node.group()).is_behind(heard))
                         .then(|| notes::keep_marks(heard))
                 });
-            note.map_or(Ok(()), |note| self.handle(partition, Input::Regroup(note)))?;
+            note.map_or(Ok(()), |note| self.handle(partition, Input::ChangeMembers(note)))?;
         }
         Ok(())
     }
@@ -156,8 +156,8 @@ impl Worker {
             self.driver.node(partition),
         );
         let asks = !members.contains(node.id()) && !node.is_vacant();
-        let mut questions = members.all().filter(|_| asks).map(Regroup::AskIfDismissed);
-        questions.try_for_each(|question| self.handle(partition, Input::Regroup(question)))
+        let mut questions = members.all().filter(|_| asks).map(Input::AskIfDismissed);
+        questions.try_for_each(|question| self.handle(partition, question))
     }
 }
 

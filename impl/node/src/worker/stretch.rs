@@ -1,7 +1,7 @@
 //! Timers on slow disks and links. The core's `Delays` says how long to wait. That is asked when a timer is due, and not when it
 //! is armed: the sync that shows a disk to be slow may be the very one that an election waits for.
 
-use katakv_core::{Input, Regroup, Timer};
+use katakv_core::{Input, Timer};
 use katakv_platform::Mechanism;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -25,7 +25,7 @@ impl Stretch {
             return Some(Input::Timeout(timer));
         }
         Mechanism::TimeoutStretched.reached();
-        (timer == Timer::Heartbeat).then_some(Input::Regroup(Regroup::UncountedHeartbeat))
+        (timer == Timer::Heartbeat).then_some(Input::UncountedHeartbeat)
     }
 }
 
@@ -36,7 +36,7 @@ mod tests {
     #[test]
     fn a_timer_counts_only_when_the_quorum_has_had_time_to_answer() {
         let (began, ms) = (Instant::now(), Duration::from_millis);
-        let uncounted = Input::Regroup(Regroup::UncountedHeartbeat);
+        let uncounted = Input::UncountedHeartbeat;
         for (timer, early) in [(Timer::Election, None), (Timer::Heartbeat, Some(uncounted))] {
             let mut stretch = Stretch::new(began);
             for (at, needed, counts) in [

@@ -9,7 +9,7 @@ use super::Worker;
 use crate::driver::Replica;
 use crate::error::ServeError;
 use katakv_common::placement::{KnownLayout, LISTING, notes};
-use katakv_core::{Index, Input, Partition, Regroup};
+use katakv_core::{Index, Input, MembershipChange, Partition};
 
 impl Worker {
     /// Lets each leader correct the copies of what its log has. This runs with the heartbeats, and not in every iteration.
@@ -28,7 +28,7 @@ impl Worker {
                 .flatten()
                 .or_else(|| repeated_members(partition, leader, known))
             {
-                self.handle(partition, Input::Regroup(note))?;
+                self.handle(partition, Input::ChangeMembers(note))?;
             }
         }
         Ok(())
@@ -36,7 +36,7 @@ impl Worker {
 }
 
 /// What makes the leader of [`LISTING`] outrank a wrong list, if there is one.
-fn corrected_list(leader: &Replica, known: &KnownLayout) -> Option<Regroup> {
+fn corrected_list(leader: &Replica, known: &KnownLayout) -> Option<MembershipChange> {
     let heard = known.now();
     let own = leader.group().and_then(notes::list_of);
     let is_ahead = heard.list().version > own.as_ref().map_or(0, |own| own.version);
@@ -55,11 +55,11 @@ fn corrected_list(leader: &Replica, known: &KnownLayout) -> Option<Regroup> {
 
 /// What makes a leader commit its members again, while a copy that has other ones is not older. The version of members is the
 /// index of their entry, so it may take many entries to outrank the copy.
-fn repeated_members(partition: Partition, leader: &Replica, known: &KnownLayout) -> Option<Regroup> {
+fn repeated_members(partition: Partition, leader: &Replica, known: &KnownLayout) -> Option<MembershipChange> {
     let heard = known.now();
     let other = (heard.members(partition) != leader.members()).then(|| heard.changed_at(partition));
     let wrong = other.max(known.disputed().partitions[usize::from(partition.0)])?;
     let own_at = leader.group().map_or(Index(1), |group| group.at);
     let note = || leader.group().map(|group| group.note.clone());
-    (wrong >= own_at).then(|| Regroup::Note(note().unwrap_or_default()))
+    (wrong >= own_at).then(|| MembershipChange::Note(note().unwrap_or_default()))
 }

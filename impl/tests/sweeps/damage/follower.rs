@@ -6,7 +6,7 @@ use katakv::store::Stores;
 use katakv::wal::{Identity, Wal};
 use katakv_core::{
     Bytes, Change, Entry, EntryId, Epoch, Index, Input, Log, Members, Membership, Message, NodeId, Op,
-    Partition, Payload, Regroup, Snapshot, SnapshotData, Store,
+    Partition, Payload, Snapshot, SnapshotData, StartFact, Store,
 };
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -29,7 +29,7 @@ impl Follower {
         let keys = Keys::new();
         let mut node = Follower { driver, wal, keys };
         for partition in node.driver.partitions() {
-            node.handle(partition, Input::Regroup(Regroup::Allow { start_id: 7 }));
+            node.handle(partition, Input::Start(StartFact::Allow { start_id: 7 }));
         }
         Ok(node)
     }
@@ -166,7 +166,7 @@ impl Follower {
     /// A partition moves to this node.
     pub fn join(&mut self, partition: Partition) {
         assert!(self.driver.add(partition, &mut Vec::new()));
-        self.handle(partition, Input::Regroup(Regroup::Join { start_id: 7 }));
+        self.handle(partition, Input::Start(StartFact::Join { start_id: 7 }));
     }
 
     /// A partition moves away from this node.

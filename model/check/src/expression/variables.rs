@@ -47,7 +47,7 @@ kinds! { STEPS, step_kind, Action:
     "loss" = Action::Lose { .. },
     "transfer" = Action::Transfer { .. } | Action::StepDown { .. },
     "compact" = Action::Compact { .. },
-    "move" = Action::Regroup { .. },
+    "move" = Action::Ask { .. },
     "tick" = Action::Tick { .. },
     "expire" = Action::Expire { .. },
     "router" = Action::NotifyRouter { .. } | Action::ResetRouter,

@@ -256,7 +256,7 @@ impl<L: Log> Recovery<L> {
             &mut effects,
         )?;
         node.commit = node.log.last().index;
-        step(&Sound, &mut node, Input::Synced(0), &mut effects);
+        step(&Sound, &mut node, Input::Resume, &mut effects);
         Ok(node.store)
     }
 }

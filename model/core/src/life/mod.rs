@@ -44,7 +44,6 @@ pub(crate) struct Lives {
     /// Whether its peers understand a vote that names a log.
     pub(crate) names_votes: bool,
     /// Whether its data directory is a founder's, so that an empty disk is no sign of a lost one.
-    #[serde(default)]
     pub(crate) is_founder: bool,
 }
 

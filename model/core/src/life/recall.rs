@@ -55,25 +55,22 @@ pub(super) enum Phase {
 }
 
 /// What a replica has found on its disk, until the members have said what it had promised to them.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Recall {
     /// Epoch and vote at startup. With an empty disk, the highest epoch that a peer has reported.
-    pub(super) hard: HardState,
+    pub(crate) hard: HardState,
     /// The log at startup, with what the replica has acknowledged since in the same epoch.
-    log: EpochHistory,
+    pub(crate) log: EpochHistory,
     /// Whose answer is missing, in the order of `Config::peers`.
-    unanswered: [bool; REPLICAS - 1],
+    pub(crate) unanswered: [bool; REPLICAS - 1],
     /// How many election timeouts have passed.
-    attempts: u32,
+    pub(crate) attempts: u32,
     /// Where members change: for everybody else whom it asks, whether the answer is missing.
-    #[serde(default, with = "crate::vocabulary::in_text")]
-    others: BTreeMap<NodeId, bool>,
+    pub(crate) others: BTreeMap<NodeId, bool>,
     /// Who has answered as a member, in order.
-    #[serde(default, with = "crate::vocabulary::in_text")]
-    witnesses: Vec<NodeId>,
+    pub(crate) witnesses: Vec<NodeId>,
     /// The end of the freshest log that an answer has named, with the members of that log.
-    #[serde(default, with = "crate::vocabulary::in_text")]
-    freshest: Option<(EntryId, Members)>,
+    pub(crate) freshest: Option<(EntryId, Members)>,
 }
 
 impl Recall {
@@ -83,10 +80,7 @@ impl Recall {
             hard,
             log: log.epoch_history(log.last().index),
             unanswered: [true; REPLICAS - 1],
-            attempts: 0,
-            others: BTreeMap::new(),
-            witnesses: Vec::new(),
-            freshest: None,
+            ..Recall::default()
         })
     }
 

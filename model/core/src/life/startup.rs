@@ -1,7 +1,54 @@
 //! How a replica starts: what its node tells it before any message. The server and the model both ask [`Startup::inputs`].
 
 use crate::step::Step;
-use crate::{Arrival, EntryId, Log, Membership, Node, Regroup, Rules, Store};
+use crate::{Arrival, EntryId, HardState, Log, Membership, Node, Rules, Store};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// What a node tells a replica that has started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum StartFact {
+    /// The first input of a replica that has started: [`Node::allow_moves`].
+    Allow {
+        /// A random number: see [`Node::allow_moves`].
+        start_id: u64,
+    },
+    /// Like `Allow`, for a replica without any record on a node that is no initial member. The replica
+    /// becomes vacant, and waits for a leader. Its configuration names itself and any two other nodes.
+    Join {
+        /// A random number: see [`Node::allow_moves`].
+        start_id: u64,
+    },
+    /// A random number from which the replica's next rebuild ids count up. This is for a replica that takes
+    /// no part in moves; others get the number from [`Node::allow_moves`].
+    Seed(u64),
+    /// Every replica of the partition understands [`Message::VoteFor`](crate::Message::VoteFor). This is needed at each start.
+    NameVotes,
+    /// The cluster was bootstrapped without this disk. If the replica is still [new](Node::is_new), it
+    /// becomes a learner.
+    Begun,
+    /// The counterpart of [`StartFact::Begun`]: the replica's data directory has founded the cluster, so an empty disk is no lost
+    /// one. The replica is no longer [new](Node::is_new). This is needed at each start.
+    Founder,
+    /// The replica's data directory has not founded the cluster. Unless the replica has been a learner before, it becomes one.
+    /// Unlike [`StartFact::Begun`], this also holds for a replica with the data of a backup.
+    Successor,
+}
+
+/// What the fact asks of the replica, as traces say it.
+impl fmt::Display for StartFact {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            StartFact::Allow { .. } => "take part in moves",
+            StartFact::Join { .. } => "wait for a leader",
+            StartFact::Seed(_) => "take a random number",
+            StartFact::NameVotes => "name the log in each vote",
+            StartFact::Begun => "believe that the cluster has begun",
+            StartFact::Founder => "trust the empty disk of a founder",
+            StartFact::Successor => "wait for a promotion, because its directory is no founder",
+        })
+    }
+}
 
 /// How a data directory has come to its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,44 +81,57 @@ pub struct Startup {
 impl Startup {
     /// What `replica` has not been told yet, in order. A node asks again when it has learned something, and before it gives the
     /// replica another message.
-    pub fn inputs<L, S>(self, replica: &Node<L, S>) -> impl Iterator<Item = Regroup> + use<L, S> {
+    pub fn inputs<L, S>(self, replica: &Node<L, S>) -> impl Iterator<Item = StartFact> + use<L, S> {
         let start_id = self.start_id;
         let first = match replica.start_id() {
             Some(_) => None,
-            None if self.is_added => Some(Regroup::Join { start_id }),
-            None => Some(Regroup::Allow { start_id }),
+            None if self.is_added => Some(StartFact::Join { start_id }),
+            None => Some(StartFact::Allow { start_id }),
         };
-        let votes = (self.names_votes && !replica.lives.names_votes).then_some(Regroup::NameVotes);
+        let votes = (self.names_votes && !replica.lives.names_votes).then_some(StartFact::NameVotes);
         [first, votes, self.first_life(replica)].into_iter().flatten()
     }
 
     /// Whether a replica that was never promoted is a voter or a learner, once the node knows that.
-    fn first_life<L, S>(self, replica: &Node<L, S>) -> Option<Regroup> {
+    fn first_life<L, S>(self, replica: &Node<L, S>) -> Option<StartFact> {
         if self.is_added || replica.membership() != Membership::Original {
             return None;
         }
         match self.joined {
             Joined::NotYet => None,
             // A founder has forgotten nothing, whatever has happened to the partition while it was away.
-            Joined::AsFounder => replica.is_new().then_some(Regroup::Founder),
+            Joined::AsFounder => replica.is_new().then_some(StartFact::Founder),
             // The directory may be empty, or restored from a backup. Either way it may stand for one that was lost.
-            Joined::Later => Some(Regroup::Successor),
+            Joined::Later => Some(StartFact::Successor),
             Joined::Former(arrival) => {
                 let has_begun = arrival == Arrival::Successor || self.has_changed;
-                (has_begun && replica.is_new()).then_some(Regroup::Begun)
+                (has_begun && replica.is_new()).then_some(StartFact::Begun)
             }
         }
     }
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
+    pub(crate) fn on_start(&mut self, fact: StartFact) {
+        match fact {
+            StartFact::Allow { start_id } => self.node.allow_moves(start_id),
+            StartFact::Join { start_id } if self.node.hard == HardState::default() => self.join(start_id),
+            StartFact::Join { .. } => {}
+            StartFact::Seed(random) => self.node.lives.next_id = Some(random),
+            StartFact::NameVotes => self.node.lives.names_votes = true,
+            StartFact::Begun => self.on_begun(),
+            StartFact::Founder => self.on_founder(),
+            StartFact::Successor => self.on_successor(),
+        }
+    }
+
     /// The node knows that this directory is a founder's. If the disk is empty, the replica has simply not been asked yet.
-    pub(crate) fn on_founder(&mut self) {
+    fn on_founder(&mut self) {
         self.node.lives.is_founder = self.rules.trusts_founder();
     }
 
     /// The node knows that this directory is no founder's, so only a promotion makes the replica a voter.
-    pub(crate) fn on_successor(&mut self) {
+    fn on_successor(&mut self) {
         if self.node.membership() == Membership::Original {
             self.has_forgotten(EntryId::ZERO);
         }
@@ -82,8 +142,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 mod tests {
     use super::*;
     use crate::{
-        Config, Epoch, HardState, Input, Limits, MemLog, MemStore, NodeId, Record, Sound, rebuild, recover,
-        step,
+        Config, Epoch, Input, Limits, MemLog, MemStore, NodeId, Record, Sound, rebuild, recover, step,
     };
 
     const SERVER: Startup = Startup {
@@ -111,10 +170,10 @@ mod tests {
     }
 
     /// The inputs that `startup` gives to `replica`. It has no more after them.
-    fn told(startup: Startup, replica: &mut Node<MemLog, MemStore>) -> Vec<Regroup> {
+    fn told(startup: Startup, replica: &mut Node<MemLog, MemStore>) -> Vec<StartFact> {
         let inputs = Vec::from_iter(startup.inputs(replica));
         for input in inputs.clone() {
-            step(&Sound, replica, Input::Regroup(input), &mut Vec::new());
+            step(&Sound, replica, Input::Start(input), &mut Vec::new());
         }
         assert_eq!(startup.inputs(replica).next(), None, "{startup:?}");
         inputs
@@ -127,14 +186,14 @@ mod tests {
             names_votes: false,
             ..SERVER
         };
-        assert_eq!(told(older, &mut held), [Regroup::Allow { start_id }]);
-        assert_eq!(told(SERVER, &mut held), [Regroup::NameVotes]);
+        assert_eq!(told(older, &mut held), [StartFact::Allow { start_id }]);
+        assert_eq!(told(SERVER, &mut held), [StartFact::NameVotes]);
         let added = Startup {
             is_added: true,
             joined: Joined::Later,
             ..SERVER
         };
-        let expected = [Regroup::Join { start_id }, Regroup::NameVotes];
+        let expected = [StartFact::Join { start_id }, StartFact::NameVotes];
         assert_eq!(told(added, &mut replica(None)), expected);
     }
 
@@ -148,7 +207,7 @@ mod tests {
             hard: Some(hard),
             ..Record::default()
         };
-        let (founder, successor, begun) = (Regroup::Founder, Regroup::Successor, Regroup::Begun);
+        let (founder, successor, begun) = (StartFact::Founder, StartFact::Successor, StartFact::Begun);
         for (joined, has_changed, record, expected) in [
             (Joined::NotYet, true, None, None),
             (Joined::AsFounder, true, None, Some(&founder)),

@@ -15,11 +15,10 @@ use crate::{Branch, Bytes, Group, Index, Log, Members, Move, Node, NodeId, Paylo
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// An input about a partition's group. A leader ignores a `Move`, `Undo` or `Note` that it may not append
-/// now, so the caller repeats it until [`Node::committed_group`] shows the result.
+/// A change of a partition's group. A leader ignores a change that it may not append now, so the caller repeats it until
+/// [`Node::committed_group`] shows the result.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum Regroup {
+pub enum MembershipChange {
     /// Begin to replace a replica.
     Move {
         /// The replica that leaves.
@@ -31,37 +30,6 @@ pub enum Regroup {
     Undo,
     /// Replace [`Group::note`].
     Note(Bytes),
-    /// The first input of a replica that has started: [`Node::allow_moves`].
-    Allow {
-        /// A random number: see [`Node::allow_moves`].
-        start_id: u64,
-    },
-    /// Like `Allow`, for a replica without any record on a node that is no initial member. The replica
-    /// becomes vacant, and waits for a leader. Its configuration names itself and any two other nodes.
-    Join {
-        /// A random number: see [`Node::allow_moves`].
-        start_id: u64,
-    },
-    /// A random number from which the replica's next rebuild ids count up. This is for a replica that takes
-    /// no part in moves; others get the number from [`Node::allow_moves`].
-    Seed(u64),
-    /// Every replica of the partition understands [`Message::VoteFor`](crate::Message::VoteFor). This is needed at each start.
-    NameVotes,
-    /// The cluster was bootstrapped without this disk. If the replica is still [new](Node::is_new), it
-    /// becomes a learner.
-    Begun,
-    /// The caller has heard that the given node is a member, and that this replica is not. The replica asks
-    /// that node whether it is dismissed, because all peers that its own log names may have left.
-    AskIfDismissed(NodeId),
-    /// In place of a heartbeat timeout, while the followers' disks or links are slow. The leader sends heartbeats, and counts them
-    /// neither for check-quorum nor for a transfer.
-    UncountedHeartbeat,
-    /// The counterpart of [`Regroup::Begun`]: the replica's data directory has founded the cluster, so an empty disk is no lost
-    /// one. The replica is no longer [new](Node::is_new). This is needed at each start.
-    Founder,
-    /// The replica's data directory has not founded the cluster. Unless the replica has been a learner before, it becomes one.
-    /// Unlike [`Regroup::Begun`], this also holds for a replica with the data of a backup.
-    Successor,
 }
 
 impl<L, S> Node<L, S> {
@@ -72,20 +40,21 @@ impl<L, S> Node<L, S> {
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// An operator wants a `Move`, an `Undo` or a `Note`.
-    pub(crate) fn change_group(&mut self, wish: Regroup) {
+    pub(crate) fn change_group(&mut self, change: MembershipChange) {
         let now = self.node.members();
-        match wish {
+        match change {
             _ if !self.may_regroup() => {}
-            Regroup::Move { from, to } => {
+            MembershipChange::Move { from, to } => {
                 let is_joint = false;
                 let next = now.with_move(Some(Move { from, to, is_joint }));
                 if now.moving.is_none() && next.is_valid() {
                     self.append_group(next, None);
                 }
             }
-            Regroup::Undo if now.moving.is_some() => self.append_group(now.with_move(None), None),
-            Regroup::Note(note) if note.len() <= Group::NOTE_BYTES_MAX => self.append_group(now, Some(note)),
+            MembershipChange::Undo if now.moving.is_some() => self.append_group(now.with_move(None), None),
+            MembershipChange::Note(note) if note.len() <= Group::NOTE_BYTES_MAX => {
+                self.append_group(now, Some(note))
+            }
             _ => {}
         }
     }
@@ -159,21 +128,12 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 }
 
 /// `move from n2 to n3`.
-impl fmt::Display for Regroup {
+impl fmt::Display for MembershipChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Regroup::Move { from, to } => write!(f, "move from {from} to {to}"),
-            Regroup::Allow { .. } => f.write_str("take part in moves"),
-            Regroup::Join { .. } => f.write_str("wait for a leader"),
-            Regroup::Seed(_) => f.write_str("take a random number"),
-            Regroup::NameVotes => f.write_str("name the log in each vote"),
-            Regroup::Begun => f.write_str("believe that the cluster has begun"),
-            Regroup::Founder => f.write_str("trust the empty disk of a founder"),
-            Regroup::Successor => f.write_str("wait for a promotion, because its directory is no founder"),
-            Regroup::AskIfDismissed(member) => write!(f, "ask {member} if it is dismissed"),
-            Regroup::UncountedHeartbeat => f.write_str("send heartbeats, and not count them"),
-            Regroup::Undo => f.write_str("undo the move"),
-            Regroup::Note(note) => write!(f, "keep a note of {} bytes", note.len()),
+            MembershipChange::Move { from, to } => write!(f, "move from {from} to {to}"),
+            MembershipChange::Undo => f.write_str("undo the move"),
+            MembershipChange::Note(note) => write!(f, "keep a note of {} bytes", note.len()),
         }
     }
 }

@@ -1,10 +1,10 @@
 //! What goes into a step, and what comes out of it.
 
-use crate::{Index, Message, NodeId, Record, Regroup, Reply, Request, RequestId};
+use crate::{Index, MembershipChange, Message, NodeId, Record, Reply, Request, RequestId, StartFact};
 use serde::{Deserialize, Serialize};
 
 /// What can happen to a replica.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Input {
     /// A peer's message arrived, and [`Node::validate`](crate::Node::validate) accepts it.
     Receive {
@@ -44,8 +44,19 @@ pub enum Input {
     /// If this replica leads, it stops at once: its disk hangs, so a transfer would wait for ever. The others elect a
     /// leader when their timers fire.
     StepDown,
-    /// An input about the group, above all that a replica is to be replaced.
-    Regroup(Regroup),
+    /// If this replica leads, it appends the change to its log.
+    ChangeMembers(MembershipChange),
+    /// The caller tells a replica that has started what its records cannot say.
+    Start(StartFact),
+    /// The caller has heard that the given node is a member, and that this replica is not. The replica asks
+    /// that node whether it is dismissed, because all peers that its own log names may have left.
+    AskIfDismissed(NodeId),
+    /// In place of a heartbeat timeout, while the followers' disks or links are slow. The leader sends heartbeats, and counts them
+    /// neither for check-quorum nor for a transfer.
+    UncountedHeartbeat,
+    /// The replica learns nothing, but does the work that waits. The caller gives this after its store has
+    /// [halted](crate::Store::has_halted) and recovered, so that the replica applies entries again.
+    Resume,
 }
 
 /// What the caller has to do, in order and at once: what must wait for the disk is held in the node.

@@ -1,12 +1,11 @@
 //! The messages between the replicas of one partition.
 
 use crate::{Entries, EntryId, Epoch, Index, Members, Promise, Snapshot};
-use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// A message between two replicas of a partition. A receiver in a later epoch ignores it. The sender learns
 /// of that epoch from its leader.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Message {
     /// A candidate asks for a vote in `epoch` (Raft §5.2). It is held until the candidate's own vote is
     /// synced, and so its whole log.
@@ -146,7 +145,7 @@ pub enum Message {
         /// The members as of that entry.
         members: Members,
     },
-    /// `Vote`, with the log that it is for. It is sent after [`Regroup::NameVotes`](crate::Regroup::NameVotes).
+    /// `Vote`, with the log that it is for. It is sent after [`StartFact::NameVotes`](crate::StartFact::NameVotes).
     VoteFor {
         /// The epoch of the election.
         epoch: Epoch,

@@ -9,14 +9,13 @@
 //! - `members.rs`: who belongs to a group, and what a quorum is
 //! - `config.rs`: a replica's place in its group, and its limits
 //! - `slots.rs`: which partition a key is in
-//! - `bytes.rs`, `pairs.rs`, `in_text.rs`, `list.rs`: keys and values, maps and fields in text formats, and lists from outside
+//! - `bytes.rs`, `pairs.rs`, `list.rs`: keys and values, maps in text formats, and lists from outside
 
 pub(crate) mod bytes;
 pub(crate) mod config;
 pub(crate) mod effect;
 pub(crate) mod entry;
 pub(crate) mod ids;
-pub(crate) mod in_text;
 pub mod limits;
 pub(crate) mod list;
 pub(crate) mod members;

@@ -138,7 +138,7 @@ impl Cluster {
         if let Some(last) = &mut self.start_id {
             *last += 1000;
             let start_id = *last;
-            self.step(at, Input::Regroup(Regroup::Allow { start_id }));
+            self.step(at, Input::Start(StartFact::Allow { start_id }));
         }
         for peer in self.replica(at).node.peers() {
             self.step(at, Input::Connected { peer });

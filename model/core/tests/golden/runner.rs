@@ -245,22 +245,27 @@ impl goldenscript::Runner for Runner {
                 self.act(*at, Input::Transfer { to });
             }
             Command::Newcomers(count) => self.add_newcomers(*count),
-            Command::Move { at, from, to } => self.regroup(
+            Command::Move { at, from, to } => self.tell(
                 at.0,
-                Regroup::Move {
+                Input::ChangeMembers(MembershipChange::Move {
                     from: from.0,
                     to: to.0,
-                },
+                }),
             ),
-            Command::Join(Name(at)) => self.regroup(*at, Regroup::Join { start_id: 1 }),
-            Command::Seed(Name(at), random) => self.regroup(*at, Regroup::Seed(*random)),
-            Command::NameVotes => self.ids().for_each(|at| self.regroup(at, Regroup::NameVotes)),
-            Command::Begun(Name(at)) => self.regroup(*at, Regroup::Begun),
-            Command::Founder(Name(at)) => self.regroup(*at, Regroup::Founder),
-            Command::Ask(Name(at), Name(member)) => self.regroup(*at, Regroup::AskIfDismissed(*member)),
-            Command::Uncounted(Name(at)) => self.regroup(*at, Regroup::UncountedHeartbeat),
-            Command::Undo(Name(at)) => self.regroup(*at, Regroup::Undo),
-            Command::Note(Name(at), bytes) => self.regroup(*at, Regroup::Note(vec![b'x'; *bytes].into())),
+            Command::Join(Name(at)) => self.tell(*at, Input::Start(StartFact::Join { start_id: 1 })),
+            Command::Seed(Name(at), random) => self.tell(*at, Input::Start(StartFact::Seed(*random))),
+            Command::NameVotes => self
+                .ids()
+                .for_each(|at| self.tell(at, Input::Start(StartFact::NameVotes))),
+            Command::Begun(Name(at)) => self.tell(*at, Input::Start(StartFact::Begun)),
+            Command::Founder(Name(at)) => self.tell(*at, Input::Start(StartFact::Founder)),
+            Command::Ask(Name(at), Name(member)) => self.tell(*at, Input::AskIfDismissed(*member)),
+            Command::Uncounted(Name(at)) => self.tell(*at, Input::UncountedHeartbeat),
+            Command::Undo(Name(at)) => self.tell(*at, Input::ChangeMembers(MembershipChange::Undo)),
+            Command::Note(Name(at), bytes) => self.tell(
+                *at,
+                Input::ChangeMembers(MembershipChange::Note(vec![b'x'; *bytes].into())),
+            ),
             Command::Finish(Name(at)) => self.finish(*at),
             Command::Damage(Name(at)) => self.cluster.replica(*at).node.store().damage(),
             Command::StepDown(Name(at)) => {

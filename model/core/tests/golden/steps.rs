@@ -144,21 +144,28 @@ impl Runner {
         self.cluster.start_id = Some(0);
         for at in MEMBERS {
             self.cluster
-                .step(at, Input::Regroup(Regroup::Allow { start_id: 0 }));
+                .step(at, Input::Start(StartFact::Allow { start_id: 0 }));
         }
         let limits = self.cluster.replica(MEMBERS[0]).node.config().limits;
         for at in (REPLICAS as u8..).take(count.into()).map(NodeId) {
             let config = Config::new(at, [MEMBERS[0], MEMBERS[1], at], limits);
             self.cluster.replicas.push(Replica::new(config));
             let start_id = 10 * u64::from(at.0);
-            self.regroup(at, Regroup::Join { start_id });
+            self.tell(at, Input::Start(StartFact::Join { start_id }));
             self.sync(at, None);
         }
     }
 
-    pub(super) fn regroup(&mut self, at: NodeId, wish: Regroup) {
+    pub(super) fn tell(&mut self, at: NodeId, input: Input) {
+        let wish = match &input {
+            Input::ChangeMembers(change) => change.to_string(),
+            Input::Start(fact) => fact.to_string(),
+            Input::AskIfDismissed(member) => format!("ask {member} if it is dismissed"),
+            Input::UncountedHeartbeat => "send heartbeats, and not count them".to_owned(),
+            other => unreachable!("{other:?} has a command of its own"),
+        };
         self.print(&format!("{at}: {wish}"));
-        self.act(at, Input::Regroup(wish));
+        self.act(at, input);
     }
 
     pub(super) fn finish(&mut self, leader: NodeId) {

@@ -69,7 +69,10 @@ impl Event {
                     to: Some(dice.member()),
                 },
             ),
-            _ => Event::Input(at, Input::Synced(dice.roll(in_flight + 1) as u32)),
+            _ => match dice.roll(in_flight + 1) as u32 {
+                0 => Event::Input(at, Input::Resume),
+                records => Event::Input(at, Input::Synced(records)),
+            },
         }
     }
 

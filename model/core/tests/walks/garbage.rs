@@ -145,7 +145,7 @@ fn any_local(dice: &mut Dice) -> Input {
         },
         0 => Input::Timeout(Timer::Election),
         1 => Input::Timeout(Timer::Heartbeat),
-        2 => Input::Synced(0),
+        2 => Input::Resume,
         _ => Input::Requests(any_requests(dice)),
     }
 }

@@ -5,7 +5,9 @@ use crate::world::ledger::Expects;
 use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::network::Msg;
 use crate::world::renaming::Renaming;
-use katakv_core::{AckLevel, Elected, EntryId, Input, NodeId, Refusal, Regroup, Reply, Timer};
+use katakv_core::{
+    AckLevel, Elected, EntryId, Input, MembershipChange, NodeId, Refusal, Reply, StartFact, Timer,
+};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -74,8 +76,42 @@ pub enum Action {
     Expire { node: NodeId },
     /// A leader finds that its disk hangs.
     StepDown { node: NodeId },
-    /// A leader is asked to begin a move, or to undo it.
-    Regroup { node: NodeId, wish: Regroup },
+    /// A replica is asked for something by an operator, or by its own node.
+    #[serde(rename = "Regroup")]
+    Ask { node: NodeId, wish: Wish },
+}
+
+/// What [`Action::Ask`] asks of a replica. Each wish is one [`Input`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Wish {
+    /// [`Input::AskIfDismissed`].
+    AskIfDismissed(NodeId),
+    /// [`Input::ChangeMembers`].
+    #[serde(untagged)]
+    ChangeMembers(MembershipChange),
+    /// [`Input::Start`].
+    #[serde(untagged)]
+    Start(StartFact),
+}
+
+impl From<Wish> for Input {
+    fn from(wish: Wish) -> Input {
+        match wish {
+            Wish::AskIfDismissed(member) => Input::AskIfDismissed(member),
+            Wish::ChangeMembers(change) => Input::ChangeMembers(change),
+            Wish::Start(fact) => Input::Start(fact),
+        }
+    }
+}
+
+impl fmt::Display for Wish {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Wish::AskIfDismissed(member) => write!(f, "ask {member} if it is dismissed"),
+            Wish::ChangeMembers(change) => change.fmt(f),
+            Wish::Start(fact) => fact.fmt(f),
+        }
+    }
 }
 
 impl Action {
@@ -100,7 +136,7 @@ impl Action {
             | Action::Tick { node }
             | Action::Expire { node }
             | Action::StepDown { node }
-            | Action::Regroup { node, .. }
+            | Action::Ask { node, .. }
             | Action::Lose { node, .. } => *node,
             Action::NotifyRouter { .. } | Action::ResetRouter => CLIENT,
         }
@@ -152,7 +188,7 @@ impl Action {
             | Action::Tick { node }
             | Action::Expire { node }
             | Action::StepDown { node }
-            | Action::Regroup { node, .. }
+            | Action::Ask { node, .. }
             | Action::Lose { node, .. } => name(node),
         }
         action
@@ -245,7 +281,7 @@ impl fmt::Display for Action {
             }
             Action::ResetRouter => write!(f, "the router forgets everything"),
             Action::Transfer { to, .. } => write!(f, "{node} is asked to transfer leadership to {to}"),
-            Action::Regroup { wish, .. } => write!(f, "{node} is asked to {wish}"),
+            Action::Ask { wish, .. } => write!(f, "{node} is asked to {wish}"),
             Action::StepDown { .. } => write!(f, "{node} is sick, and steps down"),
             Action::NoOp { input, .. } => match input {
                 Input::Requests(requests) if let [first, ..] = &requests[..] => {

@@ -1,7 +1,7 @@
 //! Which actions are possible. What would go beyond a budget of the scope is not.
 
 use crate::system::System;
-use crate::system::action::Action;
+use crate::system::action::{Action, Wish};
 use crate::world::client::{CLIENT, Client, RequestKind, SECOND_CLIENT};
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::history::READERS;
@@ -40,7 +40,8 @@ impl System {
                 actions.extend(
                     replica
                         .learns_founding()
-                        .map(|wish| Action::Regroup { node, wish }),
+                        .map(Wish::Start)
+                        .map(|wish| Action::Ask { node, wish }),
                 );
             }
             self.enabled_losses(replica, &state.ledger, actions);

@@ -27,7 +27,7 @@ impl System {
             Action::Timeout { timer, .. } => Input::Timeout(*timer),
             Action::Sync { .. } => Input::Synced(1),
             Action::Transfer { to, .. } => Input::Transfer { to: Some(*to) },
-            Action::Regroup { wish, .. } => Input::Regroup(wish.clone()),
+            Action::Ask { wish, .. } => wish.clone().into(),
             Action::StepDown { .. } => Input::StepDown,
             Action::NoOp { input, .. } => input.clone(),
             // The core drops only what is applied.

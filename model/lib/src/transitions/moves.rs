@@ -1,12 +1,12 @@
 //! Moves in the model: further nodes, and an operator who wants one to replace a replica, or changes their mind.
 
 use crate::system::System;
-use crate::system::action::Action;
+use crate::system::action::{Action, Wish};
 use crate::world::nodes::{MEMBERS, NEWCOMER};
 use crate::world::replica::Replica;
 use crate::world::scope::Stage;
 use crate::world::state::State;
-use katakv_core::{NodeId, Regroup, Role, Timer};
+use katakv_core::{MembershipChange, NodeId, Role, Timer};
 use std::sync::Arc;
 
 impl System {
@@ -16,10 +16,10 @@ impl System {
             return;
         }
         let (node, members, ledger) = (replica.node().id(), replica.node().members(), &state.ledger);
-        let mut ask = |wish| actions.push(Action::Regroup { node, wish });
+        let mut ask = |wish| actions.push(Action::Ask { node, wish });
         // A node may hear from any other one that the layout has changed, or never.
         if replica.node().is_new() && state.all().any(|other| other.node().committed_group().is_some()) {
-            replica.learns_of_change().for_each(&mut ask);
+            replica.learns_of_change().map(Wish::Start).for_each(&mut ask);
         }
         // With four nodes, one of its own peers is always still a member.
         let is_adrift =
@@ -32,7 +32,7 @@ impl System {
             let strangers = others
                 .map(|other| other.id())
                 .filter(|id| *id != node && !members.contains(*id));
-            strangers.map(Regroup::AskIfDismissed).for_each(&mut ask);
+            strangers.map(Wish::AskIfDismissed).for_each(&mut ask);
         }
         match members.moving {
             _ if !matches!(replica.node().role(), Role::Leader(_)) => {}
@@ -42,10 +42,10 @@ impl System {
                     let leaving = self.scope.leaving.iter().copied().map(NodeId);
                     leaving
                         .filter(|from| members.contains(*from))
-                        .for_each(|from| ask(Regroup::Move { from, to }));
+                        .for_each(|from| ask(Wish::ChangeMembers(MembershipChange::Move { from, to })));
                 }
             }
-            Some(_) if ledger.undos < self.scope.undos => ask(Regroup::Undo),
+            Some(_) if ledger.undos < self.scope.undos => ask(Wish::ChangeMembers(MembershipChange::Undo)),
             _ => {}
         }
     }
@@ -70,9 +70,12 @@ impl System {
     pub(super) fn towards_stage(&self, state: &State) -> Option<Action> {
         self.scope.stage?;
         let (node, from, to) = (MEMBERS[0], NodeId(self.scope.leaving[0]), NEWCOMER);
-        let (wish, timer) = (Regroup::Move { from, to }, Timer::Heartbeat);
+        let (wish, timer) = (
+            Wish::ChangeMembers(MembershipChange::Move { from, to }),
+            Timer::Heartbeat,
+        );
         match state.ledger.moves {
-            0 => Some(Action::Regroup { node, wish }),
+            0 => Some(Action::Ask { node, wish }),
             // The newcomer has to hear that its promotion is committed.
             _ => (state.replica(node).node().members().moving).map(|_| Action::Timeout { node, timer }),
         }
@@ -96,9 +99,9 @@ impl System {
             !members.contains(replica.node().id()) || replica.node().commit() == leader.commit()
         };
         Some(match members.moving {
-            None if members.contains(from) => Action::Regroup {
+            None if members.contains(from) => Action::Ask {
                 node,
-                wish: Regroup::Move { from, to },
+                wish: Wish::ChangeMembers(MembershipChange::Move { from, to }),
             },
             None if state.all().all(knows) => timeout(from, Timer::Election),
             _ => timeout(node, Timer::Heartbeat),

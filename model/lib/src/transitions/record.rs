@@ -1,7 +1,7 @@
 //! What a transition adds to the ledger.
 
 use crate::system::System;
-use crate::system::action::Action;
+use crate::system::action::{Action, Wish};
 use crate::transitions::idempotent::FIRST_REGISTRATION;
 use crate::world::client::{CLIENT, Client};
 use crate::world::ledger::{Expects, Ledger};
@@ -11,7 +11,8 @@ use crate::world::replica::Replica;
 use crate::world::scope::{Scope, Start};
 use crate::world::state::State;
 use katakv_core::{
-    Effect, Epoch, Log, Membership, Message, NodeId, Outcome, Payload, Regroup, Reply, RequestId, Timer,
+    Effect, Epoch, Log, Membership, MembershipChange, Message, NodeId, Outcome, Payload, Reply, RequestId,
+    Timer,
 };
 
 impl System {
@@ -97,14 +98,15 @@ impl System {
                 let script = self.scope.client.expect("a client has a script");
                 ledger.levels.push(script.writes[sent_writes - 1]);
             }
-            Action::Regroup {
-                wish: Regroup::Undo, ..
+            Action::Ask {
+                wish: Wish::ChangeMembers(MembershipChange::Undo),
+                ..
             } => ledger.undos += u8::from(regroups),
-            Action::Regroup {
-                wish: Regroup::AskIfDismissed(_),
+            Action::Ask {
+                wish: Wish::AskIfDismissed(_),
                 ..
             } => ledger.pre_votes += 1,
-            Action::Regroup { .. } => ledger.moves += u8::from(regroups),
+            Action::Ask { .. } => ledger.moves += u8::from(regroups),
             Action::Crash { .. } => ledger.crashes += 1,
             Action::Lose { loss, .. } => ledger.lose_disk(node, *loss),
             Action::Compact { .. } => ledger.compactions += 1,

@@ -96,7 +96,7 @@ impl Replica {
 
     /// The same replica after the inputs of its first start, and with their record synced.
     pub(crate) fn started(self) -> Replica {
-        let inputs = self.first_inputs(&self.node).into_iter().map(Input::Regroup);
+        let inputs = self.first_inputs(&self.node).into_iter().map(Input::Start);
         let take = |replica: Replica, input| replica.after(&Sound, &Event::Input(input)).0;
         let replica = inputs.fold(self, take);
         let records = replica.disk.unsynced().len() as u32;
@@ -308,7 +308,7 @@ impl Replica {
             Err(why) => self.refuse(format!("{CANNOT_RESTART}: {why}")),
         }
         for input in self.first_inputs(&self.node) {
-            step(rules.rules(), &mut self.node, Input::Regroup(input), effects);
+            step(rules.rules(), &mut self.node, Input::Start(input), effects);
         }
         let asks = self.node.config().limits.recall_attempts > 0;
         for peer in self.node.peers().filter(|_| asks) {

@@ -5,7 +5,7 @@ use crate::world::nodes::MEMBERS;
 use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::scope::Scope;
-use katakv_core::{Arrival, HardState, Joined, NodeId, Regroup, Startup};
+use katakv_core::{Arrival, HardState, Joined, NodeId, StartFact, Startup};
 
 /// The start id of a replica at its first start, in a scope with moves.
 pub fn first_start_id(node: NodeId) -> u64 {
@@ -88,7 +88,7 @@ impl Replica {
 
     /// The inputs of its latest start, for `started`, which has just recovered in its place.
     #[doc(hidden)]
-    pub fn first_inputs(&self, started: &MemNode) -> Vec<Regroup> {
+    pub fn first_inputs(&self, started: &MemNode) -> Vec<StartFact> {
         match self.past().starts.former {
             None => self.startup().inputs(started).collect(),
             Some(former) => self.former_inputs(former),
@@ -97,7 +97,7 @@ impl Replica {
 
     /// What a replica with an empty disk is told in a cluster of today, whose founding does not name its directory. In a cluster
     /// that an older program has founded it is told nothing, so a search takes both ways.
-    pub(crate) fn learns_founding(&self) -> impl Iterator<Item = Regroup> {
+    pub(crate) fn learns_founding(&self) -> impl Iterator<Item = StartFact> {
         let startup = Startup {
             joined: Joined::Later,
             ..self.startup()
@@ -109,7 +109,7 @@ impl Replica {
     }
 
     /// What a replica is told once its node has heard that the members of its partition have changed.
-    pub(crate) fn learns_of_change(&self) -> impl Iterator<Item = Regroup> {
+    pub(crate) fn learns_of_change(&self) -> impl Iterator<Item = StartFact> {
         let startup = Startup {
             has_changed: true,
             // The start has settled that, also in the model of an earlier release.
@@ -119,19 +119,19 @@ impl Replica {
         startup.inputs(self.node())
     }
 
-    fn former_inputs(&self, former: FormerStarts) -> Vec<Regroup> {
+    fn former_inputs(&self, former: FormerStarts) -> Vec<StartFact> {
         let (startup, past, node) = (self.startup(), self.past(), self.node());
         let mut inputs = Vec::new();
         let start_id = first_start_id(node.id()) + 100 * past.losses_summed;
         if startup.is_added {
-            inputs.push(Regroup::Join { start_id });
+            inputs.push(StartFact::Join { start_id });
         } else if past.starts.has_moves {
-            inputs.extend([Regroup::Allow { start_id }, Regroup::Seed(startup.start_id)]);
+            inputs.extend([StartFact::Allow { start_id }, StartFact::Seed(startup.start_id)]);
         } else if node.config().limits.recall_attempts > 0 {
-            inputs.push(Regroup::Seed(startup.start_id));
+            inputs.push(StartFact::Seed(startup.start_id));
         }
-        inputs.extend(former.names_votes.then_some(Regroup::NameVotes));
-        inputs.extend((past.is_founder && node.hard() == HardState::default()).then_some(Regroup::Founder));
+        inputs.extend(former.names_votes.then_some(StartFact::NameVotes));
+        inputs.extend((past.is_founder && node.hard() == HardState::default()).then_some(StartFact::Founder));
         inputs
     }
 }

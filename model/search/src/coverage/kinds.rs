@@ -105,7 +105,7 @@ kinds! {
         Compact = Action::Compact { .. },
         Transfer = Action::Transfer { .. },
         StepDown = Action::StepDown { .. },
-        Regroup = Action::Regroup { .. },
+        Regroup = Action::Ask { .. },
         NoOp = Action::NoOp { .. },
         LoseDisk = Action::Lose { loss: Loss::Disk, .. },
         LoseRecord = Action::Lose { loss: Loss::Record, .. },

@@ -6,8 +6,8 @@
 
 use super::client::Client;
 use super::command::Verb;
-use katakv_core::{EntryId, Index, Log, Message, NodeId, Regroup, Role};
-use katakv_model_lib::{Action, Expects, MemNode, Msg, State, System};
+use katakv_core::{EntryId, Index, Log, MembershipChange, Message, NodeId, Role};
+use katakv_model_lib::{Action, Expects, MemNode, Msg, State, System, Wish};
 use std::collections::BTreeSet;
 
 /// The complete state of a game between two commands: the model's state, the client, and the ongoing faults.
@@ -133,8 +133,10 @@ impl Cluster {
             Action::Tick { .. } => Verb::Tick,
             Action::Expire { .. } => Verb::Expire,
             Action::Transfer { .. } | Action::StepDown { .. } => Verb::Transfer,
-            Action::Regroup {
-                wish: Regroup::Move { .. } | Regroup::Undo,
+            Action::Ask {
+                wish:
+                    Wish::ChangeMembers(MembershipChange::Move { .. })
+                    | Wish::ChangeMembers(MembershipChange::Undo),
                 ..
             } => Verb::Move,
             _ => return None,

@@ -164,8 +164,8 @@ pub fn attempt_text(system: &System, state: &State) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{NodeId, Regroup, Sound};
-    use katakv_model_lib::{Loss, scopes};
+    use katakv_core::{MembershipChange, NodeId, Sound};
+    use katakv_model_lib::{Loss, Wish, scopes};
     use std::path::Path;
 
     #[test]
@@ -173,11 +173,11 @@ mod tests {
         let bounds = "start=Leading,disks=Immediate,symmetry=false,nodes=6,moves=4,moved=3,append_entries_max=1,window=4";
         let scope = scopes::chosen("base with recoverability=true", bounds).unwrap();
         let (system, node) = (System::new(scope, &Sound), NodeId(4));
-        let wish = Regroup::Move {
+        let wish = Wish::ChangeMembers(MembershipChange::Move {
             from: NodeId(5),
             to: NodeId(0),
-        };
-        let asked = system.perform(&system.initial(), &Action::Regroup { node, wish });
+        });
+        let asked = system.perform(&system.initial(), &Action::Ask { node, wish });
         assert_eq!(steps_until_stuck(&system, &asked.unwrap().state), None);
     }
 

@@ -1,9 +1,9 @@
 //! Repairs a drained state: fires timers, beyond the budgets of the scope, until the replicas have recovered.
 
 use super::TIMERS_MAX;
-use katakv_core::{AckLevel, Index, Log, Message, Regroup, Timer};
+use katakv_core::{AckLevel, Index, Log, Message, StartFact, Timer};
 use katakv_model_lib::world::digest::mix;
-use katakv_model_lib::{Action, Ledger, Msg, Network, NetworkKind, State, System, properties};
+use katakv_model_lib::{Action, Ledger, Msg, Network, NetworkKind, State, System, Wish, properties};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -211,11 +211,11 @@ fn timers(state: &State) -> Vec<Action> {
         let (node, timer) = (replica.node().id(), replica.timer());
         timers.push(Action::Timeout { node, timer });
         let wish = leader.and_then(|leader| match replica.node() {
-            own if own.is_new() => Some(Regroup::Begun),
+            own if own.is_new() => Some(Wish::Start(StartFact::Begun)),
             own if own.is_vacant() || own.members().contains(leader.id()) => None,
-            _ => Some(Regroup::AskIfDismissed(leader.id())),
+            _ => Some(Wish::AskIfDismissed(leader.id())),
         });
-        timers.extend(wish.map(|wish| Action::Regroup { node, wish }));
+        timers.extend(wish.map(|wish| Action::Ask { node, wish }));
         let has_left = leader.is_some_and(|leader| !leader.members().contains(node));
         timers.extend((has_left && timer == Timer::Heartbeat).then_some(Action::StepDown { node }));
     }

@@ -204,7 +204,7 @@ impl Server {
     fn look_after_replica(&mut self, rules: Rules, is_review: bool, out: &mut Outbox) {
         if rules.resumes(self.condition()) {
             self.node.store_mut().resume();
-            self.step(rules, Input::Synced(0), out);
+            self.step(rules, Input::Resume, out);
         }
         let leader = self.leads().then(|| self.leader(is_review));
         self.is_silent = false;

@@ -8,7 +8,7 @@ use katakv_core::{Effect, Input, NodeId, REPLICAS};
 use katakv_model_lib::process::text::joined;
 use katakv_model_lib::words::records::record_text;
 use katakv_model_lib::words::state_table::{NODE_ROWS, StateTable};
-use katakv_model_lib::{Action, CLIENT, MemNode, Msg};
+use katakv_model_lib::{Action, CLIENT, MemNode, Msg, Wish};
 
 /// A real value may have a megabyte.
 const LETTERS_MAX: usize = 160;
@@ -31,6 +31,7 @@ impl RecordedStep {
     /// The step as a sentence.
     pub fn description(&self) -> String {
         let node = self.after.id();
+        let asked = |wish| Action::Ask { node, wish }.to_string();
         let sentence = match self.input.clone() {
             None => format!("{node} starts"),
             Some(Input::Receive { from, message }) => format!("{from} → {node}: {}", Msg::Peer(message)),
@@ -46,7 +47,13 @@ impl RecordedStep {
             Some(Input::Transfer { to: None }) => format!("{node} is asked to transfer leadership"),
             Some(Input::Connected { peer }) => format!("{node} has a new connection with {peer}"),
             Some(Input::Clock { .. }) => format!("{node} is given the time"),
-            Some(Input::Regroup(wish)) => Action::Regroup { node, wish }.to_string(),
+            Some(Input::ChangeMembers(change)) => asked(Wish::ChangeMembers(change)),
+            Some(Input::Start(fact)) => asked(Wish::Start(fact)),
+            Some(Input::AskIfDismissed(member)) => asked(Wish::AskIfDismissed(member)),
+            Some(Input::UncountedHeartbeat) => {
+                format!("{node} is asked to send heartbeats, and not count them")
+            }
+            Some(Input::Resume) => format!("{node} applies entries again"),
             Some(Input::StepDown) => Action::StepDown { node }.to_string(),
         };
         format!("{} ({})", short(&sentence), self.place)

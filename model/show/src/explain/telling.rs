@@ -175,7 +175,7 @@ impl Trial<'_> {
             Input::Receive { message: taken, .. } if taken != *message => {
                 format!("treats the message as if it were “{taken}”")
             }
-            Input::Synced(0) => "ignores the message".to_owned(),
+            Input::Resume => "ignores the message".to_owned(),
             _ => return None,
         };
         let right = without_ids(&format!("takes it as it is: “{message}”"));

@@ -199,7 +199,7 @@ impl Node {
             has_changed: true,
         };
         for input in startup.inputs(self.driver.node(PARTITION)) {
-            self.handle(Input::Regroup(input));
+            self.handle(Input::Start(input));
         }
         let answer = Message::Promised {
             epoch: promised.max(self.driver.node(PARTITION).epoch()),

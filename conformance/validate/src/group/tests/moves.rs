@@ -3,7 +3,7 @@
 use super::steps::broken;
 use super::*;
 use crate::properties::Property::*;
-use katakv_core::{Effect, Move, Regroup, Tail};
+use katakv_core::{Effect, Move, StartFact, Tail};
 
 fn dismissal(at: &str) -> Input {
     let (from, epoch, members) = (NodeId(1), Epoch(1), Members::new([1, 2, 3].map(NodeId)));
@@ -46,7 +46,7 @@ fn a_replica_enters_the_epoch_of_one_that_it_dismisses() {
     }];
     for (epoch, expected) in [(1, None), (2, Some(DismissedStaysOut))] {
         let mut group = started([&disk(1); REPLICAS]);
-        let found = broken(&mut group, disk(epoch).replayed(0), &Input::Synced(0), &effects);
+        let found = broken(&mut group, disk(epoch).replayed(0), &Input::Resume, &effects);
         assert_eq!(found, expected);
     }
 }
@@ -107,7 +107,7 @@ fn the_old_group_commits_without_the_new_one() {
     };
     let (epoch, matched) = (Epoch(2), Index(4));
     for input in [
-        Input::Regroup(Regroup::Allow { start_id: 1 }),
+        Input::Start(StartFact::Allow { start_id: 1 }),
         Input::Timeout(Timer::Election),
         receive(2, Message::PreVoted { epoch: Epoch(1) }),
         Input::Synced(1),
@@ -171,12 +171,7 @@ fn two_lives_begin_with_the_same_id() {
     let mut group = started([&learner(7); REPLICAS]);
     for (rebuild_id, expected) in [(8, None), (8, None), (9, None), (8, Some(LifeIdsUnique))] {
         assert_eq!(
-            broken(
-                &mut group,
-                learner(rebuild_id).replayed(0),
-                &Input::Synced(0),
-                &[]
-            ),
+            broken(&mut group, learner(rebuild_id).replayed(0), &Input::Resume, &[]),
             expected
         );
     }
@@ -192,8 +187,8 @@ fn only_a_stranger_a_dismissal_or_a_join_shows_that_the_members_have_changed() {
         (confirm(1), false),
         (confirm(3), true),
         (dismissal("e1:3"), true),
-        (Input::Regroup(Regroup::Seed(1)), false),
-        (Input::Regroup(Regroup::Join { start_id: 1 }), true),
+        (Input::Start(StartFact::Seed(1)), false),
+        (Input::Start(StartFact::Join { start_id: 1 }), true),
     ] {
         let recorded = Disk::new(0, &[], 0).recorded(0);
         assert_eq!(
@@ -209,7 +204,7 @@ fn a_replica_that_joins_becomes_a_learner_without_a_fault() {
     let mut group = Group::default();
     group.add(&Disk::new(0, &[], 0).recorded(0)).unwrap();
     group
-        .input(NodeId(0), None, Input::Regroup(Regroup::Join { start_id: 1 }))
+        .input(NodeId(0), None, Input::Start(StartFact::Join { start_id: 1 }))
         .unwrap();
     assert!(!group.replica(NodeId(0)).unwrap().node.membership().is_voter());
 }

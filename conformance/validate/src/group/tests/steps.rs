@@ -27,7 +27,7 @@ pub(super) fn broken(
     properties.stepped(&step).err().map(|broken| broken.property)
 }
 
-const NOTHING: Input = Input::Synced(0);
+const NOTHING: Input = Input::Resume;
 
 fn send(message: Message) -> Effect {
     let to = NodeId(1);

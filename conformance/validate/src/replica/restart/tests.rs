@@ -1,7 +1,7 @@
 //! Replicas of the model restart at every point of a move.
 
 use super::*;
-use katakv_core::{Effect, Regroup};
+use katakv_core::{Effect, StartFact};
 use katakv_model_lib::{Action, State, StoreAfterCrash, System, first_start_id};
 use katakv_model_trace::Trace;
 use std::assert_matches;
@@ -80,7 +80,7 @@ fn a_replica_that_was_followed_through_its_dismissal_restarts_with_its_disk() {
             let (mut replica, _) = ReplayedReplica::first(&life[0].0).unwrap();
             let start_id = first_start_id(recorded.id());
             replica
-                .input(None, Input::Regroup(Regroup::Allow { start_id }))
+                .input(None, Input::Start(StartFact::Allow { start_id }))
                 .unwrap();
             for input in life[..=place].iter().filter_map(|(_, input)| input.clone()) {
                 if let Input::Timeout(timer) = input {

@@ -108,7 +108,7 @@ mod tests {
     use super::*;
     use katakv_common::placement::{LISTING, Nodes, notes};
     use katakv_core::node_list::NodeList;
-    use katakv_core::{Group, Index, Regroup};
+    use katakv_core::{Group, Index, MembershipChange};
 
     const NODE: NodeId = NodeId(1);
 
@@ -122,7 +122,7 @@ mod tests {
         let routes = Routes::new(nodes.addresses.clone(), None, KnownLayout::new(&nodes));
         let commit = |change: fn(&mut NodeList<Address>) -> Result<(), String>| {
             let list = routes.known.now().list().next(change).unwrap().unwrap();
-            let Ok(Regroup::Note(note)) = notes::keep_list(&list) else {
+            let Ok(MembershipChange::Note(note)) = notes::keep_list(&list) else {
                 panic!("it fits")
             };
             let (at, members) = (Index(list.version), routes.known.now().members(LISTING));

@@ -137,7 +137,7 @@ async fn no_move_begins_to_a_node_that_is_sick_or_that_the_log_marks_as_leaving(
         let marks = katakv_core::node_list::Marks { version: 1, nodes };
         single.input(
             P,
-            Input::Regroup(katakv_common::placement::notes::keep_marks(&marks)),
+            Input::ChangeMembers(katakv_common::placement::notes::keep_marks(&marks)),
         );
         single.acknowledge(P, &FOLLOWERS).await;
         assert_eq!(

@@ -3,9 +3,9 @@
 use super::{Step, Witness};
 use crate::properties::dismissed_stays_out::has_dismissed;
 use crate::properties::queries::{holds_write, last_committed_members, leaders, quorum_acks};
-use crate::system::action::Action;
+use crate::system::action::{Action, Wish};
 use crate::world::nodes::NEWCOMER;
-use katakv_core::{Base, Log, Members, Message, Regroup, Role};
+use katakv_core::{Base, Log, Members, MembershipChange, Message, Role};
 
 const APART: &str = "two groups never decide apart";
 const LOSES: &str = "moving loses nothing";
@@ -30,8 +30,8 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_step("a move is undone while two groups decide", APART, |step| {
         matches!(
             step.action,
-            Action::Regroup {
-                wish: Regroup::Undo,
+            Action::Ask {
+                wish: Wish::ChangeMembers(MembershipChange::Undo),
                 ..
             }
         ) && members(step).is_some_and(|(before, after)| before.is_joint() && after.moving.is_none())
