@@ -2,88 +2,99 @@
 //!
 //! A file is UTF-8, with or without a byte order mark, or UTF-16 with one. Its lines end with LF, CRLF or CR.
 
-use std::io::{self, BufRead, BufReader, Chain, Cursor, ErrorKind, Read};
+use encoding_rs::{Decoder, DecoderResult, UTF_8};
+use std::io::{self, BufRead, BufReader, ErrorKind, Read};
+
+/// How much of a file is read at once.
+const BUFFER_BYTES: usize = 1 << 16;
 
 /// The lines of a file with their numbers, in bounded memory. An error names its line.
-#[derive(Debug)]
 pub struct Lines<R> {
-    source: BufReader<Chain<Cursor<Vec<u8>>, R>>,
-    /// How two bytes become a unit, if it is UTF-16.
-    wide: Option<fn([u8; 2]) -> u16>,
+    source: BufReader<R>,
+    decoder: Decoder,
+    /// The text that was decoded last, and how much of it the lines so far have taken.
+    text: String,
+    taken: usize,
+    rest: Rest,
     line_bytes_max: usize,
     number: u64,
     /// The last line ended with CR, so an LF that follows belongs to that.
     is_after_cr: bool,
 }
 
+/// What follows the decoded text in the file.
+enum Rest {
+    Unread,
+    Nothing,
+    Malformed,
+}
+
 impl<R: Read> Lines<R> {
-    pub fn new(mut source: R, line_bytes_max: usize) -> io::Result<Lines<R>> {
-        let mut first = Vec::new();
-        (&mut source).take(2).read_to_end(&mut first)?;
-        let wide: Option<fn([u8; 2]) -> u16> = match first[..] {
-            [0xff, 0xfe] => Some(u16::from_le_bytes),
-            [0xfe, 0xff] => Some(u16::from_be_bytes),
-            _ => None,
-        };
-        Ok(Lines {
-            source: BufReader::with_capacity(1 << 16, Cursor::new(first).chain(source)),
-            wide,
+    /// A line of more than `line_bytes_max` in UTF-8 is an error.
+    pub fn new(source: R, line_bytes_max: usize) -> Lines<R> {
+        Lines {
+            source: BufReader::with_capacity(BUFFER_BYTES, source),
+            decoder: UTF_8.new_decoder(),
+            text: String::with_capacity(BUFFER_BYTES),
+            taken: 0,
+            rest: Rest::Unread,
             line_bytes_max,
             number: 0,
             is_after_cr: false,
-        })
+        }
     }
 
     fn wrong(&self, why: impl std::fmt::Display) -> io::Error {
         io::Error::new(ErrorKind::InvalidData, format!("line {} {why}", self.number))
     }
 
-    /// The bytes up to the next CR or LF, and which of them it is. `None` at the end of the file.
-    fn until_line_end(&mut self) -> io::Result<(Vec<u8>, Option<u8>)> {
-        let mut line = Vec::new();
-        while line.len() <= self.line_bytes_max {
-            let buffer = self.source.fill_buf()?;
-            if buffer.is_empty() {
-                return Ok((line, None));
-            }
-            if let Some(unit) = self.wide {
-                let mut pair = [0; 2];
-                let read = self.source.read_exact(&mut pair);
-                read.map_err(|_| self.wrong("ends in the middle of a character"))?;
-                match u8::try_from(unit(pair)) {
-                    Ok(end @ (b'\r' | b'\n')) => return Ok((line, Some(end))),
-                    _ => line.extend(pair),
-                }
-                continue;
-            }
-            let end = buffer.iter().position(|byte| matches!(byte, b'\r' | b'\n'));
-            let (length, found) = (end.unwrap_or(buffer.len()), end.map(|end| buffer[end]));
-            line.extend(&buffer[..length]);
-            self.source.consume(length + usize::from(found.is_some()));
-            if found.is_some() && line.len() <= self.line_bytes_max {
-                return Ok((line, found));
-            }
-        }
-        Err(self.wrong(format_args!("is longer than {} bytes", self.line_bytes_max)))
+    /// Replaces the text by the next part of the file.
+    fn decode(&mut self) -> io::Result<()> {
+        let bytes = self.source.fill_buf()?;
+        let is_last = bytes.is_empty();
+        self.text.clear();
+        self.taken = 0;
+        let decoder = &mut self.decoder;
+        let (result, read) = decoder.decode_to_string_without_replacement(bytes, &mut self.text, is_last);
+        self.source.consume(read);
+        self.rest = match result {
+            DecoderResult::Malformed(..) => Rest::Malformed,
+            DecoderResult::InputEmpty if is_last => Rest::Nothing,
+            DecoderResult::InputEmpty | DecoderResult::OutputFull => Rest::Unread,
+        };
+        Ok(())
     }
 
     fn read_line(&mut self) -> io::Result<Option<String>> {
         self.number += 1;
-        let (mut bytes, mut end) = self.until_line_end()?;
-        if self.is_after_cr && bytes.is_empty() && end == Some(b'\n') {
-            (bytes, end) = self.until_line_end()?;
-        }
-        self.is_after_cr = end == Some(b'\r');
-        if bytes.is_empty() && end.is_none() {
-            return Ok(None);
-        }
-        let line = match self.wide {
-            Some(unit) => {
-                String::from_utf16(&Vec::from_iter(bytes.as_chunks().0.iter().copied().map(unit))).ok()
+        let mut line = String::new();
+        loop {
+            let text = &self.text[self.taken..];
+            if !text.is_empty() && std::mem::take(&mut self.is_after_cr) && text.starts_with('\n') {
+                self.taken += 1;
+                continue;
             }
-            None => String::from_utf8(bytes).ok(),
-        };
-        let line = line.ok_or_else(|| self.wrong("is not UTF-8: save the file as that"))?;
+            let end = text.bytes().position(|byte| matches!(byte, b'\r' | b'\n'));
+            line += &text[..end.unwrap_or(text.len())];
+            if line.len() > self.line_bytes_max {
+                return Err(self.wrong(format_args!("is longer than {} bytes", self.line_bytes_max)));
+            }
+            if let Some(end) = end {
+                self.is_after_cr = text[end..].starts_with('\r');
+                self.taken += end + 1;
+                break;
+            }
+            self.taken = self.text.len();
+            match self.rest {
+                Rest::Unread => self.decode()?,
+                Rest::Nothing if line.is_empty() => return Ok(None),
+                Rest::Nothing => break,
+                Rest::Malformed => {
+                    let encoding = self.decoder.encoding().name();
+                    return Err(self.wrong(format_args!("is not {encoding}: save the file as UTF-8")));
+                }
+            }
+        }
         // Files that were joined have a mark in the middle.
         Ok(Some(
             line.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(line),
@@ -108,7 +119,7 @@ pub fn read(source: impl Read, bytes_max: usize) -> io::Result<String> {
         let why = format!("it is longer than {bytes_max} bytes");
         return Err(io::Error::new(ErrorKind::FileTooLarge, why));
     }
-    let lines = Lines::new(&bytes[..], bytes_max)?;
+    let lines = Lines::new(&bytes[..], usize::MAX);
     lines.map(|line| Ok(line?.1 + "\n")).collect()
 }
 
@@ -156,7 +167,7 @@ mod tests {
                 ];
                 for form in forms {
                     assert_eq!(read(&form[..], 100).unwrap(), clean, "{form:?}");
-                    let lines = Lines::new(Trickle(&form), 100).unwrap().map(Result::unwrap);
+                    let lines = Lines::new(Trickle(&form), 100).map(Result::unwrap);
                     assert_eq!(
                         Vec::from_iter(lines),
                         Vec::from_iter((1..).zip(clean.lines().map(String::from)))
@@ -167,17 +178,21 @@ mod tests {
     }
 
     #[test]
+    fn lines_may_be_longer_than_the_buffer_and_grow_when_they_are_decoded() {
+        let clean = format!("{}\n", "\u{20ac}".repeat(BUFFER_BYTES + 1)).repeat(2);
+        let saved = format!("\u{feff}{}", clean.replace('\n', "\r\n"));
+        let wide = Vec::from_iter(saved.encode_utf16().flat_map(u16::to_le_bytes));
+        for form in [saved.as_bytes(), &wide] {
+            assert!(read(form, form.len()).unwrap() == clean);
+        }
+    }
+
+    #[test]
     fn an_error_names_line_and_cause() {
-        let error = |bytes: &[u8]| {
-            Lines::new(bytes, 4)
-                .unwrap()
-                .find_map(Result::err)
-                .unwrap()
-                .to_string()
-        };
+        let error = |bytes: &[u8]| Lines::new(bytes, 4).find_map(Result::err).unwrap().to_string();
         assert!(error(b"a\r\nZo\xeb\n").starts_with("line 2 is not UTF-8"));
         assert_eq!(error(b"1234\n12345\n"), "line 2 is longer than 4 bytes");
-        assert_eq!(error(b"\xff\xfea"), "line 1 ends in the middle of a character");
+        assert!(error(b"\xff\xfea").starts_with("line 1 is not UTF-16"));
         assert_eq!(
             read(io::repeat(b'\n'), 9).unwrap_err().kind(),
             ErrorKind::FileTooLarge

@@ -1,5 +1,6 @@
 //! The state of a cluster, partition by partition, and as JSON: for `katakv status` and the status page.
 
+use bytesize::ByteSize;
 use katakv_common::placement::Layout;
 use katakv_common::wire::{ClusterStatus, FollowerLag, PartitionStatus, Status};
 use katakv_core::{Epoch, Move, NodeId, Partition};
@@ -89,17 +90,7 @@ pub fn add_layout(status: &mut Value, layout: Option<&Layout>) {
 
 /// `1536` as `1.5 KiB`.
 pub fn size(bytes: u64) -> String {
-    let units = ["KiB", "MiB", "GiB", "TiB"];
-    let mut size = bytes as f64 / 1024.0;
-    let mut unit = 0;
-    while size >= 1024.0 && unit + 1 < units.len() {
-        size /= 1024.0;
-        unit += 1;
-    }
-    match bytes {
-        0..1024 => format!("{bytes} B"),
-        _ => format!("{size:.1} {}", units[unit]),
-    }
+    ByteSize(bytes).display().iec().to_string()
 }
 
 fn of_node(node: NodeId, status: Option<&Status>) -> Value {

@@ -208,7 +208,7 @@ async fn apply(file: &Path, client: &Client) -> Result<Code, CliError> {
 
 /// A file with JSON in each line.
 fn read_lines<T: DeserializeOwned>(file: &Path) -> Result<Vec<T>, CliError> {
-    let lines = std::fs::File::open(file).and_then(|file| Lines::new(file, usize::MAX));
+    let lines = std::fs::File::open(file).map(|file| Lines::new(file, usize::MAX));
     let mut all = Vec::new();
     for line in lines.map_err(failed_at(file))? {
         let (number, line) = line.map_err(failed_at(file))?;

@@ -70,7 +70,7 @@ async fn from_file(file: PathBuf, writer: &mut Writer) -> Result<(), CliError> {
 
 /// Sends the records up to the first bad line, in parts of about a megabyte.
 fn read(file: &Path, parts: &Sender<Vec<Record>>) -> Result<(), CliError> {
-    let lines = Lines::new(input::open(file)?, LINE_BYTES_MAX).map_err(input::unreadable(file))?;
+    let lines = Lines::new(input::open(file)?, LINE_BYTES_MAX);
     let (mut part, mut bytes, mut result) = (Vec::new(), 0, Ok(()));
     for line in lines {
         let record = line

@@ -5,7 +5,7 @@ use katakv_core::Bytes;
 use katakv_core::limits::{KEY_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX};
 use serde::{Deserialize, Serialize};
 
-/// No line is longer: JSON takes up to six bytes for one, and UTF-16 twice that.
+/// No line is longer: JSON takes up to six bytes for one, and this leaves as much again for spaces.
 pub(super) const LINE_BYTES_MAX: usize = 13 * VALUE_BYTES_MAX;
 
 /// As milliseconds this is in 1973, and as seconds in the year 5138.

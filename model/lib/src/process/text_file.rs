@@ -1,5 +1,6 @@
 //! Text files, as editors and shells save them.
 
+use encoding_rs::UTF_8;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
@@ -19,7 +20,7 @@ pub fn read(path: &Path, bytes_max: impl Fn(Beginning) -> u64) -> io::Result<Str
     (&mut file).take(1 << 10).read_to_end(&mut bytes)?;
     let metadata = file.metadata()?;
     let bytes_max = bytes_max(Beginning {
-        is_json: is_json(&String::from_utf8_lossy(&bytes)),
+        is_json: is_json(&UTF_8.decode(&bytes).0),
         has_an_end: metadata.is_file(),
     });
     if metadata.len() <= bytes_max {
@@ -29,19 +30,11 @@ pub fn read(path: &Path, bytes_max: impl Fn(Beginning) -> u64) -> io::Result<Str
         let limit = format!("it is longer than the limit of {} KiB", bytes_max >> 10);
         return Err(io::Error::other(limit));
     }
-    let wide = |units: &[u8], unit: fn([u8; 2]) -> u16| {
-        String::from_utf16(&Vec::from_iter(units.as_chunks().0.iter().copied().map(unit))).ok()
-    };
-    let text = match &bytes[..] {
-        [0xff, 0xfe, units @ ..] => wide(units, u16::from_le_bytes),
-        [0xfe, 0xff, units @ ..] => wide(units, u16::from_be_bytes),
-        _ => String::from_utf8(bytes).ok(),
-    };
-    let text = text.ok_or_else(|| io::Error::other("it is no text: save it as UTF-8"))?;
-    Ok(match text.contains(['\r', '\u{feff}']) {
-        true => plain(&text),
-        false => text,
-    })
+    let (text, _, is_malformed) = UTF_8.decode(&bytes);
+    if is_malformed {
+        return Err(io::Error::other("it is no text: save it as UTF-8"));
+    }
+    Ok(plain(&text))
 }
 
 /// Without byte order marks, and with `\n` at the ends of lines.

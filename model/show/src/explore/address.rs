@@ -14,6 +14,7 @@ use katakv_model_lib::{Action, State, System, scopes};
 use katakv_model_search::own::{Language, Own};
 use katakv_model_trace::file::STEPS_MAX;
 use katakv_model_trace::{Claim, Claimed, FairRun, Question, Trace, short_text};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -49,11 +50,8 @@ pub struct Setting {
 
 /// `text` as a part of an address.
 pub(super) fn percent_encoded(text: &str) -> String {
-    let encoded = |byte: u8| match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    text.bytes().map(encoded).collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 /// A link that opens the mutant, witness or test called `name`.

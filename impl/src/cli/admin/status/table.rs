@@ -232,6 +232,6 @@ mod tests {
     #[test]
     fn sizes_are_short() {
         let sizes = [0, 1023, 1536, 16 << 20, u64::MAX].map(size);
-        assert_eq!(sizes, ["0 B", "1023 B", "1.5 KiB", "16.0 MiB", "16777216.0 TiB"]);
+        assert_eq!(sizes, ["0 B", "1023 B", "1.5 KiB", "16.0 MiB", "16.0 EiB"]);
     }
 }
