@@ -2,21 +2,20 @@
 
 use crate::cluster::MEMBERS;
 use katakv_core::NodeId;
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{RngExt, SeedableRng};
 
-/// A small generator (xorshift64*) of our own, so that a seed always leads to the same walk.
-pub struct Dice(u64);
+/// A seed always leads to the same walk.
+pub struct Dice(Xoshiro256PlusPlus);
 
 impl Dice {
     pub fn new(seed: u64) -> Dice {
-        Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
+        Dice(Xoshiro256PlusPlus::seed_from_u64(seed))
     }
 
     /// One of `0..sides`.
     pub fn roll(&mut self, sides: u64) -> u64 {
-        self.0 ^= self.0 >> 12;
-        self.0 ^= self.0 << 25;
-        self.0 ^= self.0 >> 27;
-        (self.0.wrapping_mul(0x2545_f491_4f6c_dd1d) >> 33) % sides
+        self.0.random_range(0..sides)
     }
 
     pub fn member(&mut self) -> NodeId {
