@@ -18,10 +18,8 @@
 )]
 
 pub mod cli;
-#[doc(hidden)]
 pub mod generated;
 mod machine;
 mod processes;
 pub mod replay;
-#[doc(hidden)]
 pub mod seeded_bugs;

@@ -35,15 +35,12 @@ pub mod plan;
 mod promises;
 pub mod replay;
 pub mod run;
-#[doc(hidden)]
 pub mod saved;
 pub mod search;
 pub mod shrink;
 pub mod story;
 mod watchdog;
 mod workload;
-#[doc(hidden)]
 pub mod years;
 
-#[doc(hidden)]
 pub use cluster::process::CLUSTER;

@@ -55,7 +55,6 @@ pub fn run(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
 }
 
 /// Runs the cluster of a seed. Its nodes write their event logs to `record`.
-#[doc(hidden)]
 pub fn simulate(seed: &Seed, left_out: &LeftOut, record: &Path) -> (Plan, Ended) {
     let mut plan = Plan::new(seed, left_out);
     let ended = if seed.is_planned() {
@@ -121,7 +120,6 @@ pub(crate) fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result
 }
 
 /// The nodes whose disks go back to an earlier state.
-#[doc(hidden)]
 pub fn restored(faults: &[Fault]) -> Vec<NodeId> {
     let old_disks = faults.iter().filter(|fault| fault.kind.goes_back());
     old_disks.map(|fault| NodeId(fault.machine as u8)).collect()

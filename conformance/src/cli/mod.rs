@@ -19,14 +19,12 @@
 //! | `former.rs` | names from before 0.1.0 |
 //! | `visited_edges.rs` | how much of the model real nodes have visited |
 
-#[doc(hidden)]
 pub mod args;
 mod generated;
 mod guarantee;
 mod main_job;
 mod mix;
 mod model;
-#[doc(hidden)]
 pub mod part;
 mod promises;
 mod recorded;
@@ -38,13 +36,12 @@ mod serving;
 mod simulate;
 mod test;
 mod visited_edges;
-#[doc(hidden)]
 pub mod wrong_code;
 
 use crate::processes::NodeProcess;
 use crate::seeded_bugs::layers::{self, Layer};
 use crate::seeded_bugs::matrix::Matrix;
-use args::{Args, Command, JobFlags};
+use args::{Args, Command};
 use clap::{CommandFactory, FromArgMatches};
 use katakv_model_lib::process::terminal::{note, say};
 use katakv_model_lib::scopes;
@@ -82,7 +79,6 @@ pub fn main() -> ExitCode {
 }
 
 /// `result` says whether everything holds. An error is printed.
-#[doc(hidden)]
 pub fn exit_code(result: anyhow::Result<bool>) -> ExitCode {
     match result {
         Ok(true) => ExitCode::SUCCESS,

@@ -38,7 +38,6 @@ pub struct Report {
 
 impl Report {
     /// Whether any property was evaluated. A recording in which no replica takes a step shows nothing.
-    #[doc(hidden)]
     pub fn has_checked(&self) -> bool {
         self.checked.values().any(|times| *times > 0)
     }
@@ -49,7 +48,6 @@ impl Report {
     }
 
     /// How many of the inputs and restarts that were replayed were not checked against it.
-    #[doc(hidden)]
     pub fn unchecked(&self) -> u64 {
         self.transitions.total().saturating_sub(self.refined())
     }

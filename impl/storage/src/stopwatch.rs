@@ -35,14 +35,12 @@ impl Stopwatch {
 
     /// A write begins that hangs.
     #[cfg(feature = "test-support")]
-    #[doc(hidden)]
     pub fn hang(&self) {
         self.start();
     }
 
     /// That write ends after all.
     #[cfg(feature = "test-support")]
-    #[doc(hidden)]
     pub fn end_hang(&self) {
         self.stop();
     }

@@ -69,7 +69,6 @@ impl Question {
 
     /// The same for `count` paths, within the constraints of `own`, which gets the question as a property.
     /// Also returns the scope as it was searched.
-    #[doc(hidden)]
     pub fn ask_within(
         &self,
         system: System,

@@ -7,10 +7,10 @@
 
 /// What another clock has shown at some moment between a question and its answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct ClockReading {
-    /// By the steady clock, in milliseconds.
+    /// When the question left, by the steady clock, in milliseconds.
     pub asked_ms: u64,
+    /// When the answer came, by the same clock.
     pub answered_ms: u64,
     /// Since the Unix epoch.
     pub unix_ms: u64,
@@ -37,7 +37,6 @@ impl ClockReading {
 /// The time of the cluster, in milliseconds since the Unix epoch. The two fields differ only if half of the
 /// clocks disagree with the other half.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct AgreedTime {
     /// Keys expire by this time.
     pub earliest_ms: u64,

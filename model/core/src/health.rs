@@ -68,7 +68,6 @@ impl fmt::Display for Ailment {
 
 /// How long the writes of a log or a store take, in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct WriteTimes {
     /// How long the write in progress has taken so far.
     pub waiting_us: u64,
@@ -80,12 +79,14 @@ pub struct WriteTimes {
 
 /// What a node measures of itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Vitals {
+    /// How long the syncs of the log take.
     pub log: WriteTimes,
+    /// How long the flushes of the store take.
     pub store: WriteTimes,
     /// So many changes wait for the store that writes are refused.
     pub store_is_full: bool,
+    /// Whether the disk has little free space.
     pub disk_is_low: bool,
 }
 
@@ -137,8 +138,8 @@ fn upper_median(values: impl Iterator<Item = u64>) -> Option<u64> {
 /// Reports an ailment only when symptoms last, and clears it only when they stay away. So a node does not
 /// flap between sick and fit.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Diagnosis {
+    /// Why the node counts as sick, if it does.
     pub ailment: Option<Ailment>,
     /// The result of the last examination, and for how many in a row there has been a symptom, or none.
     pub symptom: Option<Ailment>,

@@ -98,7 +98,6 @@ mod health;
 mod life;
 mod moves;
 mod node;
-#[doc(hidden)]
 pub mod node_list;
 mod reads;
 mod replication;
@@ -110,36 +109,26 @@ mod state_machine;
 mod step;
 pub mod stored;
 mod sync_queue;
-#[doc(hidden)]
 pub mod takeover;
 mod upgrade;
 mod validate;
 mod vocabulary;
 
-#[doc(hidden)]
 pub use crate::clocks::{AgreedTime, ClockReading};
 pub use crate::coverage::{Branch, Coverage};
 pub use crate::durability::recover::{Recovery, recover};
 pub use crate::durability::recover_error::RecoverError;
-#[doc(hidden)]
 pub use crate::durability::salvage::{Salvage, Survivor, salvage};
-#[doc(hidden)]
 pub use crate::election::delays::Delays;
 pub use crate::election::directory::{Directory, Elected};
 pub use crate::election::transfer::Transfer;
 pub use crate::health::Ailment;
-#[doc(hidden)]
 pub use crate::health::{Diagnosis, Vitals, WriteTimes};
-#[doc(hidden)]
 pub use crate::life::data_dir;
-#[doc(hidden)]
 pub use crate::life::faults::{Mishap, survives};
-#[doc(hidden)]
 pub use crate::life::founding::{Arrival, Bootstrap, Founders, Founding, Logs, Origin, Pending, Proposal};
-#[doc(hidden)]
 pub use crate::life::incarnation::{Envelope, Incarnation, Incarnations};
 pub use crate::life::promotion::rebuild;
-#[doc(hidden)]
 pub use crate::life::startup::{Joined, StartFact, Startup};
 pub use crate::moves::stages::MembershipChange;
 pub use crate::node::Node;
@@ -177,7 +166,6 @@ pub use crate::vocabulary::limits::{self, InvalidRequest};
 pub use crate::vocabulary::list::bounded_list;
 pub use crate::vocabulary::members::{Group, Members, Move};
 pub use crate::vocabulary::message::Message;
-#[doc(hidden)]
 pub use crate::vocabulary::message::MessageClass;
 pub use crate::vocabulary::promise::Promise;
 pub use crate::vocabulary::record::{Base, HardState, Membership, Record, Tail};

@@ -89,7 +89,6 @@ impl<L, S> Node<L, S> {
     }
 
     /// For the owner of a store that has [halted](crate::Store::has_halted), and may be able to go on.
-    #[doc(hidden)]
     pub fn store_mut(&mut self) -> &mut S {
         &mut self.store
     }

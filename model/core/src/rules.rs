@@ -66,27 +66,23 @@ pub trait Rules {
     /// Whether a replica holds a peer to things on which nothing rests: an entry that a later leader may still replace, and the
     /// own vote of a candidate that the replica has refused. The peer may lack these with a whole disk, and would become a
     /// learner for nothing.
-    #[doc(hidden)]
     fn remembers_void_promises(&self) -> bool {
         false
     }
 
     /// Whether a replica gets a message from a peer's earlier connection after the peer has asked on a later one. The message
     /// may be a promise that the answer has left out.
-    #[doc(hidden)]
     fn admits_overtaken_message(&self) -> bool {
         false
     }
 
     /// Whether a replica gets an answer that was given to an earlier start of its node. The answer leaves out what that start
     /// has promised afterwards.
-    #[doc(hidden)]
     fn admits_stale_answer(&self) -> bool {
         false
     }
 
     /// Whether a replica in a founder's directory stays a voter if its partition has begun while its disk was still empty.
-    #[doc(hidden)]
     fn trusts_founder(&self) -> bool {
         true
     }

@@ -8,7 +8,6 @@ use crate::world::start::Starts;
 impl System {
     /// What makes a system that of today, of 0.4.0, of 0.3.0, of 0.6.0 and of 0.7.0. The Explorer's addresses have these
     /// indexes. A stored trace is of the newest model in which it is possible.
-    #[doc(hidden)]
     pub const RELEASES: [fn(System) -> System; 5] = [
         std::convert::identity,
         System::with_former_starts,

@@ -21,7 +21,6 @@ mod snapshots;
 mod votes;
 mod writes;
 
-#[doc(hidden)]
 pub use recalls::former::Former;
 pub use recalls::former::RELEASED;
 use recalls::former::{RULES_OF_0_2_0, RULES_OF_0_3_0};

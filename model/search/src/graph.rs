@@ -93,7 +93,6 @@ impl Graph {
     }
 
     /// The paths of [`Graph::cover`], sorted so that neighbours share the longest possible prefix.
-    #[doc(hidden)]
     pub fn sorted_cover(&self) -> Vec<Vec<Action>> {
         let mut paths = self.covering_paths();
         paths.sort_unstable();

@@ -49,7 +49,6 @@ pub struct Progress {
 
 impl Progress {
     /// What a search that was stopped here has seen.
-    #[doc(hidden)]
     pub fn extent(&self) -> String {
         let queue = self
             .queue

@@ -71,7 +71,6 @@ impl ScopeReport {
     }
 
     /// The other edges.
-    #[doc(hidden)]
     pub fn unrefined_edges(&self) -> usize {
         self.states.saturating_sub(1) - self.refined_edges()
     }

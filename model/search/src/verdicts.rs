@@ -25,7 +25,6 @@ impl PropertyVerdict {
     }
 
     /// As [`PropertyVerdict::of`], for some of the results.
-    #[doc(hidden)]
     pub fn among(name: &str, reports: &[&ScopeReport]) -> PropertyVerdict {
         if let Some(report) = reports.iter().find(|report| report.violated.contains(&name)) {
             PropertyVerdict::Violated(report.scope.name)

@@ -21,8 +21,8 @@ use tokio::sync::Notify;
 /// every now and then does not look sound in between.
 const PROBATION: u32 = 5;
 
+/// The faults that reads of the store have met, by partition.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Damage {
     notes: Mutex<Notes>,
     /// For each partition, whether a read of it has failed. Every request asks that, so it takes no lock.
@@ -137,6 +137,7 @@ impl Damage {
         self.notes.lock().unreadable.keys().copied().collect()
     }
 
+    /// The partitions whose replicas have halted.
     pub fn halted_partitions(&self) -> Vec<Partition> {
         self.notes.lock().halted.keys().copied().collect()
     }
@@ -157,6 +158,7 @@ impl Damage {
         self.failed_reads[usize::from(partition.0)].load(Ordering::Relaxed)
     }
 
+    /// Clears the mark that a read of the partition has failed.
     pub fn forget_failed_read(&self, partition: Partition) {
         self.failed_reads[usize::from(partition.0)].store(false, Ordering::Relaxed);
     }

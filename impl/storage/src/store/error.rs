@@ -91,15 +91,6 @@ impl StoreError {
         }
     }
 
-    /// Whether it is the format of the store that this program cannot read.
-    #[doc(hidden)]
-    pub fn is_other_format(&self) -> bool {
-        match self {
-            StoreError::Engine { source, .. } => source.kind() == io::ErrorKind::Unsupported,
-            other => matches!(other, StoreError::UnknownFormat { .. }),
-        }
-    }
-
     pub(super) fn newer_format(dir: &Path, found: u8) -> StoreError {
         let why = format!(
             "it has format version {found}, and katakv {} reads version {FORMAT}",

@@ -7,7 +7,6 @@ use katakv_core::{Bytes, Epoch};
 
 /// The earliest epoch with which the history of a partition begins whose keys have come from format 3. No other
 /// history begins so late: the partition would have had to fail in all those elections.
-#[doc(hidden)]
 pub const FIRST_EPOCH_MIN: Epoch = Epoch(1000);
 
 /// The row of today for an item of format 3. `None` for the record of a client: those are not carried over.

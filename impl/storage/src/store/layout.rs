@@ -130,16 +130,17 @@ pub(super) fn decode_version(bytes: &[u8]) -> Option<EntryId> {
 }
 
 /// What an item of a snapshot is about.
-#[doc(hidden)]
 pub enum ItemKind<'a> {
     /// The value or the deadline of this key.
     OfKey(&'a [u8]),
+    /// The partition's log time.
     Clock,
+    /// Anything else, such as a client or an entry in quarantine.
     Other,
 }
 
 impl ItemKind<'_> {
-    #[doc(hidden)]
+    /// The kind of the item with this key.
     pub fn of(item_key: &[u8]) -> ItemKind<'_> {
         match item_key {
             [VALUE | DEADLINE, key @ ..] => ItemKind::OfKey(key),
@@ -150,13 +151,11 @@ impl ItemKind<'_> {
 }
 
 /// The key of the item in a snapshot that has the deadline of `key`.
-#[doc(hidden)]
 pub fn deadline_item_key(key: &[u8]) -> Bytes {
     [&[DEADLINE], key].concat().into()
 }
 
 /// The key and its deadline, if the item of a snapshot is of that kind.
-#[doc(hidden)]
 pub fn decode_deadline_item(item_key: &[u8], row: &[u8]) -> Option<(Bytes, u64)> {
     Some((item_key.strip_prefix(&[DEADLINE])?.into(), decode_number(row)?))
 }

@@ -51,26 +51,20 @@ mod snapshot;
 mod space;
 mod staging;
 #[cfg(any(test, feature = "test-support"))]
-#[doc(hidden)]
 pub mod test_support;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use crate::disk::lsm::read_only::Trust;
-#[doc(hidden)]
 pub use damage::Damage;
 pub use error::StoreError;
-#[doc(hidden)]
 pub use format_3::FIRST_EPOCH_MIN;
 pub use format_3::row_of_format_3;
 pub use layout::KEY_BYTES_MAX;
-#[doc(hidden)]
 pub use layout::{ItemKind, deadline_item_key, decode_deadline_item};
 pub use memtable::SyncTicket;
 pub use partition::PartitionStore;
 pub use scan::ScanView;
-#[doc(hidden)]
 pub use slow_reads::SlowReads;
 pub use snapshot::{Page, SnapshotCheck, StoreSnapshot};
 pub use staging::Staging;
@@ -109,7 +103,6 @@ pub struct Stores {
 }
 
 /// What the caller expects in a store's directory. Finding less means that data was lost.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expected {
     /// The directory may be vacant. A new store is then created.
@@ -158,7 +151,6 @@ impl Stores {
 
     /// As [`Stores::open`], but creates a store only if nothing is `expected`. No file is deleted or
     /// rewritten before the caller [accepts](Stores::accept) the store, or writes to it.
-    #[doc(hidden)]
     pub fn open_expecting(
         dir: &Path,
         identity: Identity,
@@ -172,7 +164,6 @@ impl Stores {
 
     /// Removes the files that a crash has left, and allows the space of deleted keys to be reclaimed. Call
     /// this only after validating the store.
-    #[doc(hidden)]
     pub fn accept(&self) -> Result<(), StoreError> {
         let engine = &self.shared.engine;
         if engine.tree.version().has_removed_rows() {
@@ -185,7 +176,6 @@ impl Stores {
     }
 
     /// Checks that the store in `dir` has all its files. This changes and locks nothing.
-    #[doc(hidden)]
     pub fn check_files(dir: &Path, depth: Depth) -> Result<(), StoreError> {
         disk().check_tree(dir, depth).map_err(StoreError::opening(dir))
     }
@@ -201,7 +191,6 @@ impl Stores {
     }
 
     /// Verifies every table of the store in `dir`, and opens the store without changing any file.
-    #[doc(hidden)]
     pub fn open_read_only(
         dir: &Path,
         identity: Identity,
@@ -324,7 +313,6 @@ impl Stores {
     }
 
     /// About how large a snapshot of the partition was at the last flush. This never waits for the disk.
-    #[doc(hidden)]
     pub fn snapshot_bytes(&self, partition: Partition) -> u64 {
         self.shared.partition_bytes(partition)
     }
@@ -335,20 +323,17 @@ impl Stores {
     }
 
     /// How long the engine takes to write what waits for it.
-    #[doc(hidden)]
     pub fn stopwatch(&self) -> Arc<Stopwatch> {
         Arc::clone(&self.shared.stopwatch)
     }
 
     /// How long the replicas wait for the tables.
-    #[doc(hidden)]
     pub fn slow_reads(&self) -> Arc<SlowReads> {
         Arc::clone(&self.shared.slow_reads)
     }
 
     /// Holds `lock` until the engine has closed its files. Snapshots and [`Staging`] keep the engine open
     /// after `self` is dropped.
-    #[doc(hidden)]
     pub fn hold(&self, lock: Lock) {
         *self.shared.held.lock() = Some(lock);
     }
@@ -359,7 +344,6 @@ impl Stores {
     }
 
     /// The damage that was no failure.
-    #[doc(hidden)]
     pub fn damage(&self) -> &Arc<Damage> {
         &self.shared.engine.damage
     }

@@ -20,7 +20,6 @@ impl Stores {
     /// Returns how far each partition can be trusted, or its damage. A damaged partition is empty in the copy.
     ///
     /// The copy has the identity of the original. Only if that is unreadable, it gets `identity`.
-    #[doc(hidden)]
     pub fn copy_intact(
         from: &Path,
         to: &Path,

@@ -14,7 +14,6 @@ const EXCESS: Duration = Duration::from_secs(2);
 
 /// By how much the slow reads have exceeded the time between them, and when the last one has ended.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct SlowReads(Mutex<Option<(Duration, Instant)>>);
 
 impl SlowReads {
@@ -28,6 +27,7 @@ impl SlowReads {
         }
     }
 
+    /// Whether recent reads have been so slow that the node counts as sick.
     pub fn crawl(&self) -> bool {
         excess_at(*self.0.lock(), Instant::now()) >= EXCESS
     }

@@ -25,7 +25,6 @@ use std::{fmt, iter, mem};
 pub(super) const COPIED_CHANGES_MAX: usize = 8192;
 
 /// An item of a snapshot, as the engine has it.
-#[doc(hidden)]
 pub struct Item {
     whole_key: Slice,
     row: Slice,
@@ -105,7 +104,6 @@ impl StoreSnapshot {
 
     /// What was `read` from it, if that may leave the node. Damage is noted. After the engine's failure the snapshot
     /// may be wrong.
-    #[doc(hidden)]
     pub fn passed_on<T>(&self, read: Result<T, StoreError>) -> Result<T, Arc<StoreError>> {
         let read = read.inspect_err(|error| self.shared.engine.damage.note_read(self.partition, error))?;
         self.shared.memtable.failure().map_or(Ok(read), Err)
@@ -196,7 +194,6 @@ impl StoreSnapshot {
     }
 
     /// All items after the key `after`, in order. Each is read when the iterator gets there.
-    #[doc(hidden)]
     pub fn items(&self, after: Option<&Bytes>) -> impl Iterator<Item = Result<Item, StoreError>> {
         // A client may send a longer one than any item has, and the engine panics at that. No item is between
         // it and its beginning.
@@ -236,7 +233,6 @@ impl StoreSnapshot {
     }
 
     /// That page and all after it. Each is read when the iterator gets there.
-    #[doc(hidden)]
     pub fn pages(
         &self,
         after: Option<&Bytes>,

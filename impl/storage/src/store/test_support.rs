@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 pub(super) const IDENTITY: Identity = Identity(*b"cluster-a/node-1");
 
+/// Opens the store of a data directory.
 pub fn open(data_dir: &Path) -> (Stores, Vec<PartitionStore>) {
     Stores::open(&data_dir.join("store"), IDENTITY).expect("the store opens")
 }

@@ -130,7 +130,6 @@ pub enum WalError {
 
 impl WalError {
     /// For `map_err`: `action`, a verb, failed on `file`.
-    #[doc(hidden)]
     pub fn io(action: &'static str, file: &Path) -> impl FnOnce(io::Error) -> WalError {
         move |source| WalError::Io {
             action,

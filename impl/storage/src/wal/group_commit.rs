@@ -218,13 +218,11 @@ impl WalHandle {
     }
 
     /// How long groups take.
-    #[doc(hidden)]
     pub fn stopwatch(&self) -> Arc<Stopwatch> {
         Arc::clone(&self.stopwatch)
     }
 
     /// How many bytes were left empty after groups since the last call. They take room as records do.
-    #[doc(hidden)]
     pub fn take_padding_bytes(&self) -> u64 {
         self.padding_bytes.swap(0, Ordering::Relaxed)
     }

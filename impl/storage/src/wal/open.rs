@@ -42,7 +42,6 @@ impl Wal {
 
     /// Checks that the segment numbers in `dir` have no gap, and that the newest segment exists at its full
     /// size. Safe to call while the log is open.
-    #[doc(hidden)]
     pub fn check_files(dir: &Path) -> Result<(), WalError> {
         newest::list_segments(dir).map(drop)
     }
@@ -57,7 +56,6 @@ impl Wal {
     }
 
     /// Returns a guard that keeps the log's directory locked, even after the log is closed.
-    #[doc(hidden)]
     pub fn share_lock(&self) -> crate::disk::Lock {
         Box::new(Arc::clone(&self.directory))
     }
@@ -106,7 +104,6 @@ impl ScannedLog {
 
     /// Returns an error that reports the segment before the oldest remaining one as missing. Callers use it
     /// when the log's beginning is gone, and no checkpoint replaces it.
-    #[doc(hidden)]
     pub fn missing_beginning(&self) -> WalError {
         let file = self.directory.segment_path(self.scan.report.first_segment - 1);
         WalError::MissingSegment { file }

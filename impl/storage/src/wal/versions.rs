@@ -15,7 +15,6 @@ pub(super) const FENCE: u64 = 0;
 impl Wal {
     /// Keeps 0.1.0 from opening the log in `dir`, for good. The log may be open: from its next group on, it has
     /// the format of today.
-    #[doc(hidden)]
     pub fn fence(dir: &Path, identity: Identity) -> Result<(), WalError> {
         let header = Header {
             segment: FENCE,
@@ -30,7 +29,6 @@ impl Wal {
     ///
     /// # Errors
     /// `UnknownVersion` if the first one is of another format. Damage is left to [`Wal::open`].
-    #[doc(hidden)]
     pub fn exists(dir: &Path) -> Result<bool, WalError> {
         // If the folder exists but cannot be listed, fail instead of reporting that there is no log.
         let numbers = if directory::exists(dir) {
@@ -72,7 +70,6 @@ impl ScannedLog {
     /// - A segment was truncated if it ends among its records and has an unexpected size.
     /// - A segment is lost if no preallocated file follows the last records. Only 0.5.0 is known to create
     ///   that file before writing a record, so this sign counts only if `is_of_0_5_0`.
-    #[doc(hidden)]
     pub fn check_end_of_older_log(&self, is_of_0_5_0: bool) -> Result<(), WalError> {
         let named = self.scan.newest.map(|newest| newest.number);
         let Some(tail) = self.scan.tail.as_ref().filter(|tail| named != Some(tail.number)) else {

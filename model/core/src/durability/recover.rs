@@ -49,7 +49,6 @@ impl<L: Log> Recovery<L> {
 
     /// The data of the snapshot that `staged` returns. The model replaces the inline data by a reference into
     /// the store, to mimic a server's snapshot record.
-    #[doc(hidden)]
     pub fn staged_data_mut(&mut self) -> Option<&mut SnapshotData> {
         self.staged.as_mut().map(|snapshot| &mut snapshot.state)
     }
@@ -169,7 +168,6 @@ impl<L: Log> Recovery<L> {
     /// [`Recovery::agrees_with`] compares only positions, and lets a snapshot record fill the gap between the
     /// store and the log. That is enough if the record contains the data. A server's record only refers to
     /// data in the store, so a store that has lost the data cannot get it back from the record.
-    #[doc(hidden)]
     pub fn check_store(&self, store: &impl Store) -> Result<(), RecoverError> {
         let applied = store.applied();
         self.agrees_with(applied)?;

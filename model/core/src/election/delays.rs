@@ -68,7 +68,6 @@ impl Delays {
 impl<L, S> Node<L, S> {
     /// Whether an election may be under way in this replica's epoch. The replica's next election timeout
     /// would then cut that election short.
-    #[doc(hidden)]
     pub fn awaits_votes(&self) -> bool {
         match self.role {
             Role::Candidate { .. } => true,

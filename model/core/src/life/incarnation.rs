@@ -94,13 +94,11 @@ impl Incarnations {
 
 impl Message {
     /// Whether a restarted replica asks by this message what it had promised.
-    #[doc(hidden)]
     pub fn is_question(&self) -> bool {
         self.class() == MessageClass::Question
     }
 
     /// Whether this message answers such a question.
-    #[doc(hidden)]
     pub fn is_answer(&self) -> bool {
         self.class() == MessageClass::Answer
     }

@@ -172,7 +172,6 @@ impl<L: Log, S> Node<L, S> {
 
     /// What this replica answers if `peer` asks now. A leader adds the copies that it counts, committed or not. Only a later
     /// leader could have replaced those, and then the epoch of the question would have deposed this one.
-    #[doc(hidden)]
     pub fn answer_to(&self, peer: NodeId) -> Promise {
         let mut promise = self.promise_of(peer);
         if let Some(durable) = self.counted_copy(peer) {
@@ -183,7 +182,6 @@ impl<L: Log, S> Node<L, S> {
 
     /// Whether the next election timeout counts as time spent waiting for a silent peer. Timeouts count once a quorum has
     /// answered, among the members of the freshest log that the replica knows of.
-    #[doc(hidden)]
     pub fn waits_out<R: Rules + ?Sized>(&self, rules: &R) -> bool {
         self.recall.as_ref().is_some_and(|recall| {
             let fresher = recall.freshest.filter(|(last, _)| *last >= self.log.last());

@@ -112,7 +112,6 @@ impl<L, S> Node<L, S> {
     }
 
     /// The progress of a follower, and the last round that it has confirmed.
-    #[doc(hidden)]
     pub fn follower(&self, peer: NodeId) -> Option<(&Progress, u64)> {
         let leadership = self.leadership()?;
         match self.config.place_of(peer) {

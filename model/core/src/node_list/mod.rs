@@ -126,7 +126,6 @@ impl<A: Clone + PartialEq> NodeList<A> {
 
     /// Whether both lists claim the same version and cannot both be right. A copy may lack the remarks. Lists of
     /// version 0 come from configuration files, which may differ.
-    #[doc(hidden)]
     pub fn contradicts(&self, other: &Self) -> bool {
         let have_remarks = ![&self.remarks, &other.remarks].contains(&&Remarks::default());
         let differ = self.nodes != other.nodes || (have_remarks && self.remarks != other.remarks);
@@ -138,7 +137,6 @@ impl<A: Clone + PartialEq> NodeList<A> {
     ///
     /// A leader calls this on the list in its log. Every true copy was committed, so it is not later than that list. If
     /// the leader is deposed and only seems to know better, it cannot commit the result.
-    #[doc(hidden)]
     pub fn outranking(&self, wrong: Option<u64>, noted: u64) -> Option<Self> {
         let wrong = wrong.filter(|wrong| *wrong >= self.version);
         let mut next = self.clone();

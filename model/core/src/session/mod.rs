@@ -48,6 +48,5 @@ mod token;
 pub use merge::Merge;
 pub use read::{Next, Read};
 pub use replies::is_final;
-#[doc(hidden)]
 pub use replies::{answers, may_include};
 pub use token::Token;

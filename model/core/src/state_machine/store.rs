@@ -23,7 +23,6 @@ pub trait Store {
 
     /// As [`Store::get`], for a client's read. A store that cannot read the key refuses, and the client asks another
     /// replica.
-    #[doc(hidden)]
     fn try_get(&self, key: &Bytes) -> Result<Option<Versioned>, Refusal> {
         Ok(self.get(key))
     }
@@ -31,7 +30,6 @@ pub trait Store {
     /// Whether the store has *halted*, because [`Store::get`] or [`Store::version`] could not read a key. The replica
     /// then applies no entry and answers no client, but it still logs and votes. A snapshot ends the halt. So may the
     /// store's owner, whose next input must then be no request: that step first has to apply the entries that wait.
-    #[doc(hidden)]
     fn has_halted(&self) -> bool {
         false
     }
@@ -62,7 +60,6 @@ pub trait Store {
 
     /// Whether the store holds all the data of the snapshot [`SnapshotData::Stored`]`(name)`. Recovery asks
     /// before it installs such a snapshot. The default, `true`, is for a store that cannot check.
-    #[doc(hidden)]
     fn has_snapshot(&self, _name: u64) -> bool {
         true
     }

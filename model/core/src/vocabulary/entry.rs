@@ -111,7 +111,6 @@ impl Op {
     }
 
     /// As [`Op::since_ms`], for the node that replaces the client's time by its own.
-    #[doc(hidden)]
     pub fn since_ms_mut(&mut self) -> Option<&mut u64> {
         match self {
             Op::PutWithTtl { since_ms, .. } => Some(since_ms),

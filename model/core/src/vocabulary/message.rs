@@ -175,7 +175,6 @@ pub enum MessageClass {
 
 impl Message {
     /// What the message means for safety.
-    #[doc(hidden)]
     pub fn class(&self) -> MessageClass {
         match self {
             Message::RequestVote { .. } => MessageClass::VoteRequest,

@@ -70,9 +70,7 @@ mod wrong_value;
 use crate::system::System;
 use crate::world::state::State;
 pub(crate) use forgotten_promises_never_count::lacks_promise;
-#[doc(hidden)]
 pub use no_overdue_key_served::requests_on_overdue_keys;
-#[doc(hidden)]
 pub use queries::entry_at;
 pub(crate) use queries::is_recovering;
 pub use queries::{holds_write, is_member};

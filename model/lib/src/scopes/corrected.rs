@@ -24,7 +24,6 @@ pub(crate) fn with_former_bounds(scope: Scope, name: &str) -> Scope {
 ///
 /// # Errors
 /// As [`by_name`](super::by_name).
-#[doc(hidden)]
 pub fn of_any_release(name: &str) -> Result<Scope, bounds::ScopeError> {
     let today = super::by_name(name)?;
     let former = with_former_bounds(today, name);

@@ -10,7 +10,6 @@ mod selection;
 mod unused;
 
 pub use bounds::ScopeError;
-#[doc(hidden)]
 pub use corrected::of_any_release;
 pub(crate) use corrected::with_former_bounds;
 pub use guarantees::{GUARANTEES, Guarantee};

@@ -36,7 +36,7 @@ pub struct System {
     pub scope: Scope,
     /// The decisions of the protocol.
     pub rules: &'static DynRules,
-    #[doc(hidden)]
+    /// What the search has seen so far.
     pub observed: Observed,
     /// The witnesses that a search looks for, as bits. Looking for all of them would take a quarter of its
     /// time.
@@ -44,7 +44,6 @@ pub struct System {
     /// The same for what the properties are about.
     pub(crate) possible_subjects: u128,
     /// Whether each step is checked against the proved protocol.
-    #[doc(hidden)]
     pub checks_refinement: bool,
     pub(crate) starts: Starts,
     /// Whether nodes are like those of 0.3.0, whatever the rules say: they refuse no late message, and know of no founders.
@@ -54,17 +53,15 @@ pub struct System {
     /// Those models also let a merge of three epochs fail.
     pub(crate) has_former_crashes: bool,
     /// Whether a duplicating network also repeats a client's write, as in the models up to 0.7.0.
-    #[doc(hidden)]
     pub repeats_writes: bool,
     /// Whether the setup steps before the initial state may deliver messages that change nothing. See
     /// [`System::with_drained_start`].
     pub(crate) has_drained_start: bool,
     pub(crate) step_cache: StepCache,
     pub(crate) property_cache: PropertyCache,
-    #[doc(hidden)]
+    /// Each watcher sees every step of a search.
     pub watchers: Vec<Box<dyn Watcher>>,
     /// The steps after which a search begins. Every path that it reports begins with them.
-    #[doc(hidden)]
     pub prefix: Vec<action::Action>,
     pub(crate) key: Bytes,
     pub(crate) values: Vec<Bytes>,
@@ -83,7 +80,6 @@ impl System {
 
     /// Makes the setup steps before the initial state also deliver messages that have no effect, unless the
     /// scope skips such deliveries. The released test vectors start from the resulting state.
-    #[doc(hidden)]
     pub fn with_drained_start(self) -> System {
         System {
             has_drained_start: true,
@@ -97,7 +93,6 @@ impl System {
     }
 
     /// Shows a state to the watchers, which have a user's own properties and constraints. Returns whether a search enters it.
-    #[doc(hidden)]
     pub fn judge(&self, state: &mut State, arrival: step::Arrival<'_>) -> bool {
         self.watchers
             .iter()
@@ -186,7 +181,6 @@ impl System {
     }
 
     /// The client actor takes a reply. If that ends an operation, returns what the application gets.
-    #[doc(hidden)]
     pub fn give_reply(&self, client: &mut Client, request: RequestId, reply: &Reply) -> Option<Reply> {
         let workload = self.workload();
         client.receive(&workload, request, reply, &self.op(workload.first_write, 0))
@@ -216,7 +210,6 @@ impl System {
     }
 
     /// The client actor that has sent the request, if one has. The first sends reads, and the writes if it has any.
-    #[doc(hidden)]
     pub fn sender_of(&self, request: RequestId) -> Option<NodeId> {
         let script = self.scope.client.as_ref()?;
         let is_read = |first: u64| (first..=first + u64::from(script.reads)).contains(&request.0);

@@ -54,7 +54,6 @@ impl System {
     }
 
     /// `scope` under `rules`, in the model of the same release as this system.
-    #[doc(hidden)]
     pub fn alike(&self, scope: Scope, rules: &'static DynRules) -> System {
         System {
             starts: self.starts,
@@ -162,7 +161,6 @@ impl System {
     }
 
     /// The same before its first inputs.
-    #[doc(hidden)]
     pub fn unstarted(&self, id: NodeId) -> Replica {
         let mut losses = self.scope.losses.1.iter();
         let corruptible = losses.any(|loss| ![Loss::Disk, Loss::ALL_RECORDS].contains(loss));
@@ -180,7 +178,6 @@ impl System {
 
     /// A sync or a delivery that changes something, if one is possible, and the state after it. On a duplicating
     /// network, many deliveries lead back to the same state.
-    #[doc(hidden)]
     pub fn next_drain_step(&self, state: &State) -> Option<(Action, State)> {
         let mut actions = Vec::new();
         self.enabled(state, &mut actions);
@@ -189,7 +186,6 @@ impl System {
     }
 
     /// The same among the `actions` that are possible.
-    #[doc(hidden)]
     pub fn drain_step_among<'a>(
         &self,
         state: &State,

@@ -19,7 +19,6 @@ const NO_FOUNDER: &str = "a node that has lost its disk does not found its clust
 
 impl System {
     /// Whether `action` is within the assumptions about faults in `state`, and befalls a replica that the scope lets it befall.
-    #[doc(hidden)]
     pub fn assumes(&self, state: &State, action: &Action) -> bool {
         let (node, unsteady) = (action.node(), self.scope.unsteady);
         let is_fault = match action {
@@ -43,7 +42,6 @@ impl System {
     }
 
     /// The assumption about faults that `action` is beyond in `state`, if there is one.
-    #[doc(hidden)]
     pub fn beyond(&self, state: &State, action: &Action) -> Option<&'static str> {
         let overlaps = |node: NodeId, next: Mishap| {
             state.all().any(|replica| {

@@ -77,7 +77,6 @@ impl System {
     }
 
     /// The same as a search takes it: see [`System::judge`].
-    #[doc(hidden)]
     pub fn follow(&self, before: &State, action: &Action) -> Option<Transition> {
         let mut transition = self.perform(before, action)?;
         self.judge(&mut transition.state, Some((before, action)))
@@ -85,7 +84,6 @@ impl System {
     }
 
     /// The state in which a search begins, as the watchers have judged it: the one after [`System::prefix`].
-    #[doc(hidden)]
     pub fn outset(&self) -> State {
         let (mut before, mut state) = (None, self.initial());
         for action in &self.prefix {

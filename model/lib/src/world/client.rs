@@ -97,19 +97,16 @@ pub struct Client {
     /// How many reads have returned a value.
     pub answered: u8,
     sent_writes: u8,
-    #[doc(hidden)]
+    /// How many session reads the client has sent.
     pub sent_reads: u8,
     pub(crate) sent_linearizable_reads: u8,
     /// How often the client has sent its session token to the second client.
-    #[doc(hidden)]
     pub handovers: u8,
     /// The request whose reply the client waits for.
-    #[doc(hidden)]
     pub awaited: Option<RequestId>,
     reading: Option<Reading>,
     merging: Option<Box<handover::Merging>>,
     /// Whether a merge of tokens was refused.
-    #[doc(hidden)]
     pub was_refused_merge: bool,
     /// The positions that merges have neither kept nor reported as lost.
     pub(crate) dropped: Vec<EntryId>,
@@ -130,7 +127,6 @@ struct Reading {
 
 impl Client {
     /// The session token.
-    #[doc(hidden)]
     pub fn token(&self) -> Token {
         Token::new(self.seen, self.in_doubt)
     }
@@ -150,7 +146,6 @@ impl Client {
     }
 
     /// How many of its writes the client has sent.
-    #[doc(hidden)]
     pub fn sent_writes(&self) -> usize {
         self.sent_writes.into()
     }

@@ -202,7 +202,6 @@ impl Ledger {
     }
 
     /// What is spent of most budgets, as one word. No cached property reads it.
-    #[doc(hidden)]
     pub fn spent(&self) -> u64 {
         u64::from_le_bytes([
             self.crashes,

@@ -130,7 +130,6 @@ impl Clone for Network {
 
 impl Network {
     /// One without messages.
-    #[doc(hidden)]
     pub fn new(kind: NetworkKind) -> Network {
         Network {
             kind,
@@ -241,7 +240,6 @@ impl Network {
     }
 
     /// Only the messages that `stays` selects, on a network that repeats nothing.
-    #[doc(hidden)]
     pub fn keep_once(&mut self, stays: impl Fn(&Envelope) -> bool) {
         self.drop_where(|envelope| !stays(envelope));
         if self.kind == NetworkKind::Duplicating {

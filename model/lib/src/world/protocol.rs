@@ -96,19 +96,16 @@ pub trait Protocol: Send + Sync {
     }
 
     /// As [`Node::awaits_expiry`].
-    #[doc(hidden)]
     fn awaits_expiry(&self, node: &MemNode, request: &RequestBody, arrived_ms: u64) -> bool {
         node.awaits_expiry(request, arrived_ms)
     }
 
     /// As `Node::removal_for`.
-    #[doc(hidden)]
     fn removal_for(&self, node: &MemNode, waiting: &[RequestBody], now_ms: u64) -> Option<RequestBody> {
         node.removal_for(waiting, now_ms)
     }
 
     /// Begins to merge two session tokens. Only a mutant refuses.
-    #[doc(hidden)]
     fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {
         Some(Merge::new(one, other))
     }
@@ -130,7 +127,6 @@ pub trait Protocol: Send + Sync {
     }
 
     /// Adds an acknowledged write to a session token. Calls [`Token::record_write`], unless a mutant overrides it.
-    #[doc(hidden)]
     fn record_write(&self, token: &mut Token, at: EntryId) {
         token.record_write(at);
     }

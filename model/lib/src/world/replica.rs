@@ -140,13 +140,11 @@ impl Replica {
     }
 
     /// Whether recovery has rejected the replica's disk. A real node would stay down.
-    #[doc(hidden)]
     pub fn cannot_restart(&self) -> bool {
         self.refusal().is_some_and(|why| why.starts_with(CANNOT_RESTART))
     }
 
     /// Whether the replica has failed an assertion. That would end a real node's process.
-    #[doc(hidden)]
     pub fn has_panicked(&self) -> bool {
         self.refusal().is_some_and(|why| why.starts_with(PANICS))
     }

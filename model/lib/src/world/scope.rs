@@ -285,40 +285,34 @@ impl Scope {
     }
 
     /// The nodes that are no members at first, from [`NEWCOMER`] on.
-    #[doc(hidden)]
     pub fn newcomers(&self) -> impl Iterator<Item = NodeId> + use<> {
         let count = if self.moves > 0 { self.nodes - 3 } else { 0 };
         (NEWCOMER.0..NEWCOMER.0 + count).map(NodeId)
     }
 
     /// Whether the client actor writes. Then other clients write only before it, and send no linearizable reads.
-    #[doc(hidden)]
     pub fn has_writing_client(&self) -> bool {
         self.client.is_some_and(|script| !script.writes.is_empty())
     }
 
     /// The number of the client actor's first write. The scope's `writes` come before it.
-    #[doc(hidden)]
     pub fn first_client_write(&self) -> u8 {
         if self.has_writing_client() { self.writes } else { 0 }
     }
 
     /// How many writes there are in all: plain ones, transactions, and those of the client actor.
-    #[doc(hidden)]
     pub fn all_writes(&self) -> usize {
         let scripted = self.client.map_or(0, |script| script.writes.len());
         usize::from(self.writes) + usize::from(self.transactions) + scripted
     }
 
     /// The name of the built-in scope that this one is, or extends.
-    #[doc(hidden)]
     pub fn root_name(&self) -> &'static str {
         self.name.split(' ').next().unwrap_or_default()
     }
 
     /// Whether this is the sandbox, or extends it. Such a scope may have more writes, and its session reads
     /// may carry any position.
-    #[doc(hidden)]
     pub fn is_sandbox(&self) -> bool {
         self.root_name() == SANDBOX
     }

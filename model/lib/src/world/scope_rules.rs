@@ -7,7 +7,6 @@ use katakv_core::Limits;
 
 impl Scope {
     /// Whether every optional part of the protocol is on, as in a server. Sizes and timeouts may be smaller.
-    #[doc(hidden)]
     pub fn has_server_switches(&self) -> bool {
         let switches = |it: Limits| {
             [
@@ -22,7 +21,6 @@ impl Scope {
     }
 
     /// Whether disks go back or are replaced unnoticed, and replicas do not ask what they had promised. No server runs like that.
-    #[doc(hidden)]
     pub fn trusts_old_disks(&self) -> bool {
         let goes_back = self.losses.1.iter().any(|loss| matches!(loss, Loss::Latest(_)));
         self.losses.0 > 0 && goes_back && self.limits.recall_attempts == 0

@@ -87,7 +87,6 @@ impl Replica {
     }
 
     /// The inputs of its latest start, for `started`, which has just recovered in its place.
-    #[doc(hidden)]
     pub fn first_inputs(&self, started: &MemNode) -> Vec<StartFact> {
         match self.past().starts.former {
             None => self.startup().inputs(started).collect(),

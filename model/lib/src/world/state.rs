@@ -48,11 +48,9 @@ pub struct State {
     /// The step properties that were violated on the way here. The digest leaves out the reasons.
     pub(crate) step_violations: Option<Arc<StepViolations>>,
     /// In a search for a scenario: how many of its milestones the path to this state has passed.
-    #[doc(hidden)]
     pub milestones: u8,
     pub(crate) digest: u64,
     /// The digest of what cached properties read: everything but the network, the router and what is spent of budgets.
-    #[doc(hidden)]
     pub property_digest: u64,
     /// [`Ledger::digest_without_names`], mixed with the step violations.
     pub(crate) ledger_digest: u64,
@@ -65,7 +63,6 @@ impl State {
     }
 
     /// The same, if `node` is a replica.
-    #[doc(hidden)]
     pub fn find(&self, node: NodeId) -> Option<&Arc<Replica>> {
         match node {
             NEWCOMER => self.newcomer.as_ref(),
@@ -113,30 +110,27 @@ impl State {
     }
 
     /// Makes a search tell this state from an equal one whose path has passed another number of milestones.
-    #[doc(hidden)]
     pub fn set_milestones(&mut self, passed: u8) {
         self.milestones = passed;
         self.digest = mix([self.digest, passed.into()]);
     }
 
     /// Makes a search end here as at a violation, even if another step has led to the same state before.
-    #[doc(hidden)]
     pub fn flag(&mut self) {
         self.digest = FLAGGED;
     }
 
-    #[doc(hidden)]
+    /// Whether a watcher has flagged the step that led to this state.
     pub fn is_flagged(&self) -> bool {
         self.digest == FLAGGED
     }
 
     /// The digest of what cached properties read. It is the key of their cache.
-    #[doc(hidden)]
     pub fn property_digest(&self) -> u64 {
         self.property_digest
     }
 
-    #[doc(hidden)]
+    /// Computes the digest again. With `symmetry`, it does not depend on the names of the replicas.
     pub fn update_digest(&mut self, symmetry: bool) {
         let violated = self.step_violations.iter().flat_map(|it| it.keys());
         let add = |digest, index: &usize| mix([digest, *index as u64]);
@@ -181,7 +175,6 @@ impl State {
 
     /// The renamings that exchange only replicas which are in the same state, such as two idle followers.
     /// Messages in flight do not count.
-    #[doc(hidden)]
     pub fn symmetries(&self) -> impl Iterator<Item = Renaming> {
         let renamed = |renaming| self.digests_renamed(renaming).1;
         let all = Renaming::ALL.into_iter();

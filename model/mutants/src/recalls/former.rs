@@ -81,7 +81,6 @@ impl Rules for OldVoteCounts {
 }
 
 /// The protocol of an earlier release. Its traces and event logs follow it.
-#[doc(hidden)]
 pub struct Former {
     /// The middle number of the release.
     minor: u8,
@@ -123,7 +122,6 @@ pub(crate) const RULES_OF_0_3_0: Mutant = Mutant {
 };
 
 /// The mutants that have the rules of a release, the newest first. A trace that only these rules allow opens under them.
-#[doc(hidden)]
 pub const RELEASED: [Mutant; 2] = [RULES_OF_0_3_0, RULES_OF_0_2_0];
 
 impl Rules for Former {

@@ -175,7 +175,6 @@ impl View {
     }
 
     /// Of a newcomer that has never held the partition before. It looks like a rebuilt replica, so only an observer can tell.
-    #[doc(hidden)]
     pub fn in_first_life(self) -> View {
         View {
             is_first_life: true,

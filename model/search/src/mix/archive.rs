@@ -31,6 +31,7 @@ impl<E> Default for Archive<E> {
 }
 
 impl<E: PathEnd> Archive<E> {
+    /// Notes that a walk has reached `situation` at `end`.
     pub fn add(&mut self, situation: u64, end: &E) {
         let place = *self.places.entry(situation).or_insert_with(|| {
             self.situations.push((0, end.clone()));

@@ -6,6 +6,7 @@ use super::dice::Dice;
 /// The weight of what is held: it happens only if nothing else can.
 pub const HELD: f64 = 1e-9;
 
+/// The preferences of one walk.
 pub struct Bias {
     /// Decides the weights, and what is held when.
     pub(super) seed: u64,
@@ -16,6 +17,7 @@ pub struct Bias {
 }
 
 impl Bias {
+    /// Draws the preferences.
     pub fn new(dice: &mut Dice) -> Bias {
         Bias {
             seed: dice.word(),

@@ -2,13 +2,16 @@
 
 use katakv_model_lib::world::digest::mix;
 
+/// A generator of our own, because the seeds in stored findings must keep their meaning.
 pub struct Dice(u64);
 
 impl Dice {
+    /// A generator whose seed has several parts.
     pub fn new<const N: usize>(seed: [u64; N]) -> Dice {
         Dice(mix(seed))
     }
 
+    /// Any number.
     pub fn word(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(1);
         mix([self.0])
@@ -19,10 +22,12 @@ impl Dice {
         (self.word() >> 11) as f64 / (1u64 << 53) as f64
     }
 
+    /// From 0 to below `bound`.
     pub fn below(&mut self, bound: usize) -> usize {
         (self.word() % bound as u64) as usize
     }
 
+    /// One element of `all`.
     pub fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
         all[self.below(all.len())]
     }

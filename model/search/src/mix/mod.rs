@@ -10,17 +10,13 @@
 //! | `finding` | shrinks a violation |
 //! | `blind` | how many mutants this search catches |
 
-#[doc(hidden)]
 pub mod archive;
-#[doc(hidden)]
 pub mod bias;
 pub mod blind;
-#[doc(hidden)]
 pub mod dice;
 mod draw;
 mod features;
 mod finding;
-#[doc(hidden)]
 pub mod schedule;
 mod walks;
 

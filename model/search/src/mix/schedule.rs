@@ -21,6 +21,7 @@ enum Weather {
     Calm,
 }
 
+/// The weights and held things of one walk.
 pub struct Schedule {
     weather: Weather,
     dice: Dice,

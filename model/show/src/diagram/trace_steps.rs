@@ -144,7 +144,6 @@ impl TraceSteps {
     }
 
     /// Prepares a path through `system`. Only a page needs a grid for each step.
-    #[doc(hidden)]
     pub fn drawn(system: &System, explained: &Explained, has_grids: bool) -> TraceSteps {
         let Claimed { trace, claim } = &explained.claimed;
         let mut sent_messages = SentMessages::new(system.scope.network);

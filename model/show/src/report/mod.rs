@@ -52,7 +52,6 @@ pub struct PartResult {
 
 impl PartResult {
     /// How the summary of a part begins that the machine has kept from running.
-    #[doc(hidden)]
     pub const TROUBLE: &str = "trouble with this machine";
 
     /// The result of a part that has left nothing out.

@@ -121,7 +121,7 @@ fn a_halt_at_a_failed_read_of_any_errno_lasts_until_the_table_was_read_again() {
     for errno in 1..=133 {
         let damage = Damage::default();
         let failed = || failed_read(7, io::Error::from_raw_os_error(errno));
-        assert!(damage.note_halt(P, failed()).is_err() && !failed().is_other_format());
+        assert!(damage.note_halt(P, failed()).is_err());
         assert!(!failed().needs_rebuild(), "{errno}");
         damage.allow_halts();
         damage.note_halt(P, failed()).unwrap();

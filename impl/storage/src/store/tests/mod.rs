@@ -256,10 +256,7 @@ fn a_store_of_another_node_or_format_is_refused() {
     let error = with_row(&[255], &[&[200], &IDENTITY.0[..]].concat());
     let names_both = error.to_string().contains("version 200, and katakv")
         && error.to_string().contains("reads version 7");
-    assert!(
-        names_both && error.is_other_format() && !error.needs_rebuild(),
-        "{error}"
-    );
+    assert!(names_both && !error.needs_rebuild(), "{error}");
 
     // A store with a journal has this file. It must not be taken for an empty one.
     fs::write(data_dir.path().join("version"), "FJL").unwrap();

@@ -29,7 +29,7 @@ pub struct Witness {
     pub name: &'static str,
     /// The property that says nothing if this never happens.
     pub of: &'static str,
-    #[doc(hidden)]
+    /// Recognises the state or step in which it happens.
     pub seen: Seen,
 }
 

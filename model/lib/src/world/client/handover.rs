@@ -18,7 +18,6 @@ pub(super) struct Merging {
 
 impl Client {
     /// Whether a merge waits for a replica.
-    #[doc(hidden)]
     pub fn is_merging(&self) -> bool {
         self.merging.is_some()
     }
