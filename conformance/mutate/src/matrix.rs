@@ -133,21 +133,20 @@ impl Layers {
                 .transpose()
         })?;
         // The simulation runs a thousand clusters for each bug, so optimising it pays.
-        let mut programs = workspace.build_programs(&[
+        let mut built = workspace.build_without_errors(&[
             "build",
             "--release",
             "--package=katakv-conformance",
             "--bin=katakv-conformance",
         ])?;
-        let program = programs.pop().context("cargo has built no program")?;
+        let program = built.programs.pop().context("cargo has built no program")?;
         let mut suites = BTreeMap::new();
         if chosen.contains(&Layer::Suite) {
             for [target, _] in ALL.iter().map(|bug| &bug.tests) {
                 if !suites.contains_key(target.as_str()) {
                     let tests = [&["test", "--no-run", "--release", target], &TESTED[..]].concat();
-                    let mut programs = workspace.build_programs(&tests)?;
-                    // The others are those that the tests start.
-                    programs.retain(|program| program.parent().is_some_and(|dir| dir.ends_with("deps")));
+                    let built = workspace.build_without_errors(&tests)?.tests;
+                    let programs = Vec::from_iter(built.into_iter().map(|test| test.path));
                     suites.insert(target.as_str(), programs);
                 }
             }

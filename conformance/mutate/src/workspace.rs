@@ -71,12 +71,7 @@ impl Workspace {
         if is_seeded {
             fs::remove_dir_all(&copy)?;
             fs::create_dir(&copy)?;
-            for part in [".fingerprint", "build", "deps"] {
-                seed(
-                    &target.join("debug").join(part),
-                    &dir.join("target/debug").join(part),
-                )?;
-            }
+            seed(&target.join("debug/build"), &dir.join("target/debug/build"))?;
         }
         for path in files(&copy)?.keys().filter(|path| !sources.contains_key(*path)) {
             fs::remove_file(copy.join(path))?;
@@ -116,16 +111,16 @@ impl Workspace {
         &self.copy
     }
 
-    /// Builds what `cargo` names, and returns the programs.
-    pub fn build_programs(&self, cargo: &[&str]) -> anyhow::Result<Vec<PathBuf>> {
-        let Build { programs, errors, .. } = self.build(cargo)?;
-        let errors: Vec<String> = errors.into_iter().map(|error| error.text).collect();
+    /// Builds what `cargo` names. An error of the compiler is an error.
+    pub fn build_without_errors(&self, cargo: &[&str]) -> anyhow::Result<Build> {
+        let build = self.build(cargo)?;
+        let errors = Vec::from_iter(build.errors.iter().map(|error| &*error.text));
         ensure!(
             errors.is_empty(),
             "the code does not compile:\n{}",
             errors.join("\n")
         );
-        Ok(programs)
+        Ok(build)
     }
 
     /// Runs Cargo.
@@ -201,7 +196,9 @@ fn seed(from: &Path, to: &Path) -> std::io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (path, copy) = (entry.path(), to.join(entry.file_name()));
-        let is_large = from.ends_with("deps") && path.extension().is_none_or(|extension| extension != "d");
+        // A build script may change its output in place.
+        let is_compiled = from.ends_with("out") && !from.with_file_name("run").exists();
+        let is_large = is_compiled && path.extension().is_none_or(|extension| extension != "d");
         if path.is_dir() {
             seed(&path, &copy)?;
         } else if !is_large || fs::hard_link(&path, &copy).is_err() {

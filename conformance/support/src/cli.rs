@@ -110,7 +110,9 @@ pub fn words(text: &str) -> Vec<String> {
 /// The program that Cargo has built with this test.
 pub fn katakv(arguments: &[String]) -> Command {
     let test = std::env::current_exe().unwrap();
-    let mut command = Command::new(test.parent().unwrap().with_file_name("katakv"));
+    // Cargo keeps a test somewhere below the folder `build`, and the programs beside that folder.
+    let build = test.ancestors().find(|folder| folder.ends_with("build"));
+    let mut command = Command::new(build.unwrap().with_file_name("katakv"));
     command.args(arguments).env_remove("RUST_LOG");
     command
 }
