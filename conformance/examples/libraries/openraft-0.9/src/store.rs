@@ -15,7 +15,7 @@ pub type Membership = openraft::StoredMembership<u64, openraft::EmptyNode>;
 pub type Meta = openraft::SnapshotMeta<u64, openraft::EmptyNode>;
 pub type Snapshot = openraft::Snapshot<Types>;
 pub type Vote = openraft::Vote<u64>;
-pub type Result<T> = std::result::Result<T, openraft::StorageError<u64>>;
+type Result<T> = std::result::Result<T, openraft::StorageError<u64>>;
 
 impl RaftLogReader<Types> for Store {
     async fn try_get_log_entries<R: RangeBounds<u64>>(&mut self, range: R) -> Result<Vec<Entry>> {
@@ -40,12 +40,14 @@ impl RaftLogStorage<Types> for Store {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<()> {
-        self.sync(Record::Vote(*vote)).await
+        self.sync(Record::Vote(*vote)).await;
+        Ok(())
     }
 
     async fn save_committed(&mut self, id: Option<LogId>) -> Result<()> {
         // A restarted leader serves reads at once, so its commit index must be durable.
-        self.sync(Record::Committed(id)).await
+        self.sync(Record::Committed(id)).await;
+        Ok(())
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>> {
@@ -62,17 +64,19 @@ impl RaftLogStorage<Types> for Store {
     }
 
     async fn truncate(&mut self, first: LogId) -> Result<()> {
-        self.sync(Record::TruncateFrom(first.index)).await
+        self.sync(Record::TruncateFrom(first.index)).await;
+        Ok(())
     }
 
     async fn purge(&mut self, last: LogId) -> Result<()> {
-        self.sync(Record::Purge(last)).await
+        self.sync(Record::Purge(last)).await;
+        Ok(())
     }
 }
 
 impl RaftSnapshotBuilder<Types> for Store {
     async fn build_snapshot(&mut self) -> Result<Snapshot> {
-        self.take_snapshot().await
+        Ok(self.take_snapshot().await)
     }
 }
 
@@ -102,7 +106,7 @@ impl RaftStateMachine<Types> for Store {
     }
 
     async fn install_snapshot(&mut self, meta: &Meta, values: Values) -> Result<()> {
-        self.sync(Record::Snapshot(meta.clone(), values.clone())).await?;
+        self.sync(Record::Snapshot(meta.clone(), values.clone())).await;
         self.state().restore(meta.clone(), values);
         Ok(())
     }

@@ -3,7 +3,7 @@
 //!
 //! The adapter for openraft 0.9 shares this file. Each `store.rs` fits it to the traits of its release.
 
-use crate::store::{Entry, LogId, Membership, Meta, Result, Snapshot, Values, Vote};
+use crate::store::{Entry, LogId, Membership, Meta, Snapshot, Values, Vote};
 use crate::{Limits, Types};
 use openraft::{EntryPayload, LogState};
 use serde::{Deserialize, Serialize};
@@ -109,10 +109,9 @@ impl Store {
         self.state().update(record);
     }
 
-    pub async fn sync(&self, record: Record) -> Result<()> {
+    pub async fn sync(&self, record: Record) {
         kit::sync(&record).await;
         self.state().update(record);
-        Ok(())
     }
 
     /// Appends to the log. Calls `flushed` once the entries are durable, or at once with `early_flush`.
@@ -127,11 +126,11 @@ impl Store {
     }
 
     /// Takes a snapshot of the state machine, and waits until the snapshot is durable.
-    pub async fn take_snapshot(&self) -> Result<Snapshot> {
+    pub async fn take_snapshot(&self) -> Snapshot {
         let meta = self.state().applied.clone();
         let snapshot = self.state().values.clone();
         let record = Record::Snapshot(meta.clone(), snapshot.clone());
-        self.sync(record).await?;
-        Ok(Snapshot { meta, snapshot })
+        self.sync(record).await;
+        Snapshot { meta, snapshot }
     }
 }

@@ -7,7 +7,7 @@ use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMach
 use openraft::type_config::alias;
 use openraft::{LogIdOptionExt, LogState, RaftLogReader, RaftSnapshotBuilder};
 use std::collections::BTreeMap;
-pub use std::io::Result;
+use std::io::Result;
 use std::ops::RangeBounds;
 
 pub type Values = BTreeMap<String, String>;
@@ -41,7 +41,8 @@ impl RaftLogStorage<Types> for Store {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<()> {
-        self.sync(Record::Vote(*vote)).await
+        self.sync(Record::Vote(*vote)).await;
+        Ok(())
     }
 
     async fn save_committed(&mut self, id: Option<LogId>) -> Result<()> {
@@ -65,11 +66,13 @@ impl RaftLogStorage<Types> for Store {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<()> {
-        self.sync(Record::TruncateFrom(last.next_index())).await
+        self.sync(Record::TruncateFrom(last.next_index())).await;
+        Ok(())
     }
 
     async fn purge(&mut self, last: LogId) -> Result<()> {
-        self.sync(Record::Purge(last)).await
+        self.sync(Record::Purge(last)).await;
+        Ok(())
     }
 }
 
@@ -77,7 +80,7 @@ impl RaftSnapshotBuilder<Types> for Store {
     type SnapshotData = Values;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot> {
-        self.take_snapshot().await
+        Ok(self.take_snapshot().await)
     }
 }
 
@@ -110,7 +113,7 @@ impl RaftStateMachine<Types> for Store {
     async fn install_snapshot(&mut self, meta: &Meta, values: Values) -> Result<()> {
         // At startup the library installs the snapshot that is already on the disk.
         if self.state().snapshot_id() != meta.last_log_id {
-            self.sync(Record::Snapshot(meta.clone(), values.clone())).await?;
+            self.sync(Record::Snapshot(meta.clone(), values.clone())).await;
         }
         self.state().restore(meta.clone(), values);
         Ok(())
