@@ -11,6 +11,15 @@ async function countForEver(client, key) {
   for (;;) await client.incr(key).catch(() => {}).then(() => pause(20));
 }
 
+async function scan(name) {
+  const client = await require(name).createClient({ url: url(ports[0]) }).connect();
+  const keys = await times(100, (number) => `scanned:${name}:${number}`);
+  await Promise.all(keys.map((key) => client.set(key, "1")));
+  // Release 4 yields keys, and later ones yield pages.
+  const scanned = await Array.fromAsync(client.scanIterator({ MATCH: `scanned:${name}:*` }));
+  assert.deepEqual(new Set(scanned.flat()), new Set(keys));
+}
+
 const checks = {
   async redlock() {
     const Redlock = require("redlock");
@@ -47,13 +56,9 @@ const checks = {
     await keyv.clear();
     assert.equal(await keyv.get(keys[0]), undefined);
   },
-  async "node-redis 4"() {
-    const client = await require("redis4").createClient({ url: url(ports[0]) }).connect();
-    await times(100, (number) => client.set(`scanned${number}`, "1"));
-    const keys = new Set();
-    for await (const key of client.scanIterator({ MATCH: "scanned*" })) keys.add(key);
-    assert.equal(keys.size, 100);
-  },
+  "node-redis": () => scan("redis"),
+  // This older release is tried on purpose: it keeps a cursor in a double, and speaks RESP2.
+  "node-redis 4": () => scan("redis4"),
   // The web application of test_web.py, on one shared connection. It listens at the second port.
   async web() {
     const { execute } = require("../../../../impl/examples/redis/shopping_cart.js");

@@ -84,7 +84,7 @@ def test_limits(plain, name):
     assert limiter.hit(limit, name)
 
 
-@pytest.mark.parametrize("library", ["redlock", "rate-limiter-flexible", "node-redis 4"])
+@pytest.mark.parametrize("library", ["redlock", "rate-limiter-flexible", "node-redis", "node-redis 4"])
 def test_a_library_of_node(plain, library):
     subprocess.run(["node", SCRIPT, library, str(plain.port)], check=True, timeout=120)
 
@@ -120,8 +120,7 @@ def test_cluster_clients_go_on_through_a_rolling_restart(processes):
         for node in (2, 1, 0):
             cluster.nodes[node].terminate()
             cluster.nodes[node].wait()
-            # node-redis waits for its master to come back.
-            all_write(["redis-py", "ioredis"])
+            all_write(["redis-py", *names])
             cluster.nodes[node] = cluster.serve(node)
             until(lambda node=node: cluster.run("transfer-leadership", "p0", "--to", node))
             all_write(["redis-py", *names])
