@@ -4,9 +4,9 @@ starts only if twice its estimate fits into the run's 83 minutes. Parts that you
 that reaches that limit, or takes ten times its estimate, has failed. The first optional part of a run, which changes with
 each commit, starts if its estimate fits once. If the limit stops it before twice its estimate, it is "cut off".
 
-It needs Linux, bash, git, Rust, a C compiler, Python 3.11, and the registries of Cargo, pip and npm. It installs missing
-programs with apt-get, as root or by sudo without a password, and with micromamba. A check that this machine cannot run
-is listed at the end. Under `--all` it also fails its part, unless `--except` names it."""
+It needs Linux, bash, git, Rust 1.100, a C compiler, Python 3.11, Node.js 26, and the registries of Cargo, pip and npm. It
+installs other missing programs with apt-get, as root or by sudo without a password, and with micromamba. A check that this
+machine cannot run is listed at the end. Under `--all` it also fails its part, unless `--except` names it."""
 
 import argparse
 import math

@@ -34,6 +34,8 @@ PYTHON = r"conformance/python/(katakv_checks/\w+\.|req|run)"
 #: What these change may break anything.
 EVERYTHING = r"\.ci/|\.cargo/config|Cargo\.(toml|lock)$|rust-toolchain|conformance/python/katakv_checks/ci/"
 
+STRICT_CARGO = "CARGO_BUILD_WARNINGS=deny cargo"
+
 #: The main job passes without z3.
 REPORT_MISSING_Z3 = "z3 --version || echo 'NOT CHECKED: the proof. It needs z3'"
 
@@ -69,7 +71,7 @@ PARTS = (
         "pages",
         "the documentation of the crates, warnings denied",
         "computing",
-        ('RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked',),
+        (f"{STRICT_CARGO} doc --workspace --no-deps --locked",),
         needs=("build",),
         is_always_run=True,
     ),
@@ -81,9 +83,9 @@ PARTS = (
             "cargo fmt --all --check",
             "bash .ci/links",
             "bash .ci/purity",
-            "cargo clippy --workspace --all-targets --locked -- -D warnings",
-            "cargo clippy --workspace --test sweeps --test porcupine --locked -- -D warnings",
-            "cargo clippy -p katakv --no-default-features --locked -- -D warnings",
+            f"{STRICT_CARGO} clippy --workspace --all-targets --locked",
+            f"{STRICT_CARGO} clippy --workspace --test sweeps --test porcupine --locked",
+            f"{STRICT_CARGO} clippy -p katakv --no-default-features --locked",
             "bash .ci/audit",
             ".ci/scripts",
             ".ci/workflow",

@@ -28,15 +28,16 @@ class Check(NamedTuple):
 CHECKS = {
     "actionlint": Check("actionlint or micromamba", r": the workflow for GitHub"),
     "advisories": Check("access to RustSec's database", r": advisories"),
-    "debian": Check("apt-get and Debian 12's packages", r"INSTALLED: (?!Go )|: the package lists|: Redis's own tests"),
+    "debian": Check("apt-get and Debian 12's packages", r"INSTALLED: (?!Go |Node\.js )|: the package lists|: Redis's own tests"),
     "go-kit": Check("Go 1.26 or micromamba", r": the kit for Go|INSTALLED: Go "),
     "history": Check("a clone with all commits", r": the upgrade from|: small mistakes|: the seconds without"),
     "ipv6": Check("the address ::1", r": this machine has no IPv6"),
     "kubernetes": Check("its programs or micromamba, and a network namespace", r": Kubernetes|no kube-apiserver"),
     "namespaces": Check("the right to create namespaces", r": the examples of --help"),
+    "nodejs": Check("Node.js 26", r"INSTALLED: Node\.js "),
     "power": Check("root, loop devices and mkfs.ext4", r": real power failures"),
     "proof": Check("z3", r": the proof"),
-    "targets": Check("Rust's targets for macOS and Windows, or micromamba", r": macOS and Windows"),
+    "targets": Check("Rust's targets for macOS and Windows", r": macOS and Windows|It needs a newer Rust"),
 }
 
 
