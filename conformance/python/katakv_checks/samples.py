@@ -128,7 +128,7 @@ def write_event_log(programs: Path, place: Path, samples: Path) -> int:
 
 def validated(programs: Path, events: Path) -> int:
     report = run(programs / "katakv-conformance", "validate", events).stdout
-    return int(re.findall(r"(\d+) events", report)[0])
+    return int(re.findall(r"([\d,]+) events", report)[0].replace(",", ""))
 
 
 def write_moved(programs: Path, place: Path, samples: Path) -> dict[str, Any]:
