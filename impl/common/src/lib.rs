@@ -17,8 +17,6 @@ pub mod clock;
 pub mod connection;
 #[doc(hidden)]
 pub mod find;
-#[allow(missing_docs, reason = "for the other crates of the store alone")]
-pub mod former;
 pub mod options;
 pub mod placement;
 pub mod read_preference;

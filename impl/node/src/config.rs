@@ -6,6 +6,7 @@ use super::driver::layout_file::{self, Saved};
 use super::error::ServeError;
 use super::event_log::EventLogConfig;
 pub use super::timing::Timing;
+use crate::scrub::ScrubSettings;
 use katakv_common::Address;
 use katakv_common::placement::{Layout, Nodes};
 use katakv_common::security::{Credentials, Holder, SecuritySettings};
@@ -84,6 +85,10 @@ pub struct ServerConfig {
     pub security: SecuritySettings,
     /// The bounds on its clients' connections.
     pub connections: ConnectionBounds,
+    /// While a peer is silent, the node asks at these addresses which nodes there are, and where.
+    pub join: Vec<Address>,
+    /// How fast and how often the node verifies its files.
+    pub scrub: ScrubSettings,
 }
 
 impl ServerConfig {
@@ -109,6 +114,8 @@ impl ServerConfig {
             disk_reserve_bytes: DISK_RESERVE_BYTES,
             security: SecuritySettings::default(),
             connections: ConnectionBounds::default(),
+            join: Vec::new(),
+            scrub: ScrubSettings::default(),
         }
     }
 

@@ -72,14 +72,6 @@ const GAUGES: [PartitionGauge; 7] = [
     }),
 ];
 
-/// The names that gauges had before 0.1.0, each with its name of today.
-const FORMER_GAUGES: [(&str, &str); 4] = [
-    ("last", "last_index"),
-    ("durable", "durable_index"),
-    ("committed", "commit_index"),
-    ("applied", "applied_index"),
-];
-
 /// The metrics of a node.
 pub struct Metrics {
     /// How often each bound was reached.
@@ -123,8 +115,6 @@ impl Default for Metrics {
             "no_leader",
             "How long this node knew no leader of a partition, which is how long an election takes",
         );
-        let help = "Deprecated: use katakv_no_leader_seconds";
-        registry.register_with_unit("leaderless", help, Unit::Seconds, no_leader.clone());
         let requests = Family::new_with_constructor(histogram as fn() -> Histogram);
         registry.register_with_unit(
             "request",
@@ -135,9 +125,6 @@ impl Default for Metrics {
         let gauges = GAUGES.map(|(name, help, _)| {
             let gauge = Family::default();
             registry.register(name, help, Family::clone(&gauge));
-            if let Some((former, _)) = FORMER_GAUGES.iter().find(|(_, today)| *today == name) {
-                registry.register(*former, format!("Deprecated: use katakv_{name}"), gauge.clone());
-            }
             gauge
         });
         let (sick, clock_error) = (Family::default(), Gauge::default());
@@ -322,12 +309,13 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn the_reference_has_the_metrics_that_are_not_deprecated() {
+    fn the_reference_has_every_metric() {
         let metrics = Metrics::default();
         metrics.answered(Kind::Write, Duration::ZERO);
         let text = metrics.text(&[PartitionStatus::example(Partition(0), Epoch(1))]);
-        let current = text.lines().filter(|line| !line.contains("Deprecated"));
-        let served = current.filter_map(|line| line.strip_prefix("# HELP katakv_")?.split(' ').next());
+        let served = text
+            .lines()
+            .filter_map(|line| line.strip_prefix("# HELP katakv_")?.split(' ').next());
         let rows = include_str!("../../../specs/running/reference.md").lines();
         let listed = rows.filter_map(|row| row.strip_prefix("| `katakv_")?.split('`').next());
         let listed = BTreeSet::from_iter(listed.map(|name| name.trim_end_matches("_total")));

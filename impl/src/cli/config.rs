@@ -1,8 +1,8 @@
 //! `katakv config`, and how other commands read a configuration file.
 
 use super::exit::{CliError, Code};
+use super::print;
 use super::process::router;
-use super::{former, print};
 use katakv_common::wire::ClusterId;
 use katakv_core::NodeId;
 use katakv_server::config::{ConfigFile, EXAMPLE};
@@ -68,9 +68,9 @@ fn check(file: &ConfigFile) -> Result<(), CliError> {
 pub(crate) fn load(path: &Path) -> Result<ConfigFile, CliError> {
     let file =
         ConfigFile::load(path).map_err(|error| CliError::usage(format!("{}: {error}", path.display())))?;
-    file.former_keys
-        .iter()
-        .for_each(|(key, today)| former::hint(key, today));
+    for (key, today) in &file.former_keys {
+        print::note(format_args!("katakv: `{key}` is now called `{today}`"));
+    }
     Ok(file)
 }
 

@@ -9,7 +9,6 @@
 //! - `process`: commands that run or prepare a node, a router or a local cluster
 //! - `args`: options that several commands share
 //! - `help`: the groups of commands in `--help`
-//! - `former`: names from before 0.1.0
 //! - `telemetry`: reports how long requests take
 //! - `exit`, `print`: how a command ends and what it prints
 
@@ -20,7 +19,6 @@ mod completions;
 mod config;
 mod data;
 mod exit;
-mod former;
 mod help;
 mod man;
 mod print;
@@ -151,11 +149,9 @@ pub fn main() -> ExitCode {
 
 /// Runs the command in `args`; the first one is the program's name. For programs that include this one.
 pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
-    let words: Vec<OsString> = args.collect();
     let program = help::with_groups(Args::command());
-    let matches = args::typed::with_home(former::accept(program)).get_matches_from(&words);
+    let matches = args::typed::with_home(program).get_matches_from(args);
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-    former::hint_at_arguments(&words);
     let is_server = matches!(args.command, Command::Serve(_) | Command::Router(_));
     if args.command.keeps_data() {
         // Other users of the machine cannot read them, whatever is around them.
@@ -269,7 +265,7 @@ mod tests {
     #[test]
     fn arguments_are_consistent_and_help_lists_every_exit_code() {
         let mut command = Args::command();
-        former::accept(command.clone()).debug_assert();
+        command.clone().debug_assert();
         let help = command.render_help().to_string();
         for code in 0..=Code::NotReported as u8 {
             assert!(help.contains(&format!("\n  {code}  ")), "{code}");

@@ -15,9 +15,7 @@ use katakv_machines::{DATA, Machine, STEP, TcpStream};
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
 use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
-use katakv_server::server::{
-    Extras, RedisSettings, ServeError, ServerConfig, WORKERS_MAX, serve_with_extras,
-};
+use katakv_server::server::{RedisSettings, ServeError, ServerConfig, WORKERS_MAX, serve_with};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use std::collections::BTreeMap;
@@ -88,16 +86,8 @@ pub fn node_config(number: usize, nodes: &Nodes, plan: &Plan, record: &Path) -> 
         dir: record.to_owned(),
         bytes_max: RECORD_BYTES_MAX,
     });
+    config.scrub = plan.settings.scrub;
     config
-}
-
-/// The settings of a node that its configuration has no fields for.
-pub fn extras(settings: &Settings) -> Extras {
-    Extras {
-        redis: settings.redis,
-        scrub: settings.scrub,
-        ..Extras::default()
-    }
 }
 
 /// `katakv serve`.
@@ -106,10 +96,10 @@ pub fn node(
     settings: &Settings,
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> Main {
-    let extras = extras(settings);
+    let redis = settings.redis;
     Box::pin(async move {
         Driver::check_directory(&config.data)?;
-        serve_with_extras(config, extras, stop).await
+        serve_with(config, redis, stop).await
     })
 }
 

@@ -16,7 +16,7 @@ use katakv_core::{NodeId, Partition};
 use katakv_machines::{Fate, Network};
 use katakv_node::driver::Driver;
 use katakv_server::router::Router;
-use katakv_server::server::{Extras, ServeError, ServerConfig, serve_with_extras};
+use katakv_server::server::{ServeError, ServerConfig, serve_with};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -199,6 +199,7 @@ impl<'a> World<'a> {
         ServerConfig {
             listen: Vec::from_iter(node.is_told_address.then(|| node.address.into())),
             http: Some(self.address(node.machine, HTTP_PORT).into()),
+            join: self.file.lock().join.clone(),
             ..config
         }
     }
@@ -206,14 +207,10 @@ impl<'a> World<'a> {
     /// `katakv serve`, with the file as it is now.
     pub fn start(&mut self, id: NodeId) {
         let (config, (stop, stopped)) = (self.config(id), host::stop());
-        let join = self.file.lock().join.clone();
-        let extras = Extras {
-            join,
-            ..process::extras(&self.plan.settings)
-        };
+        let redis = self.plan.settings.redis;
         let main = async move {
             Driver::check_directory(&config.data)?;
-            serve_with_extras(config, extras, stopped).await
+            serve_with(config, redis, stopped).await
         };
         self.host(id).start(Box::pin(main), Some(stop));
     }

@@ -3,7 +3,6 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod former_names;
 mod newer_data;
 mod stored_data;
 

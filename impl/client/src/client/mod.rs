@@ -32,10 +32,9 @@
 //!   does the same;
 //! - `connection/`, in the crate below: carries the request, and says whether it can have arrived when there is no reply.
 //!
-//! `admin/` has what operators ask for, and `former.rs` the deprecated names.
+//! `admin/` has what operators ask for.
 
 pub(crate) mod admin;
-mod former;
 mod operations;
 pub(crate) mod routing;
 
@@ -45,7 +44,6 @@ pub use crate::client::operations::read::{FateReport, GetResponse, StaleGetRespo
 pub use crate::client::operations::scan::ScanResponse;
 pub use crate::client::operations::write::{WriteResponse, put_with_ttl};
 pub use crate::client::routing::cluster::Cluster;
-pub use former::*;
 #[doc(inline)]
 pub use katakv_common::connection::attempts::{AttemptError, Attempts};
 #[doc(inline)]

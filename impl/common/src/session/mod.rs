@@ -127,10 +127,3 @@ impl Session {
         &mut self.seen[usize::from(partition.0)]
     }
 }
-
-/// Its name before 0.1.0.
-#[deprecated(note = "use `WrongCluster`")]
-pub type OtherCluster = crate::wire::WrongCluster;
-/// Its name before 0.1.0.
-#[deprecated(note = "use `TOKEN_BYTES_MAX`")]
-pub const TEXT_BYTES_MAX: usize = TOKEN_BYTES_MAX;

@@ -52,10 +52,3 @@ pub use status::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status}
 pub use upgrade::{ClusterVersions, NodeVersions, UpgradeStep};
 #[doc(hidden)]
 pub use upgrade::{Hindrances, Outlook, ScrubReport, UpgradeFrame, UpgradeReply, UpgradeRequest};
-
-/// Its name before 0.1.0.
-#[deprecated(note = "use `InvalidClusterId`")]
-pub type NotAClusterId = InvalidClusterId;
-/// Its name before 0.1.0.
-#[deprecated(note = "use `QuarantinePage`")]
-pub type Quarantined = QuarantinePage;

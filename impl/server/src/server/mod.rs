@@ -38,13 +38,14 @@ pub use katakv_node::config::{
     workers_by_cores,
 };
 pub use katakv_node::error::ServeError;
+pub use katakv_node::scrub::ScrubSettings;
 
 use crate::ops::http::{self, HttpState, NodeProbe};
 use crate::ops::report_ready;
 use katakv_client::client::{ClientOptions, Cluster, ReadPreference};
 use katakv_common::connection::endpoint::CONNECTIONS_MAX;
+use katakv_common::security;
 use katakv_common::wire::greeting::UPGRADES;
-use katakv_common::{Address, security};
 use katakv_net::accept;
 use katakv_net::admission::Admission;
 use katakv_net::capacity::Capacity;
@@ -58,7 +59,7 @@ use katakv_node::inbox::Inbox;
 use katakv_node::metrics::Metrics;
 use katakv_node::peer_connection::PeerConnection;
 use katakv_node::peers::{self, Peers};
-use katakv_node::scrub::{self, ScrubSettings};
+use katakv_node::scrub;
 use katakv_node::service::connection::{self, Shared};
 use katakv_node::service::peer::InboundPeers;
 use katakv_node::upgrade::Upgrade;
@@ -93,41 +94,17 @@ pub async fn serve(config: ServerConfig, stop: impl Future<Output = ()>) -> Resu
 
 /// As [`serve`], with other settings for clients of Redis.
 pub async fn serve_with(
-    config: ServerConfig,
+    mut config: ServerConfig,
     redis: RedisSettings,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
-    let extras = Extras {
-        redis,
-        ..Extras::default()
-    };
-    serve_with_extras(config, extras, stop).await
-}
-
-/// The settings of a node for which the released [`ServerConfig`] has no fields.
-#[doc(hidden)]
-#[derive(Debug, Default)]
-pub struct Extras {
-    pub redis: RedisSettings,
-    /// While a peer is silent, the node asks at these addresses which nodes there are, and where.
-    pub join: Vec<Address>,
-    pub scrub: ScrubSettings,
-}
-
-/// As [`serve`], with all settings.
-#[doc(hidden)]
-pub async fn serve_with_extras(
-    mut config: ServerConfig,
-    mut extras: Extras,
-    stop: impl Future<Output = ()>,
-) -> Result<(), ServeError> {
     config.read_layout()?;
-    let own = config.listen()?;
+    let own = config.listen()?.to_vec();
     // Only an address that the node binds is certain to be its own. Its published address may have gone to the
     // very peer that it is looking for, as when containers get their addresses in another order.
-    extras.join.retain(|address| !own.contains(address));
-    let listeners = Listener::bind_all(own).await?;
-    serve_until(stop, |stop| boxed(config, extras, listeners, stop)).await
+    config.join.retain(|address| !own.contains(address));
+    let listeners = Listener::bind_all(&own).await?;
+    serve_until(stop, |stop| boxed(config, redis, listeners, stop)).await
 }
 
 /// As [`serve`], with a listener that is already bound, so that the operating system can choose the port.
@@ -137,22 +114,25 @@ pub async fn serve_on(
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
     let listeners = vec![Listener::Tcp(Box::new(listener))];
-    serve_until(stop, |stop| boxed(config, Extras::default(), listeners, stop)).await
+    serve_until(stop, |stop| {
+        boxed(config, RedisSettings::default(), listeners, stop)
+    })
+    .await
 }
 
 /// [`run`], compiled in this crate alone.
 fn boxed(
     config: ServerConfig,
-    extras: Extras,
+    redis: RedisSettings,
     listeners: Vec<Listener>,
     stop: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, Result<(), ServeError>> {
-    Box::pin(run(config, extras, listeners, stop))
+    Box::pin(run(config, redis, listeners, stop))
 }
 
 async fn run(
     mut config: ServerConfig,
-    extras: Extras,
+    redis: RedisSettings,
     mut listeners: Vec<Listener>,
     stop: BoxFuture<'static, ()>,
 ) -> Result<(), ServeError> {
@@ -170,7 +150,7 @@ async fn run(
     };
     let cluster = Cluster::new(config.nodes.clone(), options)
         .with_cluster_id(config.cluster)
-        .with_join(extras.join.clone());
+        .with_join(config.join.clone());
     // For the probes, forwarded requests and clients of Redis. What the node asks on its own account needs no role.
     let cluster = cluster.with_credentials(credentials.clone()).for_client(None);
     cluster.known.merge(&layout);
@@ -239,7 +219,7 @@ async fn run(
         identity: config.driver().identity(),
         writer: dir.clone(),
     };
-    if let Some(scrubbing) = Arc::clone(&health.scrub).start(target, extras.scrub, Arc::clone(&metrics)) {
+    if let Some(scrubbing) = Arc::clone(&health.scrub).start(target, config.scrub, Arc::clone(&metrics)) {
         tasks.spawn(scrubbing);
     }
     tasks.spawn(Arc::clone(&health.scrub).reread(config.data.clone()));
@@ -276,7 +256,7 @@ async fn run(
         cluster.clone(),
         inbox.clone(),
     ));
-    if !extras.join.is_empty() {
+    if !config.join.is_empty() {
         tasks.spawn(addresses::find_peers(cluster.clone(), Arc::clone(&health)));
     }
     let standing = Arc::clone(&health.standing);
@@ -328,7 +308,7 @@ async fn run(
             closing.clone(),
             Arc::clone(&health.clock),
         );
-        accepting.spawn(gateway.run(extras.redis, listener));
+        accepting.spawn(gateway.run(redis, listener));
     }
     let shared = Arc::new(Shared {
         config,

@@ -3,7 +3,7 @@
 use super::write::{Expected, WriteArgs, expected, put_op};
 use crate::cli::args::input;
 use crate::cli::exit::{CliError, Code};
-use crate::cli::{former, print};
+use crate::cli::print;
 use katakv_common::text;
 use katakv_core::{Bytes, Condition, Op, Transaction};
 use serde::Deserialize;
@@ -74,11 +74,7 @@ const QUOTES: [char; 2] = ['"', '\''];
 /// Adds what a line says. Returns what may surprise its writer.
 fn parse_line(line: &str, transaction: &mut Transaction) -> Result<Option<&'static str>, String> {
     let (command, mut rest) = word(line);
-    let mut command = command.to_ascii_lowercase();
-    if command == "put-for" {
-        former::hint(&command, "put-with-ttl");
-        command = "put-with-ttl".to_owned();
-    }
+    let command = command.to_ascii_lowercase();
     let mut ttl = None;
     if command == "put-with-ttl" {
         let time;

@@ -14,7 +14,7 @@ use katakv_net::listener::Listener;
 use katakv_node::driver::{Driver, OpenError};
 use katakv_node::event_log::EventLogConfig;
 use katakv_node::peers::after_removal;
-use katakv_server::server::{self, Extras, ServeError, ServerConfig};
+use katakv_server::server::{self, ServeError, ServerConfig};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -146,8 +146,9 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     }
     raise_small_reserve(&mut config);
     config.security = args.security.settings(config.security);
-    let join = args.node_args.join.addresses(file.as_ref());
-    let mut scrub = file.map(|file| file.scrub).unwrap_or_default();
+    config.join = args.node_args.join.addresses(file.as_ref());
+    config.scrub = file.map(|file| file.scrub).unwrap_or_default();
+    let scrub = &mut config.scrub;
     scrub.rate_bytes = args.scrub_rate.unwrap_or(scrub.rate_bytes);
     scrub.interval_ms = args.scrub_interval.unwrap_or(scrub.interval_ms);
     block_on(config.workers.get().min(PARTITIONS.into()), async {
@@ -158,7 +159,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
             checked
         };
         let served = match accepted {
-            Ok(()) => server::serve_with_extras(config, Extras { redis, join, scrub }, stop).await,
+            Ok(()) => server::serve_with(config, redis, stop).await,
             Err(error) => Err(error),
         };
         result(served, &rebuild)

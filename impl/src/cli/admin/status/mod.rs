@@ -5,7 +5,7 @@ pub(super) mod versions;
 
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
-use crate::cli::{former, print};
+use crate::cli::print;
 use katakv_client::client::Error;
 use katakv_common::placement::Layout;
 use katakv_common::wire::{Hindrances, Outlook};
@@ -63,7 +63,6 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         add_hindrances(&mut json, &hindrances);
         status::add_layout(&mut json, layout.as_ref());
         reports.add_json(&mut json, layout.as_ref());
-        former::add_status_keys(&mut json);
         return print::result(json);
     }
     let versions = known.map_or_else(
