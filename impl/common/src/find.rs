@@ -3,7 +3,6 @@
 use crate::Address;
 use crate::connection::backoff::Backoff;
 use crate::connection::endpoint::Endpoint;
-use crate::connection::versions::Answer;
 use crate::options::ClientOptions;
 use crate::placement::{Layout, Nodes};
 use crate::security::{Credentials, Holder};
@@ -49,10 +48,10 @@ pub async fn layout(
             loop {
                 let (request, attempt) = (UpgradeRequest::Layout { later_than: None }, backoff.attempt(ANY));
                 let why = match ask_stranger(address, cluster, credentials, request, attempt).await {
-                    Ok(Answer::Reply(_, UpgradeReply::Layout(cluster, layout))) => {
+                    Ok(UpgradeReply::Layout(cluster, layout)) => {
                         return Ok(Ok((cluster, *layout)));
                     }
-                    Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => {
+                    Ok(UpgradeReply::Failed(error)) => {
                         let mut refusals = refusals.lock();
                         refusals.insert(address);
                         if addresses.iter().all(|address| refusals.contains(address)) {
@@ -60,7 +59,7 @@ pub async fn layout(
                         }
                         error.to_string()
                     }
-                    Ok(_) => "it does not know such a question. Upgrade it".to_owned(),
+                    Ok(_) => "it sent a wrong reply".to_owned(),
                     Err(why) => why,
                 };
                 backoff.note_failure(ANY, attempt);
@@ -82,7 +81,7 @@ pub async fn ask_stranger(
     credentials: Option<&Credentials>,
     request: UpgradeRequest,
     within: Timeout,
-) -> Result<Answer, String> {
+) -> Result<UpgradeReply, String> {
     let ask = |node| {
         let security = credentials.map(|credentials| (credentials.clone(), Holder::Node(node)));
         let (endpoint, request) = (Endpoint::new(address.clone(), security), request.clone());

@@ -21,6 +21,9 @@ pub enum ConnectionError {
     /// The connection failed.
     #[error("connection lost: {0}")]
     Io(#[from] io::Error),
+    /// The other end runs a release that this one does not talk to. The message says what to upgrade.
+    #[error(transparent)]
+    Version(#[from] VersionMismatch),
     /// It sent no hello in time.
     #[error("no hello in time")]
     HelloTimeout,
@@ -45,10 +48,9 @@ pub enum ConnectionError {
     /// The same peer has opened another connection.
     #[error("the peer has a newer connection")]
     Replaced,
-    /// It sent a message for a partition that this node does not hold. The two nodes have different
-    /// configurations: correct one of them.
-    #[error("{0} is not on this node")]
-    PartitionNotHeld(Partition),
+    /// A peer's first frame after its hello does not say which history its data belongs to.
+    #[error("it has not introduced itself")]
+    NoIntroduction,
     /// It sent a message for a partition that does not exist.
     #[error("there is no partition {0}")]
     NoSuchPartition(Partition),
@@ -74,10 +76,4 @@ pub enum ConnectionError {
     /// The node is stopping.
     #[error("the node stops")]
     Stopping,
-}
-
-impl From<VersionMismatch> for ConnectionError {
-    fn from(error: VersionMismatch) -> ConnectionError {
-        io::Error::new(io::ErrorKind::Unsupported, error).into()
-    }
 }

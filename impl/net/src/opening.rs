@@ -9,9 +9,10 @@ use katakv_common::security::{Credentials, Holder};
 use katakv_common::stream::{self, Socket, WriteHalf};
 use katakv_common::wire::frame::{self, FrameError};
 use katakv_common::wire::greeting::{
-    FIRST, FOUNDINGS, Greeting, OPENING_BYTES_MAX, REQUEST_BYTES_MAX, UPGRADES,
+    FIRST, Greeting, OPENING_BYTES_MAX, REQUEST_BYTES_MAX, SPOKEN, UPGRADES,
 };
-use katakv_common::wire::{Hello, UpgradeFrame, UpgradeReply};
+use katakv_common::wire::{ClusterId, Hello, UpgradeFrame, UpgradeReply};
+use katakv_core::NodeId;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 
@@ -21,14 +22,19 @@ pub struct Opened {
     pub writer: WriteHalf,
     /// Whose certificate the other end has shown. `None` without credentials.
     pub holder: Option<Holder>,
-    /// What the other end speaks on this connection.
-    pub greeting: Greeting,
     pub purpose: Purpose,
 }
 
 pub enum Purpose {
-    /// A peer's messages follow, or a client's requests.
-    Hello(Hello),
+    /// A client's requests follow.
+    Client,
+    /// The messages of the node `from` follow, which are meant for the node `to`.
+    Peer {
+        greeting: Greeting,
+        cluster: ClusterId,
+        from: NodeId,
+        to: NodeId,
+    },
     /// This one request.
     Upgrade(UpgradeFrame),
 }
@@ -45,11 +51,10 @@ pub async fn open(
         };
         let mut reader = BufReader::with_capacity(READ_BYTES, connection.inflow.watch(reader));
         let read = read(&mut reader, &mut writer).await?;
-        Ok(read.map(|(greeting, purpose)| Opened {
+        Ok(read.map(|purpose| Opened {
             reader,
             writer,
             holder,
-            greeting,
             purpose,
         }))
     };
@@ -60,15 +65,15 @@ pub async fn open(
     }
 }
 
-async fn read(
-    reader: &mut Reader,
-    writer: &mut WriteHalf,
-) -> Result<Option<(Greeting, Purpose)>, ConnectionError> {
+async fn read(reader: &mut Reader, writer: &mut WriteHalf) -> Result<Option<Purpose>, ConnectionError> {
     let Some(first) = frame::read_any(reader, OPENING_BYTES_MAX).await? else {
         return Ok(None);
     };
     if first.version == FIRST {
-        return Ok(Some((Greeting::SILENT, Purpose::Hello(first.decode_as(FIRST)?))));
+        return match first.decode_as(FIRST)? {
+            Hello::Client => Ok(Some(Purpose::Client)),
+            Hello::Peer { .. } => Err(FrameError::NoGreeting.into()),
+        };
     }
     // Also to a program that cannot read it: the frame's version tells it why the connection ends.
     Greeting::OWN.send(writer).await?;
@@ -84,38 +89,53 @@ async fn read(
         }
         decoded => decoded?,
     };
-    Greeting::OWN.agree(greeting)?;
+    if let Err(mismatch) = Greeting::OWN.agree(greeting) {
+        // A release that is too old may share a version, and so go on. If it asks a question, the reply says why it is refused.
+        if SPOKEN.agree(greeting.speaks).is_some()
+            && let Ok(Some(second)) = frame::read_any(reader, REQUEST_BYTES_MAX).await
+            && second.version == UPGRADES
+        {
+            send(writer, UpgradeReply::Failed(mismatch.into())).await?;
+        }
+        return Err(mismatch.into());
+    }
     let Some(second) = frame::read_any(reader, REQUEST_BYTES_MAX).await? else {
         return Ok(None);
     };
-    let purpose = match second.version {
-        FIRST => Purpose::Hello(second.decode_as(FIRST)?),
-        _ => Purpose::Upgrade(second.decode_as(UPGRADES)?),
-    };
-    Ok(Some((greeting, purpose)))
+    if second.version != FIRST {
+        return Ok(Some(Purpose::Upgrade(second.decode_as(UPGRADES)?)));
+    }
+    Ok(Some(match second.decode_as(FIRST)? {
+        Hello::Client => Purpose::Client,
+        Hello::Peer { cluster, from, to } => Purpose::Peer {
+            greeting,
+            cluster,
+            from,
+            to,
+        },
+    }))
 }
 
 /// Sends the reply to a request about upgrades, unless the connection is closed for the sake of others before.
 pub async fn answer(
-    (mut writer, other): (WriteHalf, Greeting),
+    mut writer: WriteHalf,
     connection: &ConnectionHandle,
     reply: impl Future<Output = UpgradeReply>,
 ) -> Result<(), ConnectionError> {
-    let send = async {
-        let mut bytes = Vec::new();
-        let reply = match reply.await {
-            UpgradeReply::Layout(cluster, layout) if other.speaks.newest >= FOUNDINGS => {
-                UpgradeReply::WholeLayout(cluster, WholeLayout::of(&layout))
-            }
-            reply => reply,
-        };
-        frame::encode_as(UPGRADES, &mut bytes, &reply);
-        let written = timeout(bounds::WRITE_TIMEOUT, writer.write_all(&bytes)).await;
-        Ok(written.map_err(|_| ConnectionError::WriteTimeout)??)
-    };
     tokio::select! {
         biased;
-        sent = send => sent,
+        sent = async { send(&mut writer, reply.await).await } => sent,
         closed = connection.closing() => Err(closed),
     }
+}
+
+async fn send(writer: &mut WriteHalf, reply: UpgradeReply) -> Result<(), ConnectionError> {
+    let reply = match reply {
+        UpgradeReply::Layout(cluster, layout) => UpgradeReply::WholeLayout(cluster, WholeLayout::of(&layout)),
+        reply => reply,
+    };
+    let mut bytes = Vec::new();
+    frame::encode_as(UPGRADES, &mut bytes, &reply);
+    let written = timeout(bounds::WRITE_TIMEOUT, writer.write_all(&bytes)).await;
+    Ok(written.map_err(|_| ConnectionError::WriteTimeout)??)
 }

@@ -3,7 +3,6 @@
 use super::bounds;
 use super::health::Health;
 use super::inbox::Inbox;
-use super::standing::Standing;
 use super::upgrade::Upgrade;
 use crate::peer_connection::PeerConnection;
 use katakv_common::Address;
@@ -11,7 +10,7 @@ use katakv_common::placement::KnownLayout;
 use katakv_common::security::{Credentials, Holder};
 use katakv_common::stream::{self, ReadHalf, Socket, WriteHalf};
 use katakv_common::timeout::Timeout;
-use katakv_common::wire::greeting::{FIRST, FOUNDINGS, Greeting, UPGRADES};
+use katakv_common::wire::greeting::UPGRADES;
 use katakv_common::wire::health::{self, HealthAnswer};
 use katakv_common::wire::{ClusterId, Hello, LAYOUT_FOLLOWS, frame};
 use katakv_core::{NodeId, WireVersion};
@@ -55,25 +54,17 @@ pub async fn run(
         let began = Instant::now();
         let mut is_listening = false;
         for addr in addresses {
-            let connect = || Socket::connect(&addr, stage_timeout());
-            match connect().await {
+            match Socket::connect(&addr, stage_timeout()).await {
                 Ok(socket) => {
                     tracing::info!(peer = %connection.peer, %addr, "connected");
                     is_listening = true;
                     health.standing.dial(connection.peer, is_listening).await;
                     let started = Instant::now();
                     let serving = async {
-                        let security = security.as_ref();
-                        let opened = open(socket, connect, security, &upgrade, &health.standing).await?;
-                        let version = opened.2;
-                        connection.agreed(version);
+                        let opened = open(socket, security.as_ref(), &upgrade).await?;
+                        connection.established();
                         inbox.connected(connection.peer);
-                        let greets = seldom(peer_greets(connect, security, &upgrade));
-                        tokio::select! {
-                            biased;
-                            ended = serve(&connection, opened, (&upgrade, &health, &layout), &hello) => ended,
-                            () = greets, if version == FIRST => Ok(()),
-                        }
+                        serve(&connection, opened, (&upgrade, &health, &layout), &hello).await
                     };
                     let ended = serving.await;
                     connection.disconnected();
@@ -122,15 +113,9 @@ async fn serve(
     health.standing.introduce_to(connection);
     connection.send_layout();
     connection.ask(health.question());
-    let writing = async {
-        if version < FOUNDINGS {
-            health.standing.speak_unnamed().await?;
-        }
-        write(connection, writer, hello).await
-    };
     tokio::select! {
         biased;
-        written = writing => written,
+        written = write(connection, writer, hello) => written,
         read = seldom(read(connection, reader, health, layout)) => read,
         () = seldom(connection.silent.notified()) => {
             Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer").into())
@@ -213,64 +198,17 @@ async fn write(
 /// A connection to a peer, and its version.
 type Opened = (ReadHalf, WriteHalf, WireVersion);
 
-/// Agrees on a version with the peer at the other end of `socket`. 0.1.0 closes a connection that begins with a
-/// greeting. So if the peer does that, and this node may talk to 0.1.0, the node connects `again`.
-async fn open<F: Future<Output = io::Result<Socket>>>(
+/// Exchanges greetings with the peer at the other end of `socket`, and agrees on a version.
+async fn open(
     socket: Socket,
-    again: impl FnOnce() -> F,
     security: Option<&(Credentials, Holder)>,
-    upgrade: &Upgrade,
-    standing: &Standing,
+    upgrade: &Arc<Upgrade>,
 ) -> Result<Opened, ConnectionError> {
-    let own = upgrade.greeting();
-    if let Some(opened) = greet(socket, security, own).await? {
-        return Ok(opened);
-    }
-    if own.speaks.oldest != FIRST {
-        let mismatch = own.mismatch(Greeting::SILENT);
-        return Err(io::Error::other(format!("it did not greet: it is stopping, or {mismatch}")).into());
-    }
-    // A new node would send nothing on the second connection, and a proxy may keep such a connection open for
-    // ever.
-    if !standing.may_speak_unnamed() {
-        return Err(io::Error::other("it did not greet").into());
-    }
-    let (reader, writer) = stream::connect(again().await?, security, stage_timeout()).await?;
-    Ok((reader, writer, FIRST))
-}
-
-/// Exchanges greetings on `socket`. `None` if the other end closes the connection instead.
-async fn greet(
-    socket: Socket,
-    security: Option<&(Credentials, Holder)>,
-    own: Greeting,
-) -> Result<Option<Opened>, ConnectionError> {
     let (mut reader, mut writer) = stream::connect(socket, security, stage_timeout()).await?;
-    let greeted = timeout(net::bounds::HELLO_TIMEOUT, own.exchange(&mut reader, &mut writer)).await;
-    let Some(other) = greeted.map_err(|_| ConnectionError::HelloTimeout)?? else {
-        return Ok(None);
-    };
-    Ok(Some((reader, writer, own.agree(other)?)))
-}
-
-/// Resolves when the peer answers a greeting after all. A proxy or a peer that restarts closes connections,
-/// too, so a closed one does not prove that the peer runs 0.1.0. The pauses double, because 0.1.0 logs each
-/// attempt.
-async fn peer_greets<F: Future<Output = io::Result<Socket>>>(
-    connect: impl Fn() -> F,
-    security: Option<&(Credentials, Holder)>,
-    upgrade: &Upgrade,
-) {
-    let mut pause = bounds::RECONNECT_DELAY_MAX;
-    loop {
-        sleep(pause).await;
-        if let Ok(socket) = connect().await
-            && let Ok(Some(_)) = greet(socket, security, upgrade.greeting()).await
-        {
-            return;
-        }
-        pause = pause.saturating_mul(2);
-    }
+    let exchange = upgrade.greeting().exchange(&mut reader, &mut writer);
+    let greeted = timeout(net::bounds::HELLO_TIMEOUT, exchange).await;
+    let peer = greeted.map_err(|_| ConnectionError::HelloTimeout)??;
+    Ok((reader, writer, upgrade.agree(peer).await?))
 }
 
 /// Whether the peer has accepted a connection that has lasted so long. If it closes at once, it refuses this node, and

@@ -4,23 +4,20 @@
 //! or if the queue is full, they are dropped: the protocol repeats what matters.
 
 use super::bounds;
-use super::peer_link::{Link, UNANSWERED_MAX, UNANSWERED_MAX_OF_OLDER};
+use super::peer_link::{Link, UNANSWERED_MAX};
 use katakv_common::placement::{Layout, WholeLayout};
-use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, Release, UPGRADES};
+use katakv_common::wire::greeting::{BOOTSTRAPS, UPGRADES};
 use katakv_common::wire::health::{HealthAnswer, HealthQuestion};
 use katakv_common::wire::{
     Introduction, NodeFrame, PeerFrame, PeerNews, PeerNote, SnapshotFrame, Starts, frame,
 };
-use katakv_core::{Ailment, Entry, Message, NodeId, WireVersion};
+use katakv_core::{Ailment, Entry, Message, NodeId};
 use parking_lot::Mutex;
 use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::Notify;
 use tokio::time::Instant;
-
-/// From this release on, the followers of a sick leader shorten their election timeouts.
-const FIRST_THAT_HURRIES: Release = Release([0, 9, 0]);
 
 /// The queue of messages to one peer.
 #[derive(Debug)]
@@ -29,8 +26,6 @@ pub struct PeerConnection {
     queue: Mutex<Queue>,
     /// The peer has said that its disk is nearly full.
     pub(crate) has_low_disk: AtomicBool,
-    /// The peer's release waits a whole election timeout even for a leader that is sick.
-    pub(crate) never_hurries: AtomicBool,
     /// The latest layout, once that has changed. Each connection begins with it.
     layout: Mutex<Option<Layout>>,
     wake: Notify,
@@ -50,8 +45,8 @@ struct Queue {
     introduction: Option<Vec<u8>>,
     /// Whether the last message was dropped.
     is_full: bool,
-    /// The version of the connection. `None` while there is none.
-    version: Option<WireVersion>,
+    /// Nothing is queued without a connection.
+    is_connected: bool,
     /// What the last frame about starts has said.
     starts: Starts,
     /// What the peer has last said about its health, and when.
@@ -93,7 +88,6 @@ impl PeerConnection {
             peer,
             queue: Mutex::default(),
             has_low_disk: AtomicBool::new(false),
-            never_hurries: AtomicBool::new(false),
             layout: Mutex::default(),
             wake: Notify::new(),
             reachable: Notify::new(),
@@ -110,17 +104,13 @@ impl PeerConnection {
         self.reachable.notify_one();
     }
 
-    /// The peer has said which release it runs.
-    pub(crate) fn note_release(&self, release: Release) {
-        self.never_hurries
-            .store(release < FIRST_THAT_HURRIES, Ordering::Relaxed);
-    }
-
     /// Queues the messages of one iteration, and drops those that do not fit. It never waits.
     pub(crate) fn send(&self, starts: Starts, frames: impl Iterator<Item = PeerFrame>) {
         let mut queue = self.queue.lock();
-        let Some(version) = queue.version else { return };
-        if version >= BOOTSTRAPS && mem::replace(&mut queue.starts, starts) != starts {
+        if !queue.is_connected {
+            return;
+        }
+        if mem::replace(&mut queue.starts, starts) != starts {
             frame::encode_as(BOOTSTRAPS, &mut queue.frames, &PeerNews::Starts(starts));
         }
         for frame in frames {
@@ -140,22 +130,20 @@ impl PeerConnection {
     /// There is no limit, because only a few are in flight.
     pub(crate) fn send_snapshot_part(&self, EncodedPart(frame): &EncodedPart) -> bool {
         let mut queue = self.queue.lock();
-        if queue.version.is_some() {
+        if queue.is_connected {
             queue.frames.extend_from_slice(frame);
             self.wake.notify_one();
         }
-        queue.version.is_some()
+        queue.is_connected
     }
 
-    /// Asks the peer how it is, unless it would not understand. If the peer does not keep up, the question only counts.
+    /// Asks the peer how it is. If the peer does not keep up, the question only counts.
     pub(crate) fn ask(&self, question: HealthQuestion) {
         let mut queue = self.queue.lock();
-        let unanswered_max = match queue.version {
-            None | Some(FIRST) => return,
-            Some(version) if version < BOOTSTRAPS => UNANSWERED_MAX_OF_OLDER,
-            Some(_) => UNANSWERED_MAX,
-        };
-        if self.link.lock().ask() > unanswered_max {
+        if !queue.is_connected {
+            return;
+        }
+        if self.link.lock().ask() > UNANSWERED_MAX {
             self.silent.notify_waiters();
         }
         if queue.frames.len() < bounds::PEER_QUEUE_BYTES_MAX {
@@ -178,30 +166,18 @@ impl PeerConnection {
         self.send_layout();
     }
 
-    /// Tells a peer that understands it how this node's cluster was founded. That goes before everything that waits.
+    /// Tells the peer how this node's cluster was founded. That goes before everything that waits.
     pub(crate) fn introduce(&self, introduction: &Introduction) {
         let mut queue = self.queue.lock();
-        let mut bytes = Vec::new();
-        match (queue.version, introduction.origin.in_version_14()) {
-            (Some(version), _) if version >= BOOTSTRAPS => {
-                frame::encode_as(
-                    BOOTSTRAPS,
-                    &mut bytes,
-                    &PeerNews::Introduction(introduction.clone()),
-                );
-            }
-            (Some(FOUNDINGS), Some(origin)) => {
-                frame::encode_as(
-                    FOUNDINGS,
-                    &mut bytes,
-                    &Introduction {
-                        origin,
-                        ..*introduction
-                    },
-                );
-            }
-            _ => return,
+        if !queue.is_connected {
+            return;
         }
+        let mut bytes = Vec::new();
+        frame::encode_as(
+            BOOTSTRAPS,
+            &mut bytes,
+            &PeerNews::Introduction(introduction.clone()),
+        );
         queue.introduction = Some(bytes);
         self.wake.notify_one();
     }
@@ -209,10 +185,9 @@ impl PeerConnection {
     /// It goes before the messages that wait: the peer may need it to know what they are about.
     pub(crate) fn send_layout(&self) {
         let mut queue = self.queue.lock();
-        let note = match (&*self.layout.lock(), queue.version) {
-            (None, _) | (_, None | Some(FIRST)) => return,
-            (Some(layout), Some(UPGRADES)) => PeerNote::Layout(layout.clone().into()),
-            (Some(layout), _) => PeerNote::WholeLayout(WholeLayout::of(layout)),
+        let note = match &*self.layout.lock() {
+            Some(layout) if queue.is_connected => PeerNote::Layout(WholeLayout::of(layout)),
+            _ => return,
         };
         let mut frame = Vec::new();
         frame::encode_as(UPGRADES, &mut frame, &note);
@@ -227,22 +202,19 @@ impl PeerConnection {
     }
 
     pub(crate) fn health(&self) -> PeerHealth {
-        let (ailment, is_low) = match self.last_answer() {
-            Some(answer) => (answer.ailment, answer.vitals.disk_is_low),
-            // 0.1.0 says no more than this.
-            None if self.queue.lock().version == Some(FIRST) => {
-                (None, self.has_low_disk.load(Ordering::Relaxed))
-            }
-            None => return PeerHealth::Silent,
+        let Some(answer) = self.last_answer() else {
+            return PeerHealth::Silent;
         };
-        let ailment = ailment.or(is_low.then_some(Ailment::DiskIsFull));
+        let ailment = answer
+            .ailment
+            .or(answer.vitals.disk_is_low.then_some(Ailment::DiskIsFull));
         ailment.map_or(PeerHealth::Fit, PeerHealth::Sick)
     }
 
-    /// A connection has agreed on a version. Only then can messages be queued, because the version decides how.
-    pub(crate) fn agreed(&self, version: WireVersion) {
+    /// Both ends of a new connection have greeted. From now on messages are queued.
+    pub(crate) fn established(&self) {
         let mut queue = self.queue.lock();
-        queue.version = Some(version);
+        queue.is_connected = true;
         queue.connections += 1;
         self.link.lock().hear();
     }
@@ -291,15 +263,26 @@ impl PeerConnection {
 pub(crate) fn have_room<'a>(mut followers: impl Iterator<Item = &'a Arc<PeerConnection>> + Clone) -> bool {
     let is_low = |follower: &Arc<PeerConnection>| follower.has_low_disk.load(Ordering::Relaxed);
     !followers.clone().any(is_low)
-        || followers.any(|follower| !is_low(follower) && follower.queue.lock().version.is_some())
+        || followers.any(|follower| !is_low(follower) && follower.queue.lock().is_connected)
 }
 
 #[cfg(any(test, feature = "test-support"))]
 impl PeerConnection {
-    /// One that is open, after the peer has said this about its disk.
+    /// One that is open, after the peer has said this about its disk. That answer counts for a year.
     pub fn connected(peer: NodeId, has_low_disk: bool) -> PeerConnection {
         let connection = PeerConnection::new(peer);
-        connection.agreed(FIRST);
+        connection.established();
+        let answer = HealthAnswer {
+            question: HealthQuestion { asked_ms: 0 },
+            unix_ms: 0,
+            vitals: katakv_core::Vitals {
+                disk_is_low: has_low_disk,
+                ..Default::default()
+            },
+            ailment: None,
+        };
+        let year = std::time::Duration::from_hours(365 * 24);
+        connection.queue.lock().answer = Some((Instant::now() + year, answer));
         connection.has_low_disk.store(has_low_disk, Ordering::Relaxed);
         connection
     }

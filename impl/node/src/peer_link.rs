@@ -6,8 +6,6 @@ use tokio::time::Instant;
 
 /// Questions leave five times a second, so these take 1.6 s.
 pub(crate) const UNANSWERED_MAX: u32 = 8;
-/// The same for a program before 0.4.0. It says nothing while a large message arrives, so it gets ten seconds.
-pub(crate) const UNANSWERED_MAX_OF_OLDER: u32 = 50;
 
 /// So many of the peer's questions span more time than any two of its heartbeats.
 const QUESTIONS_KEPT: usize = 3;
@@ -58,7 +56,7 @@ impl Link {
     }
 
     /// Whether the peer's questions have not arrived `within` the last time, although no backlog holds them up. A peer that
-    /// has never asked may be too old for that.
+    /// has never asked may not have connected yet.
     pub(crate) fn is_quiet(&self, within: Duration) -> bool {
         let asked_at = self.questions_at[QUESTIONS_KEPT - 1];
         asked_at.is_some_and(|at| at.elapsed() >= within) && !self.is_busy(within)

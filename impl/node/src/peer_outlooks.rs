@@ -41,7 +41,7 @@ impl PeerOutlooks {
 
     /// Returns the bad links of `node`, keyed by the peer at the other end, or `None` if there are no recent
     /// reports. Each call triggers a new poll. A link is bad if either end says so, because a firewall may
-    /// block only one direction, and releases before 0.5.0 report nothing.
+    /// block only one direction.
     pub(crate) fn links_of(&self, node: NodeId) -> Option<BTreeMap<NodeId, Obstacle>> {
         self.poll();
         let mut links = BTreeMap::new();

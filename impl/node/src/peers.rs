@@ -126,7 +126,7 @@ pub fn peers_of(config: &ServerConfig, layout: &Layout) -> Vec<NodeId> {
     layout.nodes().filter(|node| *node != config.id).collect()
 }
 
-/// What the operator has to do about a removed node. Before version 14 a move can overtake its removal.
+/// What the operator has to do about a removed node. A stored layout of version 13 may have a move that overtook the removal.
 pub fn after_removal(own: NodeId, layout: &Layout) -> String {
     match Partition::all().find(|partition| layout.holds(own, *partition)) {
         Some(held) => format!(

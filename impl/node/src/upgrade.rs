@@ -1,10 +1,13 @@
 //! The version that this node uses. [`UpgradeState`] decides; this makes it durable, and asks the other nodes.
+//!
+//! A directory may have an earlier version than this program speaks. [`Upgrade::agree`] migrates it.
 
 use super::dir_lock::DirWriter;
 use super::driver::version_file;
 use katakv_client::client::Cluster;
 use katakv_common::wire::greeting::{Greeting, SPOKEN};
 use katakv_core::{UpgradeState, WireVersion};
+use katakv_net::error::ConnectionError;
 use katakv_platform::Watched;
 use katakv_storage::wal::Identity;
 use std::io;
@@ -42,11 +45,22 @@ impl Upgrade {
 
     /// What this node offers its peers.
     pub(crate) fn greeting(&self) -> Greeting {
-        let speaks = self.state().for_peers(SPOKEN);
+        let speaks = self.state().adopt(SPOKEN.oldest).for_peers(SPOKEN);
         Greeting {
             speaks: speaks.expect("the node starts with a state that it speaks, and promises no other"),
             ..Greeting::OWN
         }
+    }
+
+    /// The version of a connection with a peer that has greeted as `peer`. Nothing else may pass on it before this returns.
+    ///
+    /// If the directory has an earlier version than this program speaks, the version is raised here, and not at the start.
+    /// So a node that finds only older programs can still go back. Raising needs no promises, because the peer speaks the
+    /// version, and adopts it from this node's greeting as it would after `katakv upgrade finish`.
+    pub(crate) async fn agree(self: &Arc<Self>, peer: Greeting) -> Result<WireVersion, ConnectionError> {
+        let version = self.greeting().agree(peer)?;
+        self.change(|state| state.adopt(SPOKEN.oldest)).await?;
+        Ok(version)
     }
 
     /// Resolves when the node uses a later version. Then a connection to a peer in `version` has to end.
@@ -66,6 +80,9 @@ impl Upgrade {
         // Writes run one at a time, so no other change comes between reading the state and replacing it.
         let write = move |dir: &Path| {
             let state @ UpgradeState { promised, active } = next(upgrade.state());
+            if state == upgrade.state() {
+                return Ok(());
+            }
             version_file::write(dir, upgrade.identity, state).map_err(io::Error::other)?;
             upgrade
                 .state
@@ -110,7 +127,12 @@ impl Upgrade {
 mod tests {
     use super::*;
     use crate::dir_lock::DirLock;
-    use katakv_common::wire::greeting::FIRST;
+    use katakv_common::wire::greeting::{FIRST, Release, UPGRADES};
+    use katakv_common::wire::{ClusterId, NodeVersions, UpgradeReply, frame};
+    use katakv_core::NodeId;
+    use std::net::SocketAddr;
+    use tokio::io::AsyncWriteExt;
+    use tokio::net::TcpListener;
 
     #[tokio::test(start_paused = true)]
     async fn a_promise_is_known_only_when_it_is_on_the_disk_and_keeps_the_first_release_out() {
@@ -132,12 +154,69 @@ mod tests {
                 .await
                 .is_ok()
         };
-        assert!(!ends(FIRST).await && upgrade.greeting().speaks.oldest == FIRST);
+        assert!(!ends(FIRST).await);
         let adopt = upgrade.change(|state| state.adopt(SPOKEN.newest));
         let began = tokio::time::Instant::now();
         tokio::join!(biased; ends(FIRST), adopt).1.unwrap();
         assert!(began.elapsed() < ASK_PAUSE_MAX, "who waits is woken");
         assert!(ends(FIRST).await && !ends(SPOKEN.newest).await);
-        assert_eq!(upgrade.greeting().speaks.oldest, SPOKEN.newest);
+    }
+
+    /// A node that says that it has `state`.
+    async fn answer_versions(listener: TcpListener, node: NodeId, state: UpgradeState) {
+        let versions = NodeVersions::own(ClusterId(1), node, state, None, Default::default());
+        let mut bytes = Vec::new();
+        frame::encode_as(UPGRADES, &mut bytes, &Greeting::OWN);
+        frame::encode_as(UPGRADES, &mut bytes, &UpgradeReply::Node(versions));
+        let mut open = Vec::new();
+        while let Ok((mut stream, _)) = listener.accept().await {
+            stream.write_all(&bytes).await.unwrap();
+            open.push(stream);
+        }
+    }
+
+    #[tokio::test]
+    async fn an_interrupted_upgrade_goes_on_by_itself_once_every_node_has_promised() {
+        let promised = UpgradeState::at(FIRST).promise(SPOKEN.newest);
+        let mut addresses = [SocketAddr::from(([127, 0, 0, 1], 0)); 3];
+        for (node, address) in (0..).zip(&mut addresses) {
+            let listener = TcpListener::bind(*address).await.unwrap();
+            *address = listener.local_addr().unwrap();
+            tokio::spawn(answer_versions(listener, NodeId(node), promised));
+        }
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir(dir.path().join("wal")).unwrap();
+        let lock = DirLock::of(dir.path());
+        let upgrade = Upgrade::new(lock.writer(), Identity([0; 16]), promised);
+        tokio::spawn(Arc::clone(&upgrade).run(Cluster::new(addresses, Default::default())));
+        let finished = tokio::time::timeout(Duration::from_secs(60), upgrade.outgrows(FIRST));
+        finished.await.unwrap();
+        assert_eq!(
+            version_file::read(dir.path()).unwrap(),
+            UpgradeState::at(SPOKEN.newest)
+        );
+    }
+
+    #[tokio::test]
+    async fn an_earlier_version_is_raised_on_the_disk_only_for_a_peer_that_this_program_talks_to() {
+        let (dir, first) = (tempfile::tempdir().unwrap(), UpgradeState::at(FIRST));
+        let lock = DirLock::of(dir.path());
+        let upgrade = Upgrade::new(lock.writer(), Identity([0; 16]), first);
+        let stored = || version_file::read(dir.path()).unwrap();
+        assert_eq!(upgrade.greeting(), Greeting::OWN);
+        assert!(
+            upgrade.agree(Greeting::OWN).await.is_err(),
+            "there is no log to fence"
+        );
+
+        std::fs::create_dir(dir.path().join("wal")).unwrap();
+        let older = Greeting {
+            release: Release([0, 8, 0]),
+            ..Greeting::OWN
+        };
+        assert!(upgrade.agree(older).await.is_err());
+        assert_eq!(stored(), first);
+        assert_eq!(upgrade.agree(Greeting::OWN).await.unwrap(), SPOKEN.newest);
+        assert_eq!(stored(), UpgradeState::at(SPOKEN.oldest));
     }
 }

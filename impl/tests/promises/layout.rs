@@ -43,8 +43,8 @@ async fn assert_kept(nodes: &Nodes) {
     }
 }
 
-/// A cluster whose directories are as 0.1.0 would have left them.
-async fn settled_at_first_version() -> Nodes {
+/// A stopped cluster whose directories are as 0.1.0 would have left them.
+async fn stopped_at_first_version() -> Nodes {
     let mut nodes = settled().await;
     // A node whose log is empty would take the missing files for a lost disk.
     for node in FOUNDERS {
@@ -62,17 +62,22 @@ async fn settled_at_first_version() -> Nodes {
         }
         // This one lists no other file.
         origin::mark(&nodes.data(node)).unwrap();
-        nodes.restart(node);
-    }
-    for node in FOUNDERS {
-        nodes.wait_for_voter(node).await;
     }
     nodes
 }
 
+async fn start_founders(nodes: &mut Nodes, stopped: &[NodeId]) {
+    for node in stopped {
+        nodes.restart(*node);
+    }
+    for node in FOUNDERS {
+        nodes.wait_for_voter(node).await;
+    }
+}
+
 #[tokio::test]
 async fn what_is_not_possible_is_refused_and_a_dry_run_changes_nothing() {
-    let mut nodes = settled_at_first_version().await;
+    let mut nodes = settled().await;
     let (cli, new, own) = (nodes.cli(), unused_address(), nodes.address(NodeId(1)));
     let planned = cli.run(&format!("node replace 1 --by {new} --dry-run"), 0).await;
     assert_eq!(
@@ -96,20 +101,9 @@ async fn what_is_not_possible_is_refused_and_a_dry_run_changes_nothing() {
     }
     let not_added = Cli::new("").run(&nodes.command("init", NodeId(3)), 1).await;
     not_added.notes("katakv node add");
-    let found = status(&nodes).await;
-    let versions = found["nodes"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|node| &node["version"]["active"]);
-    assert_eq!(
-        Vec::from_iter(versions),
-        [12; 3].map(|version| json!(version)).each_ref()
-    );
+    assert_eq!(status(&nodes).await["nodes"].as_array().unwrap().len(), 3);
 
     nodes.kill(NodeId(1));
-    let add = format!("node add {new}");
-    nodes.cli_with("").run(&add, 5).await.notes("katakv node replace");
     nodes.kill(NodeId(2));
     let replace = format!("node replace 1 --by {new}");
     nodes.cli_with("").run(&replace, 1).await.notes("no majority");
@@ -117,13 +111,13 @@ async fn what_is_not_possible_is_refused_and_a_dry_run_changes_nothing() {
 
 #[tokio::test]
 async fn a_node_is_added_gets_its_share_and_another_one_leaves() {
-    let (nodes, new) = (settled_at_first_version().await, unused_address());
+    let (mut nodes, new) = (stopped_at_first_version().await, unused_address());
+    start_founders(&mut nodes, &FOUNDERS).await;
     let cli = nodes.cli();
     fill(&nodes).await;
     let added = cli.run(&format!("node add {new}"), 0).await;
     added.prints(&format!("n3 is at {new}"));
     added.notes("--id 3");
-    added.notes("cannot go back");
     let a_move = "move p3 --from 1 --to 3";
     cli.run(a_move, 1).await.notes("n3 does not answer");
 
@@ -301,25 +295,24 @@ async fn a_slow_move_goes_on_without_its_command_and_can_be_undone() {
 
 #[tokio::test]
 async fn status_says_what_an_upgrade_waits_for_until_it_is_finished() {
-    let mut nodes = settled_at_first_version().await;
+    let mut nodes = stopped_at_first_version().await;
+    nodes.restart(NodeId(0));
     let cli = nodes.cli_with("");
     let newest = json!(katakv::wire::greeting::SPOKEN.newest);
     let upgrade = async |nodes: &Nodes| status(nodes).await["upgrade"].clone();
+    until("n0 answers", async || cli.output("status").await.code == Some(0)).await;
     assert_eq!(
         upgrade(&nodes).await,
-        json!({"version": newest, "waits_for": ["operator"]})
+        json!({"version": newest, "waits_for": ["n1", "n2"]})
     );
-    let shown = cli.ask_all("status").await;
-    shown.prints("waits for `katakv upgrade finish`. A node can still go back to a program that has run");
-    shown.prints("until then: a node with an older program can join");
-
-    nodes.kill(NodeId(1));
+    cli.run("status", 0)
+        .await
+        .prints("A node can still go back to a program that has run");
     cli.run("upgrade finish", 5).await.notes("n1");
-    assert_eq!(upgrade(&nodes).await["waits_for"], json!(["n1"]));
     let promised = version_file::read(&nodes.data(NodeId(0))).unwrap().promised;
     assert_eq!(promised, katakv::wire::greeting::FIRST, "nothing was changed");
 
-    nodes.restart(NodeId(1));
+    start_founders(&mut nodes, &FOUNDERS[1..]).await;
     for _ in 0..2 {
         let finished = nodes.cli().ask_all("upgrade finish").await.stdout;
         assert!(

@@ -5,7 +5,7 @@
 
 use crate::machine::current;
 use katakv_codec::decode;
-use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, Greeting, UPGRADES};
+use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, Greeting, UPGRADES};
 use katakv_common::wire::{Hello, Introduction, PeerNews, frame};
 use katakv_core::{Origin, WireVersion};
 use katakv_node::driver::{founding_file, version_file};
@@ -33,7 +33,7 @@ pub(crate) struct Stored {
 impl Stored {
     fn check_origin(&mut self, told: &Origin) {
         self.has_told_news |= self.last_told.replace(told.clone()).as_ref() != Some(told);
-        // The file has the form of version 14 until the directory takes part in a bootstrap. So has a word to an older peer.
+        // The file has the form of version 14 until the directory takes part in a bootstrap.
         let is_bound = matches!(told, Origin::Pending(pending) if pending.is_bound());
         let former = told.in_version_14().filter(|_| !is_bound);
         let says_it =
@@ -76,7 +76,7 @@ enum Stage {
     /// The sender has said that it uses this version.
     Greeted(WireVersion),
     ToPeer,
-    /// The connection goes to no peer, or to one of 0.1.0.
+    /// The connection goes to no peer.
     Other,
 }
 
@@ -127,7 +127,6 @@ fn read_frame(stage: Stage, version: WireVersion, value: &[u8]) -> Option<Stage>
             current(|machine| machine.stored.check_version(uses));
             return Some(Stage::ToPeer);
         }
-        (Stage::ToPeer, FOUNDINGS) => decode(value).expect("version 14 has only introductions"),
         (Stage::ToPeer, BOOTSTRAPS) => match decode(value).expect("version 15 has only news") {
             PeerNews::Introduction(introduction) => introduction,
             PeerNews::Starts(_) => return Some(stage),

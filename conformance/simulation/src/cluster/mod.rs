@@ -115,9 +115,6 @@ impl<'a> Cluster<'a> {
                 cluster.hosts[number].forget_founding();
             }
         }
-        if plan.has_moves() {
-            cluster.operate(process::allow_moves(Target::Nodes(cluster.nodes.clone())));
-        }
         cluster
     }
 

@@ -8,8 +8,10 @@ use crate::workload::{
 use katakv_client::client::{Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
 use katakv_common::placement::{Layout, Nodes, Placement};
 use katakv_common::security::SecuritySettings;
-use katakv_common::wire::greeting::{FOUNDINGS, Greeting, UPGRADES};
-use katakv_common::wire::{Hello, Introduction, LayoutChange, NodeFrame, PartitionStatus, PeerFrame, frame};
+use katakv_common::wire::greeting::{BOOTSTRAPS, Greeting, UPGRADES};
+use katakv_common::wire::{
+    Hello, Introduction, LayoutChange, NodeFrame, PartitionStatus, PeerFrame, PeerNews, frame,
+};
 use katakv_core::{Message, Origin};
 use katakv_machines::{DATA, Machine, STEP, TcpStream};
 use katakv_node::driver::Driver;
@@ -209,16 +211,6 @@ pub fn transfer_leadership(target: Target, partition: Partition, to: NodeId) -> 
     })
 }
 
-/// An operator, who lets the nodes use the version that moves need.
-pub fn allow_moves(target: Target) -> Main {
-    Box::pin(async move {
-        while target.client().allow_layout_changes(None).await.is_err() {
-            sleep(STEP).await;
-        }
-        Ok(())
-    })
-}
-
 /// An operator, who makes the move of `fault` as far as it gets while that lasts. It may be refused.
 pub fn move_replica(target: Target, fault: &Fault) -> Main {
     let [partition, from, to] = [fault.third, fault.machine, fault.other].map(|number| number as u8);
@@ -267,7 +259,7 @@ pub fn invalid_message((address, to): (SocketAddr, NodeId), peer: NodeId, partit
         let mut bytes = Vec::new();
         frame::encode_as(UPGRADES, &mut bytes, &Greeting::OWN);
         frame::encode(&mut bytes, &Hello::Peer { cluster, from, to });
-        frame::encode_as(FOUNDINGS, &mut bytes, &introduction);
+        frame::encode_as(BOOTSTRAPS, &mut bytes, &PeerNews::Introduction(introduction));
         frame::encode(&mut bytes, &NodeFrame::Message(message));
         if let Ok(mut node) = TcpStream::connect(address).await {
             // It is read before the connection ends, if the node runs.

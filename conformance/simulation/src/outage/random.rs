@@ -2,12 +2,11 @@
 
 use super::{Load, Outage, Striker, Work};
 use crate::cluster::Cluster;
-use crate::cluster::process::{self, Target};
 use crate::plan::{BALANCE_AFTER, Plan, WEB_CLIENTS};
 use crate::run::examine;
 use crate::workload::{Habits, Mix, REDIS_CLIENTS};
 use anyhow::anyhow;
-use katakv_core::{Partition, REPLICAS};
+use katakv_core::Partition;
 use std::path::Path;
 use std::time::Duration;
 
@@ -41,9 +40,6 @@ pub(crate) fn run(outage: Outage, seed: u32, record: &Path) -> (anyhow::Result<(
 }
 
 fn strike_all_rounds(cluster: &mut Cluster<'_>, outage: Outage) -> anyhow::Result<()> {
-    if outage.nodes() > REPLICAS {
-        cluster.operate(process::allow_moves(Target::Nodes(cluster.nodes.clone())));
-    }
     let mut striker = Striker::new(cluster, outage, partition(outage.load))?;
     if outage.work != Work::Idleness {
         start_clients(cluster, outage.load);
@@ -100,7 +96,7 @@ mod tests {
     #[test]
     fn a_fault_follows_its_mechanism_and_a_run_without_that_mechanism_fails() {
         let record = tempfile::tempdir().unwrap();
-        let cluster = &mut Cluster::new(&Plan::manual(1, REPLICAS), record.path());
+        let cluster = &mut Cluster::new(&Plan::manual(1, katakv_core::REPLICAS), record.path());
         let mut strike = |name| {
             let mut striker = Striker::new(cluster, Outage::named(name)?, Partition(0))?;
             striker.strike(cluster, 0).map(|()| cluster.timeline())

@@ -66,7 +66,7 @@ impl Seed {
         !self.has_years() && !self.is_bootstrap()
     }
 
-    /// Whether the cluster looks as if an older program had founded it. It then begins with the version of 0.1.0.
+    /// Whether the cluster looks as if an older program had founded it.
     pub fn has_former_founding(&self) -> bool {
         self.first() % 3 == 2 && !self.is_bootstrap()
     }

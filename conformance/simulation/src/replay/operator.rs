@@ -4,7 +4,7 @@ use super::{Obstacle, Servers, partition};
 use crate::cluster::process::address;
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{Client, ClientOptions};
-use katakv_common::placement::KnownLayout;
+use katakv_common::placement::{KnownLayout, WholeLayout};
 use katakv_common::wire::greeting::UPGRADES;
 use katakv_common::wire::{ClientReply, ClientRequest, LayoutChange, PeerNote, Response};
 use katakv_core::{MembershipChange, NodeId, Refusal, Reply};
@@ -43,7 +43,7 @@ impl Servers<'_> {
     pub(super) fn announce_move(&mut self, leader: &MemNode, to: NodeId) -> anyhow::Result<()> {
         let layout = KnownLayout::new(&self.cluster.nodes);
         layout.committed(partition(), leader.group().context("no move has begun")?);
-        let note = PeerNote::Layout(layout.now().clone().into());
+        let note = PeerNote::Layout(WholeLayout::of(&layout.now()));
         self.gate
             .deliver(&self.cluster, leader.id(), to, UPGRADES, &note)?;
         self.settle(&[])

@@ -4,14 +4,14 @@
 
 use super::backoff::SILENCE;
 use super::calls::{Call, CallError};
-use super::versions::{self, Answer};
+use super::versions;
 use crate::Address;
 use crate::connection::Connection;
 use crate::security::{Credentials, Holder};
 use crate::stream::{ReadHalf, Socket, WriteHalf, in_process};
 use crate::timeout::Timeout;
 use crate::wire::{
-    AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeRequest, progress,
+    AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeReply, UpgradeRequest, progress,
 };
 use katakv_platform::tcp::BoxFuture;
 use std::sync::Arc;
@@ -98,7 +98,7 @@ impl Endpoint {
         self.security.as_ref()?.0.token()
     }
 
-    /// Whether the server has shown that it sends signs of progress. Those before 0.4.0 do not.
+    /// Whether the server has shown that it sends signs of progress.
     pub fn sends_signs(&self) -> bool {
         self.has_had_sign.load(Ordering::Relaxed)
     }
@@ -148,7 +148,7 @@ impl Endpoint {
         (cluster, token): (Option<ClusterId>, Option<AccessToken>),
         request: UpgradeRequest,
         within: Timeout,
-    ) -> Result<Answer, CallError> {
+    ) -> Result<UpgradeReply, CallError> {
         let frame = UpgradeFrame {
             cluster,
             token,

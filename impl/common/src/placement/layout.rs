@@ -27,7 +27,7 @@ pub struct Layout {
     noted: [u64; PARTITIONS as usize],
 }
 
-/// A [`Layout`] as programs from version 14 on send it. Its own encoding leaves out what older ones cannot read.
+/// A [`Layout`] as it is sent. The layout's own encoding leaves out the remarks of its list of nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct WholeLayout(Layout, Remarks<Address>, [u64; PARTITIONS as usize]);

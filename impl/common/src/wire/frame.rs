@@ -10,8 +10,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
-/// The version of the frames that 0.1.0 has. Their bytes never change: what is new gets a frame of its own, with a
-/// later version. See [`greeting`](super::greeting).
+/// The tag of most frames. Their bytes never change: what is new gets a frame of its own, with a later version. See
+/// [`greeting`](super::greeting).
 pub const VERSION: u8 = 12;
 
 /// How long a frame may be, including the version.
@@ -26,6 +26,12 @@ const BUFFER_KEPT_BYTES: usize = 16 << 10;
 /// Why no frame could be read. Close the connection: the other end is broken or speaks another protocol.
 #[derive(Debug, thiserror::Error)]
 pub enum FrameError {
+    /// A greeting was due, and the connection ended or carried something else. 0.1.0 knows no greetings.
+    #[error(
+        "the other end did not greet: it is stopping, or runs katakv 0.1.0 and must first be upgraded as \
+         specs/running/upgrades.md says"
+    )]
+    NoGreeting,
     /// The connection failed or ended in the middle of a frame.
     #[error("connection lost: {0}")]
     Io(#[from] std::io::Error),

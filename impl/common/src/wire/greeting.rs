@@ -1,7 +1,10 @@
 //! How two processes agree on a version.
 //!
-//! Each frame carries the version that has introduced it. So whatever 0.1.0 can say is said in version 12, to every
-//! process and without asking. A connection that may carry more begins with a [`Greeting`] from each end.
+//! A connection to a peer, or for an operator's request, begins with a [`Greeting`] from each end. A client's other
+//! connections need none.
+//!
+//! Each frame is tagged with the version that has introduced it: [`FIRST`], [`UPGRADES`] or [`BOOTSTRAPS`]. A tag says
+//! how to decode its frame, and nothing about the sender.
 
 use super::frame::{self, FrameError};
 use katakv_core::{WireVersion, WireVersions};
@@ -9,25 +12,18 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 
-/// The version of 0.1.0. Every later program speaks it.
+/// The tag of hellos, of clients' requests and their replies, and of the protocol's messages.
 pub const FIRST: WireVersion = WireVersion(frame::VERSION);
 
-/// The version that has introduced greetings, `katakv upgrade finish`, and changes of the layout.
+/// The tag of greetings, and of the frames about upgrades, health and the layout.
 pub const UPGRADES: WireVersion = WireVersion(13);
 
-/// The version that has introduced foundings, votes that name their log, and the remarks of the list of nodes.
-#[doc(hidden)]
-pub const FOUNDINGS: WireVersion = WireVersion(14);
-
-/// The version that has introduced the committed bootstrap, and the names of a node's starts.
+/// The tag of a node's introduction, and of the names of its starts.
 #[doc(hidden)]
 pub const BOOTSTRAPS: WireVersion = WireVersion(15);
 
 /// What this program speaks. A new message, entry or file format gets a new version: see `specs/running/upgrades.md`.
-pub const SPOKEN: WireVersions = WireVersions {
-    oldest: FIRST,
-    newest: BOOTSTRAPS,
-};
+pub const SPOKEN: WireVersions = WireVersions::only(BOOTSTRAPS);
 
 /// How long a greeting may be, or a hello.
 #[doc(hidden)]
@@ -42,6 +38,10 @@ pub const REQUEST_BYTES_MAX: usize = 1024;
 pub struct Release(pub [u16; 3]);
 
 impl Release {
+    /// The oldest one that this program talks to. Some earlier ones speak version 15 too, but lack requests that were
+    /// added without a new version.
+    pub const OLDEST: Release = Release([0, 9, 0]);
+
     /// That of this program.
     pub const OWN: Release = Release([
         number(env!("CARGO_PKG_VERSION_MAJOR")),
@@ -70,7 +70,7 @@ impl fmt::Display for Release {
 pub struct Greeting {
     /// The versions that it speaks on this connection.
     pub speaks: WireVersions,
-    /// The program's release. Only `speaks` decides what is sent.
+    /// The program's release.
     pub release: Release,
 }
 
@@ -81,26 +81,13 @@ impl Greeting {
         release: Release::OWN,
     };
 
-    /// What 0.1.0 would say. It closes the connection instead.
-    pub const SILENT: Greeting = Greeting {
-        speaks: WireVersions::only(FIRST),
-        release: Release([0, 1, 0]),
-    };
-
     /// The highest version that both ends speak.
     #[doc(hidden)]
     pub fn agree(self, other: Greeting) -> Result<WireVersion, VersionMismatch> {
-        self.speaks.agree(other.speaks).ok_or(self.mismatch(other))
-    }
-
-    /// The error if there is none.
-    #[doc(hidden)]
-    pub fn mismatch(self, other: Greeting) -> VersionMismatch {
-        VersionMismatch {
-            own: self.speaks,
-            other: other.speaks,
-            release: Some(other.release),
-        }
+        let version = self.speaks.agree(other.speaks);
+        version
+            .filter(|_| other.release >= Release::OLDEST)
+            .ok_or(VersionMismatch { own: self, other })
     }
 
     #[doc(hidden)]
@@ -110,51 +97,50 @@ impl Greeting {
         to.write_all(&bytes).await
     }
 
-    /// Greets the other end of a new connection, and returns its greeting. `None` if it closes the connection, as
-    /// 0.1.0 does, or any process that ends.
+    /// Greets the other end of a new connection, and returns its greeting.
     #[doc(hidden)]
     pub async fn exchange(
         self,
         from: &mut (impl AsyncRead + Unpin),
         to: &mut (impl AsyncWrite + Unpin),
-    ) -> Result<Option<Greeting>, FrameError> {
+    ) -> Result<Greeting, FrameError> {
         self.send(to).await?;
         match frame::read_any(from, OPENING_BYTES_MAX).await {
-            Ok(Some(frame)) => frame.decode_as(UPGRADES).map(Some),
-            Ok(None) => Ok(None),
-            // It has closed before it had read everything.
-            Err(FrameError::Io(error)) if error.kind() == std::io::ErrorKind::ConnectionReset => Ok(None),
+            Ok(Some(frame)) => frame.decode_as(UPGRADES),
+            Ok(None) => Err(FrameError::NoGreeting),
+            // The other end has closed before it had read everything.
+            Err(FrameError::Io(error)) if error.kind() == std::io::ErrorKind::ConnectionReset => {
+                Err(FrameError::NoGreeting)
+            }
             Err(error) => Err(error),
         }
     }
 }
 
-/// Two processes have no version in common.
+/// Two processes cannot talk to each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VersionMismatch {
-    pub(crate) own: WireVersions,
-    pub(crate) other: WireVersions,
-    /// That of the other end, if it has one.
-    pub(crate) release: Option<Release>,
+    own: Greeting,
+    other: Greeting,
 }
 
 impl std::error::Error for VersionMismatch {}
 
+/// The text may be sent to the other end, so it names both ends by their releases.
 impl fmt::Display for VersionMismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let VersionMismatch { own, other, release } = self;
-        let program = release.map_or("older than 0.1.0".to_owned(), |release| release.to_string());
-        let next = match release {
-            None => "Use that program, or convert its data: see specs/running/upgrades.md",
-            Some(_) if other.newest < own.oldest => "Upgrade the other end",
-            Some(_) => "Upgrade this end",
-        };
+        let VersionMismatch { own, other } = self;
         write!(
             f,
-            "the other end is katakv {program} and speaks wire version {other}; this is katakv {} and needs \
-             version {own}. {next}",
-            Release::OWN
-        )
+            "katakv {} (wire version {}) cannot talk to katakv {} (wire version {}). ",
+            other.release, other.speaks, own.release, own.speaks
+        )?;
+        if other.release < Release::OLDEST {
+            write!(f, "Upgrade every process to {} first", Release::OLDEST)?;
+        } else {
+            f.write_str("Upgrade the older one")?;
+        }
+        f.write_str(": see specs/running/upgrades.md")
     }
 }
 
@@ -173,6 +159,23 @@ mod tests {
         };
         let (bytes, mut sent) = ([6, 0, 0, 0, 13, 12, 14, 1, 2, 3], Vec::new());
         let heard = greeting.exchange(&mut &bytes[..], &mut sent).await;
-        assert_eq!((heard.unwrap(), &sent[..]), (Some(greeting), &bytes[..]));
+        assert_eq!((heard.unwrap(), &sent[..]), (greeting, &bytes[..]));
+    }
+
+    #[test]
+    fn a_program_talks_to_0_9_0_and_names_the_way_for_earlier_releases() {
+        let agree = |release, newest| {
+            let speaks = WireVersions {
+                oldest: FIRST,
+                newest: WireVersion(newest),
+            };
+            let release = Release(release);
+            Greeting::OWN.agree(Greeting { speaks, release })
+        };
+        assert_eq!(agree([0, 9, 0], 15), Ok(BOOTSTRAPS));
+        for (release, newest) in [([0, 8, 0], 15), ([0, 3, 0], 14)] {
+            let error = agree(release, newest).unwrap_err().to_string();
+            assert!(error.contains("Upgrade every process to 0.9.0 first"), "{error}");
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! How nodes tell each other whether they are fit. Both frames need version 13.
+//! How nodes tell each other whether they are fit.
 //!
 //! The question goes with the messages to a peer. The answer comes back on the same connection, after the byte
 //! [`ANSWER_FOLLOWS`].

@@ -1,9 +1,9 @@
-//! What is said about the [`Layout`]. All of it needs version 13.
+//! What is said about the [`Layout`](crate::placement::Layout).
 
 use super::Error;
 use super::health::HealthQuestion;
 use crate::Address;
-use crate::placement::{LISTING, Layout, WholeLayout};
+use crate::placement::{LISTING, WholeLayout};
 use katakv_core::{InvalidRequest, NodeId, PARTITIONS, Partition};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
@@ -17,16 +17,19 @@ pub const LAYOUT_WAIT: Duration = Duration::from_secs(10);
 #[doc(hidden)]
 pub const LAYOUT_FOLLOWS: u8 = 3;
 
-/// A frame of version 13 among the messages to a peer.
+/// A frame among the messages to a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub enum PeerNote {
     Health(HealthQuestion),
+    Unused(Unused),
     /// Sent when a connection begins and whenever the layout changes, unless it has never changed.
-    Layout(Box<Layout>),
-    /// In its place on a connection of version 14.
-    WholeLayout(Box<WholeLayout>),
+    Layout(Box<WholeLayout>),
 }
+
+/// Holds the number of a variant that is never sent, so that the later variants keep theirs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Unused {}
 
 /// What an operator wants. To ask twice is the same as to ask once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +43,7 @@ pub enum LayoutChange {
         /// Where clients of Redis Cluster reach it, if they ask the nodes.
         redis: Option<Address>,
     },
-    /// A node that holds nothing leaves for good. From version 14 on it is first marked, as by [`LayoutChange::Leave`].
+    /// A node that holds nothing leaves for good. It is first marked, as by [`LayoutChange::Leave`].
     Remove(NodeId),
     /// One replica of a partition is replaced.
     Move {
@@ -55,9 +58,9 @@ pub enum LayoutChange {
     },
     /// The move of a partition is undone, unless it is finished.
     Undo(Partition),
-    /// A node is marked as leaving in every partition, so that nothing moves to it. It needs version 14.
+    /// A node is marked as leaving in every partition, so that nothing moves to it.
     Leave(NodeId),
-    /// A node gets other addresses. It listens there from its next start on. It needs version 14.
+    /// A node gets other addresses. It listens there from its next start on.
     Readdress {
         /// The node.
         node: NodeId,

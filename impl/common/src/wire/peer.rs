@@ -32,7 +32,7 @@ impl PeerFrame {
     }
 }
 
-/// The first frame after the hello, between nodes that speak version 14 or later. It comes again when it changes.
+/// The first frame after the hello. It comes again when it changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct Introduction {

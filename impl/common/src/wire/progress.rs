@@ -1,8 +1,7 @@
 //! How a server tells a client that its requests make progress, so that the client does not send them again.
 //!
-//! A *sign of progress* is a [`ServerFrame`] with the id [`SIGN`]. Older clients would take it for a wrong reply, and a client does
-//! not greet. So a client asks for signs by the ids of its requests, which begin at [`FIRST_ID`]. To an older server those are ids
-//! like any other, and it sends no signs.
+//! A *sign of progress* is a [`ServerFrame`] with the id [`SIGN`]. A client need not know them, and does not greet. So it asks
+//! for signs by the ids of its requests, which begin at [`FIRST_ID`].
 
 use super::{ClientReply, Error, ServerFrame};
 

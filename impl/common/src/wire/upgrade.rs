@@ -34,16 +34,14 @@ pub enum UpgradeRequest {
     Layout { later_than: Option<u64> },
     /// To the leader that makes the change, or to a router. It needs the role `admin`.
     Change(LayoutChange),
-    /// What keeps replicas from counting. A node answers for itself, a router for all nodes. A program before version 14 closes
-    /// the connection.
+    /// What keeps replicas from counting. A node answers for itself, a router for all nodes.
     Hindrances,
-    /// Who cannot take over. A node answers for itself, a router for all nodes. A program before 0.5.0 closes the
-    /// connection.
+    /// Who cannot take over. A node answers for itself, a router for all nodes. 0.9.0 asks this when `OutlooksWithScrubs` has
+    /// failed.
     Outlooks,
-    /// As `Outlooks`, with what each node's scrub has found. A program before 0.7.0 closes the connection.
+    /// As `Outlooks`, with what each node's scrub has found.
     OutlooksWithScrubs,
-    /// Whether the node's scrub has found damage that no read notices. Nodes only. A program before 0.8.0 closes the
-    /// connection.
+    /// Whether the node's scrub has found damage that no read notices. Nodes only.
     SuspectsOldValues,
 }
 
@@ -57,7 +55,7 @@ pub enum UpgradeReply {
     /// Ask another node.
     Refused(Refusal),
     Hindrances(Vec<Hindrances>),
-    /// Only on the wire: in place of `Layout`, to a program that speaks version 14.
+    /// How a `Layout` is sent.
     WholeLayout(ClusterId, Box<WholeLayout>),
     Outlooks(Vec<Outlook>),
     OutlooksWithScrubs(Vec<(Outlook, Option<ScrubReport>)>),
@@ -137,8 +135,7 @@ pub struct Hindrances {
     pub stopped: Option<String>,
 }
 
-/// Which program a node runs, and which version it uses. With them comes what a [`Status`](super::Status) of 0.1.0 has
-/// no room for.
+/// Which program a node runs, and which version it uses. With them come its ailment, its clock and its TTL keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct NodeVersions {
@@ -152,27 +149,13 @@ pub struct NodeVersions {
     pub state: UpgradeState,
     /// What keeps it from leading.
     pub ailment: Option<Ailment>,
-    /// What the clock of its machine shows, in milliseconds since the Unix epoch. 0.1.0 does not say.
+    /// What the clock of its machine shows, in milliseconds since the Unix epoch.
     pub unix_ms: Option<u64>,
-    /// How many keys with a TTL it has of each partition. 0.1.0 does not say.
+    /// How many keys with a TTL it has of each partition.
     pub ttl_keys: Option<[u32; PARTITIONS as usize]>,
 }
 
 impl NodeVersions {
-    /// Those of a node that runs 0.1.0, which says nothing about versions.
-    #[doc(hidden)]
-    pub fn silent(cluster: ClusterId, node: NodeId) -> NodeVersions {
-        NodeVersions {
-            cluster,
-            node,
-            program: Greeting::SILENT,
-            state: UpgradeState::at(super::greeting::FIRST),
-            ailment: None,
-            unix_ms: None,
-            ttl_keys: None,
-        }
-    }
-
     /// Those of a node that runs this program.
     #[doc(hidden)]
     pub fn own(
@@ -255,7 +238,7 @@ impl ClusterVersions {
         })
     }
 
-    /// `n1, which runs 0.1.0 (version 12), and for n2, which does not answer`.
+    /// `n1, which runs 0.9.0 (version 12 to 15), and for n2, which does not answer`.
     #[doc(hidden)]
     pub fn describe(&self, nodes: &[NodeId]) -> String {
         let one = |id: &NodeId| match &self.nodes[usize::from(id.0)] {
@@ -274,7 +257,8 @@ impl ClusterVersions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::greeting::{FIRST, SPOKEN};
+    use crate::wire::greeting::{FIRST, Release, SPOKEN};
+    use katakv_core::WireVersions;
 
     #[test]
     fn the_bytes_of_an_outlook_never_change() {
@@ -318,7 +302,12 @@ mod tests {
         let new = |state| Ok(NodeVersions::own(cluster, node, state, None, Default::default()));
         let (ready, done) = (new(UpgradeState::at(FIRST)), new(UpgradeState::at(newest)));
         let promised = new(UpgradeState::at(FIRST).promise(newest));
-        let (old, away) = (Ok(NodeVersions::silent(cluster, node)), Err("refused".to_owned()));
+        let old = new(UpgradeState::at(FIRST)).map(|mut old| {
+            old.program.speaks = WireVersions::only(FIRST);
+            old.program.release = Release([0, 1, 0]);
+            old
+        });
+        let away = Err("refused".to_owned());
         let operator = || Some(UpgradeStep::Operator(newest));
         for (nodes, removed, step) in [
             ([&away; 3], None, None),

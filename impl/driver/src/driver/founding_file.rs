@@ -36,7 +36,7 @@ pub fn new_origin(basis: u32, is_rebuilt: bool) -> Origin {
     Origin::Pending(Pending::new(katakv_platform::rng().random(), basis, is_rebuilt))
 }
 
-/// Until a directory takes part in a bootstrap, its file is one that 0.3.0 can read.
+/// Until a directory takes part in a bootstrap, its file has the form of version 14.
 fn as_stored(origin: &Origin) -> Origin {
     let is_bound = matches!(origin, Origin::Pending(pending) if pending.is_bound());
     let former = origin.in_version_14().filter(|_| !is_bound);
@@ -88,7 +88,7 @@ mod tests {
         let mut tell = |pairs: &[(u8, usize)]| {
             for (from, to) in pairs {
                 let origin = nodes[usize::from(*from)].origin().clone();
-                nodes[*to].hear(NodeId(*from), 0, Some(origin), false);
+                nodes[*to].hear(NodeId(*from), 0, origin);
             }
             nodes[0].origin().clone()
         };

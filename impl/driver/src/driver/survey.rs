@@ -6,7 +6,7 @@
 //! directory is vacant, is complete, or must be rebuilt from the node's peers.
 
 use super::{OpenError, data_dir, founding_file, layout_file, origin, version_file};
-use katakv_common::wire::greeting::{BOOTSTRAPS, FOUNDINGS};
+use katakv_common::wire::greeting::BOOTSTRAPS;
 use katakv_core::data_dir::{Condition, Flaw, Part, Survey};
 use katakv_storage::disk::{Depth, directory, disk};
 use katakv_storage::store::Stores;
@@ -57,7 +57,7 @@ pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     // files this program might mistake for damaged ones.
     let version = version_file::read(dir).map(|state| exists(Part::Version).then_some(state));
     let version = note(&mut survey, Part::Version, version.map_err(OpenError::from))?;
-    survey.has_promised_foundings = version.is_some_and(|state| state.promised >= FOUNDINGS);
+    survey.has_promised_foundings = version.is_some_and(|state| state.promised >= version_file::FOUNDINGS);
     survey.has_promised_bootstraps = version.is_some_and(|state| state.promised >= BOOTSTRAPS);
     // Check only that these parts exist. `stopped.rs` validates the contents of the log and the store.
     for (part, is_there) in [

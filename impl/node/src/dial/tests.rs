@@ -2,6 +2,7 @@ use super::*;
 use crate::peer_connection::EncodedPart;
 use crate::peer_connection::have_room;
 use katakv_common::wire::SnapshotFrame;
+use katakv_common::wire::greeting::SPOKEN;
 use katakv_core::Partition;
 use std::assert_matches;
 use tokio::net::UnixStream;
@@ -16,7 +17,7 @@ async fn a_peer_behind_a_slow_link_stays_connected() {
     const READ_BYTES: usize = 64 << 10;
     const PARTS: usize = 32;
     let connection = PeerConnection::new(NodeId(1));
-    connection.agreed(FIRST);
+    connection.established();
     for number in 0..PARTS as u64 {
         let row = vec![0; READ_BYTES].into();
         connection.send_snapshot_part(&EncodedPart::new(SnapshotFrame {
@@ -60,13 +61,13 @@ async fn a_follower_with_a_nearly_full_disk_takes_no_write_that_needs_room() {
     };
     assert!(hears(0, &[]).await, "both are away");
     assert!(!hears(0, &[1]).await, "the other one is away");
-    followers[1].agreed(FIRST);
+    followers[1].established();
     assert!(hears(0, &[]).await);
     assert!(!hears(1, &[1]).await);
     assert!(hears(1, &[1, 0]).await);
     assert!(!hears(1, &[1]).await);
     followers[1].disconnected();
-    followers[1].agreed(FIRST);
+    followers[1].established();
     assert!(hears(1, &[]).await, "it has restarted, and may have space");
 }
 
@@ -90,11 +91,11 @@ async fn an_old_connection_ends_when_the_peer_connects_again() {
         let (reader, writer) = stream::connect(Socket::Unix(socket), None, stage_timeout())
             .await
             .unwrap();
-        let upgrade = Upgrade::fixed_at(FIRST);
+        let upgrade = Upgrade::fixed_at(SPOKEN.newest);
         let (health, layout) = (Health::default(), three_nodes());
         let serving = serve(
             &connection,
-            (reader, writer, FIRST),
+            (reader, writer, SPOKEN.newest),
             (&upgrade, &health, &layout),
             &hello,
         );

@@ -197,12 +197,6 @@ impl Health {
         matches!(self.of(peer), PeerHealth::Sick(_)) && self.ailment().is_none()
     }
 
-    /// Whether `peer` would shorten its election timeout if this node were sick and stepped down.
-    pub(crate) fn hurries(&self, peer: NodeId) -> bool {
-        let connection = self.peers.get(peer);
-        !connection.is_some_and(|connection| connection.never_hurries.load(Ordering::Relaxed))
-    }
-
     /// Whether nothing arrives any more on the connection that carries the messages of `peer`.
     pub(crate) fn has_stopped_calling(&self, peer: NodeId) -> bool {
         let connection = self.peers.get(peer);

@@ -1,7 +1,6 @@
 use super::delays::SLOW_REPORTED_EVERY;
 use super::*;
 use crate::peer_connection::PeerConnection;
-use katakv_common::wire::greeting::UPGRADES;
 use katakv_core::{Config, Limits, MemLog, MemStore, Timer, recover};
 use tokio::time::advance;
 
@@ -9,8 +8,8 @@ const PEERS: [NodeId; 2] = [NodeId(1), NodeId(2)];
 
 /// Its peers are connected, and have said nothing.
 fn health() -> Health {
-    let peers = PEERS.map(|peer| Arc::new(PeerConnection::connected(peer, false)));
-    peers.iter().for_each(|peer| peer.agreed(UPGRADES));
+    let peers = PEERS.map(|peer| Arc::new(PeerConnection::new(peer)));
+    peers.iter().for_each(|peer| peer.established());
     let health = Health::new(Peers::from_iter(peers), Arc::default());
     health.watch(Arc::default(), Arc::default());
     health

@@ -14,8 +14,7 @@ use crate::upgrade::Upgrade;
 use katakv_client::client::Cluster;
 use katakv_common::security::{Credentials, Holder};
 use katakv_common::stream::Socket;
-use katakv_common::wire::greeting::UPGRADES;
-use katakv_common::wire::{Hello, UpgradeReply};
+use katakv_common::wire::UpgradeReply;
 use katakv_net::admission::{Admission, try_acquire};
 use katakv_net::capacity::{Capacity, Place};
 use katakv_net::closing::Closing;
@@ -77,7 +76,6 @@ pub async fn serve(
         reader,
         writer,
         holder,
-        greeting,
         purpose,
     }) = opened
     else {
@@ -85,53 +83,47 @@ pub async fn serve(
     };
     // The credentials of a removed node no longer count.
     let sender = match (holder, &purpose) {
-        (Some(Holder::Node(node)), _) | (None, &Purpose::Hello(Hello::Peer { from: node, .. })) => Some(node),
+        (Some(Holder::Node(node)), _) | (None, &Purpose::Peer { from: node, .. }) => Some(node),
         _ => None,
     };
     if let Some(removed) = sender.filter(|node| shared.cluster.known.now().is_removed(*node)) {
-        if matches!(purpose, Purpose::Hello(Hello::Peer { cluster, .. }) if cluster == shared.config.cluster)
-        {
+        if matches!(purpose, Purpose::Peer { cluster, .. } if cluster == shared.config.cluster) {
             layout::tell_removed((reader, writer), &shared).await;
         }
         return Err(ConnectionError::NotAPeer(removed));
     }
-    let hello = match purpose {
-        Purpose::Hello(hello) => hello,
+    let own = shared.config.cluster;
+    match purpose {
         Purpose::Upgrade(frame) => {
             let executed = upgrade::execute(&shared, holder, frame);
             let reply = async { executed.await.unwrap_or_else(UpgradeReply::Failed) };
-            return opening::answer((writer, greeting), &connection, reply).await;
+            opening::answer(writer, &connection, reply).await
         }
-    };
-    let own = shared.config.cluster;
-    match hello {
         // A node of another cluster would vote in this one, and replicate into it.
-        Hello::Peer { cluster, .. } if cluster != own => {
+        Purpose::Peer { cluster, .. } if cluster != own => {
             Err(ConnectionError::WrongCluster { own, found: cluster })
         }
         // The peer has dialled the wrong node, and would count our acknowledgements as that node's.
-        Hello::Peer { from, to, .. } if to != shared.config.id => {
+        Purpose::Peer { from, to, .. } if to != shared.config.id => {
             let own = shared.config.id;
             Err(ConnectionError::WrongNode { own, from, to })
         }
-        Hello::Peer { from, .. } => {
+        Purpose::Peer { greeting, from, .. } => {
             // Otherwise any client could vote for a node, or replace all data.
             if let Some(holder) = holder.filter(|holder| *holder != Holder::Node(from)) {
                 return Err(ConnectionError::Impostor { from, holder });
             }
-            let peer_connection = shared.peer_connections.get(from);
-            // It may have been added while this node was away. Then its first frame says so.
-            if peer_connection.is_none() && (greeting.speaks.newest < UPGRADES || from == shared.config.id) {
+            if from == shared.config.id {
                 return Err(ConnectionError::NotAPeer(from));
             }
-            let version = shared.upgrade.greeting().agree(greeting)?;
+            let version = shared.upgrade.agree(greeting).await?;
             // A peer offers nothing older than what it uses.
             let peer = Peer {
                 id: from,
                 uses: greeting.speaks.oldest,
             };
-            if let Some(peer) = peer_connection {
-                peer.note_release(greeting.release);
+            // An unknown node may have been added while this one was away. Then its layout says so.
+            if let Some(peer) = shared.peer_connections.get(from) {
                 peer.notify_reachable();
             }
             let _permit =
@@ -149,7 +141,7 @@ pub async fn serve(
             shared.health.standing.disconnect(from, connection.id).await?;
             ended
         }
-        Hello::Client => {
+        Purpose::Client => {
             let service = NodeService {
                 shared: &shared,
                 holder,

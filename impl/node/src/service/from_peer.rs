@@ -1,10 +1,9 @@
-//! The frames that a peer sends, whatever their version. No other code that receives them knows in which version they came.
+//! The frames that a peer sends, whatever their tag.
 
 use katakv_common::placement::Layout;
-use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, FOUNDINGS, UPGRADES};
+use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, UPGRADES};
 use katakv_common::wire::health::HealthQuestion;
 use katakv_common::wire::{Introduction, NodeFrame, PeerNews, PeerNote, Starts, frame};
-use katakv_core::Origin;
 use katakv_net::error::ConnectionError;
 use katakv_net::exchange::Reader;
 
@@ -30,28 +29,13 @@ impl FromPeer {
         Ok(Some(match frame.version {
             UPGRADES => match frame.decode_as(UPGRADES)? {
                 PeerNote::Health(question) => FromPeer::Health(question),
-                PeerNote::Layout(layout) => FromPeer::Layout(layout),
-                PeerNote::WholeLayout(whole) => FromPeer::Layout(Box::new(whole.into_layout())),
+                PeerNote::Layout(whole) => FromPeer::Layout(Box::new(whole.into_layout())),
             },
-            FOUNDINGS => FromPeer::Introduction(frame.decode_as(FOUNDINGS)?),
             version if version >= BOOTSTRAPS => match frame.decode_as(BOOTSTRAPS)? {
                 PeerNews::Introduction(introduction) => FromPeer::Introduction(introduction),
                 PeerNews::Starts(starts) => FromPeer::Starts(starts),
             },
             _ => FromPeer::Node(frame.decode_as(FIRST)?),
         }))
-    }
-
-    /// The peer's origin, and whether its layout has changed, if this frame tells. A program that cannot introduce itself tells
-    /// by its first frame: it has no origin, and begins with its layout if that has changed.
-    pub(super) fn introduction(&self, is_introduced: bool) -> Option<(Option<Origin>, bool)> {
-        match self {
-            FromPeer::Introduction(Introduction { origin, has_changed }) => {
-                Some((Some(origin.clone()), *has_changed))
-            }
-            FromPeer::Starts(_) => None,
-            _ if is_introduced => None,
-            frame => Some((None, matches!(frame, FromPeer::Layout(_)))),
-        }
     }
 }

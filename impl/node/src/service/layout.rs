@@ -32,12 +32,6 @@ pub(super) async fn layout(shared: &Shared, later_than: Option<u64>) -> UpgradeR
 
 /// Has the worker make the change, if it leads.
 pub(super) async fn change(shared: &Shared, change: LayoutChange) -> Result<UpgradeReply, Error> {
-    if shared.upgrade.state().active < UPGRADES {
-        let why = format!(
-            "nodes and placement can change from version {UPGRADES} on. Run `katakv upgrade finish` first"
-        );
-        return Err(Error::Invalid(why));
-    }
     Ok(
         match shared.inbox.change_layout(change.partition()?, change).await {
             Ok(Ok(())) => layout(shared, None).await,

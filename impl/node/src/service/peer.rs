@@ -6,7 +6,7 @@ use crate::peer_connection::message_bytes;
 use crate::peers::peers_of;
 use crate::snapshots::IncomingPart;
 use katakv_common::stream::WriteHalf;
-use katakv_common::wire::greeting::{BOOTSTRAPS, UPGRADES};
+use katakv_common::wire::greeting::UPGRADES;
 use katakv_common::wire::health::{ANSWER_FOLLOWS, HealthQuestion};
 use katakv_common::wire::limits::{self, LimitError, kib};
 use katakv_common::wire::{NodeFrame, SnapshotPart, Starts, frame};
@@ -99,7 +99,7 @@ pub(crate) async fn read(
 }
 
 /// While the peer's messages queue up on a slow link, the answers to its questions are late, too. So this node says again and
-/// again that bytes arrive: it repeats the byte about its disk, which every program reads.
+/// again that bytes arrive: it repeats the byte about its disk.
 async fn send_receipts(
     back: &WayBack,
     from: NodeId,
@@ -115,16 +115,10 @@ async fn send_receipts(
     }
 }
 
-/// A peer has said what its directory is, or has shown that it cannot. Unless it is a stranger, this node adopts its version.
-async fn meet(
-    peer: Peer,
-    introduction: (Option<Origin>, bool),
-    connection: &ConnectionHandle,
-    shared: &Shared,
-) -> io::Result<()> {
-    let ((origin, has_changed), standing) = (introduction, &shared.health.standing);
-    let has_begun = has_changed || peer.uses >= BOOTSTRAPS;
-    standing.hear(peer.id, connection.id, origin, has_begun).await?;
+/// A peer has said what its directory is. Unless it is a stranger, this node adopts its version.
+async fn meet(peer: Peer, origin: Origin, connection: &ConnectionHandle, shared: &Shared) -> io::Result<()> {
+    let standing = &shared.health.standing;
+    standing.hear(peer.id, connection.id, origin).await?;
     if standing.is_stranger(peer.id) {
         return Ok(());
     }
@@ -145,27 +139,16 @@ async fn read_frames(
         let Some(frame) = FromPeer::read(&mut reader).await? else {
             break;
         };
-        let is_message = matches!(frame, FromPeer::Node(_));
-        // The connection of a peer that is refused stays, because a new one would say the same.
-        if is_message && is_introduced && !standing.admits(from) {
-            continue;
-        }
-        if is_message && !is_peer {
-            is_peer = peers_of(&shared.config, &shared.cluster.known.now()).contains(&from);
-            if !is_peer {
-                return Err(ConnectionError::NotAPeer(from));
-            }
-        }
-        if let Some(introduction) = frame.introduction(is_introduced) {
-            meet(peer, introduction, connection, shared).await?;
-            is_introduced = true;
-            if is_message && !standing.admits(from) {
+        let frame = match frame {
+            FromPeer::Introduction(introduction) => {
+                meet(peer, introduction.origin, connection, shared).await?;
+                is_introduced = true;
                 continue;
             }
-        }
-        let frame = match frame {
+            _ if !is_introduced => return Err(ConnectionError::NoIntroduction),
+            // The connection of a peer that is refused stays, because a new one would say the same.
+            FromPeer::Node(_) if !standing.admits(from) => continue,
             FromPeer::Node(frame) => frame,
-            FromPeer::Introduction(_) => continue,
             FromPeer::Starts(named) => {
                 starts = named;
                 continue;
@@ -181,6 +164,10 @@ async fn read_frames(
                 continue;
             }
         };
+        is_peer = is_peer || peers_of(&shared.config, &shared.cluster.known.now()).contains(&from);
+        if !is_peer {
+            return Err(ConnectionError::NotAPeer(from));
+        }
         let is_low = shared.disk_space.is_low();
         if back.is_low.swap(is_low, Ordering::Relaxed) != is_low {
             back.send_disk_state().await?;
@@ -202,10 +189,6 @@ async fn read_frames(
         }
         if partition.0 >= PARTITIONS {
             return Err(ConnectionError::NoSuchPartition(partition));
-        }
-        // Where partitions can move, the message may be faster than the news of that. The worker drops it then.
-        if !shared.config.holds(partition) && shared.upgrade.state().active < UPGRADES {
-            return Err(ConnectionError::PartitionNotHeld(partition));
         }
         // While the worker is behind, the connection is not read. The peer drops what it cannot send.
         let permit = Arc::clone(&shared.admission.messages).acquire_many_owned(kib(bytes));

@@ -14,8 +14,7 @@
 //!       |<--- Stored 3 -------------------------------|  `step` receives the snapshot
 //! ```
 //! Pages and acknowledgements are lost only with a connection. After a new connection in either direction,
-//! the sender repeats its unacknowledged pages, and the receiver skips those that it has (go-back-N). A
-//! receiver before 0.6.0 rejects a repeated page instead.
+//! the sender repeats its unacknowledged pages, and the receiver skips those that it has (go-back-N).
 //!
 //! A rejection, a long silence, or the end of the sender's leadership ends the transfer. Then the receiver
 //! removes what it has staged, and the protocol asks again with its next heartbeat. A snapshot that arrives

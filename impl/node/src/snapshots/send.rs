@@ -298,9 +298,7 @@ mod tests {
         let data_dir = tempfile::tempdir().unwrap();
         let (stores, _partitions) = store::test_support::open(data_dir.path());
         let peers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
-        peers
-            .iter()
-            .for_each(|peer| peer.agreed(katakv_common::wire::greeting::FIRST));
+        peers.iter().for_each(|peer| peer.established());
         let mut sender = SnapshotSender::new(peers.iter().cloned().collect(), Arc::default(), Arc::default());
         for request in requests {
             sender.start(outgoing(&stores, *request)).await;
@@ -347,7 +345,7 @@ mod tests {
         assert!(sent().await.is_empty());
         for (cancelled, expected) in [(4, page), (3, Vec::new())] {
             channels.cancel(Partition(cancelled));
-            peer.agreed(katakv_common::wire::greeting::FIRST);
+            peer.established();
             assert_eq!(sent().await, expected);
         }
     }
@@ -368,7 +366,7 @@ mod tests {
         let (stores, _partitions) = store::test_support::open(data_dir.path());
         let to = NodeId(1);
         let peer = Arc::new(PeerConnection::new(to));
-        peer.agreed(katakv_common::wire::greeting::FIRST);
+        peer.established();
         let mut sender = SnapshotSender::new(Peers::from_iter([peer]), Arc::default(), Arc::default());
         sender.start(outgoing(&stores, (1, 3, 5))).await;
         let id = sender.transfers[0].id;

@@ -10,10 +10,8 @@ use crate::driver::{Driver, founding_file};
 use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
 use crate::peers::Peers;
-use crate::upgrade::Upgrade;
 use katakv_common::placement::KnownLayout;
 use katakv_common::wire::Introduction;
-use katakv_common::wire::greeting::BOOTSTRAPS;
 use katakv_core::{Bootstrap, Founding, Joined, NodeId, Origin, Partition};
 use katakv_platform::Watched;
 use parking_lot::Mutex;
@@ -33,11 +31,8 @@ const TICKS_UNTIL_WARNING: u32 = 16;
 #[derive(Debug, Default)]
 pub struct Standing {
     opened: OnceLock<Opened>,
-    upgrade: OnceLock<Arc<Upgrade>>,
     /// Whether any partition is stopped. Each message and request asks.
     is_stopped: AtomicBool,
-    /// Whether the node uses version 14: votes name their log, and the list of nodes has remarks.
-    pub uses_foundings: AtomicBool,
     /// For each recalling replica: who has not answered.
     pub(crate) awaited: Mutex<BTreeMap<Partition, Vec<NodeId>>>,
 }
@@ -138,15 +133,14 @@ impl Standing {
             && self.ask(|founding| founding.stops(partition)) == Some(true)
     }
 
-    /// A peer has introduced itself on `connection`. `None`: its program cannot. `has_begun` is as in [`Founding::hear`].
+    /// A peer has introduced itself on `connection`.
     pub(crate) async fn hear(
         self: &Arc<Self>,
         peer: NodeId,
         connection: u64,
-        origin: Option<Origin>,
-        has_begun: bool,
+        origin: Origin,
     ) -> io::Result<()> {
-        self.change(move |founding| founding.hear(peer, connection, origin.clone(), has_begun))
+        self.change(move |founding| founding.hear(peer, connection, origin.clone()))
             .await
     }
 
@@ -165,19 +159,6 @@ impl Standing {
     pub(crate) async fn disconnect(self: &Arc<Self>, peer: NodeId, connection: u64) -> io::Result<()> {
         self.change(move |founding| founding.disconnect(peer, connection))
             .await
-    }
-
-    /// Whether the node may use a connection that has no introductions. After a bootstrap it never may.
-    pub(crate) fn may_speak_unnamed(&self) -> bool {
-        self.ask(is_former).unwrap_or(true)
-    }
-
-    /// Waits until the node [may](Standing::may_speak_unnamed) use such a connection, and notes that it does.
-    pub(crate) async fn speak_unnamed(self: &Arc<Self>) -> io::Result<()> {
-        if let Some(opened) = self.opened.get() {
-            opened.founding.until(is_former).await;
-        }
-        self.change(Founding::speak_unnamed).await
     }
 
     /// A message of `peer` contradicts what is committed in `partition`.
@@ -203,10 +184,6 @@ impl Standing {
             let mut next = before.clone();
             change(&mut next);
             if next.origin() != before.origin() {
-                // First the version, so that no older program ever meets a committed founding.
-                if let (Origin::Committed { .. }, Some(upgrade)) = (next.origin(), standing.upgrade.get()) {
-                    upgrade.change(|state| state.adopt(BOOTSTRAPS)).await?;
-                }
                 let origin = next.origin().clone();
                 opened
                     .dir
@@ -253,13 +230,8 @@ impl Standing {
         }
     }
 
-    /// Returns the task that counts the bootstrap timeout. The node must call this before it connects to a peer.
-    pub fn start(self: Arc<Self>, upgrade: Arc<Upgrade>) -> impl Future<Output = ()> {
-        self.upgrade.get_or_init(|| upgrade);
-        self.count_time()
-    }
-
-    async fn count_time(self: Arc<Self>) {
+    /// Counts the bootstrap timeout. Returns when time changes nothing any more.
+    pub async fn count_time(self: Arc<Self>) {
         // The node knows its founding, and time changes nothing any more.
         let is_over = |founding: &Founding| {
             let mut later = founding.clone();
@@ -284,11 +256,6 @@ impl Standing {
             }
         }
     }
-}
-
-/// Whether the cluster was founded without a committed bootstrap, as releases before 0.4.0 do.
-fn is_former(founding: &Founding) -> bool {
-    matches!(founding.origin(), Origin::Known(..))
 }
 
 impl Opened {

@@ -9,7 +9,6 @@ use katakv_core::{
     Envelope, Incarnation, Incarnations, Input, Joined, Message, NodeId, Partition, Sound, Startup, Timer,
 };
 use rand::RngExt;
-use std::sync::atomic::Ordering;
 
 #[derive(Debug)]
 pub(super) struct Lives {
@@ -84,7 +83,7 @@ impl Worker {
         let startup = Startup {
             start_id: self.lives.start_id,
             is_added,
-            names_votes: self.health.standing.uses_foundings.load(Ordering::Relaxed),
+            names_votes: true,
             joined: self.lives.joined,
             // Only a new replica needs this, so other iterations are spared the lock.
             has_changed: replica.is_new() && !self.moves.layout.now().is_as_founded(partition),

@@ -8,12 +8,10 @@ use crate::health::PeerHealth;
 use crate::inbox::ChangeResult;
 use katakv_common::Address;
 use katakv_common::placement::{KnownLayout, LISTING, Layout, PlannedMove, notes};
-use katakv_common::wire::greeting::FOUNDINGS;
 use katakv_common::wire::{Error, LayoutChange, UpgradeReply};
 use katakv_core::node_list::NodeList;
 use katakv_core::{Index, Input, MembershipChange, NodeId, PARTITIONS, Partition, Refusal};
 use katakv_platform::Mechanism;
-use std::sync::atomic::Ordering;
 
 /// What a worker keeps about moves.
 #[derive(Debug)]
@@ -116,11 +114,10 @@ impl Worker {
             LayoutChange::Undo(_) => Ok(Some(MembershipChange::Undo)),
             change => {
                 let own = node.group().and_then(notes::list_of);
-                let has_remarks = self.health.standing.uses_foundings.load(Ordering::Relaxed);
                 let next = own
                     .as_ref()
                     .unwrap_or(layout.list())
-                    .next(|list| change_list(list, change, &layout, has_remarks));
+                    .next(|list| change_list(list, change, &layout));
                 next.and_then(|next| next.as_ref().map(notes::keep_list).transpose())
             }
         };
@@ -162,12 +159,7 @@ impl Worker {
 }
 
 /// Makes `change` by the rules of the core. `has_remarks`: the cluster uses a version whose list has room for them.
-fn change_list(
-    list: &mut NodeList<Address>,
-    change: LayoutChange,
-    layout: &Layout,
-    has_remarks: bool,
-) -> Result<(), String> {
+fn change_list(list: &mut NodeList<Address>, change: LayoutChange, layout: &Layout) -> Result<(), String> {
     let partitions = Vec::from_iter(Partition::all().map(|partition| layout.noted(partition)));
     match change {
         LayoutChange::Add { address, .. } | LayoutChange::Readdress { address, .. }
@@ -177,10 +169,6 @@ fn change_list(
         }
         LayoutChange::Add { address, redis } => list.add(address, redis),
         LayoutChange::Correct(found) => list.correct(found),
-        LayoutChange::Remove(node) if !has_remarks => list.remove_unmarked(node, &partitions),
-        _ if !has_remarks => Err(format!(
-            "this needs version {FOUNDINGS}. Run `katakv upgrade finish` first"
-        )),
         LayoutChange::Remove(node) => list.remove(node, &partitions),
         LayoutChange::Leave(node) => list.mark(node),
         LayoutChange::Readdress { node, address, redis } => list.readdress(node, address, redis),
@@ -194,7 +182,7 @@ mod tests {
     use std::net::SocketAddr;
 
     #[test]
-    fn a_list_gets_remarks_only_in_a_version_that_has_them() {
+    fn each_change_has_its_effect_on_the_list() {
         let (at, node) = (|port| SocketAddr::from(([127, 0, 0, 1], port)), NodeId(3));
         let readdress = |port| LayoutChange::Readdress {
             node,
@@ -202,27 +190,22 @@ mod tests {
             redis: None,
         };
         for (change, expected) in [
-            (LayoutChange::Remove(node), ["None false", ":4)) true"]),
-            (LayoutChange::Leave(node), ["version 14", ":4)) true"]),
-            (readdress(5), ["version 14", ":5)) false"]),
-            (readdress(0), ["with a port"; 2]),
-            (
-                LayoutChange::Correct(vec![(node, at(6).into())]),
-                [":6)) false"; 2],
-            ),
+            (LayoutChange::Remove(node), ":4)) true"),
+            (LayoutChange::Leave(node), ":4)) true"),
+            (readdress(5), ":5)) false"),
+            (readdress(0), "with a port"),
+            (LayoutChange::Correct(vec![(node, at(6).into())]), ":6)) false"),
         ] {
-            for (has_remarks, expected) in [false, true].into_iter().zip(expected) {
-                let mut layout = Layout::of(&[1, 2, 3].map(at).into());
-                let known = layout.clone();
-                layout.imagine().add(at(4).into(), None).unwrap();
-                let result = change_list(layout.imagine(), change.clone(), &known, has_remarks);
-                let found = format!(
-                    "{result:?} {:?} {}",
-                    layout.address(node),
-                    layout.is_leaving(node)
-                );
-                assert!(found.contains(expected), "{change:?}: {found}");
-            }
+            let mut layout = Layout::of(&[1, 2, 3].map(at).into());
+            let known = layout.clone();
+            layout.imagine().add(at(4).into(), None).unwrap();
+            let result = change_list(layout.imagine(), change.clone(), &known);
+            let found = format!(
+                "{result:?} {:?} {}",
+                layout.address(node),
+                layout.is_leaving(node)
+            );
+            assert!(found.contains(expected), "{change:?}: {found}");
         }
     }
 }

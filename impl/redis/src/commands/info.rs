@@ -49,7 +49,7 @@ impl Drop for Member<'_> {
 #[derive(Clone, Copy)]
 struct Counted {
     keys: usize,
-    /// Nodes of 0.1.0 do not say.
+    /// `None` if the nodes have not said.
     with_ttl: Option<u32>,
     at: Instant,
     took: Duration,

@@ -3,14 +3,11 @@
 use super::status::{PartitionView, partitions};
 use katakv_common::placement::Layout;
 use katakv_common::wire::{ClusterStatus, Outlook};
-use katakv_core::takeover::{Awaited, BYTES_BEHIND_MAX, Obstacle, awaited};
+use katakv_core::takeover::{Awaited, Obstacle, awaited};
 use katakv_core::{Members, NodeId, Partition};
 use serde_json::{Value, json};
 
-/// How many committed entries a follower of an older program may lack. Its status has no bytes for compacted ones.
-const ENTRIES_BEHIND_MAX: u64 = 8;
-
-/// What the nodes have reported. A program before 0.5.0 has no outlook, so only its status counts.
+/// What the nodes have reported.
 #[derive(Clone, Copy)]
 pub struct Reports<'a> {
     status: &'a ClusterStatus,
@@ -155,25 +152,8 @@ impl<'a> Reports<'a> {
 
     /// What the leader says of its followers. `None` without a leader of the latest epoch.
     fn unfit_followers(self, of: &PartitionView<'_>) -> Option<Vec<(NodeId, Obstacle)>> {
-        let led = of.led.filter(|led| led.epoch == of.epoch)?;
-        if let Some(outlook) = self.outlook(of.leader?) {
-            return find(&outlook.followers, of.partition);
-        }
-        let entries_max = led
-            .last
-            .index
-            .0
-            .saturating_sub(led.commit.0)
-            .saturating_add(ENTRIES_BEHIND_MAX);
-        let behind = led
-            .followers
-            .iter()
-            .filter(|lag| lag.bytes > BYTES_BEHIND_MAX || lag.entries > entries_max);
-        Some(
-            behind
-                .map(|lag| (lag.node, Obstacle::Behind { bytes: lag.bytes }))
-                .collect(),
-        )
+        of.led.filter(|led| led.epoch == of.epoch)?;
+        find(&self.outlook(of.leader?)?.followers, of.partition)
     }
 }
 
@@ -196,7 +176,7 @@ fn find<K: PartialEq, V: Clone>(pairs: &[(K, V)], wanted: K) -> Option<V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::wire::{ClusterId, FollowerLag, PartitionStatus, Status};
+    use katakv_common::wire::{ClusterId, PartitionStatus, Status};
     use katakv_core::{Ailment, Epoch, Membership};
 
     /// n0 leads everything.
@@ -251,12 +231,6 @@ mod tests {
             self.status.nodes[2] = None;
             self.outlooks[2] = Outlook::of_silent(NodeId(2));
             self
-        }
-
-        fn older_leader_reports(&mut self, entries: u64, bytes: u64) {
-            self.outlooks.clear();
-            let node = NodeId(2);
-            self.p3(0).followers.push(FollowerLag { node, entries, bytes });
         }
     }
 
@@ -330,26 +304,6 @@ mod tests {
             "n2 is sick",
         );
         check(|it| _ = it.n1_cannot_reach_n2(), &[0], 0, "n2 does not answer");
-        // n0 runs an older release, which does not report whether it hears n2.
-        check(
-            |it| _ = it.n1_cannot_reach_n2().outlooks.remove(0),
-            &[0, 1],
-            0,
-            "n2 does not answer",
-        );
         check(|it| it.p3(1).epoch = Epoch(2), &[0, 2], 0, "p3 has no leader");
-        check(|it| it.older_leader_reports(9, BYTES_BEHIND_MAX), &[], 0, "");
-        check(
-            |it| it.older_leader_reports(1, BYTES_BEHIND_MAX + 1),
-            &[0, 1],
-            0,
-            "2049 KiB",
-        );
-        check(
-            |it| it.older_leader_reports(10, 0),
-            &[0, 1],
-            0,
-            "n2 has not caught up",
-        );
     }
 }

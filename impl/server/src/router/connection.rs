@@ -5,7 +5,7 @@ use katakv_client::client::Cluster;
 use katakv_common::security::Credentials;
 use katakv_common::span::Span;
 use katakv_common::stream::Socket;
-use katakv_common::wire::{ClientFrame, ClientReply, Error, Hello, UpgradeReply};
+use katakv_common::wire::{ClientFrame, ClientReply, Error, UpgradeReply};
 use katakv_net::admission::Admission;
 use katakv_net::capacity::budget::{Share, network_of};
 use katakv_net::capacity::counters::Bound;
@@ -72,7 +72,6 @@ pub(super) async fn serve(
         reader,
         writer,
         purpose,
-        greeting,
         ..
     } = opened;
     match purpose {
@@ -84,10 +83,10 @@ pub(super) async fn serve(
                 nodes.answer_upgrade(frame.request).await
             };
             let reply = async { reply.await.unwrap_or_else(UpgradeReply::Failed) };
-            opening::answer((writer, greeting), &connection, reply).await
+            opening::answer(writer, &connection, reply).await
         }
-        Purpose::Hello(Hello::Peer { .. }) => Err(ConnectionError::NotAClient),
-        Purpose::Hello(Hello::Client) => {
+        Purpose::Peer { .. } => Err(ConnectionError::NotAClient),
+        Purpose::Client => {
             let service = RouterService {
                 shared: Arc::clone(&shared),
                 slow_reads: shared.slow_reads.of(network_of(connection.addr)).await,

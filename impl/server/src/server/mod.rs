@@ -45,7 +45,6 @@ use crate::ops::report_ready;
 use katakv_client::client::{ClientOptions, Cluster, ReadPreference};
 use katakv_common::connection::endpoint::CONNECTIONS_MAX;
 use katakv_common::security;
-use katakv_common::wire::greeting::UPGRADES;
 use katakv_net::accept;
 use katakv_net::admission::Admission;
 use katakv_net::capacity::Capacity;
@@ -71,7 +70,6 @@ use katakv_redis::{Gateway, RedisNodes};
 pub use katakv_redis::{Reads, RedisSettings};
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -226,14 +224,7 @@ async fn run(
     let state = version_file::read(&config.data)?;
     let upgrade = Upgrade::new(dir.clone(), config.driver().identity(), state);
     tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));
-    tasks.spawn(Arc::clone(&health.standing).start(Arc::clone(&upgrade)));
-    tasks.spawn({
-        let (upgrade, standing) = (Arc::clone(&upgrade), Arc::clone(&health.standing));
-        async move {
-            upgrade.outgrows(UPGRADES).await;
-            standing.uses_foundings.store(true, Ordering::Relaxed);
-        }
-    });
+    tasks.spawn(Arc::clone(&health.standing).count_time());
     let connect = {
         let (own, credentials, inbox) = ((config.cluster, config.id), credentials.clone(), inbox.clone());
         let node = (Arc::clone(&upgrade), Arc::clone(&health), cluster.known.clone());

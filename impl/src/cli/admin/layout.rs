@@ -26,8 +26,8 @@ pub(crate) struct Options {
 
 /// Add, remove or replace a node, or change its address, while the cluster serves
 ///
-/// Each of these can be interrupted, and goes on when it is run again. They need the role `admin`. The first one also finishes an
-/// upgrade, as `katakv upgrade finish` does. Leave `nodes` in the configuration as it is: nodes, routers and clients follow by
+/// Each of these can be interrupted, and goes on when it is run again. They need the role `admin`. The first one also finishes the
+/// upgrade of a cluster before wire version 15, as `katakv upgrade finish` does. Leave `nodes` in the configuration as it is: nodes, routers and clients follow by
 /// themselves.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\

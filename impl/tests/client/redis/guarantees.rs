@@ -306,33 +306,6 @@ async fn a_read_of_the_leader_asks_about_the_session_only_after_a_failover() {
     }
 }
 
-/// A leader of release 0.1.0 takes 64 changes at once.
-#[tokio::test]
-async fn many_keys_are_set_in_smaller_parts_if_the_leader_refuses_them() {
-    let node = FakeNode::start(0, |request, _| match request.ops().len() {
-        0..=64 => Reaction::Reply(written(1, 5)),
-        _ => Reaction::Other(katakv::wire::ClientReply::Failed(katakv::wire::Error::Invalid(
-            "too many".into(),
-        ))),
-    })
-    .await;
-    let (_router, address) = route_for_redis(node.as_all_nodes()).await;
-    let pairs: String = (0..100).map(|number| format!(" {{k}}{number} v")).collect();
-    assert_eq!(
-        RedisClient::connect(address)
-            .await
-            .ask(&format!("MSET{pairs}"))
-            .await,
-        "OK"
-    );
-    let sizes: Vec<usize> = node
-        .requests()
-        .iter()
-        .map(|request| request.ops().len())
-        .collect();
-    assert!(sizes[0] == 100 && sizes.ends_with(&[64, 36]), "{sizes:?}");
-}
-
 /// Otherwise another client could see the second one without the first.
 #[tokio::test]
 async fn writes_to_several_partitions_go_in_their_order() {

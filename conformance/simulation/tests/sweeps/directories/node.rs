@@ -2,7 +2,7 @@
 //! they remember no promise, and nothing but the directory can keep the node from voting.
 
 use katakv_common::placement::{Layout, Placement};
-use katakv_common::wire::greeting::BOOTSTRAPS;
+use katakv_common::wire::greeting::SPOKEN;
 use katakv_core::{
     Bootstrap, Bytes, Entry, EntryId, Epoch, Founding, Index, Input, Log, Membership, Message, NodeId, Op,
     Origin, Partition, Payload, Pending, Promise, Startup, UpgradeState,
@@ -156,8 +156,8 @@ impl Node {
         for _ in 0..3 {
             let [first, second] = peers.each_ref().map(|peer| peer.origin().clone());
             for (peer, (other, origin)) in peers.iter_mut().zip([(PEERS[1], &second), (PEERS[0], &first)]) {
-                peer.hear(other, 0, Some(origin.clone()), false);
-                peer.hear(FOUNDER, 0, Some(self.founding.origin().clone()), false);
+                peer.hear(other, 0, origin.clone());
+                peer.hear(FOUNDER, 0, self.founding.origin().clone());
             }
             if peers[0].origin().is_decided() {
                 break;
@@ -175,15 +175,16 @@ impl Node {
         Some(origin)
     }
 
-    /// As the server does it: a new origin is on the disk before the node tells or acts on it.
+    /// As the server does it: the version is raised first, and a new origin is on the disk before the node tells or acts on it.
     fn hear(&mut self, peer: NodeId, origin: Origin) {
         let (dir, before) = (Path::new(DATA), self.founding.origin().clone());
-        self.founding.hear(peer, 0, Some(origin), true);
+        let spoken = UpgradeState::at(SPOKEN.oldest);
+        if version_file::read(dir).unwrap() != spoken {
+            version_file::write(dir, self.config.identity(), spoken).unwrap();
+        }
+        self.founding.hear(peer, 0, origin);
         let origin = self.founding.origin();
         if *origin != before {
-            if let Origin::Committed { .. } = origin {
-                version_file::write(dir, self.config.identity(), UpgradeState::at(BOOTSTRAPS)).unwrap();
-            }
             founding_file::write(dir, origin).unwrap();
         }
     }

@@ -49,7 +49,7 @@ impl Client {
     /// The nodes of the cluster, and which of them hold each partition, as far as the nodes that answer know.
     ///
     /// # Errors
-    /// No node has answered, or they run 0.1.0.
+    /// No node has answered.
     pub async fn layout(&self) -> Result<Layout, Error> {
         self.ask_about_layout(UpgradeRequest::Layout { later_than: None })
             .await

@@ -4,8 +4,6 @@ use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::backoff::SILENCE;
-use katakv_common::connection::calls::CallError;
-use katakv_common::connection::versions::Answer;
 use katakv_common::placement::IDS_MAX;
 use katakv_common::wire::{
     ClientReply, ClientRequest, ClusterStatus, Error, Hindrances, Outlook, UpgradeReply, UpgradeRequest,
@@ -22,11 +20,8 @@ impl Client {
     }
 }
 
-/// The questions about outlooks, newest first. An older program closes the connection if it does not know one.
-const OUTLOOKS: [UpgradeRequest; 2] = [UpgradeRequest::OutlooksWithScrubs, UpgradeRequest::Outlooks];
-
 impl Cluster {
-    async fn answer_of(&self, node: NodeId, question: UpgradeRequest) -> Result<Answer, AttemptError> {
+    async fn answer_of(&self, node: NodeId, question: UpgradeRequest) -> Result<UpgradeReply, AttemptError> {
         self.ask_once(node, question, self.short_timeout().with_wait(SILENCE))
             .await
     }
@@ -35,13 +30,13 @@ impl Cluster {
         let ask =
             |cluster: Cluster, node| async move { cluster.answer_of(node, UpgradeRequest::Hindrances).await };
         let own = |(_, answer)| match answer {
-            Some(Ok(Answer::Reply(_, UpgradeReply::Hindrances(own)))) => own,
+            Some(Ok(UpgradeReply::Hindrances(own))) => own,
             _ => Vec::new(),
         };
         self.ask_each(ask).await.into_iter().flat_map(own).collect()
     }
 
-    /// Who cannot take over, as far as the programs of the nodes can say.
+    /// Who cannot take over, as each node sees it.
     #[doc(hidden)]
     pub async fn outlooks(&self) -> Vec<Outlook> {
         let answers = self.ask_each(Cluster::outlook_of).await.into_iter();
@@ -52,26 +47,20 @@ impl Cluster {
     #[doc(hidden)]
     pub async fn suspects_old_values(&self, node: NodeId) -> Option<bool> {
         match self.answer_of(node, UpgradeRequest::SuspectsOldValues).await {
-            Ok(Answer::Reply(_, UpgradeReply::SuspectsOldValues(suspects))) => Some(suspects),
+            Ok(UpgradeReply::SuspectsOldValues(suspects)) => Some(suspects),
             _ => None,
         }
     }
 
     async fn outlook_of(self, node: NodeId) -> Vec<Outlook> {
-        for question in OUTLOOKS {
-            let own = match self.answer_of(node, question).await {
-                Ok(Answer::Reply(_, reply)) => reply.into_outlooks(),
-                Ok(Answer::Silence) | Err(AttemptError::Failed(CallError::Broken { .. })) => continue,
-                _ => None,
-            };
-            return own.unwrap_or_else(|| vec![Outlook::of_silent(node)]);
-        }
-        Vec::new()
+        let answer = self.answer_of(node, UpgradeRequest::OutlooksWithScrubs).await;
+        let own = answer.ok().and_then(UpgradeReply::into_outlooks);
+        own.unwrap_or_else(|| vec![Outlook::of_silent(node)])
     }
 }
 
 impl Client {
-    /// What keeps replicas from counting, as far as the programs of the router and the nodes can say.
+    /// What keeps replicas from counting. Empty if the router does not answer.
     #[doc(hidden)]
     pub async fn hindrances(&self) -> Vec<Hindrances> {
         match self.ask_operators_question(UpgradeRequest::Hindrances).await {
@@ -80,14 +69,15 @@ impl Client {
         }
     }
 
-    /// Who cannot take over, as far as the programs of the router and the nodes can say.
+    /// Who cannot take over. Empty if the router does not answer.
     #[doc(hidden)]
     pub async fn outlooks(&self) -> Vec<Outlook> {
-        for question in OUTLOOKS {
-            if let Ok(reply) = self.ask_operators_question(question).await {
-                return reply.into_outlooks().unwrap_or_default();
-            }
-        }
-        Vec::new()
+        let answer = self
+            .ask_operators_question(UpgradeRequest::OutlooksWithScrubs)
+            .await;
+        answer
+            .ok()
+            .and_then(UpgradeReply::into_outlooks)
+            .unwrap_or_default()
     }
 }

@@ -5,7 +5,6 @@ use crate::client::routing::cluster::Cluster;
 use katakv_common::clock::Clock;
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::backoff::{Backoff, SILENCE};
-use katakv_common::connection::versions::Answer;
 use katakv_common::timeout::Timeout;
 use katakv_common::wire::{ClusterVersions, Error, NodeVersions, UpgradeReply, UpgradeRequest, UpgradeStep};
 use katakv_core::NodeId;
@@ -98,7 +97,7 @@ impl Cluster {
     /// Has every node promise the version that all speak, and waits until they use it. If `leaving` does not answer, the others go on
     /// without it. Should it come back with an older program, nobody talks to it.
     async fn finish_upgrade(&self, leaving: Option<NodeId>) -> Result<ClusterVersions, Error> {
-        // Every node of today has to promise. Those of 0.1.0 do not answer this.
+        // Every node has to promise, also one that was added since the configuration was written.
         drop(self.refresh_layout().await);
         let mut backoff = Backoff::new(self.options.timeout);
         let mut versions = self.versions().await;
@@ -158,15 +157,10 @@ impl Cluster {
         request: UpgradeRequest,
         within: Timeout,
     ) -> Result<NodeVersions, AttemptError> {
-        let found = match self.ask_once(node, request.clone(), within).await? {
-            Answer::Reply(_, UpgradeReply::Node(found)) => found,
-            Answer::Reply(_, UpgradeReply::Failed(error)) => return Err(AttemptError::Rejected(error)),
-            // If it answers what 0.1.0 can be asked, it was not about to end.
-            Answer::Silence if request == UpgradeRequest::Versions => match self.status(node).await? {
-                status if status.node == node => NodeVersions::silent(status.cluster, node),
-                _ => return Err(AttemptError::UnexpectedReply),
-            },
-            Answer::Silence | Answer::Reply(..) => return Err(AttemptError::UnexpectedReply),
+        let found = match self.ask_once(node, request, within).await? {
+            UpgradeReply::Node(found) => found,
+            UpgradeReply::Failed(error) => return Err(AttemptError::Rejected(error)),
+            _ => return Err(AttemptError::UnexpectedReply),
         };
         self.check_cluster(found.cluster)?;
         Ok(found)
@@ -200,8 +194,7 @@ impl Client {
         }
     }
 
-    /// Which program each node runs, and which version it uses. It fails only if the router does not answer, or runs
-    /// 0.1.0.
+    /// Which program each node runs, and which version it uses. It fails only if the router does not answer.
     pub async fn versions(&self) -> Result<ClusterVersions, Error> {
         self.ask_about_upgrades(UpgradeRequest::Versions).await
     }

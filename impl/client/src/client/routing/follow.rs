@@ -6,7 +6,6 @@
 use crate::client::Cluster;
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::backoff::SILENCE;
-use katakv_common::connection::versions::Answer;
 use katakv_common::placement::Layout;
 use katakv_common::timeout::Timeout;
 use katakv_common::wire::{Error, LAYOUT_WAIT, UpgradeReply, UpgradeRequest};
@@ -74,7 +73,7 @@ impl Cluster {
                 .ask_at(&address, UpgradeRequest::Layout { later_than: None }, within)
                 .await?;
             // A list that has never changed is that of each configuration, and is not merged. The node's one may be more recent.
-            if let Answer::Reply(_, UpgradeReply::Layout(_, other)) = &layout {
+            if let UpgradeReply::Layout(_, other) = &layout {
                 for (node, address) in other.list().present() {
                     cluster
                         .routes
@@ -104,12 +103,17 @@ impl Cluster {
             .ask_at(address, UpgradeRequest::Versions, self.short_timeout())
             .await?
         {
-            Answer::Reply(_, UpgradeReply::Node(found)) => Some(found.node),
+            UpgradeReply::Node(found) => Some(found.node),
             _ => None,
         }
     }
 
-    async fn ask_at(&self, address: &Address, request: UpgradeRequest, within: Timeout) -> Option<Answer> {
+    async fn ask_at(
+        &self,
+        address: &Address,
+        request: UpgradeRequest,
+        within: Timeout,
+    ) -> Option<UpgradeReply> {
         let credentials = self.routes.credentials.as_ref();
         // The greeting takes a round trip of its own.
         let within = within.with_wait(SILENCE);
@@ -131,16 +135,16 @@ impl Cluster {
         self.take_layout(reply)
     }
 
-    pub(crate) fn take_layout(&self, reply: Answer) -> Result<(), AttemptError> {
+    pub(crate) fn take_layout(&self, reply: UpgradeReply) -> Result<(), AttemptError> {
         match reply {
-            Answer::Reply(_, UpgradeReply::Layout(cluster, layout)) => {
+            UpgradeReply::Layout(cluster, layout) => {
                 self.check_cluster(cluster)?;
                 self.known.merge(&layout);
                 Ok(())
             }
-            Answer::Reply(_, UpgradeReply::Refused(refusal)) => Err(AttemptError::Refused(refusal)),
-            Answer::Reply(_, UpgradeReply::Failed(error)) => Err(AttemptError::Rejected(error)),
-            Answer::Reply(..) | Answer::Silence => Err(AttemptError::UnexpectedReply),
+            UpgradeReply::Refused(refusal) => Err(AttemptError::Refused(refusal)),
+            UpgradeReply::Failed(error) => Err(AttemptError::Rejected(error)),
+            _ => Err(AttemptError::UnexpectedReply),
         }
     }
 
@@ -210,8 +214,9 @@ impl Cluster {
             if asked.is_err() {
                 self.ask_join().await;
             }
-            let now = self.known.now().version();
-            sleep_until(next_question(began, asked.err(), version, now)).await;
+            if self.known.now().version() == version {
+                sleep_until(began + NEWS_PAUSE).await;
+            }
         }
     }
 
@@ -233,16 +238,6 @@ impl Cluster {
                 .until(|layout| layout.nodes().ne(nodes.iter().copied()));
             tasks.run_until(change).await;
         }
-    }
-}
-
-/// When the next question for news is asked, by when the last one `began`, and the version of the layout before it and after it.
-fn next_question(began: Instant, error: Option<AttemptError>, before: u64, after: u64) -> Instant {
-    match error {
-        // 0.1.0 logs each such question.
-        Some(AttemptError::UnexpectedReply) if before == 0 => began + LAYOUT_WAIT,
-        _ if after == before => began + NEWS_PAUSE,
-        _ => began,
     }
 }
 

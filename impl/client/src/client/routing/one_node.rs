@@ -8,7 +8,6 @@ use super::cluster::{Caller, Cluster};
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::calls::CallError;
 use katakv_common::connection::endpoint::Endpoint;
-use katakv_common::connection::versions::Answer;
 use katakv_common::timeout::Timeout;
 use katakv_common::wire::{
     AccessToken, ClientReply, ClientRequest, Error, Response, Status, UpgradeReply, UpgradeRequest,
@@ -147,19 +146,15 @@ impl Cluster {
         node: NodeId,
         request: UpgradeRequest,
         within: Timeout,
-    ) -> Result<Answer, AttemptError> {
+    ) -> Result<UpgradeReply, AttemptError> {
         let ask = || async {
             let endpoint = self.endpoint(node)?;
             let error = match endpoint
                 .ask_about_upgrades((self.id(), self.token(&endpoint)), request.clone(), within)
                 .await
             {
-                Ok(Answer::Reply(_, UpgradeReply::Failed(Error::WrongCluster(wrong)))) => {
-                    other_cluster(&endpoint, wrong)
-                }
-                Ok(Answer::Reply(_, UpgradeReply::Node(other))) if other.node != node => {
-                    other_node(&endpoint, other.node)
-                }
+                Ok(UpgradeReply::Failed(Error::WrongCluster(wrong))) => other_cluster(&endpoint, wrong),
+                Ok(UpgradeReply::Node(other)) if other.node != node => other_node(&endpoint, other.node),
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };

@@ -4,11 +4,9 @@ use katakv_common::Address;
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::backoff::Backoff;
 use katakv_common::connection::endpoint::Endpoint;
-use katakv_common::connection::versions::{Answer, NEEDED};
 use katakv_common::placement::IDS_MAX;
 use katakv_common::security::{Credentials, Holder};
 use katakv_common::timeout::Timeout;
-use katakv_common::wire::greeting::Greeting;
 use katakv_common::wire::{
     ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest, WrongCluster,
 };
@@ -73,31 +71,16 @@ impl RouterClient {
             Error::unanswered(attempts, sent && finishes)
         };
         match self.endpoint.ask_about_upgrades(caller, request, within).await {
-            Ok(Answer::Reply(router, UpgradeReply::Cluster(mut versions)))
-                if versions.nodes.len() <= IDS_MAX =>
-            {
-                versions.router = Some(router);
+            Ok(UpgradeReply::Cluster(versions)) if versions.nodes.len() <= IDS_MAX => {
                 Ok(UpgradeReply::Cluster(versions))
             }
-            Ok(Answer::Reply(
-                _,
+            Ok(
                 reply @ (UpgradeReply::Layout(..)
                 | UpgradeReply::Hindrances(_)
-                | UpgradeReply::Outlooks(_)
                 | UpgradeReply::OutlooksWithScrubs(_)),
-            )) => Ok(reply),
-            Ok(Answer::Reply(_, UpgradeReply::Failed(error))) => Err(error),
-            Ok(Answer::Reply(..)) => Err(failed(&AttemptError::UnexpectedReply, false)),
-            Ok(Answer::Silence) => {
-                // If it answers what 0.1.0 can be asked, it was not about to end.
-                self.send(None, ClientRequest::Status).await?;
-                let mismatch = NEEDED.mismatch(Greeting::SILENT);
-                let why = format!(
-                    "router {}: {mismatch}, or ask the nodes without it",
-                    self.address()
-                );
-                Err(Error::Invalid(why))
-            }
+            ) => Ok(reply),
+            Ok(UpgradeReply::Failed(error)) => Err(error),
+            Ok(_) => Err(failed(&AttemptError::UnexpectedReply, false)),
             Err(error) => Err(failed(&error, error.maybe_applied())),
         }
     }

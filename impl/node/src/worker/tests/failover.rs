@@ -1,7 +1,6 @@
 //! Long election timeouts do not add up.
 
 use super::*;
-use std::sync::atomic::Ordering;
 
 const FOLLOWED: Partition = Partition(4);
 
@@ -57,9 +56,7 @@ async fn a_leader_stops_sending_while_it_hears_neither_a_quorum_nor_the_question
 async fn a_follower_hurries_only_while_its_leader_is_sick() {
     for is_sick in [false, true] {
         let mut single = SingleWorker::leading().await;
-        single.worker.peer_connections.all()[0]
-            .has_low_disk
-            .store(is_sick, Ordering::Relaxed);
+        single.worker.peer_connections.all()[0].report_low_disk(is_sick);
         single.append(FOLLOWED, vec![put(FOLLOWED, 1)]).await;
         assert_eq!(single.campaigns_after_ms().await, is_sick.then_some(800));
     }

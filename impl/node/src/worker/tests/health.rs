@@ -2,7 +2,6 @@
 
 use super::*;
 use katakv_common::wire::Starts;
-use katakv_common::wire::greeting::Release;
 use katakv_common::wire::health::ONLY_IF_CURRENT;
 use katakv_core::Ailment;
 use katakv_core::Incarnation;
@@ -62,18 +61,14 @@ async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_reads_crawl_steps_down_after_a_failed_transfer_if_its_followers_hurry() {
-    for (release, steps_down) in [([0, 9, 0], true), ([0, 8, 0], false)] {
-        let mut single = SingleWorker::leading().await;
-        single.worker.peer_connections.all()[1].note_release(Release(release));
-        single.worker.health.read_slowly(1000).await;
-        single.iterate([]);
-        assert!(single.worker.driver.node(P).transfer_target().is_some());
-        single.input(P, Input::Transfer { to: Some(NodeId(0)) });
-        let node = single.worker.driver.node(P);
-        assert_eq!(node.leader().is_none(), steps_down);
-        assert_eq!(node.transfer_target().is_none(), steps_down);
-    }
+async fn a_leader_whose_reads_crawl_steps_down_after_a_failed_transfer() {
+    let mut single = SingleWorker::leading().await;
+    single.worker.health.read_slowly(1000).await;
+    single.iterate([]);
+    assert!(single.worker.driver.node(P).transfer_target().is_some());
+    single.input(P, Input::Transfer { to: Some(NodeId(0)) });
+    let node = single.worker.driver.node(P);
+    assert_eq!((node.leader(), node.transfer_target()), (None, None));
 }
 
 #[tokio::test(start_paused = true)]
@@ -133,8 +128,7 @@ async fn a_leader_whose_log_hangs_steps_down_unless_nobody_else_is_fit() {
 async fn an_operator_cannot_give_a_partition_to_a_sick_node() {
     let (mut single, to) = (SingleWorker::leading().await, FOLLOWERS[0]);
     let sick = single.worker.peer_connections.get(to).unwrap();
-    sick.has_low_disk
-        .store(true, std::sync::atomic::Ordering::Relaxed);
+    sick.report_low_disk(true);
     let (event, mut answer) = client(ClientRequest::TransferLeadership { partition: P, to });
     single.iterate([event]);
     assert!(format!("{:?}", answer()).contains("n1 is sick"));
@@ -264,13 +258,13 @@ async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_an
         });
         for (from, to) in [(1, 0), (0, 1), (1, 0)] {
             let origin = nodes[from].origin().clone();
-            nodes[to].hear(FOLLOWERS[from], 0, Some(origin), false);
+            nodes[to].hear(FOLLOWERS[from], 0, origin);
             nodes[to].wait(u64::MAX);
         }
-        Some(nodes[0].origin().clone())
+        nodes[0].origin().clone()
     };
     assert!(!standing.admits(one) && standing.waits().unwrap().contains("when n1, n2 can be reached"));
-    standing.hear(one, 0, founded(1), true).await.unwrap();
+    standing.hear(one, 0, founded(1)).await.unwrap();
     let stored = crate::driver::founding_file::read(single.data_dir.path());
     assert_matches!(
         stored,
@@ -281,7 +275,7 @@ async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_an
     );
     assert!(standing.joined() == Joined::Later && !standing.lets_new_replicas_go_on());
     for (id, is_stranger) in [(2, true), (1, false)] {
-        standing.hear(other, 0, founded(id), true).await.unwrap();
+        standing.hear(other, 0, founded(id)).await.unwrap();
         assert_eq!(
             [
                 standing.is_stranger(other),

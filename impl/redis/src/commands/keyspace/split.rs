@@ -37,46 +37,20 @@ struct Part {
     places: Vec<usize>,
 }
 
-/// How many changes a transaction may have at a leader of release 0.1.0.
-const FORMER_PARTS_MAX: usize = 64;
-
 impl Connection {
     /// Executes a command with many keys: its parts in different partitions at the same time.
     pub(crate) async fn execute_split(&mut self, call: Call, combine: Combine) -> Result<Answer, Failure> {
         check_lengths(&call)?;
-        self.execute_parts(&call, combine, TRANSACTION_PARTS_MAX).await
-    }
-
-    async fn execute_parts(
-        &mut self,
-        call: &Call,
-        combine: Combine,
-        keys_max: usize,
-    ) -> Result<Answer, Failure> {
         let (mut batches, parts) = (
             Batches::default(),
-            parts(&call.words, call.command.keys.step.into(), keys_max),
+            parts(&call.words, call.command.keys.step.into()),
         );
         for (place, (partition, part)) in parts.iter().enumerate() {
-            batches.push(*partition, place, part.of(call));
+            batches.push(*partition, place, part.of(&call));
         }
-        let mut answers = Vec::new();
-        for (mut answer, (_, part)) in self
-            .execute_batches(batches, Whole::Command)
-            .await
-            .into_iter()
-            .zip(parts)
-        {
-            // The part is within the limits of this release, so only an older leader refuses it.
-            if part.places.len() > FORMER_PARTS_MAX
-                && matches!(&answer, Answer::Failed(failure) if failure.is_refused())
-            {
-                answer = Box::pin(self.execute_parts(&part.of(call), combine, FORMER_PARTS_MAX))
-                    .await
-                    .into();
-            }
-            answers.push((answer, part.places));
-        }
+        let answers = self.execute_batches(batches, Whole::Command).await;
+        let places = parts.into_iter().map(|(_, part)| part.places);
+        let answers = answers.into_iter().zip(places).collect();
         combine.all(call.command.access, answers)
     }
 
@@ -99,9 +73,7 @@ impl Connection {
             match call.command.run {
                 Run::EachKey(..) => {
                     check_lengths(call)?;
-                    for (partition, part) in
-                        parts(&call.words, call.command.keys.step.into(), TRANSACTION_PARTS_MAX)
-                    {
+                    for (partition, part) in parts(&call.words, call.command.keys.step.into()) {
                         add(Some(partition), part.of(call), part.places);
                     }
                 }
@@ -191,7 +163,7 @@ fn check_lengths(call: &Call) -> Result<(), Failure> {
 }
 
 /// The parts of a command, by partition. Each key comes with the `step - 1` words after it.
-fn parts(words: &[Bytes], step: usize, keys_max: usize) -> Vec<(Partition, Part)> {
+fn parts(words: &[Bytes], step: usize) -> Vec<(Partition, Part)> {
     let Some((name, arguments)) = words.split_first() else {
         return Vec::new();
     };
@@ -201,7 +173,8 @@ fn parts(words: &[Bytes], step: usize, keys_max: usize) -> Vec<(Partition, Part)
         let bytes = transaction_bytes(1, group);
         let partition = Partition::of_key(&group[0]);
         let part = open.entry(partition).or_default();
-        let is_full = part.places.len() == keys_max || part.bytes + bytes > TRANSACTION_BYTES_MAX;
+        let is_full =
+            part.places.len() == TRANSACTION_PARTS_MAX || part.bytes + bytes > TRANSACTION_BYTES_MAX;
         if is_full && !part.places.is_empty() {
             full.push((partition, std::mem::take(part)));
         }
@@ -228,7 +201,7 @@ mod tests {
             [format!("key:{number}").into(), value]
         });
         let words: Vec<Bytes> = std::iter::once("MSET".into()).chain(pairs).collect();
-        let (mut places, all) = (Vec::new(), parts(&words, 2, TRANSACTION_PARTS_MAX));
+        let (mut places, all) = (Vec::new(), parts(&words, 2));
         assert!(
             all.len() < 2 * 20_000 / TRANSACTION_PARTS_MAX,
             "they are as large as possible"

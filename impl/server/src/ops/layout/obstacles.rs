@@ -3,7 +3,6 @@
 use super::command::Failure::{self, Refused};
 use crate::ops::takeover::Reports;
 use katakv_common::placement::{Layout, Plan, PlannedMove};
-use katakv_common::wire::greeting::FOUNDINGS;
 use katakv_common::wire::{ClusterStatus, ClusterVersions, Outlook, Status};
 use katakv_core::{Ailment, Move, NodeId, Partition};
 
@@ -26,19 +25,6 @@ impl Seen {
             versions: ClusterVersions::of(Vec::new(), Vec::new()),
             awaited: None,
         }
-    }
-
-    /// Whether nodes can be marked and get other addresses, and the router can pass that on.
-    pub(super) fn has_remarks(&self) -> bool {
-        self.versions
-            .nodes
-            .iter()
-            .flatten()
-            .any(|node| node.state.active >= FOUNDINGS)
-            && self
-                .versions
-                .router
-                .is_none_or(|router| router.speaks.newest >= FOUNDINGS)
     }
 
     fn ailment_of(&self, node: NodeId) -> Option<Ailment> {

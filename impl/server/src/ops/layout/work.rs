@@ -8,7 +8,7 @@ use katakv_client::client::{Client, Error, LayoutChange};
 use katakv_common::Address;
 use katakv_common::placement::{Layout, Plan, PlannedMove};
 use katakv_common::wire::Status;
-use katakv_common::wire::greeting::{FOUNDINGS, UPGRADES};
+use katakv_common::wire::greeting::SPOKEN;
 use katakv_core::node_list::NodeList;
 use katakv_core::{NodeId, Partition};
 use std::num::NonZeroU64;
@@ -131,11 +131,6 @@ impl<'a> Work<'a> {
             return Ok(());
         }
         self.allow_changes().await?;
-        if !self.seen.has_remarks() {
-            return Err(Refused(format!(
-                "this needs version {FOUNDINGS}. Upgrade routers and nodes, and run `katakv upgrade finish`"
-            )));
-        }
         let change = LayoutChange::Readdress {
             node,
             address: address.clone(),
@@ -177,11 +172,9 @@ impl<'a> Work<'a> {
                 marks.nodes.contains(&node)
                     && Partition::all().all(|partition| layout.noted(partition).1 == marks.version)
             };
-            if self.seen.has_remarks() {
-                // A partition without a leader need not hold up the moves of the others. The removal waits for it.
-                self.try_for(SHOWN_EVERY, &LayoutChange::Leave(node), is_noted)
-                    .await?;
-            }
+            // A partition without a leader need not hold up the moves of the others. The removal waits for it.
+            self.try_for(SHOWN_EVERY, &LayoutChange::Leave(node), is_noted)
+                .await?;
         }
         self.carry_out(self.seen.plan_to_empty(node, heir)?).await?;
         self.remove(node).await
@@ -362,19 +355,18 @@ impl<'a> Work<'a> {
         Ok(is_done(&self.seen.layout))
     }
 
+    /// Finishes the upgrade of nodes of 0.9.0 that still use an earlier version than this program speaks.
     async fn allow_changes(&mut self) -> Result<(), Failure> {
-        // A layout that has changed shows that the version is in use.
-        if std::mem::replace(&mut self.may_change, true) || self.seen.layout.version() > 0 {
-            return Ok(());
-        }
-        if self
+        // The others adopt a version that one node uses.
+        let used = self
             .seen
             .versions
             .nodes
             .iter()
             .flatten()
-            .all(|node| node.state.active >= UPGRADES)
-        {
+            .map(|node| node.state.active)
+            .max();
+        if std::mem::replace(&mut self.may_change, true) || used.is_none_or(|used| used >= SPOKEN.oldest) {
             return Ok(());
         }
         self.client

@@ -4,6 +4,7 @@ use super::*;
 use katakv_client::client::ClientOptions;
 use katakv_common::Address;
 use katakv_common::placement::Nodes;
+use katakv_common::wire::Hello;
 use katakv_common::wire::{ClientRequest, ClusterId, Response, ServerFrame, frame};
 use katakv_core::{EntryId, NodeId, Refusal, Reply, RequestBody};
 use katakv_net::capacity::ConnectionBounds;

@@ -2,16 +2,16 @@
 
 use super::{CLUSTER, Cluster, P, closed, connect, framed, guarded};
 use crate::server::{ConnectionBounds, ConnectionError, ServerConfig};
-use katakv_common::placement::Placement;
 use katakv_common::stream::Socket;
-use katakv_common::wire::greeting::{FIRST, SPOKEN};
+use katakv_common::wire::frame::FrameError;
+use katakv_common::wire::greeting::{BOOTSTRAPS, Greeting, SPOKEN, UPGRADES};
 use katakv_common::wire::{
-    ClientFrame, ClientRequest, ClusterId, Hello, Items, NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart,
-    frame,
+    ClientFrame, ClientRequest, ClusterId, Hello, Introduction, Items, NodeFrame, PeerFrame, PeerNews,
+    SnapshotFrame, SnapshotPart, frame,
 };
 use katakv_core::{
-    AckLevel, Entry, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Partition, Payload, Snapshot,
-    SnapshotData,
+    AckLevel, Entry, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Origin, Partition, Payload,
+    Snapshot, SnapshotData,
 };
 use katakv_net::admission::Admission;
 use katakv_net::capacity::Capacity;
@@ -50,9 +50,23 @@ pub(super) fn peer_hello(cluster: ClusterId, from: u8) -> Vec<u8> {
     hello(cluster, from, 0)
 }
 
+pub(super) fn greeting(greeting: Greeting) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    frame::encode_as(UPGRADES, &mut bytes, &greeting);
+    bytes
+}
+
+/// How the connection of a peer begins, in a cluster that [`Cluster::start_former`] has started.
 fn hello(cluster: ClusterId, from: u8, to: u8) -> Vec<u8> {
     let [from, to] = [from, to].map(NodeId);
-    framed(&Hello::Peer { cluster, from, to })
+    let introduction = Introduction {
+        origin: Origin::unnamed(),
+        has_changed: false,
+    };
+    let mut bytes = greeting(Greeting::OWN);
+    frame::encode(&mut bytes, &Hello::Peer { cluster, from, to });
+    frame::encode_as(BOOTSTRAPS, &mut bytes, &PeerNews::Introduction(introduction));
+    bytes
 }
 
 /// What peer 1 sends for a message.
@@ -100,10 +114,11 @@ async fn bytes_that_are_not_a_frame_close_the_connection() {
 async fn a_connection_without_a_valid_hello_is_closed() {
     let cluster = Cluster::start_former().await;
     let other = ClusterId(1);
+    let vote = NodeFrame::Message(PeerFrame::new(P, Message::Vote { epoch: Epoch(1) }));
     // Node 3 does not exist, and node 0 is the node itself. The last connection sends nothing for too long.
     for hello in [
         peer_hello(other, 1),
-        peer_hello(CLUSTER, 3),
+        [peer_hello(CLUSTER, 3), framed(&vote)].concat(),
         peer_hello(CLUSTER, 0),
         vec![],
     ] {
@@ -129,7 +144,7 @@ async fn serve_bytes(shared: Arc<Shared>, bytes: &[u8]) -> Result<(), Connection
     let place = shared.capacity.places.enter(&connection).unwrap();
     let (mut peer, socket) = UnixStream::pair().unwrap();
     peer.write_all(bytes).await.unwrap();
-    drop(peer);
+    peer.shutdown().await.unwrap();
     guarded(connection::serve(Socket::Unix(socket), connection, place, shared)).await
 }
 
@@ -146,15 +161,17 @@ async fn a_peer_that_sends_a_snapshot_as_a_message_is_refused() {
     assert_matches!(ended, Err(ConnectionError::Limit(_)));
 }
 
-/// Its configuration has another placement. No worker could handle the message.
+/// The node could not tell whether the message is of its own history.
 #[tokio::test]
-async fn a_peer_that_has_a_message_for_a_partition_of_others_is_refused() {
-    let mut shared = node_with(ConnectionBounds::default(), Inbox::new(1).0);
-    let placement = Placement::spread(4).unwrap();
-    assert!(!placement.holds(NodeId(0), P));
-    Arc::get_mut(&mut shared).unwrap().config.nodes.placement = placement;
-    let ended = serve_bytes(shared, &message(P, Message::Vote { epoch: Epoch(1) })).await;
-    assert_matches!(ended, Err(ConnectionError::PartitionNotHeld(_)));
+async fn a_peer_that_does_not_greet_or_introduce_itself_is_refused() {
+    let shared = node_with(ConnectionBounds::default(), Inbox::new(1).0);
+    let (cluster, from, to) = (CLUSTER, NodeId(1), NodeId(0));
+    let vote = NodeFrame::Message(PeerFrame::new(P, Message::Vote { epoch: Epoch(1) }));
+    let bytes = [framed(&Hello::Peer { cluster, from, to }), framed(&vote)].concat();
+    let ended = serve_bytes(Arc::clone(&shared), &bytes).await;
+    assert_matches!(ended, Err(ConnectionError::Frame(FrameError::NoGreeting)));
+    let ended = serve_bytes(shared, &[greeting(Greeting::OWN), bytes].concat()).await;
+    assert_matches!(ended, Err(ConnectionError::NoIntroduction));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -255,7 +272,7 @@ pub(super) fn node_with(connections: ConnectionBounds, inbox: Inbox) -> Arc<Shar
         health: Arc::default(),
         peer_connections: [Arc::new(PeerConnection::new(NodeId(1)))].into_iter().collect(),
         cluster: katakv_client::client::Cluster::new([nobody; 3], Default::default()),
-        upgrade: Upgrade::fixed_at(FIRST),
+        upgrade: Upgrade::fixed_at(SPOKEN.newest),
         closing: Closing::default(),
     })
 }

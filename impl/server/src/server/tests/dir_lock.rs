@@ -1,8 +1,7 @@
 //! A node keeps its data directory locked until its last write has ended, however the node itself ends.
 
-use super::{Cluster, RunningNode, client_options, found_as_first_release, guarded, upgrade};
+use super::{Cluster, RunningNode, client_options, found_as_first_release, guarded, isolate, upgrade};
 use katakv_client::client::Client;
-use katakv_core::AckLevel;
 use katakv_storage::disk::disk;
 use katakv_storage::wal::{Wal, WalError};
 use std::fs::File;
@@ -34,18 +33,19 @@ impl Drop for Gate {
 async fn with_blocked_write() -> (Cluster, PathBuf, Gate) {
     let cluster = Cluster::start_with(|config| {
         found_as_first_release(config);
+        isolate(config);
         // A stopping node renews `origin`. That write would queue behind the gate, and delay a wrong node, too.
         std::fs::remove_file(config.data.join("origin")).unwrap();
     })
     .await;
-    cluster.put("k", "v", AckLevel::All).await;
+    cluster.client(0).await.status().await;
     let data = cluster.data_dir.path().join("0");
     let gate = Gate::at(data.join("version.unfinished"));
     let client = Client::with_nodes(cluster.addrs, client_options());
     // The write fences the log with this segment first.
     let fence = data.join("wal/wal-00000000.seg");
     tokio::select! {
-        finished = upgrade::finish(&client) => panic!("the gate did not block: {finished:?}"),
+        finished = upgrade::finish(&client, None) => panic!("the gate did not block: {finished:?}"),
         () = until(|| fence.exists()) => {}
     }
     (cluster, data, gate)

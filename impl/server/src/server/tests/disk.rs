@@ -242,6 +242,9 @@ async fn a_node_tells_its_peers_when_its_disk_is_nearly_full_and_when_it_has_spa
     let message = framed(&NodeFrame::Message(PeerFrame::new(P, vote)));
     let telling = async {
         peer.write_all(&peer_hello(CLUSTER, 1)).await.unwrap();
+        katakv_common::wire::frame::read_any(&mut peer, 64)
+            .await
+            .expect("the node greets");
         for (free_bytes, is_low) in [(1000, 1), (2000, 0)] {
             disk_space.set_free(free_bytes, 1600);
             peer.write_all(&message).await.unwrap();

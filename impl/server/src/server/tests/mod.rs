@@ -90,7 +90,7 @@ impl Cluster {
         Cluster::start_with(|_| {}).await
     }
 
-    /// A cluster as 0.1.0 has founded it. It uses the version of that release, so a peer needs no greeting.
+    /// A cluster as 0.1.0 has founded it. That founding has no id, so a test can speak as one of its peers.
     async fn start_former() -> Cluster {
         Cluster::start_with(found_as_first_release).await
     }
@@ -218,6 +218,11 @@ fn found_as_first_release(config: &mut ServerConfig) {
         Driver::init(&config.data, config.driver()).unwrap();
         founding_file::write(&config.data, &Origin::unnamed()).unwrap();
     }
+}
+
+/// Has a node look for its peers where nobody listens. So its directory keeps the version that it has.
+fn isolate(config: &mut ServerConfig) {
+    config.nodes.addresses = unused_addresses::<3>().unwrap().map(Into::into).into();
 }
 
 /// The keys `key-0`, `key-1`, ... that belong to `partition`.

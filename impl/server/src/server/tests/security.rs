@@ -1,8 +1,10 @@
 //! With credentials, the certificate decides who a node or a client is, and the role what it may do.
 
+use super::connections::peer_hello;
 use super::{CLUSTER, Cluster, client_options, closed, framed, guarded};
 use crate::ops::backup::{self, BackupError};
 use crate::router::{ConnectionBounds, Router, RouterConfig};
+use crate::server::ServerConfig;
 use katakv_client::client::{self, Error};
 use katakv_common::security::authority::{self, Wanted};
 use katakv_common::security::{Credentials, Holder, SecuritySettings};
@@ -30,13 +32,14 @@ fn make_credentials(dir: &Path) {
 }
 
 async fn start() -> Cluster {
-    Cluster::start_with(|config| {
-        super::found_as_first_release(config);
-        let dir = config.data.with_file_name("credentials");
-        make_credentials(&dir);
-        config.security.credentials = Some(dir.join(format!("node{}", config.id.0)));
-    })
-    .await
+    Cluster::start_with(secure).await
+}
+
+fn secure(config: &mut ServerConfig) {
+    super::found_as_first_release(config);
+    let dir = config.data.with_file_name("credentials");
+    make_credentials(&dir);
+    config.security.credentials = Some(dir.join(format!("node{}", config.id.0)));
 }
 
 fn dir(cluster: &Cluster, name: &str) -> PathBuf {
@@ -58,15 +61,6 @@ async fn put(client: &client::Client) -> Result<(), Error> {
 async fn get(client: &client::Client) -> Result<Option<String>, Error> {
     let got = guarded(client.get_linearizable(&mut Session::default(), KEY)).await?;
     Ok(got.value.map(|value| value.to_string()))
-}
-
-fn hello(from: u8) -> Vec<u8> {
-    let (cluster, from) = (CLUSTER, NodeId(from));
-    framed(&Hello::Peer {
-        cluster,
-        from,
-        to: NodeId(0),
-    })
 }
 
 /// The heartbeat of a leader in a later epoch.
@@ -136,7 +130,7 @@ async fn only_the_certificate_of_a_node_speaks_for_it() {
     let attack: Vec<u8> = Partition::all()
         .flat_map(|partition| [heartbeat(partition), empty_snapshot(partition)].concat())
         .collect();
-    let attack = [hello(1), attack].concat();
+    let attack = [peer_hello(CLUSTER, 1), attack].concat();
     for credentials in [
         None,
         Some(attacker.join("node1")),
@@ -177,7 +171,7 @@ async fn only_the_certificate_of_a_node_speaks_for_it() {
         .await
         .unwrap();
         let _ = writer
-            .write_all(&[hello(1), heartbeat(Partition(0))].concat())
+            .write_all(&[peer_hello(CLUSTER, 1), heartbeat(Partition(0))].concat())
             .await;
         connections.push((reader, writer));
     }
@@ -259,8 +253,13 @@ async fn a_client_without_credentials_learns_that_it_needs_some() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_an_admin_finishes_an_upgrade() {
-    let cluster = start().await;
-    let denied = super::upgrade::finish(&client(&cluster, "write")).await;
+    let mut cluster = Cluster::start_with(|config| {
+        secure(config);
+        super::isolate(config);
+    })
+    .await;
+    cluster.stop(2).await;
+    let denied = super::upgrade::finish(&client(&cluster, "write"), Some(NodeId(2))).await;
     assert_eq!(denied, Err(Error::PermissionDenied { needed: Role::Admin }));
     let promised = || {
         version_file::read(&cluster.data_dir.path().join("0"))
@@ -268,13 +267,15 @@ async fn only_an_admin_finishes_an_upgrade() {
             .promised
     };
     assert_eq!(promised(), FIRST);
-    super::upgrade::finish(&client(&cluster, "admin")).await.unwrap();
+    super::upgrade::finish(&client(&cluster, "admin"), Some(NodeId(2)))
+        .await
+        .unwrap();
     assert_eq!(promised(), SPOKEN.newest);
     cluster.stop_all().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn any_client_finds_the_nodes_from_one_and_only_an_admin_changes_them_after_the_upgrade() {
+async fn any_client_finds_the_nodes_from_one_and_only_an_admin_changes_them() {
     use katakv_common::placement::Nodes;
     let cluster = start().await;
     let find = async |id| {
@@ -302,7 +303,7 @@ async fn any_client_finds_the_nodes_from_one_and_only_an_admin_changes_them_afte
         change("write").await,
         Err(Error::PermissionDenied { needed: Role::Admin })
     );
-    assert_matches!(change("admin").await, Err(Error::Invalid(why)) if why.contains("upgrade finish"));
+    assert_matches!(change("admin").await, Ok(_));
     cluster.stop_all().await;
 }
 
@@ -310,7 +311,6 @@ async fn any_client_finds_the_nodes_from_one_and_only_an_admin_changes_them_afte
 async fn a_node_may_correct_addresses_but_make_no_other_change() {
     use client::LayoutChange::{Correct, Remove};
     let cluster = start().await;
-    client(&cluster, "admin").finish_upgrade().await.unwrap();
     let change = async |name, change| client(&cluster, name).change_layout(change).await.map(drop);
     let denied = Err(Error::PermissionDenied { needed: Role::Admin });
     assert_eq!(change("node1", Correct(Vec::new())).await, Ok(()));

@@ -1,19 +1,16 @@
 //! A peer of another founding changes nothing, whatever it sends.
 
-use super::connections::peer_hello;
-use super::{CLUSTER, Cluster, P, client_options, connect, guarded};
+use super::{CLUSTER, Cluster, P, client_options, connect, framed, guarded};
 use crate::ops::layout::{self, Command, Options};
 use katakv_client::client::Client;
 use katakv_common::placement::{Layout, WholeLayout};
-use katakv_common::wire::greeting::{BOOTSTRAPS, FOUNDINGS, Greeting, OPENING_BYTES_MAX, UPGRADES};
+use katakv_common::wire::greeting::{BOOTSTRAPS, Greeting, OPENING_BYTES_MAX, UPGRADES};
 use katakv_common::wire::health::{ANSWER_FOLLOWS, HealthQuestion};
 use katakv_common::wire::{
-    Introduction, LAYOUT_FOLLOWS, NodeFrame, PeerFrame, PeerNews, PeerNote, SnapshotFrame, SnapshotPart,
-    Starts, frame,
+    Hello, Introduction, LAYOUT_FOLLOWS, NodeFrame, PeerFrame, PeerNews, PeerNote, SnapshotFrame,
+    SnapshotPart, Starts, frame,
 };
-use katakv_core::{
-    AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Origin, WireVersion, WireVersions,
-};
+use katakv_core::{AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Origin};
 use katakv_node::driver::founding_file;
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
@@ -21,28 +18,19 @@ use tokio::net::TcpStream;
 
 const FAR: Epoch = Epoch(1000);
 
-/// Each kind of frame that `version` has, after an introduction with `origin`. Each would have an effect if a peer sent it.
-fn every_frame(version: WireVersion, origin: Origin, mut layout: Layout) -> Vec<u8> {
+/// Each kind of frame, after an introduction with `origin`. Each would have an effect if a peer sent it.
+fn every_frame(origin: Origin, mut layout: Layout) -> Vec<u8> {
     let mut bytes = Vec::new();
     let introduction = Introduction {
         origin,
         has_changed: true,
     };
-    if version == FOUNDINGS {
-        frame::encode_as(version, &mut bytes, &introduction);
-    } else {
-        frame::encode_as(version, &mut bytes, &PeerNews::Introduction(introduction));
-        frame::encode_as(version, &mut bytes, &PeerNews::Starts(Starts::default()));
-    }
+    frame::encode_as(BOOTSTRAPS, &mut bytes, &PeerNews::Introduction(introduction));
+    frame::encode_as(BOOTSTRAPS, &mut bytes, &PeerNews::Starts(Starts::default()));
     let added = SocketAddr::from(([127, 0, 0, 1], 1));
     layout.imagine().add(added.into(), None).unwrap();
     layout.imagine().version += 1;
-    frame::encode_as(
-        UPGRADES,
-        &mut bytes,
-        &PeerNote::WholeLayout(WholeLayout::of(&layout)),
-    );
-    frame::encode_as(UPGRADES, &mut bytes, &PeerNote::Layout(layout.into()));
+    frame::encode_as(UPGRADES, &mut bytes, &PeerNote::Layout(WholeLayout::of(&layout)));
 
     let (epoch, last) = (FAR, EntryId::new(Epoch(1), Index(1)));
     let request = PeerFrame::new(P, Message::RequestVote { epoch, last });
@@ -72,19 +60,20 @@ fn listed() -> Origin {
 }
 
 /// Sends every frame to n0, in the name of the node `id`.
-async fn speak_as(id: u8, version: WireVersion, origin: Origin, cluster: &Cluster) -> BufReader<TcpStream> {
+async fn speak_as(id: u8, origin: Origin, cluster: &Cluster) -> BufReader<TcpStream> {
     let mut stream = connect(cluster.addrs[0]).await;
-    let greeting = Greeting {
-        speaks: WireVersions::only(version),
-        ..Greeting::OWN
-    };
-    greeting.send(&mut stream).await.unwrap();
+    Greeting::OWN.send(&mut stream).await.unwrap();
     guarded(frame::read_any(&mut stream, OPENING_BYTES_MAX))
         .await
         .unwrap();
-    let frames = every_frame(version, origin, Layout::of(&cluster.addrs.into()));
+    let hello = Hello::Peer {
+        cluster: CLUSTER,
+        from: NodeId(id),
+        to: NodeId(0),
+    };
+    let frames = every_frame(origin, Layout::of(&cluster.addrs.into()));
     stream
-        .write_all(&[peer_hello(CLUSTER, id), frames].concat())
+        .write_all(&[framed(&hello), frames].concat())
         .await
         .unwrap();
     stream
@@ -115,7 +104,7 @@ async fn a_node_gives_its_layout_neither_to_a_stranger_nor_to_the_clients_of_str
         .unwrap()
         .unwrap();
     let is_told = async |origin| {
-        let mut stream = speak_as(3, BOOTSTRAPS, origin, &cluster).await;
+        let mut stream = speak_as(3, origin, &cluster).await;
         stream.read_u8().await.ok() == Some(LAYOUT_FOLLOWS)
     };
     guarded(async { while !is_told(own.clone()).await {} }).await;
@@ -124,7 +113,7 @@ async fn a_node_gives_its_layout_neither_to_a_stranger_nor_to_the_clients_of_str
     for id in [1, 2] {
         cluster.stop(id.into()).await;
         assert!(client.layout().await.is_ok());
-        let mut stream = speak_as(id, BOOTSTRAPS, listed(), &cluster).await;
+        let mut stream = speak_as(id, listed(), &cluster).await;
         while guarded(stream.read_u8()).await.unwrap() != ANSWER_FOLLOWS {}
     }
     let refused = client.layout().await.unwrap_err().to_string();
@@ -134,35 +123,29 @@ async fn a_node_gives_its_layout_neither_to_a_stranger_nor_to_the_clients_of_str
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_frame_of_a_stranger_has_an_effect_and_the_others_serve_on_and_name_it() {
-    let clusters = [
-        (Cluster::start_former().await, &[FOUNDINGS, BOOTSTRAPS][..]),
-        (Cluster::start().await, &[BOOTSTRAPS]),
-    ];
-    for (mut cluster, versions) in clusters {
+    for mut cluster in [Cluster::start_former().await, Cluster::start().await] {
         cluster.put("k", "before", AckLevel::All).await;
         cluster.stop(2).await;
         let client = Client::with_nodes(cluster.addrs, client_options());
         let dir = cluster.data_dir.path().join("0");
         let small_files = || ["founding", "layout", "version"].map(|name| std::fs::read(dir.join(name)).ok());
         let before = small_files();
-        for version in versions.iter().copied() {
-            let mut stream = speak_as(2, version, listed(), &cluster).await;
-            while guarded(stream.read_u8()).await.unwrap() != ANSWER_FOLLOWS {}
+        let mut stream = speak_as(2, listed(), &cluster).await;
+        while guarded(stream.read_u8()).await.unwrap() != ANSWER_FOLLOWS {}
 
-            cluster.put("k", "after", AckLevel::Quorum).await;
-            let status = cluster.client(0).await.status().await;
-            assert!(status.partitions.iter().all(|replica| replica.epoch < FAR));
-            assert_eq!(small_files(), before, "version {version}");
-            let is_named = async || {
-                let mut reasons = client
-                    .hindrances()
-                    .await
-                    .into_iter()
-                    .filter_map(|node| node.waits);
-                reasons.any(|why| why.contains("refuses n2"))
-            };
-            guarded(async { while !is_named().await {} }).await;
-        }
+        cluster.put("k", "after", AckLevel::Quorum).await;
+        let status = cluster.client(0).await.status().await;
+        assert!(status.partitions.iter().all(|replica| replica.epoch < FAR));
+        assert_eq!(small_files(), before);
+        let is_named = async || {
+            let mut reasons = client
+                .hindrances()
+                .await
+                .into_iter()
+                .filter_map(|node| node.waits);
+            reasons.any(|why| why.contains("refuses n2"))
+        };
+        guarded(async { while !is_named().await {} }).await;
         cluster.stop_all().await;
     }
 }

@@ -38,7 +38,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let client = args.target.client(None)?;
-    // Nodes of 0.1.0 do not say. It comes first, so that all nodes of today are asked.
+    // The layout comes first, so that nodes which the configuration lacks are asked, too.
     let began = Instant::now();
     let layout = match client.layout().await {
         // The status would take as long, for the same error.

@@ -1,6 +1,6 @@
 //! The versions in a cluster, its sick nodes, and what an upgrade waits for: as text, and as JSON.
 
-use katakv_common::wire::greeting::{BOOTSTRAPS, Greeting};
+use katakv_common::wire::greeting::Greeting;
 use katakv_common::wire::{ClusterVersions, NodeVersions, UpgradeStep};
 use katakv_core::Ailment;
 use serde_json::{Value, json};
@@ -48,13 +48,7 @@ fn waits_for(versions: &ClusterVersions) -> Option<String> {
         true => "A node can still go back to a program that has run on its directory since the last finished upgrade".to_owned(),
         false => format!("These cannot go back any more: {}", promised.join(", ")),
     };
-    let open = match version {
-        BOOTSTRAPS => {
-            "\nuntil then: a node with an older program can join, and may lose writes after a lost disk or a rollback; see specs/running/upgrades.md"
-        }
-        _ => "",
-    };
-    Some(format!("version {version} waits for {whom}. {way_back}{open}"))
+    Some(format!("version {version} waits for {whom}. {way_back}"))
 }
 
 /// Adds them to the JSON of a status. What is not known is `null`.
@@ -114,7 +108,7 @@ mod tests {
         ] {
             let versions = ClusterVersions::of(nodes.clone(), Vec::from_iter(removed));
             let (text, mut status) = (table(&versions), json!({"nodes": [{}, {}, {}]}));
-            for part in ["sick: n2", whom, "cannot go back any more: n1\nuntil then"] {
+            for part in ["sick: n2", whom, "cannot go back any more: n1"] {
                 assert!(text.contains(part), "{text}");
             }
             add_json(&mut status, Some(&versions));

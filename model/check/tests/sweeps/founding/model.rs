@@ -136,7 +136,7 @@ impl State {
     fn counts(&self, node: u8, founding: &Origin) -> bool {
         let own = &self.nodes[usize::from(node)];
         let mut informed = own.founding.clone();
-        informed.hear(NodeId(u8::MAX), 0, Some(founding.clone()), false);
+        informed.hear(NodeId(u8::MAX), 0, founding.clone());
         own.history.is_some() || informed.joined() == Joined::AsFounder
     }
 }
@@ -212,12 +212,9 @@ impl Cluster {
         let sender = Arc::clone(&state.nodes[usize::from(from)]);
         let receiver = state.node(to);
         let origin = sender.founding.origin().clone();
-        receiver.founding.hear(
-            NodeId(from),
-            self.connection(sender.directory),
-            Some(origin),
-            false,
-        );
+        receiver
+            .founding
+            .hear(NodeId(from), self.connection(sender.directory), origin);
         let is_admitted = receiver.founding.admits(NodeId(from))
             || (self.mistake == Some(Mistake::AnyFoundingIsAdmitted)
                 && receiver.founding.origin().is_decided());
@@ -354,10 +351,11 @@ impl Model for Cluster {
             Action::TellLate(from, to) => {
                 let sender = &before.nodes[usize::from(from)];
                 let connection = self.connection(sender.directory - 1);
-                state
-                    .node(to)
-                    .founding
-                    .hear(NodeId(from), connection, sender.last_word.clone(), false);
+                state.node(to).founding.hear(
+                    NodeId(from),
+                    connection,
+                    sender.last_word.clone().expect("only a last word comes late"),
+                );
             }
             Action::Disconnect(from, to) => {
                 let connection = self.connection(before.nodes[usize::from(from)].directory);

@@ -200,7 +200,7 @@ impl Founding {
         let candidates = self.candidates(own);
         let voters = self.voters(own);
         let coordinates = voters.first() == Some(&self.bootstrap.own);
-        // Such a peer runs an older program, has another placement or backup, or was added to a cluster that has begun.
+        // Such a peer has a former founding, has another placement or backup, or was added to a cluster that has begun.
         let has_outsider = self.heard.keys().any(|peer| !candidates.contains_key(peer));
         let directories = candidates
             .iter()
@@ -297,7 +297,7 @@ impl Founding {
     /// The peers that were rebuilt or added, and know nothing else. Their operator believes that the cluster has begun.
     pub fn joining(&self) -> impl Iterator<Item = NodeId> {
         self.heard.iter().filter_map(|(peer, origin)| match origin {
-            Origin::Joining | Origin::Pending(Pending { is_rebuilt: true, .. }) => Some(*peer),
+            Origin::Pending(Pending { is_rebuilt: true, .. }) => Some(*peer),
             _ => None,
         })
     }
@@ -307,10 +307,9 @@ impl Founding {
         self.heard
             .iter()
             .filter_map(|(peer, origin)| match (&self.origin, origin) {
-                (
-                    Origin::Pending(own),
-                    Origin::Pending(Pending { basis, .. }) | Origin::New { basis, .. },
-                ) => (own.basis != *basis).then_some(*peer),
+                (Origin::Pending(own), Origin::Pending(theirs)) => {
+                    (own.basis != theirs.basis).then_some(*peer)
+                }
                 _ => None,
             })
     }

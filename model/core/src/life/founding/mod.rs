@@ -9,7 +9,7 @@
 //! refused. Two may be a quorum, so a node that meets two stops its partitions, unless its own founding has more nodes.
 //!
 //! - `bootstrap.rs`: how new nodes commit a founding
-//! - `former/`: clusters that a program before version 15 has founded
+//! - `former/`: the stored foundings of programs before version 15
 
 mod bootstrap;
 mod former;
@@ -27,14 +27,14 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Origin {
-    /// [`Origin::Pending`] after `katakv init`, as version 14 says it.
+    /// [`Origin::Pending`] after `katakv init`, as the file `founding` has it.
     New {
         /// The random id of the directory.
         directory: u64,
         /// See [`Pending::new`].
         basis: u32,
     },
-    /// [`Origin::Pending`] after `katakv rebuild`, as version 14 says it.
+    /// [`Origin::Pending`] after `katakv rebuild`, as the file `founding` has it.
     Joining,
     /// A program before version 15 has founded the cluster.
     Known(Founders, Arrival),
@@ -123,17 +123,17 @@ impl Founding {
         matches!(&self.origin, Origin::Pending(own) if own.basis != self.bootstrap.placement)
     }
 
-    /// A peer names its origin on `connection`. `None`: its program names none. `has_begun`: the peer's layout has changed, or the
-    /// peer uses version 15. Either shows that its cluster has served.
-    pub fn hear(&mut self, peer: NodeId, connection: u64, origin: Option<Origin>, has_begun: bool) {
+    /// A peer names its origin on `connection`.
+    pub fn hear(&mut self, peer: NodeId, connection: u64, heard: Origin) {
         // The bootstrap relies on hearing the origins of one peer in the order in which the peer had them.
         if self.connections.get(&peer) > Some(&connection) {
             return;
         }
         self.connections.insert(peer, connection);
-        let heard = origin.clone().unwrap_or_else(Origin::unnamed);
         if !self.is_other_backup(&heard) {
-            self.hear_of_former_founding(origin.as_ref(), has_begun);
+            if let Origin::Known(theirs, _) = &heard {
+                self.hear_of_former_founding(theirs);
+            }
             if let (Origin::Pending(own), Origin::Committed { founding, .. }) = (&self.origin, &heard) {
                 self.origin = own.joins(self.bootstrap.own, founding);
             }

@@ -1,9 +1,9 @@
 use super::*;
 use katakv_common::clock::Clock;
 use katakv_common::placement::{KnownLayout, Nodes, Placement};
-use katakv_common::wire::greeting::{Greeting, UPGRADES};
+use katakv_common::wire::greeting::{FIRST, Greeting, SPOKEN, UPGRADES};
 use katakv_common::wire::{ClusterId, NodeVersions, UpgradeFrame, frame};
-use katakv_core::{Group, Index, Members};
+use katakv_core::{Group, Index, Members, UpgradeState};
 use std::net::SocketAddr;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
@@ -24,7 +24,13 @@ async fn behind(count: u8) -> Cluster {
     known.committed(P, &Group { at, members, note });
     let (layout, mut versions) = (
         known.now().clone(),
-        NodeVersions::silent(ClusterId(1), NodeId(count - 1)),
+        NodeVersions::own(
+            ClusterId(1),
+            NodeId(count - 1),
+            UpgradeState::at(SPOKEN.newest),
+            None,
+            Default::default(),
+        ),
     );
     versions.unix_ms = Some(1);
     tokio::spawn(async move {
@@ -122,20 +128,6 @@ async fn a_router_learns_the_layout_and_the_time_from_whichever_node_answers() {
     until(watching, || clock.now().earliest_ms < 1 << 30).await;
 }
 
-#[test]
-fn only_news_is_followed_by_the_next_question_at_once() {
-    let old = || Some(AttemptError::UnexpectedReply);
-    let began = Instant::now();
-    let pause = |error, before, after| next_question(began, error, before, after) - began;
-    let pauses = [
-        pause(None, 1, 2),
-        pause(None, 1, 1),
-        pause(old(), 1, 1),
-        pause(old(), 0, 0),
-    ];
-    assert_eq!(pauses, [Duration::ZERO, NEWS_PAUSE, NEWS_PAUSE, LAYOUT_WAIT]);
-}
-
 /// n2 is about to leave. It answers, so it is asked like the others.
 #[tokio::test]
 async fn a_refused_promise_has_changed_nothing_only_if_it_was_the_first() {
@@ -144,8 +136,9 @@ async fn a_refused_promise_has_changed_nothing_only_if_it_was_the_first() {
         for (node, address) in (0..).zip(&mut addresses) {
             let listener = TcpListener::bind(*address).await.unwrap();
             *address = listener.local_addr().unwrap();
-            let mut versions = NodeVersions::silent(ClusterId(1), NodeId(node));
-            versions.program = Greeting::OWN;
+            let unfinished = UpgradeState::at(FIRST);
+            let versions =
+                NodeVersions::own(ClusterId(1), NodeId(node), unfinished, None, Default::default());
             let reply = move |request| match request {
                 UpgradeRequest::Promise(_) if node == refuser => {
                     UpgradeReply::Failed(Error::Invalid("no room".into()))

@@ -1,6 +1,6 @@
 use super::*;
 use katakv_common::wire::{ClusterId, ClusterStatus, NodeVersions, PartitionStatus};
-use katakv_core::{Ailment, Epoch};
+use katakv_core::{Ailment, Epoch, UpgradeState};
 use std::assert_matches;
 use std::net::SocketAddr;
 
@@ -30,8 +30,9 @@ fn work(dry_run: bool, states: &str) -> Work<'static> {
     let mut seen = Seen::new(Layout::of(&nobody.into()));
     seen.status = ClusterStatus { nodes, failures };
     for (node, state) in (0..).zip(states.chars()) {
-        let mut versions = NodeVersions::silent(ClusterId(1), NodeId(node));
-        versions.ailment = (state == 's').then_some(Ailment::DiskIsFull);
+        let ailment = (state == 's').then_some(Ailment::DiskIsFull);
+        let upgraded = UpgradeState::at(SPOKEN.newest);
+        let versions = NodeVersions::own(ClusterId(1), NodeId(node), upgraded, ailment, Default::default());
         seen.versions.nodes.push(Ok(versions));
     }
     for port in 3..states.len() as u16 {
@@ -66,23 +67,6 @@ fn a_node_is_emptied_onto_fit_nodes_only() {
         let heirs = plan
             .map(|plan| std::collections::BTreeSet::from_iter(plan.moves.iter().map(|planned| planned.to.0)));
         assert!(format!("{heirs:?}").contains(expected), "{states}: {heirs:?}");
-    }
-}
-
-#[test]
-fn remarks_need_nodes_that_use_their_version_and_a_router_that_speaks_it() {
-    use katakv_common::wire::greeting::Greeting;
-    for (active, router, has) in [
-        (UPGRADES, None, false),
-        (FOUNDINGS, Some(Greeting::OWN), true),
-        (FOUNDINGS, Some(Greeting::SILENT), false),
-    ] {
-        let mut seen = work(true, "+").seen;
-        (
-            seen.versions.nodes[0].as_mut().unwrap().state.active,
-            seen.versions.router,
-        ) = (active, router);
-        assert_eq!(seen.has_remarks(), has);
     }
 }
 

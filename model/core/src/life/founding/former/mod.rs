@@ -4,11 +4,11 @@
 //!
 //! - Version 14 lists the directories of the founders. Each founder may have another part of the list, so lists that agree are
 //!   merged. Two lists that name different directories for one node are two histories.
-//! - Earlier versions have no list, nor have the clusters that a release up to 0.4.0 has restored. Their founding is *unnamed*. A node that has met
-//!   such a program believes any unnamed founding.
+//! - Earlier versions have no list, nor have the clusters that a release up to 0.4.0 has restored. Their founding is *unnamed*. A node that
+//!   has once met such a program believes any unnamed founding.
 //!
-//! A list does not say for certain whether an empty directory is a lost one. So its replicas ask their peers (`empty_disk.rs`).
-//! That ends with the upgrade: once the cluster uses version 15, every new directory begins as a learner.
+//! A directory that joins such a cluster begins as a learner, unless the list names it. An empty directory that has such a founding
+//! already may be a lost one, so its replicas ask their peers (`empty_disk.rs`).
 
 mod empty_disk;
 
@@ -104,7 +104,7 @@ impl Origin {
         Origin::Known(Founders::unnamed(), Arrival::Late)
     }
 
-    /// The same origin as version 14 says it. `None` for a committed founding, which no older program may take part in.
+    /// The same origin as version 14 has stored it. `None` for a committed founding, which that version does not have.
     pub fn in_version_14(&self) -> Option<Origin> {
         match *self {
             Origin::Pending(Pending { is_rebuilt: true, .. }) => Some(Origin::Joining),
@@ -116,37 +116,20 @@ impl Origin {
 }
 
 impl Founding {
-    /// Joins the founding of a peer, or merges its list. `origin` is `None` if the peer's program names none.
-    pub(super) fn hear_of_former_founding(&mut self, origin: Option<&Origin>, has_begun: bool) {
-        let is_unnamed = origin.is_none();
-        let theirs = match origin {
-            None => &Founders::unnamed(),
-            Some(Origin::Known(theirs, _)) => theirs,
-            Some(_) => return,
-        };
+    /// Joins the founding of a peer, or merges its list.
+    pub(super) fn hear_of_former_founding(&mut self, theirs: &Founders) {
         match &mut self.origin {
-            Origin::Known(own, _) if is_unnamed || own.agree(theirs) => own.merge(theirs),
+            Origin::Known(own, _) if own.agree(theirs) => own.merge(theirs),
             Origin::Pending(own) => {
-                let arrival = match theirs.directories.get(&self.bootstrap.own) {
-                    _ if own.is_rebuilt => Arrival::Successor,
-                    Some(listed) if *listed == own.directory => Arrival::Founder,
-                    Some(_) => Arrival::Successor,
-                    None if has_begun => Arrival::Successor,
-                    // A peer that names no founding may be new itself. Its replicas will say.
-                    None if is_unnamed => Arrival::Founder,
-                    None => Arrival::Late,
+                let is_listed = theirs.directories.get(&self.bootstrap.own) == Some(&own.directory);
+                let arrival = if is_listed && !own.is_rebuilt {
+                    Arrival::Founder
+                } else {
+                    Arrival::Successor
                 };
                 self.origin = Origin::Known(theirs.clone(), arrival);
             }
             _ => {}
-        }
-    }
-
-    /// Notes that this node speaks a version without introductions on some connection. After a failed greeting the peer may run
-    /// this program, and will then say that its founding is unnamed.
-    pub fn speak_unnamed(&mut self) {
-        if let Origin::Known(own, _) = &mut self.origin {
-            own.has_unnamed = true;
         }
     }
 

@@ -45,7 +45,7 @@ fn rebuilt(id: u8, directory: u64) -> Founding {
 }
 
 fn tell(from: &Founding, to: &mut Founding) {
-    to.hear(from.bootstrap.own, 0, Some(from.origin().clone()), false);
+    to.hear(from.bootstrap.own, 0, from.origin().clone());
 }
 
 /// The nodes tell each other their origins until nothing changes.
@@ -219,17 +219,13 @@ fn a_rebuilt_node_is_no_voter_and_makes_the_others_wait_for_all() {
 }
 
 #[test]
-fn nobody_founds_beside_another_placement_an_older_program_or_an_added_node() {
-    let older = |basis| Origin::New { directory: 12, basis };
+fn nobody_founds_beside_another_placement_or_an_added_node() {
     for (peer, origin, is_misplaced) in [
         (2, Origin::Pending(Pending::new(12, PLACEMENT + 1, false)), true),
-        (2, older(PLACEMENT + 1), true),
-        (2, older(PLACEMENT), false),
-        (2, Origin::Joining, false),
         (3, rebuilt(3, 13).origin, false),
     ] {
         let [mut n0, mut n1] = [new(0, 10), new(1, 11)];
-        n0.hear(NodeId(peer), 0, Some(origin), false);
+        n0.hear(NodeId(peer), 0, origin);
         meet_and_wait(&mut [&mut n0, &mut n1]);
         assert!(!is_bound(&n0) && !n0.is_founder());
         assert_eq!(n0.misplaced().eq([NodeId(peer)]), is_misplaced);
@@ -241,8 +237,8 @@ fn an_origin_on_an_earlier_connection_is_ignored() {
     let committed = committed();
     for (connection, is_heard) in [(4, false), (5, true), (6, true)] {
         let mut n2 = new(2, 12);
-        n2.hear(NodeId(0), 5, Some(empty(20)), false);
-        n2.hear(NodeId(0), connection, Some(committed.clone()), false);
+        n2.hear(NodeId(0), 5, empty(20));
+        n2.hear(NodeId(0), connection, committed.clone());
         assert_eq!(n2.is_successor(), is_heard);
     }
 }
@@ -286,7 +282,7 @@ fn one_stranger_is_refused_and_two_stop_a_node_until_one_is_rebuilt() {
         n0.disconnect(NodeId(2), 0);
         assert!(n0.strangers().eq([NodeId(2)]) && !n0.stops(P) && !n2.stops(P));
         assert_eq!([1, 2].map(|peer| n0.admits(NodeId(peer))), [true, false]);
-        n2.hear(NodeId(1), 0, Some(n0.origin.clone()), false);
+        n2.hear(NodeId(1), 0, n0.origin.clone());
         assert!(n2.stopped_by(P).eq([0, 1].map(NodeId)) && n2.stops(P));
         assert_eq!((n0.origin, n2.origin.clone()), before);
         tell(&rebuilt(1, 21), &mut n2);
@@ -305,21 +301,13 @@ fn two_strangers_stop_no_node_whose_own_founding_has_more_nodes() {
         (3, strange, true, true),
         (2, committed(), false, false),
     ] {
-        n0.hear(NodeId(peer), 0, Some(origin), false);
+        n0.hear(NodeId(peer), 0, origin);
         assert_eq!(
             [n0.is_outnumbered(), n0.stops(P)],
             [is_outnumbered, stops],
             "n{peer}"
         );
     }
-}
-
-#[test]
-fn a_failed_greeting_does_not_make_a_committed_founding_believe_an_unnamed_one() {
-    let mut n0 = founded(new(0, 10), new(1, 11));
-    n0.speak_unnamed();
-    n0.hear(NodeId(2), 0, None, false);
-    assert!(n0.strangers().eq([NodeId(2)]));
 }
 
 #[test]
@@ -413,17 +401,17 @@ fn a_restored_directory_joins_only_a_cluster_that_began_with_its_backup_and_is_n
         );
     }
     for (cluster, basis, joins) in [
-        (Some(monday(10)), MONDAY, true),
-        (Some(monday(10)), PLACEMENT, true),
-        (Some(monday(10)), TUESDAY, false),
-        (Some(committed()), MONDAY, false),
-        (Some(listed(N0_AND_N1)), MONDAY, false),
-        (None, MONDAY, false),
+        (monday(10), MONDAY, true),
+        (monday(10), PLACEMENT, true),
+        (monday(10), TUESDAY, false),
+        (committed(), MONDAY, false),
+        (listed(N0_AND_N1), MONDAY, false),
+        (Origin::unnamed(), MONDAY, false),
     ] {
         let mut n1 = restored(1, 21, basis);
         tell(&restored(2, 12, basis), &mut n1);
         assert!(!n1.stops(P));
-        n1.hear(NodeId(0), 0, cluster, false);
+        n1.hear(NodeId(0), 0, cluster);
         assert_eq!(n1.joined(), if joins { Joined::Later } else { Joined::NotYet });
         assert_eq!([n1.admits(NodeId(0)), !n1.stops(P)], [joins; 2]);
     }

@@ -5,19 +5,15 @@ use std::assert_matches;
 
 #[test]
 fn the_first_former_founding_that_a_node_hears_of_decides_what_it_is() {
-    let known = Some(listed(N0_AND_N1));
-    for (mut node, heard, has_begun, expected) in [
-        (new(1, 11), known.clone(), true, Founder),
-        (new(1, 21), known.clone(), false, Successor),
-        (new(2, 12), known.clone(), false, Late),
-        (new(2, 12), known.clone(), true, Successor),
-        (rebuilt(2, 12), known.clone(), false, Successor),
-        (new(2, 12), Some(Origin::unnamed()), false, Late),
-        (new(2, 12), None, false, Founder),
-        (new(2, 12), None, true, Successor),
+    for (mut node, heard, expected) in [
+        (new(1, 11), listed(N0_AND_N1), Founder),
+        (rebuilt(1, 11), listed(N0_AND_N1), Successor),
+        (new(1, 21), listed(N0_AND_N1), Successor),
+        (new(2, 12), listed(N0_AND_N1), Successor),
+        (new(2, 12), Origin::unnamed(), Successor),
     ] {
-        node.hear(NodeId(0), 0, heard.clone(), has_begun);
-        node.hear(NodeId(0), 0, heard, !has_begun);
+        node.hear(NodeId(0), 0, heard.clone());
+        node.hear(NodeId(0), 0, heard);
         assert!(!node.lets_new_replicas_go_on());
         node.wait(TIMEOUT_MS);
         assert_matches!(node.origin, Origin::Known(_, arrival) if arrival == expected);
@@ -43,24 +39,17 @@ fn lists_that_agree_are_merged() {
 fn a_peer_that_has_run_an_older_program_is_no_stranger_after_its_upgrade() {
     let [mut n0, mut n1] = [0, 1].map(|id| former(id, N0_AND_N1));
     let mut n2 = start(2, Origin::unnamed(), THREE, false);
-    n0.hear(NodeId(2), 0, None, false);
+    // n0 has stored that it has met the older program.
+    if let Origin::Known(founders, _) = &mut n0.origin {
+        founders.has_unnamed = true;
+    }
     meet(&mut [&mut n0, &mut n1, &mut n2]);
     assert_eq!([&n0, &n1, &n2].map(|node| node.strangers().next()), [None; 3]);
     assert_eq!(n2.origin, Origin::unnamed());
 }
 
 #[test]
-fn a_peer_that_has_heard_no_introduction_is_no_stranger() {
-    let [mut n0, mut n1] = [0, 1].map(|id| former(id, N0_AND_N1));
-    let mut n2 = rebuilt(2, 12);
-    n0.speak_unnamed();
-    n2.hear(NodeId(0), 0, None, false);
-    meet(&mut [&mut n2, &mut n0, &mut n1]);
-    assert_eq!([&n0, &n1, &n2].map(|node| node.strangers().next()), [None; 3]);
-}
-
-#[test]
-fn version_14_hears_of_everything_but_a_committed_founding() {
+fn version_14_has_a_form_of_everything_but_a_committed_founding() {
     let new_in_14 = Origin::New {
         directory: 10,
         basis: PLACEMENT,
