@@ -1,11 +1,11 @@
 //! A node that speaks the wire protocol, and gives the replies that a test wants.
 
 use katakv::client::{Client, ClientOptions};
-use katakv::wire::frame;
 use katakv::wire::{
     ClientFrame, ClientReply, ClientRequest, ClusterId, DiskUsage, Elections, Hello, PartitionStatus,
     QuarantinePage, Response, ServerFrame, Status,
 };
+use katakv::wire::{Wait, frame};
 use katakv_core::{
     Entry, EntryId, Epoch, EpochHistory, Index, LostRange, Membership, NodeId, Outcome, Partition, Refusal,
     Reply, RequestBody,
@@ -189,7 +189,7 @@ impl FakeNode {
 
     /// How long the last of its [requests](FakeNode::requests) has allowed it to wait.
     pub fn last_wait_ms(&self) -> u32 {
-        *self.behaviour.last_wait_ms.lock().unwrap() & !katakv::wire::health::ONLY_IF_CURRENT
+        *self.behaviour.last_wait_ms.lock().unwrap()
     }
 
     /// What the sessions of its reads had seen.
@@ -211,7 +211,7 @@ impl Behaviour {
             return;
         };
         while let Ok(Some(ClientFrame { id, request, .. })) = frame::read(&mut from).await {
-            let waits = matches!(request, ClientRequest::Partition { wait_ms: 1.., .. });
+            let waits = matches!(request, ClientRequest::Partition { wait, .. } if wait != Wait::NONE);
             let reply = match self.react(&request) {
                 Reaction::ReplyUnlessWaiting(_) if waits => continue,
                 Reaction::Reply(reply) | Reaction::ReplyUnlessWaiting(reply) => {
@@ -247,8 +247,8 @@ impl Behaviour {
                 true => Reaction::Reply(written_on(CLIENT_ID, 3)),
                 false => Reaction::Silence,
             },
-            ClientRequest::Partition { body, wait_ms, .. } => {
-                *self.last_wait_ms.lock().unwrap() = *wait_ms;
+            ClientRequest::Partition { body, wait, .. } => {
+                *self.last_wait_ms.lock().unwrap() = wait.ms();
                 let mut requests = self.requests.lock().unwrap();
                 let reaction = (self.script)(body, requests.len());
                 requests.push(body.clone());

@@ -61,7 +61,9 @@ impl Answer {
         size_of::<Answer>()
             + match self {
                 Answer::Bytes(bytes) | Answer::Part(bytes, _) | Answer::Verbatim(_, bytes) => bytes.len(),
-                Answer::Line(text) | Answer::BigNumber(text) | Answer::Failed(Failure(text)) => text.len(),
+                Answer::Line(text) | Answer::BigNumber(text) | Answer::Failed(Failure { text, .. }) => {
+                    text.len()
+                }
                 Answer::List(items) | Answer::Set(items) => items.iter().map(Answer::bytes).sum(),
                 Answer::Map(pairs) => pairs.iter().map(|(key, value)| key.bytes() + value.bytes()).sum(),
                 _ => 0,
@@ -104,7 +106,7 @@ impl Answer {
             Answer::Integer(number) => line(to, ':', number),
             // A line break would end it too early.
             Answer::Line(text) => line(to, '+', &text.replace(['\r', '\n'], " ")),
-            Answer::Failed(Failure(why)) => line(to, '-', &why.replace(['\r', '\n'], " ")),
+            Answer::Failed(failure) => line(to, '-', &failure.text.replace(['\r', '\n'], " ")),
             Answer::Null | Answer::NullList if is_new => line(to, '_', &""),
             Answer::Null => line(to, '$', &-1),
             Answer::NullList => line(to, '*', &-1),

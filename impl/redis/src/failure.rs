@@ -1,71 +1,135 @@
 //! Why a command failed, as clients of Redis read it: a code in capitals, then a text.
 
 use katakv_client::client::{Error, NEVER_WRITTEN};
-use katakv_core::Refusal;
+use katakv_common::wire::Cause;
 use std::fmt::Display;
+
+/// What kind of error a reply is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Code {
+    /// The command is wrong, or cannot be executed on this key.
+    Error,
+    /// The nodes will never execute the command as it is.
+    Refused,
+    /// The access token does not allow the command.
+    Denied,
+    /// The session token is not one of this cluster.
+    BadToken,
+    /// A failover has truncated entries, which the session has forgotten by now.
+    Lost,
+    /// Nobody has answered in time, and nothing was changed.
+    Unavailable,
+    /// The command may have been executed.
+    Unknown,
+    TryAgain,
+    CrossSlot,
+    ExecAbort,
+    Moved,
+    NoAuth,
+    NoProto,
+    NoScript,
+    OutOfMemory,
+    WrongPass,
+}
+
+impl Code {
+    /// How the reply begins.
+    fn text(self) -> &'static str {
+        match self {
+            Code::Error => "ERR",
+            Code::Refused => "ERR refused:",
+            Code::Denied => "NOPERM",
+            Code::BadToken => "BADTOKEN the session token is refused:",
+            Code::Lost => "LOST",
+            Code::Unavailable => "CLUSTERDOWN",
+            Code::Unknown => "UNKNOWN",
+            Code::TryAgain => "TRYAGAIN",
+            Code::CrossSlot => "CROSSSLOT",
+            Code::ExecAbort => "EXECABORT",
+            Code::Moved => "MOVED",
+            Code::NoAuth => "NOAUTH",
+            Code::NoProto => "NOPROTO",
+            Code::NoScript => "NOSCRIPT",
+            Code::OutOfMemory => "OOM",
+            Code::WrongPass => "WRONGPASS",
+        }
+    }
+}
 
 /// An error reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Failure(pub(super) String);
-
-const UNAVAILABLE: &str = "CLUSTERDOWN";
-const DENIED: &str = "NOPERM";
-const BAD_TOKEN: &str = "BADTOKEN the session token is refused";
+pub(super) struct Failure {
+    code: Code,
+    /// The whole reply, which begins with the code.
+    pub(super) text: String,
+}
 
 impl Failure {
-    pub(super) fn new(code: &str, why: impl Display) -> Failure {
-        Failure(format!("{code} {why}"))
+    pub(super) fn new(code: Code, why: impl Display) -> Failure {
+        let text = format!("{} {why}", code.text());
+        Failure { code, text }
     }
 
-    /// The command is wrong, or cannot be executed on this key.
     pub(super) fn error(why: impl Display) -> Failure {
-        Failure::new("ERR", why)
+        Failure::new(Code::Error, why)
     }
 
-    /// Whether the nodes will never execute it as it is.
+    /// The error that a script returns. A script has errors only as text, also those of the commands that it has called. This
+    /// recovers the codes that the port acts on.
+    pub(super) fn of_script(text: String) -> Failure {
+        use Code::{BadToken, Denied, Lost, Refused, TryAgain, Unavailable, Unknown};
+        let has_code = |code: &Code| text.starts_with(code.text());
+        let mut codes = [Refused, Denied, BadToken, Lost, Unavailable, Unknown, TryAgain].into_iter();
+        let code = codes.find(has_code).unwrap_or(Code::Error);
+        Failure { code, text }
+    }
+
+    /// The same failure, with `more` at the end of its text.
+    pub(super) fn followed_by(mut self, more: &str) -> Failure {
+        self.text += more;
+        self
+    }
+
     pub(super) fn is_refused(&self) -> bool {
-        self.0.starts_with("ERR refused: ")
+        self.code == Code::Refused
     }
 
-    /// Whether the access token does not allow the command.
     pub(super) fn is_denied(&self) -> bool {
-        self.0.starts_with(DENIED)
+        self.code == Code::Denied
     }
 
-    /// Whether it reports lost entries, which the session has forgotten by now.
     pub(super) fn is_lost(&self) -> bool {
-        self.0.starts_with("LOST ")
+        self.code == Code::Lost
     }
 
     /// One error for the failures of a command's parts. A loss is reported only once, so all losses are in it, first.
     pub(super) fn of_parts(failures: Vec<Failure>) -> Option<Failure> {
         let (lost, others): (Vec<_>, Vec<_>) = failures.into_iter().partition(Failure::is_lost);
         let reported = lost.into_iter().chain(others.into_iter().next());
-        reported.reduce(|all, next| Failure(format!("{}. Also: {}", all.0, next.0)))
+        reported.reduce(|all, next| all.followed_by(". Also: ").followed_by(&next.text))
     }
 
     /// Whether a command fails like this when its time is up.
     pub(super) fn may_be_timeout(&self) -> bool {
-        [UNAVAILABLE, "UNKNOWN", "TRYAGAIN"]
-            .iter()
-            .any(|code| self.0.starts_with(code))
+        matches!(self.code, Code::Unavailable | Code::Unknown | Code::TryAgain)
     }
 
     pub(super) fn not_begun() -> Failure {
         Failure::new(
-            UNAVAILABLE,
+            Code::Unavailable,
             "the time ran out before this command could begin. Nothing was done. Try again",
         )
     }
 
     pub(super) fn bad_token(why: impl Display) -> Failure {
-        Failure(format!(
-            "{BAD_TOKEN}: {why}. Nothing was done. An empty token starts a new session"
-        ))
+        Failure::new(
+            Code::BadToken,
+            format_args!("{why}. Nothing was done. An empty token starts a new session"),
+        )
     }
 
     pub(super) fn is_bad_token(&self) -> bool {
-        self.0.starts_with(BAD_TOKEN)
+        self.code == Code::BadToken
     }
 
     pub(super) fn syntax() -> Failure {
@@ -78,7 +142,7 @@ impl Failure {
 
     pub(super) fn several_partitions() -> Failure {
         Failure::new(
-            "CROSSSLOT",
+            Code::CrossSlot,
             "Keys in request don't hash to the same partition. Give them the same {hash tag}",
         )
     }
@@ -88,32 +152,30 @@ impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
         match error {
             Error::Lost { partition, range } => Failure::new(
-                "LOST",
+                Code::Lost,
                 format_args!(
                     "a failover has truncated the entries {range} of {partition}, which this session had \
                      seen. Nothing was done now. The session goes on without them: read again"
                 ),
             ),
-            Error::OutcomeUnknown { .. } => Failure::new("UNKNOWN", error),
-            // The wire has no error for it, and the client names what each node has said.
-            Error::Unavailable { attempts } if attempts.contains(&Refusal::TooManyTtlKeys.to_string()) => {
-                Failure::new(
-                    "OOM",
-                    "the partition has as many keys with a time to live as `limits.ttl_keys_max` allows. Nothing was \
+            Error::OutcomeUnknown { .. } => Failure::new(Code::Unknown, error),
+            Error::Unavailable { attempts } if attempts.cause == Some(Cause::TooManyTtlKeys) => Failure::new(
+                Code::OutOfMemory,
+                "the partition has as many keys with a time to live as `limits.ttl_keys_max` allows. Nothing was \
                  changed. Raise that, or wait until some have expired",
-                )
-            }
-            Error::Unavailable { .. } => Failure::new(UNAVAILABLE, error),
+            ),
+            Error::Unavailable { .. } => Failure::new(Code::Unavailable, error),
             Error::PermissionDenied { needed } => Failure::new(
-                DENIED,
+                Code::Denied,
                 format_args!("this needs an access token with the role `{needed}`"),
             ),
             Error::NotANumber { .. } => Failure::not_an_integer(),
             Error::Overflow { .. } => Failure::error("increment or decrement would overflow"),
-            Error::Conflict { .. } => Failure::new("TRYAGAIN", error),
+            Error::Conflict { .. } => Failure::new(Code::TryAgain, error),
             Error::TooLong { .. } => Failure::error("string exceeds maximum allowed size"),
             Error::Invalid(why) if why == NEVER_WRITTEN => Failure::bad_token(why),
-            Error::NotYet { .. } | Error::Invalid(_) | Error::WrongCluster(_) => Failure::error(error),
+            Error::Invalid(why) => Failure::new(Code::Refused, why),
+            Error::NotYet { .. } | Error::WrongCluster(_) => Failure::error(error),
         }
     }
 }
@@ -124,12 +186,24 @@ mod tests {
 
     #[test]
     fn clients_can_tell_an_unavailable_cluster_from_a_wrong_command() {
-        let attempts = "n0: cannot connect".to_owned();
+        let attempts = "n0: cannot connect".to_owned().into();
         let failure = Failure::from(Error::Unavailable { attempts });
         assert!(
-            !failure.is_refused() && failure.0.starts_with("CLUSTERDOWN "),
+            !failure.is_refused() && failure.text.starts_with("CLUSTERDOWN "),
             "{failure:?}"
         );
         assert!(Failure::from(Error::Invalid("no".into())).is_refused());
+    }
+
+    #[test]
+    fn an_error_keeps_its_code_on_the_way_through_a_script() {
+        for failure in [
+            Failure::not_begun(),
+            Failure::bad_token("no"),
+            Failure::syntax(),
+            Error::Invalid("no".into()).into(),
+        ] {
+            assert_eq!(Failure::of_script(failure.text.clone()), failure);
+        }
     }
 }

@@ -4,7 +4,7 @@ use crate::cluster::Cluster;
 use crate::workload::key_in;
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{self, Client, ClientOptions, Session};
-use katakv_common::wire::{ClientReply, ClientRequest};
+use katakv_common::wire::{ClientReply, ClientRequest, Wait};
 use katakv_core::limits::{SCAN_BYTES_MAX, SCAN_KEYS_MAX};
 use katakv_core::{
     AckLevel, Bytes, EntryId, NodeId, Op, Partition, REPLICAS, Reply, RequestBody, Scan, Transaction,
@@ -200,7 +200,7 @@ impl Probe {
         let request = ClientRequest::Partition {
             partition: self.partition,
             body,
-            wait_ms: 0,
+            wait: Wait::NONE,
         };
         self.begin(move |_, nodes| async move {
             match nodes.call(NodeId(node as u8), request).await {

@@ -11,7 +11,7 @@ use super::{KEY, Servers, Setup, partition};
 use crate::cluster::Cluster;
 use crate::cluster::process::{Main, address};
 use anyhow::bail;
-use katakv_common::wire::{ClientReply, ClientRequest, Hello, frame};
+use katakv_common::wire::{ClientReply, ClientRequest, Hello, Wait, frame};
 use katakv_core::{
     Effect, EntryId, Epoch, Index, NodeId, Op, Outcome, Partition, Refusal, Reply, Request, RequestBody,
     RequestId,
@@ -293,7 +293,7 @@ pub(super) fn to_replica(partition: Partition, body: RequestBody) -> ClientReque
     ClientRequest::Partition {
         partition,
         body,
-        wait_ms: 0,
+        wait: Wait::NONE,
     }
 }
 

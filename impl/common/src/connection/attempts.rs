@@ -1,7 +1,7 @@
 //! What an operation tried, by node: the substance of its error when nothing worked.
 
 use super::calls::CallError;
-use crate::wire::{ClusterId, Error};
+use crate::wire::{Cause, ClusterId, Error};
 use katakv_core::{NodeId, Refusal};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -37,6 +37,15 @@ pub enum AttemptError {
 }
 
 impl AttemptError {
+    /// What the caller of the operation should know of it.
+    pub fn cause(&self) -> Option<Cause> {
+        match self {
+            AttemptError::Refused(Refusal::TooManyTtlKeys) => Some(Cause::TooManyTtlKeys),
+            AttemptError::Failed(CallError::Unresolved(_)) => Some(Cause::UnresolvedName),
+            _ => None,
+        }
+    }
+
     /// Whether the node may have executed a write all the same.
     pub fn maybe_applied(&self) -> bool {
         match self {
@@ -60,6 +69,12 @@ impl Attempts {
     pub fn record(&mut self, node: NodeId, error: AttemptError) {
         let times = self.0.get(&node).map_or(0, |(_, times)| *times);
         self.0.insert(node, (error, times.saturating_add(1)));
+    }
+
+    /// The error of an operation that has got no further than these attempts.
+    pub fn error(&self, maybe_applied: bool) -> Error {
+        let causes = self.0.values().filter_map(|(error, _)| error.cause());
+        Error::unanswered(self, maybe_applied).caused_by(causes.min())
     }
 }
 

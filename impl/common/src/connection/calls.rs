@@ -22,6 +22,9 @@ pub enum CallError {
     /// There is no connection. The request was not executed: ask another node, or later.
     #[error("cannot connect: {0}")]
     Unreachable(String),
+    /// As [`CallError::Unreachable`], because the host name was not resolved.
+    #[error("cannot connect: {0}")]
+    Unresolved(String),
     /// The request is larger than a frame may be.
     #[error("a frame of {bytes} bytes is too large; {FRAME_BYTES_MAX} are allowed")]
     TooLarge {
@@ -50,7 +53,7 @@ impl CallError {
     /// Whether the request may have been executed.
     pub fn maybe_applied(&self) -> bool {
         match self {
-            CallError::Unreachable(_) | CallError::TooLarge { .. } => false,
+            CallError::Unreachable(_) | CallError::Unresolved(_) | CallError::TooLarge { .. } => false,
             CallError::Broken { sent, .. } | CallError::TimedOut { sent, .. } => *sent,
         }
     }

@@ -11,7 +11,8 @@ use crate::security::{Credentials, Holder};
 use crate::stream::{ReadHalf, Socket, WriteHalf, in_process};
 use crate::timeout::Timeout;
 use crate::wire::{
-    AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeReply, UpgradeRequest, progress,
+    AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeReply, UpgradeRequest, Wait,
+    progress,
 };
 use katakv_platform::tcp::BoxFuture;
 use std::sync::Arc;
@@ -185,9 +186,9 @@ impl Endpoint {
     ) -> Result<(Arc<Connection>, Call), CallError> {
         for (place, connection) in self.connections.iter().enumerate() {
             if place == WAITING_CONNECTIONS_MAX
-                && let ClientRequest::Partition { wait_ms, .. } = request
+                && let ClientRequest::Partition { wait, .. } = request
             {
-                *wait_ms = 0;
+                *wait = Wait::NONE;
             }
             let connection = self.open(connection, within).await?;
             if let Some(call) = connection.calls.try_begin() {

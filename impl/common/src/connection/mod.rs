@@ -103,7 +103,10 @@ async fn secure(
     security: Option<&(Credentials, Holder)>,
     within: Timeout,
 ) -> Result<(ReadHalf, WriteHalf), CallError> {
-    let unreachable = |why: io::Error| CallError::Unreachable(why.to_string());
+    let unreachable = |why: io::Error| match why.downcast::<stream::Unresolved>() {
+        Ok(why) => CallError::Unresolved(why.to_string()),
+        Err(why) => CallError::Unreachable(why.to_string()),
+    };
     stream::connect(socket.map_err(unreachable)?, security, within)
         .await
         .map_err(unreachable)

@@ -7,6 +7,7 @@ mod socket;
 
 pub use katakv_platform::tcp::{ReadHalf, WriteHalf};
 pub use socket::Socket;
+pub(crate) use socket::Unresolved;
 
 use crate::security::{Credentials, Holder};
 use crate::timeout::Timeout;

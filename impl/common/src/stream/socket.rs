@@ -23,6 +23,11 @@ pub enum Socket {
     InProcess(DuplexStream),
 }
 
+/// What the error of [`Socket::connect`] contains if the host name was not resolved.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub(crate) struct Unresolved(io::Error);
+
 impl Socket {
     /// Connects to a server. A host name is resolved now, and its addresses are tried side by side.
     pub async fn connect(address: &Address, within: Timeout) -> io::Result<Socket> {
@@ -31,7 +36,8 @@ impl Socket {
             Address::Ip(address) => vec![*address],
             Address::Name(name, port) => {
                 let found = lookup::addresses(name, *port);
-                within.stage(|| format!("the lookup of {name}"), found).await?
+                let found = within.stage(|| format!("the lookup of {name}"), found).await;
+                found.map_err(|why| io::Error::new(why.kind(), Unresolved(why)))?
             }
             Address::Unix(path) => {
                 let connected = within.stage(connecting, UnixStream::connect(path)).await;

@@ -4,6 +4,8 @@ use super::greeting::VersionMismatch;
 use super::{Role, WrongCluster};
 use katakv_core::{EntryId, InvalidRequest, LostRange, NodeId, Partition};
 use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::ops::Deref;
 
 /// Why an operation failed, and what to do. The session is as it was, except after an error that names an
 /// entry without effect.
@@ -47,7 +49,7 @@ pub enum Error {
     #[error("unavailable, nothing was changed: {attempts}")]
     Unavailable {
         /// What was tried, by node.
-        attempts: String,
+        attempts: Attempted,
     },
     /// Nobody can say whether the write was executed, or will be. Read the key before you write it again:
     /// a second copy could overwrite what another client wrote in between.
@@ -101,14 +103,71 @@ pub enum Error {
     },
 }
 
+/// What an unanswered operation has tried. It reads as a text for people.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Attempted {
+    text: String,
+    /// Only known in the process that has made the attempts: a router sends just the text.
+    #[serde(skip)]
+    pub cause: Option<Cause>,
+}
+
+/// A reason for an unanswered operation that calls for more than trying again. Of several, the first one counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Cause {
+    /// The partition has as many keys with a TTL as its leader allows.
+    TooManyTtlKeys,
+    /// A host name was not resolved.
+    UnresolvedName,
+}
+
+impl From<String> for Attempted {
+    fn from(text: String) -> Attempted {
+        Attempted { text, cause: None }
+    }
+}
+
+impl From<Attempted> for String {
+    fn from(attempts: Attempted) -> String {
+        attempts.text
+    }
+}
+
+impl Deref for Attempted {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.text
+    }
+}
+
+impl fmt::Display for Attempted {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.text.fmt(f)
+    }
+}
+
 impl Error {
+    /// Notes the `cause` of an [`Error::Unavailable`].
+    #[must_use]
+    pub fn caused_by(mut self, cause: Option<Cause>) -> Error {
+        if let Error::Unavailable { attempts } = &mut self {
+            attempts.cause = cause;
+        }
+        self
+    }
+
     /// As [`Error::OutcomeUnknown`] if the request may have been executed, else as [`Error::Unavailable`].
     #[doc(hidden)]
     pub fn unanswered(attempts: impl ToString, maybe_applied: bool) -> Error {
         let attempts = attempts.to_string();
         match maybe_applied {
             true => Error::OutcomeUnknown { attempts, at: None },
-            false => Error::Unavailable { attempts },
+            false => Error::Unavailable {
+                attempts: attempts.into(),
+            },
         }
     }
 }

@@ -26,7 +26,3 @@ pub struct HealthAnswer {
     pub vitals: Vitals,
     pub ailment: Option<Ailment>,
 }
-
-/// A bit in the time that a session's read may wait: a replica that may be far behind shall refuse the read as
-/// `Busy`, because the client can ask another one. To 0.1.0 it is a long time.
-pub const ONLY_IF_CURRENT: u32 = 1 << 31;

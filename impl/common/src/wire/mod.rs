@@ -10,13 +10,11 @@
 //! [`Items`] are the rows of a snapshot. `limits.rs` bounds messages and records, `frame.rs` the frames.
 //! [`greeting`] says how two programs agree on a version, and `upgrade.rs` what an operator asks about that.
 //! `layout.rs` has what is said about nodes and placement, and `progress.rs` how a server says that requests are under way.
-//! `forward.rs` says how a request reaches the leader through another replica.
+//! `wait.rs` says how long a replica may keep a request, or where it forwards it.
 
 mod access_token;
 mod cluster_id;
 mod error;
-#[doc(hidden)]
-pub mod forward;
 pub mod frame;
 pub mod greeting;
 #[doc(hidden)]
@@ -32,10 +30,11 @@ mod request;
 mod role;
 mod status;
 mod upgrade;
+mod wait;
 
 pub use access_token::AccessToken;
 pub use cluster_id::{ClusterId, InvalidClusterId, WrongCluster};
-pub use error::Error;
+pub use error::{Attempted, Cause, Error};
 pub use hello::Hello;
 #[doc(inline)]
 pub use katakv_codec::Items;
@@ -52,3 +51,4 @@ pub use status::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status}
 pub use upgrade::{ClusterVersions, NodeVersions, UpgradeStep};
 #[doc(hidden)]
 pub use upgrade::{Hindrances, Outlook, ScrubReport, UpgradeFrame, UpgradeReply, UpgradeRequest};
+pub use wait::Wait;

@@ -1,6 +1,6 @@
 //! What a client asks.
 
-use super::{AccessToken, ClusterId, Role};
+use super::{AccessToken, ClusterId, Role, Wait};
 use crate::span::ParentSpan;
 use katakv_core::{Bytes, EntryId, Epoch, InvalidRequest, NodeId, PARTITIONS, Partition, RequestBody};
 use serde::{Deserialize, Serialize};
@@ -30,8 +30,8 @@ pub enum ClientRequest {
         partition: Partition,
         /// The request.
         body: RequestBody,
-        /// How long the replica may wait before it answers `NotCaughtUp` or `NotYet`, in milliseconds.
-        wait_ms: u32,
+        /// What the replica does if it cannot answer at once.
+        wait: Wait,
     },
     /// Ask how a node is. The reply is `Status`; a router asks every node, and answers `ClusterStatus`.
     Status,
@@ -77,8 +77,29 @@ impl ClientRequest {
         ClientRequest::Partition {
             partition: Partition::of_key(key),
             body,
-            wait_ms: 0,
+            wait: Wait::NONE,
         }
+    }
+
+    /// The leader to which it is to be forwarded, if any.
+    pub fn forward_to(&self) -> Option<NodeId> {
+        match self {
+            ClientRequest::Partition {
+                body,
+                wait: Wait::AtLeader { leader, .. },
+                ..
+            } if body.needs_leader() => Some(*leader),
+            _ => None,
+        }
+    }
+
+    /// As [`ClientRequest::forward_to`], and makes it a request for whoever gets it. So it is forwarded only once.
+    pub fn take_forward_to(&mut self) -> Option<NodeId> {
+        let leader = self.forward_to()?;
+        if let ClientRequest::Partition { wait, .. } = self {
+            *wait = Wait::UpTo(wait.ms());
+        }
+        Some(leader)
     }
 
     /// The partition that it concerns, if any.
@@ -158,6 +179,24 @@ mod tests {
     }
 
     #[test]
+    fn only_a_request_for_a_leader_is_forwarded_and_only_once() {
+        let request = |body, wait| ClientRequest::Partition {
+            partition: Partition(0),
+            body,
+            wait,
+        };
+        let leader = NodeId(7);
+        let at_leader = Wait::AtLeader { leader, ms: 200 };
+        let mut write = request(RequestBody::Register, at_leader);
+        assert_eq!(write.take_forward_to(), Some(leader));
+        assert_eq!(write, request(RequestBody::Register, Wait::UpTo(200)));
+        assert_eq!(
+            request(RequestBody::Fate { at: EntryId::ZERO }, at_leader).forward_to(),
+            None
+        );
+    }
+
+    #[test]
     fn a_request_names_partitions_that_exist() {
         let transfer = |partition| ClientRequest::TransferLeadership {
             partition: Partition(partition),
@@ -169,7 +208,7 @@ mod tests {
         let read = |partition: Partition| ClientRequest::Partition {
             partition,
             body: RequestBody::LinearizableRead { key: "k".into() },
-            wait_ms: 0,
+            wait: Wait::NONE,
         };
         let (own, other) = (Partition::of_key(b"k"), Partition(PARTITIONS - 1));
         assert_eq!(read(own).check(), Ok(()));

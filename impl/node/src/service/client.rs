@@ -8,7 +8,6 @@ use crate::peer_connection::have_room;
 use crate::reply_slot::ReplySlot;
 use katakv_common::security::Holder;
 use katakv_common::span::Span;
-use katakv_common::wire::forward::take_leader;
 use katakv_common::wire::{
     AccessToken, ClientFrame, ClientReply, ClientRequest, ClusterId, Error, Role, WrongCluster,
 };
@@ -53,7 +52,7 @@ impl Service for NodeService<'_> {
         let denied = request
             .role_needed()
             .and_then(|needed| deny(shared, self.holder, token, needed));
-        let leader = take_leader(&mut request);
+        let leader = request.take_forward_to();
         let leader = leader.filter(|leader| forward::is_possible(shared, *leader, token, &request));
         let rejected = denied
             .map(ClientReply::Failed)

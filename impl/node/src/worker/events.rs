@@ -12,8 +12,7 @@ use crate::metrics::Kind;
 use crate::reply_slot::ReplySlot;
 use crate::snapshots::PageRequest;
 use crate::worker::deferred::DeferredRequest;
-use katakv_common::wire::health::ONLY_IF_CURRENT;
-use katakv_common::wire::{ClientReply, ClientRequest, PartitionStatus, PeerFrame};
+use katakv_common::wire::{ClientReply, ClientRequest, PartitionStatus, PeerFrame, Wait};
 use katakv_core::{
     Bytes, EntryId, Envelope, Input, Log, Message, NodeId, Partition, Refusal, RequestBody, SnapshotData,
     Violation,
@@ -22,7 +21,6 @@ use katakv_net::handle::{CloseReason, ConnectionHandle};
 use katakv_platform::Mechanism;
 use katakv_serving::replica::Data;
 use katakv_storage::wal::WalError;
-use std::time::Duration;
 use tokio::time::Instant;
 
 fn refuse(from: NodeId, partition: Partition, error: HandleError, connection: &ConnectionHandle) {
@@ -194,8 +192,8 @@ impl Worker {
             ClientRequest::Partition {
                 partition,
                 body,
-                wait_ms,
-            } => self.enqueue_request(partition, body, wait_ms, reply_slot),
+                wait,
+            } => self.enqueue_request(partition, body, wait, reply_slot),
             ClientRequest::TransferLeadership { partition, to } => {
                 return self.handle_transfer(partition, to, reply_slot);
             }
@@ -224,7 +222,7 @@ impl Worker {
         &mut self,
         partition: Partition,
         mut body: RequestBody,
-        wait_ms: u32,
+        wait: Wait,
         reply_slot: ReplySlot,
     ) {
         if self.health.standing.stops(partition) {
@@ -236,13 +234,13 @@ impl Worker {
         if self.backpressure.refuses(self.driver.stores(), &body) {
             return reply_slot.reply(Refusal::Busy);
         }
-        if wait_ms & ONLY_IF_CURRENT != 0 && !body.needs_leader() && !self.is_current(partition) {
+        if matches!(wait, Wait::IfCurrent(_)) && !body.needs_leader() && !self.is_current(partition) {
             Mechanism::ReadSentAway.reached();
             return reply_slot.reply(Refusal::Busy);
         }
         stamp_ttls(&mut body, &self.health.clock);
         let since = Instant::now();
-        let wait = Duration::from_millis((wait_ms & !ONLY_IF_CURRENT).into()).min(bounds::READ_WAIT_MAX);
+        let wait = wait.duration().min(bounds::READ_WAIT_MAX);
         let deferrable = match wait.is_zero() {
             true => None,
             false => DeferredRequest::new(partition, &body, since + wait),

@@ -103,7 +103,7 @@ impl Worker {
                     self.moves.held.rates.set(partition, to, bytes_per_second);
                     if let (None, PeerHealth::Sick(ailment)) = (node.members().moving, self.health.of(to)) {
                         let attempts = format!("{to} is sick: {ailment}");
-                        return Ok(Err(UpgradeReply::Failed(Error::Unavailable { attempts })));
+                        return Ok(Err(UpgradeReply::Failed(Error::unanswered(attempts, false))));
                     }
                 }
                 // If only its own log has the mark, it does nothing until it has heard of that, and refuses.

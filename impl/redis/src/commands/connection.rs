@@ -3,7 +3,7 @@
 use super::{Access, Command, Run, capitals, check_database, shown, unknown_subcommand, wrong_number};
 use crate::answer::{Answer, Protocol};
 use crate::commands::state::Connection;
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use katakv_client::client::{Client, EntryId, Error, Partition};
 use katakv_common::wire::AccessToken;
 use katakv_core::{Bytes, RequestBody, Transaction, decimal};
@@ -112,7 +112,7 @@ async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, F
         protocol = match decimal(version).ok_or_else(not_a_number)? {
             2 => Protocol::Resp2,
             3 => Protocol::Resp3,
-            _ => return Err(Failure::new("NOPROTO", "unsupported protocol version")),
+            _ => return Err(Failure::new(Code::NoProto, "unsupported protocol version")),
         };
         let mut options = &words[2..];
         while let [option, rest @ ..] = options {
@@ -136,7 +136,7 @@ async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, F
         let why = "HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH \
                    <user> <pass> option can be used to authenticate the client and select the RESP protocol \
                    version at the same time";
-        return Err(Failure::new("NOAUTH", why));
+        return Err(Failure::new(Code::NoAuth, why));
     }
     connection.protocol = protocol;
     connection.name = name.unwrap_or_else(|| connection.name.clone());
@@ -200,7 +200,12 @@ async fn authenticate(
     user: Option<&Bytes>,
     token: &Bytes,
 ) -> Result<Answer, Failure> {
-    let wrong = || Failure::new("WRONGPASS", "invalid username-password pair or user is disabled.");
+    let wrong = || {
+        Failure::new(
+            Code::WrongPass,
+            "invalid username-password pair or user is disabled.",
+        )
+    };
     if connection.gateway.credentials.is_none() {
         // As in Redis without a password: the only user is `default`, and any password is right. Libraries look for
         // these errors.

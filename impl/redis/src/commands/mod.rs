@@ -292,11 +292,11 @@ mod tests {
         }
         let words = ["MSET", "a", "1", "b"].map(Bytes::from);
         assert_eq!(
-            find(&words).unwrap_err().0,
+            find(&words).unwrap_err().text,
             "ERR wrong number of arguments for 'mset' command"
         );
         let words = ["LPUSH", "a"].map(Bytes::from);
         let expected = "ERR unknown command 'LPUSH', with args beginning with: 'a' ";
-        assert!(find(&words).unwrap_err().0.starts_with(expected));
+        assert!(find(&words).unwrap_err().text.starts_with(expected));
     }
 }

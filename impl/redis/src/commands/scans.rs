@@ -236,7 +236,8 @@ fn remove_all<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [By
             _ => return Err(Failure::syntax()),
         }
         // An error such as `LOST` says that nothing was done, which is true of its page only.
-        let partly = |Failure(text)| Failure(text + ". The keys of earlier pages may have been removed");
+        let partly =
+            |failure: Failure| failure.followed_by(". The keys of earlier pages may have been removed");
         remove_pages(connection, user).await.map_err(partly)
     })
 }

@@ -6,7 +6,7 @@
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::commands::{Access, Command};
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use crate::settings::Reads;
 use katakv_client::client::Cluster;
 use katakv_common::Address;
@@ -95,7 +95,7 @@ impl Connection {
         // Clients expect no brackets around an address of IPv6.
         let Server { host, port, .. } = nodes.elsewhere(&self.gateway.cluster, partition)?;
         (!is_answered_here)
-            .then(|| Failure::new("MOVED", format_args!("{} {host}:{port}", slot_of_key(first))))
+            .then(|| Failure::new(Code::Moved, format_args!("{} {host}:{port}", slot_of_key(first))))
     }
 
     pub(crate) fn reads_anywhere(&mut self, anywhere: bool) -> Result<Answer, Failure> {

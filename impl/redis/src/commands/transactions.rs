@@ -6,7 +6,7 @@ use crate::commands::keyspace::{Call, one_partition};
 use crate::commands::scripts::Allowance;
 use crate::commands::state::Connection;
 use crate::commands::user::User;
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use crate::settings::Reads;
 use katakv_client::client::{Condition, Partition};
 use katakv_core::Bytes;
@@ -82,11 +82,11 @@ fn execute<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes
         let has_missed_watch = mem::take(&mut connection.has_missed_watch) && connection.timeouts.is_some();
         if words.len() > 1 {
             let why = "Transaction discarded because of: wrong number of arguments for 'exec' command";
-            return Err(Failure::new("EXECABORT", why));
+            return Err(Failure::new(Code::ExecAbort, why));
         }
         if queue.is_invalid {
             let why = "Transaction discarded because of previous errors.";
-            return Err(Failure::new("EXECABORT", why));
+            return Err(Failure::new(Code::ExecAbort, why));
         }
         let keys = queue.calls.iter().flat_map(Call::keys);
         let keys = Vec::from_iter(keys.chain(watched.iter().map(|watched| &watched.key)));
@@ -109,17 +109,17 @@ fn execute<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes
         if is_too_late || connection.is_unavailable(access, positions) {
             return Err(Failure::not_begun());
         }
-        if let Err(Failure(why)) = one_partition(keys.into_iter()) {
+        if let Err(failure) = one_partition(keys.into_iter()) {
             // No part could wait for the conditions of another.
             return match (watched.is_empty(), connection.gateway.settings.split_transactions) {
                 (true, true) => connection
                     .execute_by_partition(user, &queue.calls)
                     .await
                     .map(Answer::List),
-                (true, false) => Err(Failure(format!(
-                    "{why}, or set `redis.split_transactions = true`: then each partition executes its part atomically"
-                ))),
-                (false, _) => Err(Failure(why)),
+                (true, false) => Err(failure.followed_by(
+                    ", or set `redis.split_transactions = true`: then each partition executes its part atomically",
+                )),
+                (false, _) => Err(failure),
             };
         }
         Ok(connection

@@ -5,7 +5,7 @@ use crate::answer::Answer;
 use crate::commands::keyspace::{Call, one_partition};
 use crate::commands::user::User;
 use crate::commands::{self, Access, Command, Run, sessions};
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use crate::request::Request;
 use katakv_core::{Bytes, PARTITIONS};
 use std::collections::VecDeque;
@@ -96,7 +96,7 @@ impl Connection {
     pub(super) fn find(&self, words: &[Bytes]) -> Result<&'static Command, Failure> {
         let command = commands::find(words)?;
         if self.must_authenticate() && command.access != Access::Anybody {
-            return Err(Failure::new("NOAUTH", "Authentication required."));
+            return Err(Failure::new(Code::NoAuth, "Authentication required."));
         }
         self.check_scripts_allowed(command)?;
         self.moved(command, words).map_or(Ok(command), Err)

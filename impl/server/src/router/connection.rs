@@ -148,14 +148,14 @@ impl Service for RouterService {
 /// The reply if too many requests wait for nodes.
 fn busy() -> ClientReply {
     let attempts = "the router has too many requests in progress".to_owned();
-    ClientReply::Failed(Error::Unavailable { attempts })
+    ClientReply::Failed(Error::unanswered(attempts, false))
 }
 
 /// The reply instead of a large one for which there is no memory. Only reads have large ones, so nothing was
 /// changed.
 fn no_memory() -> ClientReply {
     let attempts = "the router has no memory for the reply: too many wait to be read".to_owned();
-    ClientReply::Failed(Error::Unavailable { attempts })
+    ClientReply::Failed(Error::unanswered(attempts, false))
 }
 
 #[cfg(test)]

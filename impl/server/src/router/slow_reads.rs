@@ -84,14 +84,14 @@ impl SlowReads {
         let ClientRequest::Partition {
             partition,
             body: body @ (Read { .. } | StaleRead { .. } | LinearizableRead { .. } | Scan { .. }),
-            wait_ms,
+            wait,
         } = request
         else {
             return None;
         };
         let group = &self.0.get(usize::from(partition.0))?[usize::from(body.needs_leader())];
         // A wait that the client allows lagging followers costs the nodes no work.
-        let at_followers = Duration::from_millis((*wait_ms).into()) * (REPLICAS as u32 - 1);
+        let at_followers = wait.duration() * (REPLICAS as u32 - 1);
         Some((group, SLOW_AFTER + at_followers))
     }
 }
@@ -166,9 +166,7 @@ impl Group {
         timeout(left, in_turn).await.unwrap_or_else(|_| {
             let attempts = "no node has answered in time, and many large reads from this address wait for the \
                 partition. `katakv status` shows whether it is down; if it is not, send fewer reads at a time";
-            Err(Error::Unavailable {
-                attempts: attempts.to_owned(),
-            })
+            Err(Error::unanswered(attempts, false))
         })
     }
 }

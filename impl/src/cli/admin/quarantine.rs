@@ -75,7 +75,7 @@ impl AppliedFile {
         let status = client.status().await?;
         let Some(node) = status.nodes.into_iter().flatten().next() else {
             let attempts = status.failures.join("; ");
-            return Err(Error::Unavailable { attempts }.into());
+            return Err(Error::unanswered(attempts, false).into());
         };
         let path = directory::with_suffix(operations, &format!(".applied-to-{}", node.cluster));
         let opened = File::options().create(true).append(true).open(&path);

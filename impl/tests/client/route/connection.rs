@@ -5,8 +5,8 @@ use crate::support::proxy::proxy;
 use crate::{TEST_TIMEOUT, id, k, long_timeout, short_timeout};
 use katakv::Address;
 use katakv::client::{CallError, Cluster, Connection, IN_FLIGHT_MAX};
-use katakv::wire::frame;
 use katakv::wire::{ClientFrame, ClientReply, ClientRequest, Error, Hello, Response, ServerFrame};
+use katakv::wire::{Wait, frame};
 use katakv_core::{NodeId, Reply, RequestBody};
 use std::assert_matches;
 use std::future::pending;
@@ -251,7 +251,7 @@ async fn however_many_reads_wait_at_a_node_there_is_room_for_others() {
     let read = ClientRequest::Partition {
         partition: k(),
         body: RequestBody::Read { key, seen },
-        wait_ms: 20,
+        wait: Wait::UpTo(20),
     };
     // Twice as many as there is room for on 16 connections.
     let mut reads = JoinSet::new();

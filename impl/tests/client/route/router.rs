@@ -7,8 +7,8 @@ use katakv::client::{CallError, Client, ClientOptions, Connection, Error};
 use katakv::router::{ConnectionBounds, Router, RouterConfig};
 use katakv::security::SecuritySettings;
 use katakv::session::Session;
-use katakv::wire::frame;
 use katakv::wire::{ClientReply, ClientRequest, ClusterId, Hello, Role};
+use katakv::wire::{Wait, frame};
 use katakv_core::{AckLevel::Quorum, NodeId, Op, Partition, Refusal, Reply, RequestBody};
 use std::assert_matches;
 use std::net::SocketAddr;
@@ -265,7 +265,7 @@ async fn the_router_rejects_an_unknown_partition() {
     let ask = |body| ClientRequest::Partition {
         partition,
         body,
-        wait_ms: 0,
+        wait: Wait::NONE,
     };
     for request in [
         ask(RequestBody::Fate { at }),

@@ -51,7 +51,7 @@ async fn a_write_stays_in_doubt_although_the_next_router_reports_that_nothing_wa
         0 => Reaction::Close,
         _ => {
             let attempts = "no leader".to_owned();
-            Reaction::Other(ClientReply::Failed(Error::Unavailable { attempts }))
+            Reaction::Other(ClientReply::Failed(Error::unanswered(attempts, false)))
         }
     })
     .await;

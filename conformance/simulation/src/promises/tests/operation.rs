@@ -241,7 +241,7 @@ fn page(parts: &[&str], at: EntryId) -> (Request, Option<Result<Answer, Error>>)
 fn written(answer: &[&str]) -> Option<Result<Answer, Error>> {
     let attempts = String::new();
     Some(match *answer {
-        ["unavailable"] => Err(Error::Unavailable { attempts }),
+        ["unavailable"] => Err(Error::unanswered(attempts, false)),
         ["unknown"] => return None,
         ["conflict", at, version] => Err(Error::Conflict {
             at: id(at),

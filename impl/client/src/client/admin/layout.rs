@@ -41,7 +41,7 @@ impl Cluster {
             }
             attempts.record(node, error);
         }
-        Err(Error::unanswered(&attempts, false))
+        Err(attempts.error(false))
     }
 }
 

@@ -81,7 +81,7 @@ impl Cluster {
             search.regroup(self.known.now().holders(partition));
             attempts.record(node, error);
         }
-        Err(Error::unanswered(&attempts, false))
+        Err(attempts.error(false))
     }
 }
 

@@ -24,7 +24,7 @@ use katakv_common::options::ClientOptions;
 use katakv_common::placement::Nodes;
 use katakv_common::security::Credentials;
 use katakv_common::wire::{
-    AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest,
+    AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest, Wait,
 };
 use katakv_core::session::answers;
 use katakv_core::{AckLevel, EntryId, Partition, Reply, RequestBody};
@@ -247,7 +247,7 @@ impl Client {
                 let request = ClientRequest::Partition {
                     partition,
                     body: body.clone(),
-                    wait_ms,
+                    wait: Wait::UpTo(wait_ms),
                 };
                 router.send(cluster, request).await?
             }

@@ -223,7 +223,7 @@ impl Client {
             let in_time = wait::timeout(within, pin!(self.write_id_for(cluster, partition, level))).await;
             let in_time = in_time.unwrap_or_else(|_| {
                 let attempts = format!("{partition} gave this client no write id in time");
-                Err(Error::Unavailable { attempts })
+                Err(Error::unanswered(attempts, false))
             });
             let Some(guard) = in_time? else {
                 return self.request(cluster, partition, &body).await;
@@ -241,7 +241,7 @@ impl Client {
             }
         }
         let attempts = format!("{partition} forgets clients as fast as this one registers");
-        Err(Error::Unavailable { attempts })
+        Err(Error::unanswered(attempts, false))
     }
 
     /// A number for a write at `level`, or `None` if it is to be sent without.
@@ -319,10 +319,10 @@ impl Client {
             }) => {
                 let attempts =
                     format!("{node} accepted the registration of this client, and then stepped down");
-                Err(Error::Unavailable { attempts })
+                Err(Error::unanswered(attempts, false))
             }
             Ok(_) => Err(Client::unexpected_reply()),
-            Err(Error::OutcomeUnknown { attempts, .. }) => Err(Error::Unavailable { attempts }),
+            Err(Error::OutcomeUnknown { attempts, .. }) => Err(Error::unanswered(attempts, false)),
             Err(error) => Err(error),
         }
     }

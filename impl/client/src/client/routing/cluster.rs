@@ -231,9 +231,9 @@ impl Cluster {
             ClientRequest::Partition {
                 partition,
                 body,
-                wait_ms,
+                wait,
             } => {
-                let response = self.request(partition, &body, wait_ms).await;
+                let response = self.request(partition, &body, wait.ms()).await;
                 response.map(ClientReply::Partition)
             }
             ClientRequest::Status => Ok(ClientReply::ClusterStatus(self.cluster_status().await)),
@@ -307,7 +307,7 @@ impl Cluster {
                     return Ok(id);
                 }
                 if backoff.remaining().is_none() {
-                    return Err(Error::unanswered(&attempts, false));
+                    return Err(attempts.error(false));
                 }
                 let attempt = backoff.attempt(node);
                 match self.status_within(node, attempt).await {

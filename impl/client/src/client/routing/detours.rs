@@ -8,7 +8,7 @@ use super::cluster::Cluster;
 use katakv_common::connection::attempts::AttemptError;
 use katakv_common::connection::calls::CallError;
 use katakv_common::timeout::Timeout;
-use katakv_common::wire::{ClientReply, ClientRequest, Error, Response, forward};
+use katakv_common::wire::{ClientReply, ClientRequest, Error, Response, Wait};
 use katakv_core::{NodeId, Partition, RequestBody};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -45,13 +45,13 @@ impl Cluster {
         leader: NodeId,
         partition: Partition,
         body: &RequestBody,
-        wait_ms: u32,
+        wait_ms: u16,
         within: Timeout,
     ) -> (NodeId, Result<Response, AttemptError>) {
         let request = ClientRequest::Partition {
             partition,
             body: body.clone(),
-            wait_ms: forward::wait_ms(wait_ms, Some(leader)),
+            wait: Wait::AtLeader { leader, ms: wait_ms },
         };
         let reply = self.call_within(via, request, within).await;
         let is_forwarded = matches!(&reply, Ok(ClientReply::Partition(response)) if response.node == leader);

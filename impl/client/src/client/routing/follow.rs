@@ -4,7 +4,7 @@
 //! fit what it knows. It also waits for news: while all replies fit, every other node that it knows may leave.
 
 use crate::client::Cluster;
-use katakv_common::connection::attempts::AttemptError;
+use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::SILENCE;
 use katakv_common::placement::Layout;
 use katakv_common::timeout::Timeout;
@@ -43,7 +43,7 @@ impl Cluster {
 
     async fn ask_all_for_layout(&self, within: Timeout) -> Result<Layout, Error> {
         let (mut asked, mut answers) = (Vec::new(), JoinSet::new());
-        let (mut failures, mut is_answered) = (Vec::new(), self.ask_join_within(within).await);
+        let (mut failures, mut is_answered) = (Attempts::default(), self.ask_join_within(within).await);
         loop {
             for node in self.nodes() {
                 if !asked.contains(&node) {
@@ -53,10 +53,10 @@ impl Cluster {
                 }
             }
             match answers.join_next().await {
-                Some(Ok((node, Err(error)))) => failures.push(format!("{node}: {error}")),
+                Some(Ok((node, Err(error)))) => failures.record(node, error),
                 Some(_) => is_answered = true,
                 None if is_answered => return Ok(self.layout()),
-                None => return Err(Error::unanswered(failures.join("; "), false)),
+                None => return Err(failures.error(false)),
             }
         }
     }

@@ -5,7 +5,7 @@
 
 use super::cluster::Cluster;
 use katakv_common::timeout::Timeout;
-use katakv_common::wire::Error;
+use katakv_common::wire::{Error, Wait};
 use katakv_core::{AckLevel, Bytes, EntryId, NodeId, Partition, Reply, RequestBody};
 use std::future::pending;
 use std::time::Duration;
@@ -55,7 +55,13 @@ impl Cluster {
             at: seen,
             level: AckLevel::Leader,
         };
-        let answer = self.ask(leader, partition, &question, 0, Timeout::of(self.options.timeout));
+        let answer = self.ask(
+            leader,
+            partition,
+            &question,
+            Wait::NONE,
+            Timeout::of(self.options.timeout),
+        );
         if !matches!(answer.await.ok()?.reply, Reply::NotYet { copies: 0, .. }) {
             return Some(false);
         }

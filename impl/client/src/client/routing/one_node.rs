@@ -10,8 +10,8 @@ use katakv_common::connection::calls::CallError;
 use katakv_common::connection::endpoint::Endpoint;
 use katakv_common::timeout::Timeout;
 use katakv_common::wire::{
-    AccessToken, ClientReply, ClientRequest, Error, Response, Status, UpgradeReply, UpgradeRequest,
-    WrongCluster, forward,
+    AccessToken, ClientReply, ClientRequest, Error, Response, Status, UpgradeReply, UpgradeRequest, Wait,
+    WrongCluster,
 };
 use katakv_core::session::answers;
 use katakv_core::{NodeId, Partition, RequestBody};
@@ -55,7 +55,7 @@ impl Cluster {
             self.keep_following();
         }
         let endpoint = self.endpoint(node)?;
-        let forwarded_to = forward::leader(&request);
+        let forwarded_to = request.forward_to();
         let reply = endpoint
             .call(self.id(), self.token(&endpoint), request, within)
             .await;
@@ -114,13 +114,13 @@ impl Cluster {
         node: NodeId,
         partition: Partition,
         body: &RequestBody,
-        wait_ms: u32,
+        wait: Wait,
         within: Timeout,
     ) -> Result<Response, AttemptError> {
         let request = ClientRequest::Partition {
             partition,
             body: body.clone(),
-            wait_ms,
+            wait,
         };
         self.response(body, self.call_within(node, request, within).await?)
     }
@@ -174,7 +174,7 @@ impl Cluster {
         others.retain(|address| address != in_use.address());
         for _ in others {
             match ask().await {
-                Err(AttemptError::Failed(CallError::Unreachable(_))) => {}
+                Err(AttemptError::Failed(CallError::Unreachable(_) | CallError::Unresolved(_))) => {}
                 answer => return answer,
             }
         }

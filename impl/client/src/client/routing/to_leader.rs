@@ -19,7 +19,7 @@ use super::leader_cache::LeaderSearch;
 use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::{Backoff, SILENCE};
 use katakv_common::connection::calls::CallError;
-use katakv_common::wire::{Error, Response, forward};
+use katakv_common::wire::{Error, Response, Wait};
 use katakv_core::{Partition, Refusal, Reply, RequestBody};
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -54,7 +54,8 @@ impl Cluster {
         let mut is_heard = false;
         // The nodes that this process has just failed to reach, each with the time of the failure.
         let mut out_of_reach = BTreeMap::new();
-        let wait_ms = forward::wait_ms(wait_ms, None);
+        // No node waits for a minute.
+        let wait_ms = u16::try_from(wait_ms).unwrap_or(u16::MAX);
         let mut attempts = Attempts::default();
         // What the attempts so far have left behind.
         let (mut maybe_applied, mut undecided) = (false, None::<Response>);
@@ -85,7 +86,9 @@ impl Cluster {
             let probe = backoff.attempt(node);
             if !repeatable
                 && let Err(
-                    silence @ AttemptError::Failed(CallError::TimedOut { .. } | CallError::Unreachable(_)),
+                    silence @ AttemptError::Failed(
+                        CallError::TimedOut { .. } | CallError::Unreachable(_) | CallError::Unresolved(_),
+                    ),
                 ) = Box::pin(self.status_within(via.unwrap_or(node), probe)).await
             {
                 backoff.note_failure(node, probe);
@@ -104,7 +107,11 @@ impl Cluster {
             let attempt = backoff.attempt(node).with_wait(wait);
             let (node, result) = match via {
                 Some(via) => Box::pin(self.ask_through(via, node, partition, body, wait_ms, attempt)).await,
-                None => (node, self.ask(node, partition, body, wait_ms, attempt).await),
+                None => (
+                    node,
+                    self.ask(node, partition, body, Wait::UpTo(wait_ms.into()), attempt)
+                        .await,
+                ),
             };
             let error = match result {
                 // It says that nothing was changed, which may be wrong for an earlier attempt.
@@ -181,6 +188,6 @@ impl Cluster {
                 break;
             }
         }
-        undecided.ok_or_else(|| Error::unanswered(&attempts, maybe_applied))
+        undecided.ok_or_else(|| attempts.error(maybe_applied))
     }
 }

@@ -14,8 +14,7 @@ use katakv_common::connection::attempts::{AttemptError, Attempts};
 use katakv_common::connection::backoff::{Backoff, SILENCE};
 use katakv_common::read_preference::ReadPreference;
 use katakv_common::timeout::Timeout;
-use katakv_common::wire::health::ONLY_IF_CURRENT;
-use katakv_common::wire::{Error, Response};
+use katakv_common::wire::{Error, Response, Wait};
 use katakv_core::session::is_final;
 use katakv_core::{Fate, NodeId, PARTITIONS, Partition, REPLICAS, Refusal, Reply, RequestBody};
 use parking_lot::Mutex;
@@ -58,17 +57,19 @@ impl Cluster {
                 let has_next = order
                     .get(place + 1)
                     .is_some_and(|(next, _)| *next < Standing::Silent);
-                let mut wait_ms = (wait.as_millis() as u32).min(!ONLY_IF_CURRENT);
-                if is_read && has_next && is_first_round {
-                    wait_ms |= ONLY_IF_CURRENT;
-                }
+                let ms = wait.as_millis() as u32;
+                let asked = if is_read && has_next && is_first_round {
+                    Wait::IfCurrent(ms)
+                } else {
+                    Wait::UpTo(ms)
+                };
                 // A silent replica leaves time for the others.
                 let silence = backoff.silence_of(node).min(SILENCE.max(left / 2));
                 // A replica that waits until the deadline can still say how far it is.
                 let attempt = Timeout::of(left.max(wait + SILENCE));
                 let attempt = attempt.or_silence(silence).with_wait(wait);
                 let began = Instant::now();
-                let result = self.ask(node, partition, body, wait_ms, attempt).await;
+                let result = self.ask(node, partition, body, asked, attempt).await;
                 // Other failures say nothing about latency: a dead node refuses faster than any other answers.
                 if is_read && let Ok(_) | Err(AttemptError::Refused(Refusal::NotCaughtUp { .. })) = result {
                     self.spread_of(body).lock().record(node, began, Instant::now());
@@ -107,7 +108,7 @@ impl Cluster {
                 return Ok(response);
             }
             if backoff.remaining().is_none() {
-                return Err(Error::unanswered(&attempts, false));
+                return Err(attempts.error(false));
             }
             if !is_heard {
                 self.look_elsewhere(partition).await;

@@ -81,7 +81,10 @@ impl RouterClient {
             ) => Ok(reply),
             Ok(UpgradeReply::Failed(error)) => Err(error),
             Ok(_) => Err(failed(&AttemptError::UnexpectedReply, false)),
-            Err(error) => Err(failed(&error, error.maybe_applied())),
+            Err(error) => {
+                let error = AttemptError::Failed(error);
+                Err(failed(&error, error.maybe_applied()).caused_by(error.cause()))
+            }
         }
     }
 
@@ -116,7 +119,7 @@ impl RouterClient {
                     if !has_time(&backoff, began.elapsed()) {
                         return Err(Error::unanswered(attempts, maybe_applied));
                     }
-                    last = attempts;
+                    last = attempts.into();
                 }
                 Ok(ClientReply::Failed(error @ Error::OutcomeUnknown { .. }))
                     if repeatable && has_time(&backoff, began.elapsed()) =>

@@ -4,6 +4,7 @@ use super::*;
 use crate::driver::scrub::State;
 use crate::driver::{OutgoingSnapshot, Output};
 use katakv_common::wire::Outlook;
+use katakv_common::wire::Wait;
 use katakv_core::{Log, Store};
 use katakv_serving::replica::{Data, Files};
 
@@ -54,7 +55,7 @@ async fn a_read_that_meets_damage_is_refused_and_moves_the_partition_even_to_a_d
         let mut single = SingleWorker::leading().await;
         single.write(put(P, 10)).await;
         single.damage_tables();
-        assert!(single.is_read_refused(P, 0));
+        assert!(single.is_read_refused(P, Wait::NONE));
         assert_eq!(single.worker.health.scrub.files(), Files::Faulty);
         single.hear_of_damage_at(damaged);
         assert_eq!(single.successor_for_damage().await, Some(successor));
@@ -67,7 +68,7 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     let mut scrub = State::default();
     scrub.add_table(0);
     single.worker.health.scrub.publish(&mut scrub);
-    assert!(!single.is_read_refused(P, 0) && !single.is_read_refused(Partition(4), 0));
+    assert!(!single.is_read_refused(P, Wait::NONE) && !single.is_read_refused(Partition(4), Wait::NONE));
 
     scrub.findings[0].can_spread = true;
     single.worker.health.scrub.publish(&mut scrub);
@@ -91,7 +92,7 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
 
     outlooks.note_suspicion(FOLLOWERS[1], ready(Some(true))).await;
     single.hear_of_damage_at(&FOLLOWERS);
-    assert!(!single.is_read_refused(P, 0) && single.is_read_refused(Partition(4), 0));
+    assert!(!single.is_read_refused(P, Wait::NONE) && single.is_read_refused(Partition(4), Wait::NONE));
     assert_eq!(single.successor_for_damage().await, None);
 
     // The second follower may have been rebuilt.
@@ -100,7 +101,7 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
         |single: &SingleWorker| FOLLOWERS.map(|to| single.worker.may_serve(P, Data::Snapshot(to)));
     outlooks.note_suspicion(FOLLOWERS[1], ready(None)).await;
     assert_eq!(gets_snapshot(&single), [true, false]);
-    assert!(!single.is_read_refused(P, 0));
+    assert!(!single.is_read_refused(P, Wait::NONE));
     outlooks.note_suspicion(FOLLOWERS[1], ready(Some(true))).await;
     assert_eq!(gets_snapshot(&single), [true, true]);
 }
@@ -114,7 +115,7 @@ async fn a_follower_with_an_invalid_block_leaves_reads_to_an_intact_leader() {
     single.worker.health.scrub.publish(&mut scrub);
     for (damaged, is_refused) in [(FOLLOWERS[0], false), (FOLLOWERS[1], true)] {
         single.hear_of_damage_at(&[damaged]);
-        assert_eq!(single.is_read_refused(followed, 0), is_refused);
+        assert_eq!(single.is_read_refused(followed, Wait::NONE), is_refused);
     }
 }
 
@@ -146,7 +147,7 @@ async fn a_halted_follower_logs_every_entry_and_applies_none() {
     let mut single = SingleWorker::leading_with(|config| config.checkpoint_bytes = 10_000).await;
     let halted = Partition(4);
     single.halt_follower(halted).await;
-    assert!(single.is_read_refused(halted, 0));
+    assert!(single.is_read_refused(halted, Wait::NONE));
 
     // The leader has a healthy majority without this replica, but a write at level `all` still needs it.
     single.worker.health.peer_outlooks.set(vec![Outlook {

@@ -2,7 +2,7 @@
 
 use super::*;
 use katakv_common::wire::Starts;
-use katakv_common::wire::health::ONLY_IF_CURRENT;
+use katakv_common::wire::Wait;
 use katakv_core::Ailment;
 use katakv_core::Incarnation;
 use std::assert_matches;
@@ -15,12 +15,12 @@ impl SingleWorker {
         assert_eq!(self.worker.health.ailment(), Some(Ailment::DiskIsFull));
     }
 
-    pub(super) fn is_read_refused(&mut self, partition: Partition, wait_ms: u32) -> bool {
+    pub(super) fn is_read_refused(&mut self, partition: Partition, wait: Wait) -> bool {
         let body = read(partition, EntryId::ZERO);
         let (event, mut answer) = client(ClientRequest::Partition {
             partition,
             body,
-            wait_ms,
+            wait,
         });
         self.iterate([event]);
         reply(&mut answer).expect("it is answered at once") == Refusal::Busy.into()
@@ -39,7 +39,7 @@ async fn a_sick_leader_hands_over_to_a_fit_follower_and_otherwise_stays() {
             single.worker.peer_connections.all()[*follower].disconnected();
         }
         single.fill_disk();
-        assert_eq!(single.is_read_refused(P, ONLY_IF_CURRENT), target.is_some());
+        assert_eq!(single.is_read_refused(P, Wait::IfCurrent(0)), target.is_some());
         assert_eq!(single.worker.driver.node(P).transfer_target(), target);
     }
 }
@@ -48,16 +48,16 @@ async fn a_sick_leader_hands_over_to_a_fit_follower_and_otherwise_stays() {
 async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
     let mut single = SingleWorker::leading().await;
     assert!(
-        single.is_read_refused(Partition(4), ONLY_IF_CURRENT),
+        single.is_read_refused(Partition(4), Wait::IfCurrent(0)),
         "it has just started"
     );
     single.input(P, Input::StepDown);
     assert!(
-        !single.is_read_refused(P, ONLY_IF_CURRENT),
+        !single.is_read_refused(P, Wait::IfCurrent(0)),
         "an election is short"
     );
     advance(bounds::CURRENT_FOR).await;
-    assert!(single.is_read_refused(P, ONLY_IF_CURRENT | 200) && !single.is_read_refused(P, 200));
+    assert!(single.is_read_refused(P, Wait::IfCurrent(200)) && !single.is_read_refused(P, Wait::UpTo(200)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -18,7 +18,7 @@ use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
 use crate::reply_slot::ReplySlot;
 use crate::snapshots;
-use katakv_common::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame};
+use katakv_common::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame, Wait};
 use katakv_core::Refusal;
 use katakv_core::{
     AckLevel, Bytes, Entry, EntryId, Epoch, Index, Log, Message, NodeId, Op, Payload, Reply, RequestBody,
@@ -209,11 +209,11 @@ fn read(partition: Partition, seen: EntryId) -> RequestBody {
 
 /// A request that may wait for a second.
 fn request(partition: Partition, body: RequestBody) -> (Event, Answer) {
-    let wait_ms = 1000;
+    let wait = Wait::UpTo(1000);
     let request = ClientRequest::Partition {
         partition,
         body,
-        wait_ms,
+        wait,
     };
     client(request)
 }

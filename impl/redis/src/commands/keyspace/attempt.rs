@@ -6,7 +6,7 @@ use super::moment::{Found, Moment};
 use super::{Connection, Detail, Known, Stop, one_partition};
 use crate::answer::Answer;
 use crate::commands::user::User;
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use crate::settings::Reads;
 use katakv_client::client::{AckLevel, EntryId, Error, Partition};
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
@@ -115,7 +115,7 @@ impl Connection {
             if !missing.is_empty() {
                 if has_script && (known.len() > SCRIPT_KEYS_MAX || Instant::now() >= deadline) {
                     let why = "the script keeps needing other keys. Name them in KEYS";
-                    return Err(Failure::new("TRYAGAIN", why));
+                    return Err(Failure::new(Code::TryAgain, why));
                 }
                 Box::pin(self.load(user, mem::take(&mut missing), reads, &mut known)).await?;
             }

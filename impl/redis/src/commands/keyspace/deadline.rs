@@ -1,7 +1,7 @@
 //! For how long a job may still begin. Its client may give up and write the same key anew, so it must not begin late.
 
 use super::Connection;
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use katakv_client::client::Client;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
@@ -33,7 +33,10 @@ impl Deadline {
     pub(crate) fn check(self, of: &Connection) -> Result<(), Failure> {
         match (Instant::now() < self.end(of), self.is_contended) {
             (true, _) => Ok(()),
-            (false, true) => Err(Failure::new("TRYAGAIN", "other clients keep changing these keys")),
+            (false, true) => Err(Failure::new(
+                Code::TryAgain,
+                "other clients keep changing these keys",
+            )),
             (false, false) => Err(Failure::not_begun()),
         }
     }

@@ -7,7 +7,7 @@
 
 use super::{Connection, Detail, Known, READS_MAX};
 use crate::commands::user::User;
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use crate::settings::Reads;
 use katakv_client::client::{Cursor, Error};
 use katakv_core::limits::SCAN_KEYS_MAX;
@@ -70,7 +70,7 @@ impl Moment {
             }
             if Instant::now() >= self.deadline {
                 let why = "the partition changes too fast to read these keys at one moment. Read fewer";
-                return Err(Failure::new("TRYAGAIN", why));
+                return Err(Failure::new(Code::TryAgain, why));
             }
             self.round(connection, &keys, reads, known).await?;
         }

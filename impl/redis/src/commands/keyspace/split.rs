@@ -135,7 +135,7 @@ impl Combine {
         if let Some(mut failure) = Failure::of_parts(failures) {
             // Unlike a refusal, errors such as `LOST` and `CLUSTERDOWN` say that nothing was done.
             if is_partly_written && !failure.is_refused() {
-                failure.0 +=
+                failure.text +=
                     ". This error is about some keys only: the command was executed for the other keys";
             }
             return Err(failure);

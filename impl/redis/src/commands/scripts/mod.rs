@@ -31,7 +31,7 @@ use crate::answer::Answer;
 use crate::commands::keyspace::{Detail, Stop, View};
 use crate::commands::state::Connection;
 use crate::commands::user::User;
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use katakv_client::client::Error;
 use katakv_core::{Bytes, decimal};
 
@@ -127,7 +127,7 @@ fn evaluate(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let (keys, arguments) = words[3..].split_at_checked(count).ok_or_else(too_many)?;
     let may_write = is(&EVAL, &words[0]);
     if !may_write && !is(&EVAL_RO, &words[0]) {
-        return Err(Failure::new("NOSCRIPT", "No matching script. Please use EVAL.").into());
+        return Err(Failure::new(Code::NoScript, "No matching script. Please use EVAL.").into());
     }
     let (writes, source) = shebang::read(&words[1])?;
     if writes == Some(true) && !may_write {

@@ -9,7 +9,7 @@
 
 use super::interpreter;
 use super::process::Obstacle;
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use katakv_common::wire::AccessToken;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -66,11 +66,15 @@ impl Threads {
         }
         let asked = Instant::now();
         let permit = timeout(within, Arc::clone(&self.running).acquire_owned()).await;
-        let permit = permit
-            .map_err(|_| Failure::new("TRYAGAIN", "too many scripts are running. Nothing was changed"))?;
+        let permit = permit.map_err(|_| {
+            Failure::new(
+                Code::TryAgain,
+                "too many scripts are running. Nothing was changed",
+            )
+        })?;
         let no_thread = || {
             let why = "the system has no thread or process for the script. Nothing was changed";
-            Failure::new("TRYAGAIN", why)
+            Failure::new(Code::TryAgain, why)
         };
         let thread = loop {
             match self.idle_or_new(token).await {
@@ -148,7 +152,7 @@ mod tests {
         let threads = Threads::default();
         let _all = threads.running.acquire_many(RUNNING_MAX as u32).await;
         let waited = threads.run(None, Duration::from_secs(5), || ()).await;
-        assert!(waited.unwrap_err().0.starts_with("TRYAGAIN"));
+        assert!(waited.unwrap_err().text.starts_with("TRYAGAIN"));
     }
 
     #[tokio::test]
@@ -172,7 +176,7 @@ mod tests {
         threads.idle.lock().clear();
         let _last = TASKS.acquire().await;
         let refused = run(0, RETRY_INTERVAL).await.unwrap_err();
-        assert!(refused.0.starts_with("TRYAGAIN the system has no thread"));
+        assert!(refused.text.starts_with("TRYAGAIN the system has no thread"));
     }
 
     #[tokio::test]

@@ -29,7 +29,7 @@ impl Channel {
     pub(super) fn put_answer(&mut self, answer: &Answer) {
         match answer {
             Answer::Status(word) => self.put_text(b'O', word.as_bytes()),
-            Answer::Failed(Failure(why)) => self.put_text(b'E', why.as_bytes()),
+            Answer::Failed(failure) => self.put_text(b'E', failure.text.as_bytes()),
             Answer::Bytes(bytes) => self.put_text(b'S', bytes),
             Answer::Part(bytes, part) => self.put_text(b'S', &bytes[part.clone()]),
             Answer::Integer(number) => self.put(b'n', *number as f64),
@@ -75,7 +75,7 @@ impl Channel {
             b'b' => Answer::Boolean(number != 0.0),
             b'z' => Answer::Null,
             b'O' => Answer::Line(text()),
-            b'E' => Answer::Failed(Failure(text())),
+            b'E' => Answer::Failed(Failure::of_script(text())),
             b'd' => Answer::Double(numbers::as_double(number)),
             b'B' => Answer::BigNumber(text().replace(['\r', '\n'], " ")),
             b'V' => {

@@ -83,7 +83,7 @@ async fn a_failed_flush_says_that_it_may_have_removed_keys() {
     let answers = connection
         .answer_first(&mut [Request { words, memory }].into())
         .await;
-    assert_matches!(&answers[0], Answer::Failed(it) if it.0.ends_with("may have been removed"), "{answers:?}");
+    assert_matches!(&answers[0], Answer::Failed(it) if it.text.ends_with("may have been removed"), "{answers:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -137,7 +137,9 @@ async fn only_a_client_that_is_still_there_waits_longer_for_its_turn() {
         tokio::time::advance(Duration::from_secs(seconds)).await;
         let failure = deadline.check(&connection).err();
         assert_eq!(
-            failure.as_ref().and_then(|failure| failure.0.split(' ').next()),
+            failure
+                .as_ref()
+                .and_then(|failure| failure.text.split(' ').next()),
             code,
             "{seconds}"
         );

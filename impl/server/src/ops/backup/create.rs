@@ -99,7 +99,7 @@ async fn copy_partition(
             break;
         }
     }
-    let source = Error::unanswered(&attempts, false);
+    let source = attempts.error(false);
     Err(BackupError::Unavailable { partition, source })
 }
 

@@ -2,7 +2,7 @@
 
 use super::{CLUSTER, guarded};
 use katakv_common::wire::{
-    ClientFrame, ClientReply, ClientRequest, Hello, Response, ServerFrame, Status, frame,
+    ClientFrame, ClientReply, ClientRequest, Hello, Response, ServerFrame, Status, Wait, frame,
 };
 use katakv_core::{AckLevel, EntryId, Op, Partition, Reply, RequestBody};
 use std::net::SocketAddr;
@@ -93,7 +93,7 @@ pub(super) fn read(key: &str, seen: EntryId, wait_ms: u32) -> ClientRequest {
     ClientRequest::Partition {
         partition,
         body: RequestBody::Read { key, seen },
-        wait_ms,
+        wait: Wait::UpTo(wait_ms),
     }
 }
 

@@ -1,7 +1,7 @@
 use super::{Cluster, guarded, written};
 use crate::server::ServerConfig;
 use katakv_common::Address;
-use katakv_common::wire::ClientRequest;
+use katakv_common::wire::{ClientRequest, Wait};
 use katakv_core::{AckLevel, EntryId, Epoch, Index, PARTITIONS, Partition, Refusal, Reply, RequestBody};
 use std::assert_matches;
 use std::net::SocketAddr;
@@ -140,7 +140,7 @@ async fn only_session_reads_count_as_waiting_for_this_replica() {
     let awaits_level = ClientRequest::Partition {
         partition,
         body: RequestBody::AwaitLevel { at, level },
-        wait_ms,
+        wait: Wait::UpTo(wait_ms),
     };
     client.protocol(awaits_level).await;
     assert_line(

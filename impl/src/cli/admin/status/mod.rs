@@ -8,7 +8,7 @@ use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::Error;
 use katakv_common::placement::Layout;
-use katakv_common::wire::{Hindrances, Outlook};
+use katakv_common::wire::{Cause, Hindrances, Outlook};
 use katakv_server::ops::status;
 use katakv_server::ops::takeover::Reports;
 use serde_json::Value;
@@ -40,19 +40,20 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let client = args.target.client(None)?;
     // The layout comes first, so that nodes which the configuration lacks are asked, too.
     let began = Instant::now();
-    let layout = match client.layout().await {
+    let (layout, cause) = match client.layout().await {
         // The status would take as long, for the same error.
         Err(Error::Unavailable { attempts }) if began.elapsed() >= client.timeout() => {
-            return Err(no_answer(&attempts));
+            return Err(no_answer(&attempts, attempts.cause));
         }
-        layout => layout.ok(),
+        Err(Error::Unavailable { attempts }) => (None, attempts.cause),
+        layout => (layout.ok(), None),
     };
     let cluster = match client.status().await {
-        Err(Error::Unavailable { attempts }) => return Err(no_answer(&attempts)),
+        Err(Error::Unavailable { attempts }) => return Err(no_answer(&attempts, cause)),
         cluster => cluster?,
     };
     if cluster.nodes.iter().all(Option::is_none) {
-        return Err(no_answer(&cluster.failures.join("; ")));
+        return Err(no_answer(&cluster.failures.join("; "), cause));
     }
     let (known, hindrances, outlooks) =
         tokio::join!(client.versions(), client.hindrances(), client.outlooks());
@@ -151,8 +152,8 @@ fn add_hindrances(status: &mut Value, all: &[Hindrances]) {
     }
 }
 
-fn no_answer(attempts: &str) -> CliError {
-    let next = if attempts.contains("lookup") {
+fn no_answer(attempts: &str, cause: Option<Cause>) -> CliError {
+    let next = if cause == Some(Cause::UnresolvedName) {
         "A host name was not resolved. Check the name and the name servers, or give a longer --timeout-ms."
     } else {
         "Is the cluster running? `katakv dev` starts one on this machine. To ask another one, use \

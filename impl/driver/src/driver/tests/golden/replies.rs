@@ -147,7 +147,9 @@ fn errors() {
             "0a0000000cfbe803030202050201",
         ),
         (
-            Error::Unavailable { attempts: attempts() },
+            Error::Unavailable {
+                attempts: attempts().into(),
+            },
             "090000000cfbe8030303026e31",
         ),
         (

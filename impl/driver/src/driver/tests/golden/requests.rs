@@ -1,7 +1,7 @@
 //! What clients ask.
 
 use super::{assert_frame, id, idempotent_write, living, transaction};
-use katakv_common::wire::{ClientFrame, ClientRequest, ClusterId};
+use katakv_common::wire::{ClientFrame, ClientRequest, ClusterId, Wait};
 use katakv_core::{AckLevel, Epoch, NodeId, Op, Partition, RequestBody, Scan};
 
 #[test]
@@ -112,7 +112,7 @@ fn requests_to_a_partition() {
         let request = ClientRequest::Partition {
             partition: Partition(3),
             body,
-            wait_ms: 250,
+            wait: Wait::UpTo(250),
         };
         let cluster = Some(ClusterId(7));
         assert_frame(
