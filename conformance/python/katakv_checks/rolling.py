@@ -1,5 +1,7 @@
 """Upgrades a cluster of real processes while it serves, takes a node back, and moves partitions. No write may fail or get lost.
 
+The cluster is a new one of the old program. Then it is the samples of earlier releases, whose upgrade was never finished.
+
 Usage: run -m katakv_checks.rolling OLD NEW, where each is a folder with the program `katakv`.
 """
 
@@ -8,9 +10,11 @@ import shutil
 import signal
 import subprocess
 import sys
+import tarfile
 import tempfile
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -25,8 +29,9 @@ WRITES_IN_A_STEP = 10
 REDIS_PORT = 7300
 #: So many values of 64 KiB keep a newcomer busy for some seconds.
 BALLAST = 64
-#: The releases that speak the newest version of the wire already.
-AT_NEWEST_VERSION = ("0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0")
+RELEASES = Path(__file__).resolve().parents[2] / "releases"
+#: The commits of 0.1.0 and 0.3.0. Their samples use wire version 12, without and with a list of founders.
+UNFINISHED = ("8eb902ca", "d16d5332")
 
 
 def is_level(partition: Any) -> bool:
@@ -70,11 +75,10 @@ class Upgrade:
     def __init__(self, cluster: Cluster, old: Path, new: Path) -> None:
         self.cluster, self.old, self.new = cluster, old, new
         self.loads: list[Load] = []
-        self.release = run(old, "--version").stdout.split()[1]
 
-    def start(self, process: int, katakv: Path) -> None:
+    def start(self, process: int, katakv: Path, *more: str) -> None:
         redis_port = ["--redis", self.cluster.address(REDIS_PORT)] if process == ROUTER else []
-        self.cluster.start(process, *redis_port, katakv=katakv)
+        self.cluster.start(process, *redis_port, *more, katakv=katakv)
 
     def step(self, what: str) -> None:
         self.cluster.settle()
@@ -88,55 +92,21 @@ class Upgrade:
         name = "the router" if process == ROUTER else f"n{process}"
         self.step(f"{name} runs the {'new' if katakv == self.new else 'old'} program")
 
-    def waits_for(self, whom: list[str]) -> None:
+    def uses(self, version: int, waits_for: list[str]) -> None:
+        """Waits until every node uses this wire version."""
+
         def says_so() -> bool:
             status = json.loads(run(self.new, "status", "--json", *self.cluster.by_router).stdout)
-            return all(node["version"] for node in status["nodes"]) and status["upgrade"]["waits_for"] == whom
+            used = {node["version"] and node["version"]["active"] for node in status["nodes"]}
+            return used == {version} and status["upgrade"]["waits_for"] == waits_for
 
-        until(f"the upgrade waits for {whom}", says_so)
+        until(f"all nodes use version {version}, and the upgrade waits for {waits_for}", says_so)
 
-    def finish(self, code: int) -> str:
-        return run(self.new, "upgrade", "finish", "--timeout-ms", 60_000, *self.cluster.by_router, code=code).stderr
-
-    def roll(self) -> None:
-        if self.release == "0.1.0":
-            check("is katakv 0.1.0" in self.finish(1), "an old router is named as such")
-            self.restart(ROUTER, self.new)
-            self.restart(0, self.new)
-        else:
-            self.begin_with_moves_and_learners()
-        if self.release not in AT_NEWEST_VERSION:
-            self.reach_new_version()
-        else:
-            # Both programs speak the same versions, so a node may go back at any time.
-            for node, katakv in (1, self.new), (2, self.new), (1, self.old), (1, self.new):
-                self.restart(node, katakv)
-            self.finish(0)
-        self.replace_and_return()
-        self.restart(ROUTER, self.old)
-
-    def reach_new_version(self) -> None:
-        """n0 runs the new program. The others follow, one goes back for a while, and the upgrade is finished."""
-        self.waits_for(["n1", "n2"])
-        self.restart(1, self.new)
-        self.restart(2, self.new)
-        self.waits_for(["operator"])
-        self.restart(1, self.old)
-        self.waits_for(["n1"])
-        waits = f"waits for n1, which runs {self.release}"
-        check(waits in self.finish(1), "an old node keeps the upgrade from its end")
-        self.restart(1, self.new)
-        self.waits_for(["operator"])
-        self.finish(0)
-        self.waits_for([])
-        self.step("the upgrade is finished")
-
-        self.cluster.stop(2)
-        refused = run(self.old, "serve", *self.cluster.options(2), code=1).stderr
-        why = "format version 3 is not 2" if self.release == "0.1.0" else f"katakv {self.release} reads up to"
-        check(why in refused, f"the old program refuses the data now: {refused}")
-        self.start(2, self.new)
-        self.step("the old program has refused n2")
+    def follow_n0(self) -> None:
+        """n0 runs the new program. The others follow, and one goes back for a while."""
+        for node, katakv in (1, self.new), (2, self.new), (1, self.old), (1, self.new):
+            self.restart(node, katakv)
+        run(self.new, "upgrade", "finish", "--timeout-ms", 60_000, *self.cluster.by_router)
 
     def move(self, partition: int, giver: int, taker: int) -> list[object]:
         """The command for it."""
@@ -174,13 +144,10 @@ class Upgrade:
         self.step("n0 is rebuilt with the new program")
 
     def replace_and_return(self) -> None:
-        """All partitions leave n2. They come back, because a router of 0.1.0 knows only the nodes of its configuration."""
+        """All partitions leave n2, and come back."""
         self.cluster.katakv = self.new
-        if self.release == "0.1.0":
-            self.cluster.add(3)
-        else:
-            for partition, founder in (0, 2), (1, 2), (6, 1):
-                run(*self.move(partition, 3, founder))
+        for partition, founder in (0, 2), (1, 2), (6, 1):
+            run(*self.move(partition, 3, founder))
         for giver, taker in (2, 3), (3, 2):
             for partition in range(10):
                 run(*self.move(partition, giver, taker))
@@ -189,47 +156,100 @@ class Upgrade:
         self.cluster.stop(ADDED + 3)
 
 
-def main(old: Path, new: Path, place: Path) -> None:
+@contextmanager
+def under_load(upgrade: Upgrade) -> Iterator[None]:
+    """Clients of the old program write meanwhile. Afterwards, both programs read every write, and what was there before."""
+    cluster, old, new = upgrade.cluster, upgrade.old, upgrade.new
+    cluster.settle()
+    # Long enough for a machine that is busy with other things.
+    client = [*cluster.by_router, "--timeout-ms", "60000"]
+    session = [*client, "--session", str(cluster.folder / "session.txt")]
+
+    def scan(katakv: Path) -> dict[str, object]:
+        lines = map(json.loads, run(katakv, "scan", "", "--json", *session).stdout.splitlines())
+        return {line["key"]: line["value"] for line in lines}
+
+    until("all replicas are level", lambda: all(map(is_level, cluster.status()["partitions"])))
+    expected = scan(old)
+    run(old, "put", "before", "the upgrade", *session)
+    token = (cluster.folder / "session.txt").read_text().strip()
+    # When the router restarts, the library connects again and repeats its command.
+    port = redis.Redis(cluster.host, REDIS_PORT, retry=Retry(ConstantBackoff(0.05), 1200), socket_timeout=60)
+
+    def increment(number: int) -> None:
+        counted = run(old, "incr", "counter", *client).stdout
+        check(int(counted) == number + 1, f"increment {number + 1} is applied once: it says {counted}")
+
+    upgrade.loads = puts, increments, sets = [
+        Load("old puts", lambda number: run(old, "put", f"put-{number}", number, *session)),
+        Load("old increments", increment),
+        Load("Redis SETs", lambda number: port.set(f"set-{number}", number)),
+    ]
+    print(f"{'acknowledged writes, when':<40}", *(f"{load.name:>14}" for load in upgrade.loads))
+    upgrade.step("all run the old program")
+    yield
+    for load in upgrade.loads:
+        load.end()
+
+    expected |= {f"put-{number}": str(number) for number in range(puts.acknowledged)}
+    expected |= {f"set-{number}": str(number) for number in range(sets.acknowledged)}
+    expected |= {"before": "the upgrade", "counter": str(increments.acknowledged)}
+    # Then every replica has applied the writes of the other clients, too.
+    until("all replicas are level", lambda: all(map(is_level, cluster.status()["partitions"])))
+    for katakv in (old, new):
+        found = scan(katakv)
+        check(found == expected, f"{katakv} reads every write: {set(found.items()) ^ set(expected.items())}")
+        before = run(katakv, "get", "before", "--token", token, *client).stdout
+        check(before == "the upgrade\n", "the token from before the upgrade is valid")
+    print(f"{sum(load.acknowledged for load in upgrade.loads)} writes: none failed, none is lost")
+
+
+def upgrade_new_cluster(old: Path, new: Path, place: Path) -> None:
     with Cluster(place, old) as cluster:
         upgrade = Upgrade(cluster, old, new)
         for process in (*NODES, ROUTER):
             upgrade.start(process, old)
-        cluster.settle()
-        # Long enough for a machine that is busy with other things.
-        client = [*cluster.by_router, "--timeout-ms", "60000"]
-        session = [*client, "--session", str(place / "session.txt")]
-        run(old, "put", "before", "the upgrade", *session)
-        token = (place / "session.txt").read_text().strip()
-        # When the router restarts, the library connects again and repeats its command.
-        port = redis.Redis(cluster.host, REDIS_PORT, retry=Retry(ConstantBackoff(0.05), 1200), socket_timeout=60)
+        with under_load(upgrade):
+            upgrade.begin_with_moves_and_learners()
+            upgrade.follow_n0()
+            upgrade.replace_and_return()
+            upgrade.restart(ROUTER, old)
 
-        def increment(number: int) -> None:
-            counted = run(old, "incr", "counter", *client).stdout
-            check(int(counted) == number + 1, f"increment {number + 1} is applied once: it says {counted}")
 
-        upgrade.loads = puts, increments, sets = [
-            Load("old puts", lambda number: run(old, "put", f"put-{number}", number, *session)),
-            Load("old increments", increment),
-            Load("Redis SETs", lambda number: port.set(f"set-{number}", number)),
-        ]
-        print(f"{'acknowledged writes, when':<40}", *(f"{load.name:>14}" for load in upgrade.loads))
-        upgrade.step("all run the old program")
-        upgrade.roll()
-        for load in upgrade.loads:
-            load.end()
+@contextmanager
+def unfinished(old: Path, new: Path, place: Path, release: str) -> Iterator[Upgrade]:
+    """The old program serves the data directories of an earlier release, and still uses wire version 12."""
+    print(f"\nthe samples of {release}")
+    with Cluster(place, old) as cluster:
+        upgrade = Upgrade(cluster, old, new)
+        for node in NODES:
+            shutil.rmtree(cluster.data(node))
+        with tarfile.open(RELEASES / release / "samples.tar.xz") as samples:
+            directories = [file for file in samples if file.name.removeprefix("./").startswith("node")]
+            samples.extractall(place, directories, filter="data")
+        # Without a peer, the new program changes no version.
+        upgrade.start(0, new, "--moved")
+        until("n0 answers", cluster.status)
+        cluster.stop(0)
+        for node in NODES:
+            upgrade.start(node, old, "--moved")
+        upgrade.start(ROUTER, old)
+        upgrade.uses(12, waits_for=["operator"])
+        yield upgrade
 
-        expected = {f"put-{number}": str(number) for number in range(puts.acknowledged)}
-        expected |= {f"set-{number}": str(number) for number in range(sets.acknowledged)}
-        expected |= {"before": "the upgrade", "counter": str(increments.acknowledged)}
-        # Then every replica has applied the writes of the other clients, too.
-        until("all replicas are level", lambda: all(map(is_level, cluster.status()["partitions"])))
-        for katakv in (old, new):
-            lines = map(json.loads, run(katakv, "scan", "", "--json", *session).stdout.splitlines())
-            found = {line["key"]: line["value"] for line in lines}
-            check(found == expected, f"{katakv} reads every write: {set(found.items()) ^ set(expected.items())}")
-            before = run(katakv, "get", "before", "--token", token, *client).stdout
-            check(before == "the upgrade\n", "the token from before the upgrade is valid")
-        print(f"{sum(load.acknowledged for load in upgrade.loads)} writes: none failed, none is lost")
+
+def main(old: Path, new: Path, place: Path) -> None:
+    upgrade_new_cluster(old, new, place / "new")
+    for release in UNFINISHED:
+        with unfinished(old, new, place / release, release) as upgrade, under_load(upgrade):
+            upgrade.restart(ROUTER, new)
+            upgrade.uses(12, waits_for=["operator"])
+            upgrade.restart(0, new)
+            upgrade.uses(15, waits_for=[])
+            upgrade.follow_n0()
+    with unfinished(old, new, place / "added", UNFINISHED[0]) as upgrade:
+        added = run(new, "node", "add", upgrade.cluster.address(7100 + ADDED + 3), *upgrade.cluster.by_router)
+        check("cannot go back" in added.stderr, "the new command finishes the upgrade before it adds a node")
 
 
 if __name__ == "__main__":
