@@ -21,8 +21,6 @@ pub use katakv_client::client;
 #[doc(inline)]
 pub use katakv_codec as codec;
 #[doc(inline)]
-pub use katakv_common::{Address, AddressError, placement, security, session, wire};
-#[doc(inline)]
 pub use katakv_platform::loopback;
 #[cfg(feature = "server")]
 #[doc(inline)]
@@ -30,6 +28,8 @@ pub use katakv_server::{config, ops, router, server};
 #[cfg(feature = "server")]
 #[doc(inline)]
 pub use katakv_storage::{store, wal};
+#[doc(inline)]
+pub use katakv_wire::{Address, AddressError, placement, security, session, wire};
 
 /// One node: [`driver`](node::driver) calls the protocol, without sockets or clocks, and
 /// [`event_log`](node::event_log) records what happens, so that it can be validated later.

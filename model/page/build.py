@@ -21,7 +21,7 @@ from typing import Any
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BUILD = ROOT / "target/page"
-SHARED = ROOT / "model/show/src/explore/page"
+SHARED = ROOT / "model/ui/src/explore/page"
 #: In the order of `server.rs`.
 SCRIPTS = ("address.js", "view.js", "search.js", "sandbox.js", "main.js")
 STYLES = ("../../diagram/picture.css", "../../diagram/figure/figure.css", "page.css", "guarantees.css", "sandbox.css")

@@ -8,8 +8,8 @@
 
 use criterion::{BenchmarkId, Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
 use katakv_core::Sound;
-use katakv_model_lib::actors::Actors;
-use katakv_model_lib::{Scope, System, scopes};
+use katakv_model_actors::actors::Actors;
+use katakv_model_actors::{Scope, System, scopes};
 use stateright::{Checker, Model};
 
 fn scope(name: &str) -> Scope {

@@ -21,7 +21,7 @@ use clap::Parser;
 use katakv_conformance::cli::args::{Args, Command};
 use katakv_conformance::cli::part::Part;
 use katakv_conformance::cli::{exit_code, wrong_code};
-use katakv_model_show::junit;
+use katakv_model_ui::junit;
 use katakv_simulation::data_dir::DataDir;
 use serde_json::json;
 use std::process::ExitCode;

@@ -10,7 +10,7 @@ use katakv_conformance::seeded_bugs::catalog::{ALL, SeededBug};
 use katakv_conformance::seeded_bugs::divergence::ShrunkDivergence;
 use katakv_conformance::seeded_bugs::layers::{Layer, SEEDS_FILE};
 use katakv_conformance::seeded_bugs::matrix::{self, Matrix, Row};
-use katakv_model_lib::process::terminal::note;
+use katakv_model_actors::process::terminal::note;
 use katakv_simulation::data_dir::DataDir;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -35,7 +35,7 @@ const TESTED: [&str; 8] = [
     "--package=katakv",
     "--package=katakv-client",
     "--package=katakv-driver",
-    "--package=katakv-net",
+    "--package=katakv-listener",
     "--package=katakv-node",
     "--package=katakv-redis",
     "--package=katakv-server",

@@ -200,7 +200,7 @@ def main(programs: Path, folder: Path) -> None:
             expected["moved"] = write_moved(programs, place / "moved", samples / "moved")
             for scope in SCOPES:
                 write_traces(programs, scope, samples / f"{scope.split()[0]}.jsonl")
-            shutil.copytree((programs / "traces").resolve().parents[1] / "model/lib/src/scopes", samples / "scopes")
+            shutil.copytree((programs / "traces").resolve().parents[1] / "model/actors/src/scopes", samples / "scopes")
             for source in (samples / "scopes").glob("*.rs"):
                 source.unlink()
         if "--promises" in run(programs / "katakv-conformance", "test", "--help").stdout:

@@ -6,7 +6,7 @@ use super::history::{Answer, Operation};
 use super::plan::{Fault, FaultKind};
 use super::run::Run;
 use super::story::events;
-use katakv_model_show::diagram::{Point, Svg, wrap};
+use katakv_model_ui::diagram::{Point, Svg, wrap};
 
 const MARGIN: i32 = 24;
 const LINE: i32 = 16;

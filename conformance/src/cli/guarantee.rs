@@ -5,12 +5,12 @@ use super::model::{self, liveness, liveness_summary, unless_cut_off, worst_of};
 use super::part::{Part, number};
 use super::serving::Searched;
 use katakv_core::Sound;
-use katakv_model_lib::scopes::{Guarantee, Selection};
+use katakv_model_actors::scopes::{Guarantee, Selection};
 use katakv_model_search::check::Verdict;
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::watchdog;
-use katakv_model_show::report::Report;
-use katakv_model_show::{guarantee as show, json, outcomes, table};
+use katakv_model_ui::report::Report;
+use katakv_model_ui::{guarantee as show, json, outcomes, table};
 use serde_json::json;
 
 /// What the main job leaves out of each guarantee.
@@ -167,9 +167,9 @@ pub fn check_selection(selection: &Selection, report: &mut Report, verbose: bool
 mod tests {
     use super::*;
     use crate::cli::generated;
-    use katakv_model_lib::scopes::GUARANTEES;
-    use katakv_model_serving::Subject;
-    use katakv_model_show::report::PartResult;
+    use katakv_model_actors::scopes::GUARANTEES;
+    use katakv_model_policy::Subject;
+    use katakv_model_ui::report::PartResult;
 
     #[test]
     fn a_guarantee_needs_all_its_checks_and_lack_of_memory_excuses_no_violation() {

@@ -18,12 +18,12 @@ use super::{generated, guarantee, mix, model, recorded, replay, serving, simulat
 use crate::machine;
 use crate::seeded_bugs::matrix::Matrix;
 use anyhow::Context;
-use katakv_model_lib::process::terminal::Progress;
-use katakv_model_lib::scopes::{GUARANTEES, Guarantee};
-use katakv_model_lib::{Scope, ScopeSet, scopes};
+use katakv_model_actors::process::terminal::Progress;
+use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
+use katakv_model_actors::{Scope, ScopeSet, scopes};
 use katakv_model_proof as proof;
 use katakv_model_search::scenarios::WHOLE_DESIGN;
-use katakv_model_show::table;
+use katakv_model_ui::table;
 use katakv_simulation::data_dir::DataDir;
 use runner::{Runner, Task};
 use std::ops::RangeInclusive;

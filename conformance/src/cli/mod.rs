@@ -43,12 +43,12 @@ use crate::seeded_bugs::layers::{self, Layer};
 use crate::seeded_bugs::matrix::Matrix;
 use args::{Args, Command};
 use clap::{CommandFactory, FromArgMatches};
-use katakv_model_lib::process::terminal::{note, say};
-use katakv_model_lib::scopes;
+use katakv_model_actors::process::terminal::{note, say};
+use katakv_model_actors::scopes;
 use katakv_model_search::check::Verdict;
-use katakv_model_show::help;
-use katakv_model_show::junit::{self, Case};
-use katakv_model_show::report::Report;
+use katakv_model_ui::help;
+use katakv_model_ui::junit::{self, Case};
+use katakv_model_ui::report::Report;
 use katakv_simulation::data_dir::DataDir;
 use recorded::print_step;
 use std::io::{stdin, stdout};
@@ -85,7 +85,7 @@ pub fn exit_code(result: anyhow::Result<bool>) -> ExitCode {
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
             note(format_args!("katakv-conformance: {error:#}"));
-            if error.is::<katakv_suite::promises::UsageError>() {
+            if error.is::<katakv_blackbox::promises::UsageError>() {
                 ExitCode::from(2)
             } else {
                 ExitCode::FAILURE
@@ -166,7 +166,7 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
             (replay::replay(selection, data_dir.path(), report)?, output.json)
         }
         Command::Test(test) => return test.run(junit),
-        Command::Replica => return katakv_suite::adapter::serve(stdin().lock(), stdout()).map(|()| true),
+        Command::Replica => return katakv_blackbox::adapter::serve(stdin().lock(), stdout()).map(|()| true),
         Command::Simulate { seeds, json } => (simulate::simulate(&seeds)?, json),
         Command::Validate { dir, scopes, json } => {
             let validated = recorded::validate(&dir, &scopes);

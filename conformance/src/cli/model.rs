@@ -1,8 +1,8 @@
 //! The checks that need the model alone. `katakv-model` has more of them, and more options.
 
 use super::part::{Part, number};
-use katakv_model_lib::Scope;
-use katakv_model_lib::process::terminal::{ParallelProgress, Progress, say};
+use katakv_model_actors::Scope;
+use katakv_model_actors::process::terminal::{ParallelProgress, Progress, say};
 use katakv_model_mutants::{self as mutants, Mutant};
 use katakv_model_proof as proof;
 use katakv_model_proof::threads::side_by_side;
@@ -12,8 +12,8 @@ use katakv_model_search::matrix::Matrix;
 use katakv_model_search::own::Outcome;
 use katakv_model_search::verdicts::{self, PropertyVerdict};
 use katakv_model_search::{mutant_search, watchdog};
-use katakv_model_show::report::{PartResult, Report};
-use katakv_model_show::{json, live_check, outcomes, table};
+use katakv_model_ui::report::{PartResult, Report};
+use katakv_model_ui::{json, live_check, outcomes, table};
 use serde_json::json;
 
 /// Searches those of `scopes` that `report` has no result for, and adds the results to it. With `verbose`, prints

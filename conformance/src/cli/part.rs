@@ -1,10 +1,10 @@
 //! What a check returns.
 
 use crate::seeded_bugs::matrix::Matrix;
-use katakv_model_lib::process::terminal::say;
-pub(super) use katakv_model_lib::process::text::grouped as number;
+use katakv_model_actors::process::terminal::say;
+pub(super) use katakv_model_actors::process::text::grouped as number;
 use katakv_model_search::check::Verdict;
-use katakv_model_show::junit::Case;
+use katakv_model_ui::junit::Case;
 use serde_json::{Value, json};
 use std::path::Path;
 

@@ -1,10 +1,10 @@
 //! `test --promises` and `test --replay`: any program as all replicas, judged by its guarantees.
 
-use katakv_model_lib::process::terminal::{note, say};
+use katakv_blackbox::Program;
+use katakv_blackbox::promises::{self, Guarantee, Plan};
+use katakv_model_actors::process::terminal::{note, say};
 use katakv_model_search::shard::Shard;
-use katakv_model_show::junit;
-use katakv_suite::Program;
-use katakv_suite::promises::{self, Guarantee, Plan};
+use katakv_model_ui::junit;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! A failure on whole servers as a page.
 
-use katakv_model_show::diagram::{self, TraceSteps};
 use katakv_model_trace::Trace;
+use katakv_model_ui::diagram::{self, TraceSteps};
 use katakv_simulation::replay::Divergence;
 
 /// So many recorded steps are drawn.

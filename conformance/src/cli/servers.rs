@@ -5,7 +5,7 @@ use super::part::{Part, next_steps, number};
 use super::server_page;
 use crate::replay::servers::ServerTrace;
 use anyhow::{Context, ensure};
-use katakv_model_lib::process::terminal::{ParallelProgress, note};
+use katakv_model_actors::process::terminal::{ParallelProgress, note};
 use katakv_model_proof::threads::side_by_side;
 use katakv_simulation::replay::{Divergence, Obstacle, Verdict};
 use serde_json::{Value, json};

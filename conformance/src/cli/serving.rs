@@ -1,10 +1,10 @@
 //! The model of the server's own rules that belongs to a guarantee.
 
 use super::part::number;
-use katakv_model_lib::process::terminal::Progress;
-use katakv_model_lib::scopes::Guarantee;
+use katakv_model_actors::process::terminal::Progress;
+use katakv_model_actors::scopes::Guarantee;
+use katakv_model_policy::{Finding, Outcome, Subject};
 use katakv_model_search::check::Verdict;
-use katakv_model_serving::{Finding, Outcome, Subject};
 use serde_json::{Value, json};
 
 /// The result of one such model.

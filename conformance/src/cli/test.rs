@@ -1,12 +1,12 @@
 //! `test`: any program as a replica, stage by stage.
 
 use super::promises::{Promises, Shared};
-use katakv_model_lib::process::terminal::{ParallelProgress, note, say};
-use katakv_model_lib::process::text::grouped;
+use katakv_blackbox::{Cases, Failure, Program, Stage};
+use katakv_model_actors::process::terminal::{ParallelProgress, note, say};
+use katakv_model_actors::process::text::grouped;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::shard::Shard;
-use katakv_model_show::junit::{self, Case};
-use katakv_suite::{Cases, Failure, Program, Stage};
+use katakv_model_ui::junit::{self, Case};
 use serde_json::{Value, json};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

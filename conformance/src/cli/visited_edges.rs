@@ -2,7 +2,7 @@
 
 use super::args::REPLAYED;
 use super::main_job::found;
-use katakv_model_lib::Scope;
+use katakv_model_actors::Scope;
 use katakv_validate::coverage::{self, NOT_COMPARED, TransitionCounts};
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 use crate::replay::real::answer_as;
 use anyhow::ensure;
 use katakv_core::{Log, Sound, fate};
-use katakv_model_lib::{Action, Msg, State, System, Transition, scopes};
+use katakv_model_actors::{Action, Msg, State, System, Transition, scopes};
 use katakv_model_mutants::{Killer, Mutant};
 use katakv_model_trace::Trace;
 use katakv_simulation::replay::obstacle_of_step;

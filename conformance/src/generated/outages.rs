@@ -3,7 +3,7 @@
 use super::{Case, Test, name};
 use crate::replay::interleaved::walk_in;
 use crate::replay::servers::ServerTrace;
-use katakv_model_lib::{Action, State};
+use katakv_model_actors::{Action, State};
 use katakv_model_trace::Trace;
 use katakv_simulation::outage::{Load, Outage, Work};
 use katakv_simulation::plan::FaultKind;

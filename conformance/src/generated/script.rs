@@ -4,7 +4,7 @@
 
 use anyhow::bail;
 use katakv_core::Effect;
-use katakv_model_lib::words::records::record_text;
+use katakv_model_actors::words::records::record_text;
 use katakv_model_trace::{Claimed, Trace};
 use std::iter;
 

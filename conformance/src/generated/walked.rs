@@ -7,7 +7,7 @@ use crate::replay::real::ServerStep::{
 };
 use anyhow::Context;
 use katakv_core::Log as _;
-use katakv_model_lib::{Action, MemNode};
+use katakv_model_actors::{Action, MemNode};
 use katakv_model_trace::Trace;
 
 const CHECKPOINTS: [ServerStep; 2] = [Checkpoint { worker: 0 }, Checkpoint { worker: 1 }];

@@ -4,10 +4,10 @@
 use super::{HANG_TIMEOUT, Processes, node_ids, runtime};
 use anyhow::{Context, ensure};
 use katakv_client::client::{Client, ClientOptions, Error, ReadPreference, WriteResponse};
-use katakv_common::session::Session;
 use katakv_core::{AckLevel, NodeId, Partition};
 use katakv_server::server::CHECKPOINT_BYTES;
 use katakv_validate::{Report, validate};
+use katakv_wire::session::Session;
 use std::path::Path;
 use std::time::Instant;
 

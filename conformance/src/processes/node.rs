@@ -1,9 +1,9 @@
 //! What one of the processes runs: the server that `katakv serve` starts, without the command line around it.
 
-use katakv_common::wire::ClusterId;
 use katakv_core::{NodeId, REPLICAS};
 use katakv_node::event_log::EventLogConfig;
 use katakv_server::server::{self, ServerConfig};
+use katakv_wire::wire::ClusterId;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::net::SocketAddr;

@@ -2,9 +2,9 @@
 
 use crate::replay::real::Mismatch;
 use crate::replay::shrink::ShrunkTrace;
-use katakv_model_show::diagram::{self, TraceSteps};
 use katakv_model_trace::ReplayError;
 use katakv_model_trace::divergence::BETWEEN;
+use katakv_model_ui::diagram::{self, TraceSteps};
 
 pub fn page(shortest: &ShrunkTrace) -> Result<String, ReplayError> {
     let mut steps = TraceSteps::of(&shortest.trace)?;

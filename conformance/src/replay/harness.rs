@@ -27,8 +27,8 @@
 use crate::replay::client;
 use crate::replay::model_run::ModelRun;
 use crate::replay::real::{Mismatch, RealCluster, fork, is_at_client};
-use katakv_model_lib::Action;
-use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_actors::Action;
+use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_trace::Trace;
 use std::collections::{BTreeMap, HashMap};

@@ -1,6 +1,6 @@
 //! The model's side of a replay: the transitions that real nodes have to match.
 
-use katakv_model_lib::{Action, State, System, Transition};
+use katakv_model_actors::{Action, State, System, Transition};
 use katakv_model_trace::{ReplayError, Trace};
 
 /// The model of one scope, and its path through the most recent trace.

@@ -1,7 +1,7 @@
 //! A trace for whole servers: its file, and how it is shrunk. `katakv_simulation::replay` runs it.
 
 use super::shrink::possible;
-use katakv_model_lib::process::terminal::ParallelProgress;
+use katakv_model_actors::process::terminal::ParallelProgress;
 use katakv_model_search::shrink::fewer_steps;
 use katakv_model_trace::Trace;
 use katakv_simulation::replay::{Setup, Verdict, replay};

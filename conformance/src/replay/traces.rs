@@ -3,7 +3,7 @@
 use crate::replay::shrink;
 use anyhow::{Context, anyhow, ensure};
 use katakv_core::Sound;
-use katakv_model_lib::{Scope, ScopeSet, System, scopes};
+use katakv_model_actors::{Scope, ScopeSet, System, scopes};
 use katakv_model_search::check;
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_search::graph::Graph;

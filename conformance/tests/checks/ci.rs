@@ -16,7 +16,7 @@ printf 'katakv-core v1\nserde v1\n'
 
 /// Makes the project. Only the script `$2` is the real one, which is in `$1`.
 const PROJECT: &str = r#"
-mkdir -p programs project/.ci project/conformance/{python,redis,releases} project/model/{core,serving}/src project/target/release
+mkdir -p programs project/.ci project/conformance/{python,redis,releases} project/model/{core,policy}/src project/target/release
 printf %s "$PROGRAM" > program
 chmod +x program
 for name in programs/{actionlint,apt-get,cargo,git,lychee,tclsh} project/target/release/katakv \
@@ -116,7 +116,7 @@ fn nothing_is_regenerated_unless_the_model_holds() {
     }
     let project = Project::new(".ci/regenerate");
     assert!(project.run(&[], ("FAILS", "")).0);
-    for guarantee in &katakv_model_lib::scopes::GUARANTEES {
+    for guarantee in &katakv_model_actors::scopes::GUARANTEES {
         let file = format!("conformance/generated/{}.trace", guarantee.name);
         assert!(project.calls().iter().any(|call| call.ends_with(&file)), "{file}");
     }

@@ -3,9 +3,9 @@
 
 use katakv::server::{CHECKPOINT_BYTES, DISK_RESERVE_BYTES, TTL_KEYS_MAX, Timing};
 use katakv_core::{Limits, Message, Rules, Sound, WRITES_IN_FLIGHT_MAX};
-use katakv_model_lib::process::text::grouped;
-use katakv_model_lib::scopes::Guarantee;
-use katakv_model_lib::{ScopeSet, properties, scopes};
+use katakv_model_actors::process::text::grouped;
+use katakv_model_actors::scopes::Guarantee;
+use katakv_model_actors::{ScopeSet, properties, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::mix::{FEATURES, Features};
 use katakv_model_search::scenarios::{self, Scenario};
@@ -28,7 +28,7 @@ fn documents() -> Vec<(String, String)> {
         "conformance",
         "conformance/simulation",
         "impl",
-        "impl/convert",
+        "impl/extras/convert",
         "impl/storage",
         "model",
     ];

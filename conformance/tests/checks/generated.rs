@@ -100,7 +100,7 @@ fn an_outage_runs_by_its_name_and_is_a_junit_case() {
 #[ignore = "it searches for a minute; the part `golden` of CI runs it"]
 fn the_stored_traces_are_those_that_generate_selects() {
     let dir = tempfile::tempdir().unwrap();
-    for name in katakv_model_lib::scopes::GUARANTEES.iter().map(|it| it.name) {
+    for name in katakv_model_actors::scopes::GUARANTEES.iter().map(|it| it.name) {
         let file = dir.path().join(name);
         let (code, out, err) = run(&["generate", "--guarantee", name, "-o", file.to_str().unwrap()]);
         assert_eq!(code, 0, "{out}{err}");

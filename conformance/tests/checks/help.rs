@@ -73,7 +73,7 @@ fn the_commands_of_the_store_come_in_groups() {
 
 #[test]
 fn the_checkers_begin_with_the_guarantees_and_group_their_commands() {
-    let guarantees = katakv_model_lib::scopes::GUARANTEES
+    let guarantees = katakv_model_actors::scopes::GUARANTEES
         .each_ref()
         .map(|guarantee| guarantee.name);
     for (program, others) in [

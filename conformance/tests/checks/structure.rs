@@ -148,7 +148,7 @@ fn the_model_imports_only_what_is_drawn_below() {
     let page = read(&root().join("model/README.md"));
     let arrows = page.lines().filter_map(|line| line.trim().split_once(" --> "));
     let drawn = closure(&arrows.map(|(from, to)| (from.into(), to.into())).collect());
-    let imports = modules("model/lib");
+    let imports = modules("model/actors");
     let undrawn = Vec::from_iter(imports.difference(&drawn));
     assert!(undrawn.is_empty() && !imports.is_empty(), "{undrawn:?}");
 }

@@ -53,7 +53,7 @@ fn a_saved_finding_opens_in_the_explorer() {
     let ours = env!("CARGO_BIN_EXE_katakv-conformance");
     let saved = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/suite/src/promises/tests/forgotten-vote.json"
+        "/blackbox/src/promises/tests/forgotten-vote.json"
     );
     let dir = tempfile::tempdir().unwrap();
     for (node, words) in [

@@ -17,7 +17,7 @@ fn the_replay_of_a_guarantee_takes_every_edge_of_its_scopes_and_runs_the_client(
         let scopes = found["scopes"].as_array().unwrap();
         assert_eq!(
             scopes.len(),
-            katakv_model_lib::scopes::GUARANTEES[0].scopes.len(),
+            katakv_model_actors::scopes::GUARANTEES[0].scopes.len(),
             "{out}"
         );
         assert!(

@@ -3,7 +3,7 @@
 use crate::programs::run_in;
 use katakv_conformance::replay::traces;
 use katakv_model_trace::Trace;
-use katakv_test_support::samples::{RELEASES, Samples, files};
+use katakv_testkit::samples::{RELEASES, Samples, files};
 use std::fs;
 
 #[test]

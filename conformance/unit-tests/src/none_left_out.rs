@@ -2,7 +2,7 @@
 //!
 //! Cargo compiles a library a second time for its unit tests, and has one level of optimisation for a whole package.
 //! Where the unit tests are too short to repay that, a crate sets `test = false`, and this unoptimised package compiles
-//! the same source files as its own test targets. The tests of `model/lib`, `model/search` and `impl/node` do repay it.
+//! the same source files as its own test targets. The tests of `model/actors`, `model/search` and `impl/node` do repay it.
 
 use serde::Deserialize;
 use std::fs;

@@ -1,9 +1,9 @@
 //! What can be wrong with a recorded event.
 
 use crate::property_list::BrokenProperty;
-use katakv_common::wire::limits::LimitError;
 use katakv_core::{RecoverError, Timer, Violation};
 use katakv_node::event_log::EventLogError;
+use katakv_wire::wire::limits::LimitError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum EventError {

@@ -9,8 +9,8 @@ use anyhow::{Context, bail, ensure};
 use katakv_core::{
     Effect, Input, MemStore, Message, PARTITIONS, Partition, Reply, Request, Role, SnapshotData, StoreData,
 };
-use katakv_model_lib::MemNode;
-use katakv_model_show::diagram::{RecordedStep, TraceSteps};
+use katakv_model_actors::MemNode;
+use katakv_model_ui::diagram::{RecordedStep, TraceSteps};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
@@ -304,7 +304,7 @@ mod tests {
 
     #[test]
     fn the_story_of_a_key_has_its_requests_copies_and_answers_and_the_election() {
-        let trace = katakv_model_show::trace_source::find("tiny", Some("acknowledged at quorum"), 0).unwrap();
+        let trace = katakv_model_ui::trace_source::find("tiny", Some("acknowledged at quorum"), 0).unwrap();
         let system = trace.system().unwrap();
         let story = |key: &str, kept: &str| {
             let partition = Partition::of_key(key.as_bytes());

@@ -12,7 +12,7 @@ use super::replicas::Replicas;
 use katakv_core::{
     EntryId, Input, Log, Members, Membership, Message, NodeId, RequestBody, RequestId, StoreData,
 };
-use katakv_model_lib::DynRules;
+use katakv_model_actors::DynRules;
 use katakv_node::event_log::Checksum;
 
 #[derive(Default)]
@@ -224,9 +224,7 @@ impl Group {
         }
         let undone = self.replicas.get(id).and_then(|replica| replica.expected.first());
         undone.map_or(Ok(()), |effect| {
-            Err(EventError::Undone(katakv_model_show::diagram::effect_text(
-                effect,
-            )))
+            Err(EventError::Undone(katakv_model_ui::diagram::effect_text(effect)))
         })
     }
 }

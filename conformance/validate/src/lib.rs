@@ -40,10 +40,10 @@ pub use report::Report;
 
 use excerpt::Watch;
 use group::Group;
-use katakv_common::wire::ClusterId;
 use katakv_core::{NodeId, PARTITIONS, Partition};
-use katakv_model_lib::DynRules;
+use katakv_model_actors::DynRules;
 use katakv_node::event_log::{EventLogError, EventLogReader};
+use katakv_wire::wire::ClusterId;
 use node::NodeReplay;
 use properties::{NOT_CHECKED, PROPERTIES};
 use recording::network::{Envelope, RecordedNetwork};

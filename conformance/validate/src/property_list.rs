@@ -144,7 +144,7 @@ impl CheckCounts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_model_lib::properties;
+    use katakv_model_actors::properties;
     use std::collections::BTreeSet;
 
     #[test]

@@ -3,10 +3,10 @@
 use crate::health::{Health, PeerHealth};
 use crate::inbox::Inbox;
 use katakv_client::client::Cluster;
-use katakv_common::Address;
-use katakv_common::placement::{LISTING, Layout};
-use katakv_common::wire::{LayoutChange, UpgradeReply};
 use katakv_core::{Epoch, NodeId, Refusal};
+use katakv_wire::Address;
+use katakv_wire::placement::{LISTING, Layout};
+use katakv_wire::wire::{LayoutChange, UpgradeReply};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -153,7 +153,7 @@ fn without_conflicts(mut found: Vec<(NodeId, Address)>, layout: &Layout) -> Vec<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::placement::{Nodes, Placement};
+    use katakv_wire::placement::{Nodes, Placement};
 
     #[test]
     fn the_leader_corrects_its_own_address_only_if_another_node_has_taken_it() {

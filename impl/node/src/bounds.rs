@@ -1,9 +1,9 @@
 //! The bounds of a node: how much may queue up, and how long to wait. Those of its connections are in
-//! [`katakv_net::bounds`].
+//! [`katakv_listener::bounds`].
 
-use katakv_common::wire::limits;
 use katakv_core::PARTITIONS;
 use katakv_storage::{store, wal};
+use katakv_wire::wire::limits;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 

@@ -108,8 +108,8 @@ mod tests {
     use crate::config::ServerConfig;
     use crate::dir_lock::DirLock;
     use crate::driver::Driver;
-    use katakv_common::wire::ClusterId;
     use katakv_core::NodeId;
+    use katakv_wire::wire::ClusterId;
     use std::assert_matches;
     use std::fs;
     use std::net::SocketAddr;

@@ -14,10 +14,10 @@
 //! files, fits into the rest. The node still answers reads. It leads only if no other replica is fit: see `health.rs`.
 
 use super::bounds;
-use katakv_common::wire::DiskUsage;
 use katakv_core::{Epoch, Message, Op, RequestBody, Transaction};
 use katakv_platform as platform;
 use katakv_storage::disk::disk;
+use katakv_wire::wire::DiskUsage;
 use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -4,13 +4,13 @@ use super::bounds::WORKERS_MAX;
 use super::driver::OpenError;
 use super::event_log::EventLogError;
 use super::timing::Timing;
-use katakv_common::placement::SameAddress;
-use katakv_common::security::SecurityError;
 use katakv_core::NodeId;
-use katakv_net::capacity::BoundTooSmall;
-use katakv_net::listener::ListenError;
+use katakv_listener::capacity::BoundTooSmall;
+use katakv_listener::listener::ListenError;
 use katakv_storage::store::StoreError;
 use katakv_storage::wal::WalError;
+use katakv_wire::placement::SameAddress;
+use katakv_wire::security::SecurityError;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 

@@ -7,12 +7,12 @@ use super::bounds;
 use super::gather::Gather;
 pub use super::gather::Report;
 use super::reply_slot::{ReplySlot, Responder};
-use katakv_common::wire::{
+use katakv_core::{NodeId, Partition, Reply, RequestId};
+use katakv_listener::handle::ConnectionHandle;
+use katakv_storage::wal::{GroupResult, Synced};
+use katakv_wire::wire::{
     ClientReply, ClientRequest, DiskUsage, LayoutChange, PeerFrame, Starts, Status, UpgradeReply,
 };
-use katakv_core::{NodeId, Partition, Reply, RequestId};
-use katakv_net::handle::ConnectionHandle;
-use katakv_storage::wal::{GroupResult, Synced};
 use std::sync::Arc;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};

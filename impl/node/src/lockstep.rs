@@ -21,8 +21,6 @@
 
 use crate::driver::{Driver, DriverConfig, HandleError, OpenError, OutgoingSnapshot, Output, Replica};
 use katakv_codec::{self as codec, DecodeError};
-use katakv_common::placement::Placement;
-use katakv_common::wire::{ClusterId, Items, NodeFrame, SnapshotFrame, SnapshotPart, frame};
 use katakv_core::data_dir::Survey;
 use katakv_core::{
     Bytes, Effect, Entry, EntryId, Input, Limits, MemLog, MemStore, Message, Node, NodeId, Partition, Reply,
@@ -30,6 +28,8 @@ use katakv_core::{
 };
 use katakv_storage::store::StoreError;
 use katakv_storage::wal::{Appended, Lsn, Wal, WalConfig, WalError};
+use katakv_wire::placement::Placement;
+use katakv_wire::wire::{ClusterId, Items, NodeFrame, SnapshotFrame, SnapshotPart, frame};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -5,10 +5,10 @@
 
 use super::standing::Standing;
 use super::worker_progress::WorkerProgress;
-use katakv_common::security::Credentials;
-use katakv_common::wire::{PartitionStatus, ScrubReport};
 use katakv_core::{Ailment, Partition};
-use katakv_net::capacity::counters::{BoundCounters, metrics_text};
+use katakv_listener::capacity::counters::{BoundCounters, metrics_text};
+use katakv_wire::security::Credentials;
+use katakv_wire::wire::{PartitionStatus, ScrubReport};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -305,7 +305,7 @@ fn histogram() -> Histogram {
 mod tests {
     use super::*;
     use katakv_core::{EntryId, Epoch, Index};
-    use katakv_net::capacity::counters::Bound;
+    use katakv_listener::capacity::counters::Bound;
     use std::collections::BTreeSet;
 
     #[test]

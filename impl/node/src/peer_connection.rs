@@ -5,13 +5,13 @@
 
 use super::bounds;
 use super::peer_link::{Link, UNANSWERED_MAX};
-use katakv_common::placement::{Layout, WholeLayout};
-use katakv_common::wire::greeting::{BOOTSTRAPS, UPGRADES};
-use katakv_common::wire::health::{HealthAnswer, HealthQuestion};
-use katakv_common::wire::{
+use katakv_core::{Ailment, Entry, Message, NodeId};
+use katakv_wire::placement::{Layout, WholeLayout};
+use katakv_wire::wire::greeting::{BOOTSTRAPS, UPGRADES};
+use katakv_wire::wire::health::{HealthAnswer, HealthQuestion};
+use katakv_wire::wire::{
     Introduction, NodeFrame, PeerFrame, PeerNews, PeerNote, SnapshotFrame, Starts, frame,
 };
-use katakv_core::{Ailment, Entry, Message, NodeId};
 use parking_lot::Mutex;
 use std::mem;
 use std::sync::Arc;

@@ -5,10 +5,10 @@
 
 use crate::peers::Peers;
 use katakv_client::client::Cluster;
-use katakv_common::wire::Outlook;
 use katakv_core::NodeId;
 use katakv_core::takeover::Obstacle;
-use katakv_serving::replica::Files;
+use katakv_policy::replica::Files;
+use katakv_wire::wire::Outlook;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! How a node replies to a request.
 
-use katakv_common::span::Span;
-use katakv_common::wire::{ClientReply, ClusterId, Response};
 use katakv_core::{NodeId, Refusal, Reply};
-use katakv_net::replies::ReplyPermit;
+use katakv_listener::replies::ReplyPermit;
+use katakv_wire::span::Span;
+use katakv_wire::wire::{ClientReply, ClusterId, Response};
 use tokio::sync::OwnedSemaphorePermit;
 
 /// Who replies.

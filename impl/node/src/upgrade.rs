@@ -5,11 +5,11 @@
 use super::dir_lock::DirWriter;
 use super::driver::version_file;
 use katakv_client::client::Cluster;
-use katakv_common::wire::greeting::{Greeting, SPOKEN};
 use katakv_core::{UpgradeState, WireVersion};
-use katakv_net::error::ConnectionError;
+use katakv_listener::error::ConnectionError;
 use katakv_platform::Watched;
 use katakv_storage::wal::Identity;
+use katakv_wire::wire::greeting::{Greeting, SPOKEN};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -127,9 +127,9 @@ impl Upgrade {
 mod tests {
     use super::*;
     use crate::dir_lock::DirLock;
-    use katakv_common::wire::greeting::{FIRST, Release, UPGRADES};
-    use katakv_common::wire::{ClusterId, NodeVersions, UpgradeReply, frame};
     use katakv_core::NodeId;
+    use katakv_wire::wire::greeting::{FIRST, Release, UPGRADES};
+    use katakv_wire::wire::{ClusterId, NodeVersions, UpgradeReply, frame};
     use std::net::SocketAddr;
     use tokio::io::AsyncWriteExt;
     use tokio::net::TcpListener;

@@ -1,7 +1,7 @@
 //! Why a command failed, as clients of Redis read it: a code in capitals, then a text.
 
 use katakv_client::client::{Error, NEVER_WRITTEN};
-use katakv_common::wire::Cause;
+use katakv_wire::wire::Cause;
 use std::fmt::Display;
 
 /// What kind of error a reply is.

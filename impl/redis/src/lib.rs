@@ -1,7 +1,7 @@
 //! The Redis protocol: clients of Redis can use this store as they are.
 //!
 //! Nodes and routers listen for them at an address of their own, and execute their commands as clients of the
-//! cluster. Leaders answer its reads. Each connection has a [`Session`](katakv_common::session::Session), too: so it
+//! cluster. Leaders answer its reads. Each connection has a [`Session`](katakv_wire::session::Session), too: so it
 //! learns of a loss, and can read from followers without going back in time.
 //!
 //! - `request.rs`: bytes to commands; `answer.rs` and `failure.rs`: answers to bytes
@@ -33,14 +33,14 @@ use commands::keyspace::Lanes;
 use commands::scripts::{Scripts, Threads};
 use cursors::Cursors;
 use katakv_client::client::{Client, Cluster};
-use katakv_common::clock::Clock;
-use katakv_common::security::Credentials;
-use katakv_net::accept;
-use katakv_net::capacity::Capacity;
-use katakv_net::closing::Closing;
-use katakv_net::listener::Listener;
+use katakv_listener::accept;
+use katakv_listener::capacity::Capacity;
+use katakv_listener::closing::Closing;
+use katakv_listener::listener::Listener;
 use katakv_platform as platform;
 use katakv_platform::tcp::BoxFuture;
+use katakv_wire::clock::Clock;
+use katakv_wire::security::Credentials;
 use rand::RngExt;
 use std::sync::Arc;
 use tokio::time::Instant;

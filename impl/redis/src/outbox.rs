@@ -3,13 +3,13 @@
 //! Many libraries send a whole pipeline before they read the first answer. So a connection goes on with the next
 //! requests while the client does not read. What waits for the client takes memory from the budget of all connections.
 
-use katakv_common::stream::WriteHalf;
-use katakv_net::bounds::{LINGER_SILENCE, WRITE_TIMEOUT};
-use katakv_net::capacity::budget::Share;
-use katakv_net::closing::linger;
-use katakv_net::error::ConnectionError;
-use katakv_net::exchange::Reader;
+use katakv_listener::bounds::{LINGER_SILENCE, WRITE_TIMEOUT};
+use katakv_listener::capacity::budget::Share;
+use katakv_listener::closing::linger;
+use katakv_listener::error::ConnectionError;
+use katakv_listener::exchange::Reader;
 use katakv_platform::wait;
+use katakv_wire::stream::WriteHalf;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;

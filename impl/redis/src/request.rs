@@ -4,12 +4,12 @@
 //! lists within lists, and a few megabytes of these exhaust its stack.
 
 use katakv_core::Bytes;
-use katakv_net::bounds::{CLIENT_FRAME_BYTES_MAX, FRAME_PART_BYTES, FRAME_TIMEOUT};
-use katakv_net::capacity::Capacity;
-use katakv_net::capacity::budget::Share;
-use katakv_net::error::ConnectionError;
-use katakv_net::exchange::{Incoming, READ_BYTES, Reader};
-use katakv_net::handle::ConnectionHandle;
+use katakv_listener::bounds::{CLIENT_FRAME_BYTES_MAX, FRAME_PART_BYTES, FRAME_TIMEOUT};
+use katakv_listener::capacity::Capacity;
+use katakv_listener::capacity::budget::Share;
+use katakv_listener::error::ConnectionError;
+use katakv_listener::exchange::{Incoming, READ_BYTES, Reader};
+use katakv_listener::handle::ConnectionHandle;
 use katakv_platform::wait;
 use std::collections::VecDeque;
 use std::io;
@@ -263,8 +263,8 @@ fn number(digits: &[u8]) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_net::capacity::ConnectionBounds;
-    use katakv_net::capacity::counters::BoundCounters;
+    use katakv_listener::capacity::ConnectionBounds;
+    use katakv_listener::capacity::counters::BoundCounters;
 
     async fn read_all(bytes: &[u8]) -> Result<Vec<String>, String> {
         read_all_of(false, bytes).await

@@ -3,10 +3,10 @@
 use super::exit::{CliError, Code};
 use super::print;
 use super::process::router;
-use katakv_common::wire::ClusterId;
 use katakv_core::NodeId;
 use katakv_server::config::{ConfigFile, EXAMPLE};
 use katakv_server::server::ServerConfig;
+use katakv_wire::wire::ClusterId;
 use std::path::{Path, PathBuf};
 
 /// Print an example configuration file, or check a file

@@ -1,8 +1,8 @@
 //! How a command ends: an exit code for scripts, and a message for people.
 
 use katakv_client::client::Error;
-use katakv_common::session::SessionFileError;
 use katakv_core::{LostRange, Partition};
+use katakv_wire::session::SessionFileError;
 use std::fmt::Display;
 
 /// The exit codes. `katakv --help` lists them.

@@ -1,7 +1,7 @@
-//! Reports [spans](katakv_common::span) to an OpenTelemetry collector, if one is named.
+//! Reports [spans](katakv_wire::span) to an OpenTelemetry collector, if one is named.
 
 use crate::cli::exit::CliError;
-use katakv_common::span::begin_spans;
+use katakv_wire::span::begin_spans;
 use opentelemetry::global;
 use opentelemetry_http::hyper::HyperClient;
 use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};

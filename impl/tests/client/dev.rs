@@ -15,7 +15,7 @@ use std::process::{Child, Stdio};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-pub use katakv_test_support::nodes::free_ports;
+pub use katakv_testkit::nodes::free_ports;
 
 /// A running `katakv dev`. It is killed when this is dropped, and its children end with it.
 struct Dev {

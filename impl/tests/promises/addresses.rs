@@ -2,8 +2,8 @@
 
 use crate::{FOUNDERS, settled, status, until, unused_address};
 use katakv_core::NodeId;
-use katakv_test_support::cli::Cli;
-use katakv_test_support::nodes::Process;
+use katakv_testkit::cli::Cli;
+use katakv_testkit::nodes::Process;
 use serde_json::json;
 use std::fs;
 

@@ -18,8 +18,8 @@ mod transfer;
 
 use katakv::loopback::unused_addresses;
 use katakv_core::{NodeId, Partition};
-use katakv_test_support::TEST_TIMEOUT;
-use katakv_test_support::nodes::Nodes;
+use katakv_testkit::TEST_TIMEOUT;
+use katakv_testkit::nodes::Nodes;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;

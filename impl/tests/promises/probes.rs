@@ -2,7 +2,7 @@
 
 use crate::{settled, until, unused_address};
 use katakv_core::NodeId;
-use katakv_test_support::cli::Cli;
+use katakv_testkit::cli::Cli;
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

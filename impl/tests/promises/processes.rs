@@ -4,9 +4,9 @@ use crate::{key_in, settled, until, unused_address};
 use katakv::wire::PartitionStatus;
 use katakv_core::{Membership, NodeId};
 use katakv_server::child::Child;
-use katakv_test_support::cli::{Cli, katakv, words};
-use katakv_test_support::nodes::{Nodes, signal};
-use katakv_test_support::redis_client::RedisClient;
+use katakv_testkit::cli::{Cli, katakv, words};
+use katakv_testkit::nodes::{Nodes, signal};
+use katakv_testkit::redis_client::RedisClient;
 use std::fs;
 use std::process::Command;
 

@@ -3,9 +3,9 @@
 use crate::{FOUNDERS, key_in, settled, until};
 use katakv::client::{ClusterId, Session};
 use katakv_core::NodeId;
-use katakv_test_support::cli::{Cli, Output};
-use katakv_test_support::nodes::Nodes;
-use katakv_test_support::samples::{self, files};
+use katakv_testkit::cli::{Cli, Output};
+use katakv_testkit::nodes::Nodes;
+use katakv_testkit::samples::{self, files};
 use std::path::{Path, PathBuf};
 
 async fn recover(dirs: &[PathBuf], to: &Path, code: i32) -> Output {

@@ -3,9 +3,9 @@
 use katakv::client::{Client, ClientOptions, ClusterId, Error, Session};
 use katakv::session;
 use katakv_core::{EntryId, Epoch, Index, Partition, Reply, ScanPage};
-use katakv_test_support::TEST_TIMEOUT;
-use katakv_test_support::cli::Cli;
-use katakv_test_support::fake_node::{CLUSTER, FakeNode, Reaction, lost, value, written};
+use katakv_testkit::TEST_TIMEOUT;
+use katakv_testkit::cli::Cli;
+use katakv_testkit::fake_node::{CLUSTER, FakeNode, Reaction, lost, value, written};
 use std::assert_matches;
 use std::fs::File;
 use std::time::Duration;

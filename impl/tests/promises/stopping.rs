@@ -2,10 +2,10 @@
 
 use crate::{until, unused_address};
 use katakv_server::child::Child;
-use katakv_test_support::cli::{Cli, katakv, words};
-use katakv_test_support::fake_node::{FakeNode, Reaction, not_leader, written};
-use katakv_test_support::nodes::signal;
-use katakv_test_support::redis_client::RedisClient;
+use katakv_testkit::cli::{Cli, katakv, words};
+use katakv_testkit::fake_node::{FakeNode, Reaction, not_leader, written};
+use katakv_testkit::nodes::signal;
+use katakv_testkit::redis_client::RedisClient;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::net::TcpStream;

@@ -1,7 +1,7 @@
 //! Commands honour their timeout, and say which stage has failed.
 
 use crate::{FOUNDERS, settled};
-use katakv_test_support::cli::Cli;
+use katakv_testkit::cli::Cli;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::copy_bidirectional;

@@ -5,9 +5,9 @@ use katakv::client::{Client, ClientOptions};
 use katakv_core::{
     AckLevel, EntryId, Epoch, Index, NodeId, Partition, Reply, RequestBody, ScanPage, Versioned,
 };
-use katakv_test_support::cli::{Cli, katakv, words};
-use katakv_test_support::fake_node::{FakeNode, Reaction, value, written};
-use katakv_test_support::nodes::free_ports;
+use katakv_testkit::cli::{Cli, katakv, words};
+use katakv_testkit::fake_node::{FakeNode, Reaction, value, written};
+use katakv_testkit::nodes::free_ports;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

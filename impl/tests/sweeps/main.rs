@@ -8,7 +8,7 @@ mod attacks;
 mod damage;
 
 use katakv::client::ClientOptions;
-use katakv_test_support::{self as support, TEST_TIMEOUT};
+use katakv_testkit::{self as support, TEST_TIMEOUT};
 use std::time::Duration;
 
 /// Long enough on any machine.

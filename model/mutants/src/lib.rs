@@ -25,7 +25,7 @@ pub use recalls::former::Former;
 pub use recalls::former::RELEASED;
 use recalls::former::{RULES_OF_0_2_0, RULES_OF_0_3_0};
 
-use katakv_model_lib::DynRules;
+use katakv_model_actors::DynRules;
 
 /// A wrong protocol.
 pub struct Mutant {

@@ -1,7 +1,7 @@
 //! What to tell a user whose search was stopped.
 
 use crate::progress::memory_mib_max;
-use katakv_model_lib::{Disks, NetworkKind, Scope, Start, Stop, scopes};
+use katakv_model_actors::{Disks, NetworkKind, Scope, Start, Stop, scopes};
 
 /// The limit of `stop` that a search with these figures has reached, in words.
 pub fn exceeded(stop: &Stop, unique: usize, seconds: f64, memory_mib: u64) -> Option<String> {

@@ -4,7 +4,7 @@
 pub use crate::options::SearchOptions;
 pub use crate::progress::{Progress, Stage};
 pub use crate::scope_report::{ScopeReport, Verdict};
-pub use katakv_model_lib::model::SystemModel;
+pub use katakv_model_actors::model::SystemModel;
 
 use crate::coverage::Coverage;
 use crate::exhaustive::Exhaustive;
@@ -18,11 +18,11 @@ use crate::recoverability::{self, Drains, Recoverability};
 use crate::scenarios::WHOLE_DESIGN;
 use crate::{shortest, shrink};
 use katakv_core::Sound;
-use katakv_model_lib::actors::Actors;
-use katakv_model_lib::process::{interrupt, memory};
-use katakv_model_lib::properties::{self, subjects, witnesses};
-use katakv_model_lib::scopes::GUARANTEES;
-use katakv_model_lib::{DynRules, Scope, ScopeSet, State, System};
+use katakv_model_actors::actors::Actors;
+use katakv_model_actors::process::{interrupt, memory};
+use katakv_model_actors::properties::{self, subjects, witnesses};
+use katakv_model_actors::scopes::GUARANTEES;
+use katakv_model_actors::{DynRules, Scope, ScopeSet, State, System};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::Trace;
 use stateright::{Checker, Expectation};
@@ -313,7 +313,7 @@ fn report(system: &System, started: Instant) -> ScopeReport {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_model_lib::scopes;
+    use katakv_model_actors::scopes;
 
     #[test]
     fn the_scope_of_the_whole_design_fails_without_its_scenario() {

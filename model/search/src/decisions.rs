@@ -9,8 +9,8 @@ use katakv_core::{
     Branch, Bytes, Coverage, EntryId, Epoch, Index, Members, Membership, Message, NodeId, Payload, Rules,
     Sound,
 };
-use katakv_model_lib::words::records::without_ids;
-use katakv_model_lib::{DynRules, System};
+use katakv_model_actors::words::records::without_ids;
+use katakv_model_actors::{DynRules, System};
 use std::cell::RefCell;
 
 /// A call whose answer is wrong.

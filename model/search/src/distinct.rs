@@ -6,9 +6,9 @@
 use crate::find::{self, Answer, Goal};
 use crate::progress::Progress;
 use crate::shortest::Visit;
-use katakv_model_lib::system::step::Step;
-use katakv_model_lib::world::digest::digest;
-use katakv_model_lib::{Action, Renaming, State, System};
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::world::digest::digest;
+use katakv_model_actors::{Action, Renaming, State, System};
 use std::collections::HashSet;
 use std::convert::Infallible;
 

@@ -1,6 +1,6 @@
 //! Classes of steps: what the coverage tables count by.
 
-use katakv_model_lib::{Action, StoreAfterCrash};
+use katakv_model_actors::{Action, StoreAfterCrash};
 use serde::{Serialize, Serializer};
 use std::fmt;
 

@@ -1,6 +1,6 @@
 //! The evidence that a search needs before it may answer "holds" or "unreachable".
 
-use katakv_model_lib::System;
+use katakv_model_actors::System;
 use std::sync::atomic::Ordering;
 
 /// Proof that a search has taken every step from every state that it has reached.

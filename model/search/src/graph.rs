@@ -4,7 +4,7 @@
 //! differ only in the names of the replicas are one state. So the edges have canonical names, which are the same
 //! in every renaming of a state. Along a path, replicas keep their names.
 
-use katakv_model_lib::{Action, Renaming, State, System, Transition};
+use katakv_model_actors::{Action, Renaming, State, System, Transition};
 use std::collections::{HashMap, VecDeque};
 
 /// In breadth-first order from the initial state, which is state 0.

@@ -7,9 +7,9 @@ use crate::find::{self, Answer};
 use crate::reached::Reached;
 use crate::scenarios::{self, Scenario};
 use crate::verdicts::PropertyVerdict;
-use katakv_model_lib::properties::witnesses;
-use katakv_model_lib::scopes::{self, Guarantee};
-use katakv_model_lib::{DynRules, Scope, System};
+use katakv_model_actors::properties::witnesses;
+use katakv_model_actors::scopes::{self, Guarantee};
+use katakv_model_actors::{DynRules, Scope, System};
 
 /// What is known of a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,8 +6,8 @@
 use crate::liveness::BuiltIn;
 use crate::mutant_search::MutantResult;
 use crate::recoverability;
-use katakv_model_lib::process::text::grouped;
-use katakv_model_lib::properties;
+use katakv_model_actors::process::text::grouped;
+use katakv_model_actors::properties;
 use katakv_model_mutants::{self as mutants, Killer};
 use katakv_model_proof::refinement;
 use serde::{Serialize, Serializer};

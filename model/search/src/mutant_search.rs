@@ -2,9 +2,9 @@
 
 use crate::liveness::BuiltIn;
 use crate::{check, recoverability, shortest};
-use katakv_model_lib::process::interrupt;
-use katakv_model_lib::properties::{self, Property};
-use katakv_model_lib::{State, System, scopes};
+use katakv_model_actors::process::interrupt;
+use katakv_model_actors::properties::{self, Property};
+use katakv_model_actors::{State, System, scopes};
 use katakv_model_mutants::{Killer, Mutant};
 use katakv_model_proof::threads::side_by_side;
 use katakv_model_trace::Trace;

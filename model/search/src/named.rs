@@ -7,9 +7,9 @@ mod explored;
 
 pub use explored::{Explored, Picture};
 
-use katakv_model_lib::model::SystemModel;
-use katakv_model_lib::properties::witnesses::{self, Seen};
-use katakv_model_lib::{Action, State, System, properties};
+use katakv_model_actors::model::SystemModel;
+use katakv_model_actors::properties::witnesses::{self, Seen};
+use katakv_model_actors::{Action, State, System, properties};
 use stateright::{Model, Property};
 use std::fmt;
 use std::hash::{Hash, Hasher};

@@ -1,8 +1,8 @@
 //! Reduces a step to its kind and its nodes, so that similar steps of different paths can be matched.
 
 use katakv_core::{Message, NodeId};
-use katakv_model_lib::world::digest::digest;
-use katakv_model_lib::{Action, Msg, Wish};
+use katakv_model_actors::world::digest::digest;
+use katakv_model_actors::{Action, Msg, Wish};
 use std::mem::discriminant;
 
 /// An action's kind, its sender and its receiver. A local action has its node as both.

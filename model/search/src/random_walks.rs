@@ -6,11 +6,11 @@
 
 use crate::options::SearchOptions;
 use crate::progress::Progress;
-use katakv_model_lib::process::memory;
-use katakv_model_lib::properties::{self, witnesses};
-use katakv_model_lib::system::step::Step;
-use katakv_model_lib::world::digest::{Digests, mix};
-use katakv_model_lib::{Action, State, System, Transition};
+use katakv_model_actors::process::memory;
+use katakv_model_actors::properties::{self, witnesses};
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::world::digest::{Digests, mix};
+use katakv_model_actors::{Action, State, System, Transition};
 use serde::Serialize;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -2,9 +2,9 @@
 //! run out before it.
 
 use katakv_core::{Index, Limits, Log};
-use katakv_model_lib::system::observed::Watcher;
-use katakv_model_lib::system::step::Arrival;
-use katakv_model_lib::{MemNode, Scope, State, System, properties};
+use katakv_model_actors::system::observed::Watcher;
+use katakv_model_actors::system::step::Arrival;
+use katakv_model_actors::{MemNode, Scope, State, System, properties};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 

@@ -3,7 +3,7 @@
 use crate::coverage;
 use crate::random_walks::Walks;
 use crate::recoverability::Recoverability;
-use katakv_model_lib::Scope;
+use katakv_model_actors::Scope;
 use katakv_model_proof::refinement;
 use katakv_model_trace::Trace;
 

@@ -6,11 +6,11 @@
 
 use crate::exhaustive::Exhaustive;
 use crate::progress::is_out_of_memory;
-use katakv_model_lib::process::{memory, panic_guard::guard_panic};
-use katakv_model_lib::properties::witnesses::{Seen, Witness};
-use katakv_model_lib::system::step::Step;
-use katakv_model_lib::world::digest::Digest;
-use katakv_model_lib::{Action, State, System, properties};
+use katakv_model_actors::process::{memory, panic_guard::guard_panic};
+use katakv_model_actors::properties::witnesses::{Seen, Witness};
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::world::digest::Digest;
+use katakv_model_actors::{Action, State, System, properties};
 use katakv_model_trace::Trace;
 use std::cell::Cell;
 use std::collections::{HashMap, VecDeque};

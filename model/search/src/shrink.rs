@@ -1,9 +1,9 @@
 //! Shortens a path that shows a fault (Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*, 2002).
 
 use crate::outline::outline;
-use katakv_model_lib::process::interrupt;
-use katakv_model_lib::system::step::Arrival;
-use katakv_model_lib::{Action, State, System};
+use katakv_model_actors::process::interrupt;
+use katakv_model_actors::system::step::Arrival;
+use katakv_model_actors::{Action, State, System};
 
 /// Leaves out pieces of `steps` for as long as the rest shows the fault: large pieces first, and at last single steps, until none
 /// can go. `shows` gets the rest, and returns those of its steps that lead to the fault.

@@ -9,7 +9,7 @@ use katakv_core::{
     AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, NodeId, Recovery,
     Reply, RequestBody, Rules, SessionRead, Sound,
 };
-use katakv_model_lib::{DynRules, MemNode, Protocol};
+use katakv_model_actors::{DynRules, MemNode, Protocol};
 use katakv_model_mutants::Mutant;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};

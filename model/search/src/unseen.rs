@@ -3,7 +3,7 @@
 use crate::check::ScopeReport;
 use crate::coverage::{Section, Seen, exceptions};
 use crate::matrix::letter;
-use katakv_model_lib::{ScopeSet, scopes};
+use katakv_model_actors::{ScopeSet, scopes};
 use std::fmt::Write;
 
 /// Something that has occurred in no scope.

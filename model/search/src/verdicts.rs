@@ -1,7 +1,7 @@
 //! The verdict on a property over several scopes. Tables, pages and JSON all take it from here.
 
 use crate::check::ScopeReport;
-use katakv_model_lib::properties;
+use katakv_model_actors::properties;
 use std::fmt;
 
 /// What is known of one property.

@@ -1,8 +1,8 @@
 //! Limits for work that cannot be asked to stop, such as parsing a large file.
 
 use crate::progress::{HAS_LACKED_MEMORY, POLL, is_out_of_memory, memory_mib_max, share};
-use katakv_model_lib::Stop;
-use katakv_model_lib::process::{memory, terminal::note};
+use katakv_model_actors::Stop;
+use katakv_model_actors::process::{memory, terminal::note};
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -140,7 +140,7 @@ pub fn poll_during<T>(interval: Duration, work: impl FnOnce() -> T, mut poll: im
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_model_lib::{System, scopes};
+    use katakv_model_actors::{System, scopes};
 
     #[test]
     fn a_search_ends_within_its_share_of_the_memory() {

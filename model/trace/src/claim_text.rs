@@ -12,7 +12,7 @@
 
 use crate::claim::{Claim, FairRun, Question};
 use katakv_core::NodeId;
-use katakv_model_lib::world::nodes::NODES;
+use katakv_model_actors::world::nodes::NODES;
 
 /// A line of a claim.
 #[derive(Clone, Copy)]

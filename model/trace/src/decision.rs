@@ -3,8 +3,8 @@
 
 use crate::denial;
 use katakv_core::{Effect, Message, NodeId, Timer};
-use katakv_model_lib::system::step::Step;
-use katakv_model_lib::{Action, MemNode, System};
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::{Action, MemNode, System};
 
 /// The decision of `step`, in words that follow the replica's name.
 pub(crate) fn of(system: &System, step: &Step<'_>) -> Option<String> {

@@ -1,9 +1,9 @@
 //! Why a replica denies a vote or a pre-vote. The core takes the step again, and reports the rule that stops it.
 
 use katakv_core::{Branch, EntryId, Epoch, Membership, Message, NodeId, Rules};
-use katakv_model_lib::process::panic_guard::guard_panic;
-use katakv_model_lib::system::step::Step;
-use katakv_model_lib::{DynRules, Protocol, System};
+use katakv_model_actors::process::panic_guard::guard_panic;
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::{DynRules, Protocol, System};
 use std::sync::{Mutex, OnceLock};
 
 /// `None` if the core returns before it considers the request, as it does for a dismissed sender.

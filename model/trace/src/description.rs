@@ -4,11 +4,11 @@
 
 use crate::{decision, outcome, wording};
 use katakv_core::{Effect, Message, NodeId, Timer};
-use katakv_model_lib::process::text::{clauses, listed};
-use katakv_model_lib::system::step::Step;
-use katakv_model_lib::words::records::without_ids;
-use katakv_model_lib::words::subject;
-use katakv_model_lib::{Action, State, System};
+use katakv_model_actors::process::text::{clauses, listed};
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::words::records::without_ids;
+use katakv_model_actors::words::subject;
+use katakv_model_actors::{Action, State, System};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What happens in a step, and what comes of it.

@@ -2,7 +2,7 @@
 
 use crate::difference::{Difference, Phrases};
 use katakv_core::{Effect, Timer};
-use katakv_model_lib::MemNode;
+use katakv_model_actors::MemNode;
 use std::fmt::Debug;
 
 /// Between the phrases of a line.
@@ -47,7 +47,7 @@ fn lines(mut difference: Difference, values: [&dyn Debug; 2]) -> [String; 2] {
 mod tests {
     use super::*;
     use katakv_core::{Epoch, Message, NodeId, Sound};
-    use katakv_model_lib::{Action, Scope, System};
+    use katakv_model_actors::{Action, Scope, System};
 
     #[test]
     fn only_the_effects_that_differ_are_told() {

@@ -1,8 +1,8 @@
 //! What a reader must remember of earlier steps to understand a step.
 
 use katakv_core::{Effect, Epoch, Role};
-use katakv_model_lib::system::step::Step;
-use katakv_model_lib::{Action, Replica};
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::{Action, Replica};
 
 /// Sentences on `step`, which follows the steps `earlier`.
 pub(crate) fn of(earlier: &[Step<'_>], step: &Step<'_>) -> impl Iterator<Item = String> + use<> {

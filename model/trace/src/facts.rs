@@ -1,8 +1,8 @@
 //! A state as plain values: what a user's question can ask for, and what other tools get. `specs/questions.md` explains them.
 
 use katakv_core::{Entry, Log, MemLog, NodeId, Progress, Role, SessionRead, Store};
-use katakv_model_lib::properties::holds_write;
-use katakv_model_lib::{Ack, Disk, MemNode, State, System};
+use katakv_model_actors::properties::holds_write;
+use katakv_model_actors::{Ack, Disk, MemNode, State, System};
 use serde_json::{Value, json};
 
 /// The variables.

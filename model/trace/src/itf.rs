@@ -3,7 +3,7 @@
 //! steps.
 
 use crate::{Claimed, Description, ReplayError, Trace, facts, text};
-use katakv_model_lib::State;
+use katakv_model_actors::State;
 use serde_json::{Map, Value, json};
 
 const ACTION: &str = "mbt::actionTaken";

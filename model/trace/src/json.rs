@@ -2,7 +2,7 @@
 
 use crate::{Claim, Claimed, Trace, releases};
 use katakv_core::Sound;
-use katakv_model_lib::{System, scopes};
+use katakv_model_actors::{System, scopes};
 use katakv_model_mutants::{Mutant, RELEASED};
 use serde::Deserialize;
 use serde_json::Value;

@@ -38,7 +38,7 @@ pub use text::comment;
 pub use wording::short_text;
 
 use katakv_core::Sound;
-use katakv_model_lib::{Action, Loss, State, System, properties, scopes};
+use katakv_model_actors::{Action, Loss, State, System, properties, scopes};
 use katakv_model_mutants as mutants;
 use serde::{Deserialize, Serialize};
 

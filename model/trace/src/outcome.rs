@@ -6,10 +6,10 @@ use katakv_core::{
     Effect, Entry, EntryId, Index, Input, Log, Message, Promise, Reply, RequestBody, RequestId, Role,
     SessionRead, Store,
 };
-use katakv_model_lib::process::text::{joined, listed};
-use katakv_model_lib::system::step::Step;
-use katakv_model_lib::words::records::record_text;
-use katakv_model_lib::{Action, MemNode, Replica, State, System};
+use katakv_model_actors::process::text::{joined, listed};
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::words::records::record_text;
+use katakv_model_actors::{Action, MemNode, Replica, State, System};
 use std::sync::Arc;
 
 /// A phrase for each result, in words that follow the step's subject.

@@ -15,11 +15,11 @@ use crate::claim_text::{Reader, Said};
 use crate::unreadable::{STEPS_MAX, Unreadable};
 use crate::{Claimed, Description, ReplayError, Trace, earlier, grid, releases, wording};
 use katakv_core::{EntryId, Log};
-use katakv_model_lib::Disks;
-use katakv_model_lib::process::{suggest, text_file};
-use katakv_model_lib::properties::{self, Property};
-use katakv_model_lib::system::step::Step;
-use katakv_model_lib::{Action, State, System, scopes};
+use katakv_model_actors::Disks;
+use katakv_model_actors::process::{suggest, text_file};
+use katakv_model_actors::properties::{self, Property};
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::{Action, State, System, scopes};
 use katakv_model_mutants as mutants;
 use std::iter;
 

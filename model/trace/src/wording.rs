@@ -2,8 +2,8 @@
 //! heartbeats". A step that lacks that result gets other words.
 
 use katakv_core::{Effect, Message, Role};
-use katakv_model_lib::system::step::Step;
-use katakv_model_lib::{Action, Replica, State, System};
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::{Action, Replica, State, System};
 
 /// Gets the replica after a step, and the step's effects.
 type HasResult = fn(&Replica, &[Effect]) -> bool;

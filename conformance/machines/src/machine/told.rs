@@ -5,11 +5,11 @@
 
 use crate::machine::current;
 use katakv_codec::decode;
-use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, Greeting, UPGRADES};
-use katakv_common::wire::{Hello, Introduction, PeerNews, frame};
 use katakv_core::{Origin, WireVersion};
 use katakv_node::driver::{founding_file, version_file};
 use katakv_platform::tcp::WriteHalf;
+use katakv_wire::wire::greeting::{BOOTSTRAPS, FIRST, Greeting, UPGRADES};
+use katakv_wire::wire::{Hello, Introduction, PeerNews, frame};
 use std::io;
 use std::path::Path;
 use std::pin::Pin;

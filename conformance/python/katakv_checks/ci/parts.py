@@ -28,7 +28,7 @@ class Part:
 BUILD_SECONDS = 470
 
 PROTOCOL = r"model/core/src/"
-STORE = rf"{PROTOCOL}|model/serving/src/|impl/(platform|codec|storage|common|client|net|driver|node|server)/src/"
+STORE = rf"{PROTOCOL}|model/policy/src/|impl/(platform|codec|storage|wire|client|listener|driver|node|server)/src/"
 PYTHON = r"conformance/python/(katakv_checks/\w+\.|req|run)"
 
 #: What these change may break anything.
@@ -126,7 +126,7 @@ PARTS = (
         "computing",
         (".ci/compatibility --commands",),
         needs=("install", "build", "releases"),
-        paths=r"(impl|conformance)/src/cli/|impl/common/src/session/|model/(check|search|lib)/src/"
+        paths=r"(impl|conformance)/src/cli/|impl/wire/src/session/|model/(cli|search|actors)/src/"
         rf"|conformance/python/katakv_checks/commands/|{PYTHON}",
         seconds=200,
     ),
@@ -166,7 +166,7 @@ PARTS = (
         "waiting",
         ('conformance/python/run -m katakv_checks.examples "$programs"',),
         needs=("install", "build"),
-        paths=rf"(impl|model/check|conformance)/src/cli/|{PYTHON}",
+        paths=rf"(impl|model/cli|conformance)/src/cli/|{PYTHON}",
         seconds=300,
     ),
     Part(
@@ -175,7 +175,7 @@ PARTS = (
         "waiting",
         ("conformance/redis/run", "conformance/redis/programs"),
         needs=("install", "release"),
-        paths=rf"impl/redis/|impl/(net|client)/src/|conformance/(python/tests/)?redis/|{PYTHON}",
+        paths=rf"impl/redis/|impl/(listener|client)/src/|conformance/(python/tests/)?redis/|{PYTHON}",
         seconds=300,
     ),
     Part(
@@ -196,7 +196,7 @@ PARTS = (
         "computing",
         (".ci/page",),
         needs=("install", "build"),
-        paths=r"model/(\w+/src|page|check/tests/browser)/|specs/traces/",
+        paths=r"model/(\w+/src|page|cli/tests/browser)/|specs/traces/",
         seconds=500,
     ),
     Part(
@@ -205,7 +205,7 @@ PARTS = (
         "computing",
         ('"$programs/katakv-conformance" test -- python3 conformance/examples/node/node.py',),
         needs=("build",),
-        paths=r"conformance/(suite|examples/node)/",
+        paths=r"conformance/(blackbox|examples/node)/",
         seconds=150,
     ),
     Part(
@@ -214,7 +214,7 @@ PARTS = (
         "computing",
         ('conformance/examples/libraries/check "$programs/katakv-conformance"',),
         needs=("install", "build"),
-        paths=r"conformance/(suite|examples/libraries)/",
+        paths=r"conformance/(blackbox|examples/libraries)/",
         seconds=500,
     ),
     Part(
@@ -242,7 +242,7 @@ PARTS = (
         "the worked changes of CONTRIBUTING.md: a counterexample, a fix and a replay",
         "computing",
         (".ci/recipes",),
-        paths=r"conformance/recipes/|model/core/src/replication/leader\.rs|model/lib/src/properties/(mod|subjects)\.rs",
+        paths=r"conformance/recipes/|model/core/src/replication/leader\.rs|model/actors/src/properties/(mod|subjects)\.rs",
         seconds=600,
     ),
     Part(
@@ -260,7 +260,7 @@ PARTS = (
         "computing",
         ('"$programs/katakv-model" check full --except standard --shard "$((commits % 23 + 1))/23" --seconds 1200',),
         needs=("release",),
-        paths=r"model/(core|lib)/src/",
+        paths=r"model/(core|actors)/src/",
         seconds=650,
     ),
     Part(
@@ -272,7 +272,7 @@ PARTS = (
             for name in ("replication", "failover", "read-your-writes")
         ),
         needs=("release",),
-        paths=rf"{PROTOCOL}|model/lib/src/|impl/(codec|storage|driver)/src/|conformance/src/replay/",
+        paths=rf"{PROTOCOL}|model/actors/src/|impl/(codec|storage|driver)/src/|conformance/src/replay/",
         seconds=3000,
     ),
     Part(
@@ -285,7 +285,7 @@ PARTS = (
             REPORT_MISSING_Z3,
         ),
         needs=("install", "release"),
-        paths=rf"{STORE}|impl/redis/|model/(proof|lib|mutants|search)/src/"
+        paths=rf"{STORE}|impl/redis/|model/(proof|actors|mutants|search)/src/"
         r"|conformance/(validate/|machines/|simulation/)?src/",
         seconds=570,
     ),

@@ -47,7 +47,7 @@ def chosen(*paths, commits=0):
             {"upgrades", "faults", "operators", "golden", "explorer", "scope", "guarantees", "long", "mutate"},
         ),
         ("impl/storage/Cargo.toml", {"upgrades", "faults", "operators", "guarantees", "long"}),
-        ("model/check/src/cli/keys.txt", {"commands", "examples", "golden", "explorer"}),
+        ("model/cli/src/cli/keys.txt", {"commands", "examples", "golden", "explorer"}),
         ("model/page/worker.js", {"explorer"}),
         ("model/proof/src/protocol.txt", {"golden", "explorer", "cvc5", "long"}),
         ("Cargo.lock", OTHERS | {"mutate"}),

@@ -6,18 +6,18 @@ use crate::workload::{
     Habits, REDIS_CLIENTS, read_final_state, run_client, run_redis_client, run_web_application,
 };
 use katakv_client::client::{Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
-use katakv_common::placement::{Layout, Nodes, Placement};
-use katakv_common::security::SecuritySettings;
-use katakv_common::wire::greeting::{BOOTSTRAPS, Greeting, UPGRADES};
-use katakv_common::wire::{
-    Hello, Introduction, LayoutChange, NodeFrame, PartitionStatus, PeerFrame, PeerNews, frame,
-};
 use katakv_core::{Message, Origin};
 use katakv_machines::{DATA, Machine, STEP, TcpStream};
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
 use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
 use katakv_server::server::{RedisSettings, ServeError, ServerConfig, WORKERS_MAX, serve_with};
+use katakv_wire::placement::{Layout, Nodes, Placement};
+use katakv_wire::security::SecuritySettings;
+use katakv_wire::wire::greeting::{BOOTSTRAPS, Greeting, UPGRADES};
+use katakv_wire::wire::{
+    Hello, Introduction, LayoutChange, NodeFrame, PartitionStatus, PeerFrame, PeerNews, frame,
+};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use std::collections::BTreeMap;

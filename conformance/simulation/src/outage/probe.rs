@@ -4,13 +4,13 @@ use crate::cluster::Cluster;
 use crate::workload::key_in;
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{self, Client, ClientOptions, Session};
-use katakv_common::wire::{ClientReply, ClientRequest, Wait};
 use katakv_core::limits::{SCAN_BYTES_MAX, SCAN_KEYS_MAX};
 use katakv_core::{
     AckLevel, Bytes, EntryId, NodeId, Op, Partition, REPLICAS, Reply, RequestBody, Scan, Transaction,
 };
 use katakv_machines::STEP;
 use katakv_platform::tcp::BoxFuture;
+use katakv_wire::wire::{ClientReply, ClientRequest, Wait};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;

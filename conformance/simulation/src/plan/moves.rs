@@ -1,8 +1,8 @@
 //! Moves of the partitions that the clients use. They are drawn apart from the other faults.
 
 use super::{Fault, FaultKind};
-use katakv_common::placement::Placement;
 use katakv_core::{NodeId, Partition, REPLICAS};
+use katakv_wire::placement::Placement;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 use rand::{RngExt, SeedableRng};

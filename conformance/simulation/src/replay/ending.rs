@@ -9,10 +9,10 @@ use super::steps::{compare, describe_reply};
 use super::workload::Workload;
 use super::{Outage, Servers, partition};
 use anyhow::{bail, ensure};
-use katakv_common::wire::{ClientReply, Response};
 use katakv_core::{AckLevel, EntryId, NodeId, Partition, REPLICAS, Reply, RequestBody};
 use katakv_machines::STEP;
-use katakv_model_lib::State;
+use katakv_model_actors::State;
+use katakv_wire::wire::{ClientReply, Response};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -10,16 +10,16 @@ use crate::cluster::packets::machine;
 use crate::cluster::process::{CLUSTER, PORT};
 use anyhow::Context as _;
 use katakv_codec::decode;
-use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST};
-use katakv_common::wire::{
-    ClientFrame, ClientReply, ClientRequest, Hello, NodeFrame, PeerFrame, PeerNews, Response, ServerFrame,
-    SnapshotFrame, SnapshotPart, frame,
-};
 use katakv_core::{
     AckLevel, Bytes, Entry, EntryId, Message, NodeId, Op, Partition, Reply, RequestBody, Snapshot,
     SnapshotData, WireVersion,
 };
 use katakv_platform::tcp::WriteHalf;
+use katakv_wire::wire::greeting::{BOOTSTRAPS, FIRST};
+use katakv_wire::wire::{
+    ClientFrame, ClientReply, ClientRequest, Hello, NodeFrame, PeerFrame, PeerNews, Response, ServerFrame,
+    SnapshotFrame, SnapshotPart, frame,
+};
 use parking_lot::{Mutex, MutexGuard};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};

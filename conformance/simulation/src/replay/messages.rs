@@ -4,9 +4,9 @@ use super::gate::Sent;
 use super::steps::compare;
 use super::{Obstacle, Servers, partition};
 use anyhow::Context;
-use katakv_common::wire::greeting::FIRST;
-use katakv_common::wire::{NodeFrame, PeerFrame};
 use katakv_core::{Effect, Message, NodeId, SnapshotData};
+use katakv_wire::wire::greeting::FIRST;
+use katakv_wire::wire::{NodeFrame, PeerFrame};
 use std::collections::BTreeSet;
 
 impl Servers<'_> {

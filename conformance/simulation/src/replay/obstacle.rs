@@ -5,7 +5,7 @@ use katakv_core::{
     Epoch, Input, MemLog, MemStore, MembershipChange, NodeId, Request, RequestBody, Role, StartFact, Timer,
     recover,
 };
-use katakv_model_lib::{Action, Loss, MEMBERS, Msg, State, StoreAfterCrash, System, Wish};
+use katakv_model_actors::{Action, Loss, MEMBERS, Msg, State, StoreAfterCrash, System, Wish};
 
 /// Why whole servers cannot follow a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]

@@ -4,13 +4,13 @@ use super::{Obstacle, Servers, partition};
 use crate::cluster::process::address;
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{Client, ClientOptions};
-use katakv_common::placement::{KnownLayout, WholeLayout};
-use katakv_common::wire::greeting::UPGRADES;
-use katakv_common::wire::{ClientReply, ClientRequest, LayoutChange, PeerNote, Response};
 use katakv_core::{MembershipChange, NodeId, Refusal, Reply};
-use katakv_model_lib::MemNode;
-use katakv_model_lib::Wish;
+use katakv_model_actors::MemNode;
+use katakv_model_actors::Wish;
 use katakv_node::driver::Driver;
+use katakv_wire::placement::{KnownLayout, WholeLayout};
+use katakv_wire::wire::greeting::UPGRADES;
+use katakv_wire::wire::{ClientReply, ClientRequest, LayoutChange, PeerNote, Response};
 
 impl Servers<'_> {
     /// Replaces the disk of `node`, and runs `katakv rebuild` there.

@@ -10,7 +10,7 @@ use katakv_core::{
     AckLevel, Bytes, Config, EntryId, Index, Input, Limits, MemLog, MemStore, Message, Partition, Payload,
     Sound, Store, recover, step,
 };
-use katakv_model_lib::MEMBERS;
+use katakv_model_actors::MEMBERS;
 use std::collections::BTreeSet;
 
 /// The store of a partition after each committed entry, by index.

@@ -11,13 +11,13 @@ use super::{KEY, Servers, Setup, partition};
 use crate::cluster::Cluster;
 use crate::cluster::process::{Main, address};
 use anyhow::bail;
-use katakv_common::wire::{ClientReply, ClientRequest, Hello, Wait, frame};
 use katakv_core::{
     Effect, EntryId, Epoch, Index, NodeId, Op, Outcome, Partition, Refusal, Reply, Request, RequestBody,
     RequestId,
 };
 use katakv_machines::STEP;
-use katakv_model_lib::{Action, CLIENT, Msg, State, System};
+use katakv_model_actors::{Action, CLIENT, Msg, State, System};
+use katakv_wire::wire::{ClientReply, ClientRequest, Hello, Wait, frame};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;

@@ -7,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::cluster::process::{address, redis_address};
 use katakv_client::client::{Client, ClientOptions, ReadPreference};
 use katakv_core::{AckLevel, Bytes, Op, Partition, RequestBody};
-use katakv_model_lib::MEMBERS;
+use katakv_model_actors::MEMBERS;
 use parking_lot::Mutex;
 use std::fmt;
 use std::sync::Arc;

@@ -2,9 +2,9 @@
 
 use super::{Obstacle, Servers, partition};
 use anyhow::{bail, ensure};
-use katakv_common::wire::greeting::FIRST;
-use katakv_common::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Index, Input, NodeId};
+use katakv_wire::wire::greeting::FIRST;
+use katakv_wire::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
 
 /// The `checkpoint_bytes` of a node that compacts in the trace. It keeps no entries for its followers, as in the model. Its next
 /// checkpoint is always due, and waits for the flush that the replay holds back.

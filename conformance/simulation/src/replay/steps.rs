@@ -4,12 +4,12 @@ use super::obstacle::{has_left, has_no_replica_yet};
 use super::requests::{own_connections, to_replica};
 use super::{KEY, Obstacle, Servers, partition};
 use anyhow::{Context, bail, ensure};
-use katakv_common::wire::{ClientReply, ClientRequest, PartitionStatus};
 use katakv_core::{Effect, EntryId, Input, Log, NodeId, Partition, RequestBody, Timer};
 use katakv_machines::STEP;
-use katakv_model_lib::transitions::no_op_request;
-use katakv_model_lib::{Action, Disks, Msg, State, StoreAfterCrash, Transition};
+use katakv_model_actors::transitions::no_op_request;
+use katakv_model_actors::{Action, Disks, Msg, State, StoreAfterCrash, Transition};
 use katakv_server::server::Timing;
+use katakv_wire::wire::{ClientReply, ClientRequest, PartitionStatus};
 use std::time::Duration;
 
 /// The longest that a timer may run. A sync that the trace has held back stretches the next election timeout.

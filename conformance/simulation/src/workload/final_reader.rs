@@ -9,7 +9,7 @@ use super::caller::NO_TIMEOUT;
 use super::requests::{keys, partitions};
 use crate::history::{Answer, History, Operation, Read, Request};
 use katakv_client::client::{AckLevel, Client, EntryId, Error, Fate, Op, Partition, Session};
-use katakv_common::placement::Placement;
+use katakv_wire::placement::Placement;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::sleep;

@@ -4,12 +4,12 @@ use super::chapters::any_move;
 use super::operator::Making;
 use super::world::{Lived, SECOND, World};
 use crate::plan::FaultKind;
-use katakv_common::placement::Layout;
 use katakv_core::{Index, NodeId, REPLICAS};
 use katakv_machines::DATA;
 use katakv_node::driver::{Driver, layout_file};
 use katakv_server::ops::layout::Command;
 use katakv_storage::disk::{directory, disk};
+use katakv_wire::placement::Layout;
 use rand::RngExt;
 use std::path::Path;
 

@@ -1,13 +1,13 @@
 //! Tests how the cluster's list of nodes follows the addresses in the configuration files. No node can reach
 //! its own address.
 
-use katakv_common::placement::LISTING;
-use katakv_common::wire::LayoutChange;
 use katakv_core::{NodeId, REPLICAS};
 use katakv_server::ops::layout::Command;
 use katakv_simulation::plan::{FaultKind, LeftOut, Plan, Seed};
 use katakv_simulation::years::chapters;
 use katakv_simulation::years::world::{Lived, SECOND, World};
+use katakv_wire::placement::LISTING;
+use katakv_wire::wire::LayoutChange;
 
 /// Runs `test` on a new cluster.
 fn with_cluster(seed: u64, nodes: usize, test: impl FnOnce(&mut World<'_>) -> Lived) {

@@ -2,7 +2,7 @@
 //! model checks exhaustively. Otherwise servers would run code that the model has never checked.
 
 use katakv_core::{Branch, Coverage, Rules};
-use katakv_model_lib::{ScopeSet, System, scopes};
+use katakv_model_actors::{ScopeSet, System, scopes};
 use katakv_model_search::{random_walks, unseen};
 use katakv_simulation::data_dir::DataDir;
 use katakv_simulation::plan::{LeftOut, Seed};

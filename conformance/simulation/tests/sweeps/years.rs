@@ -1,6 +1,5 @@
 //! Whole lives of clusters, and each chapter with several seeds.
 
-use katakv_common::placement::{Layout, PlannedMove};
 use katakv_core::{EntryId, Partition, REPLICAS};
 use katakv_server::ops::layout::Command;
 use katakv_simulation::plan::{FaultKind, LeftOut, Plan, Seed};
@@ -8,6 +7,7 @@ use katakv_simulation::run::run;
 use katakv_simulation::story::story;
 use katakv_simulation::years::world::{self, World};
 use katakv_simulation::years::{detours, files, kubernetes, links, takeovers};
+use katakv_wire::placement::{Layout, PlannedMove};
 
 #[test]
 fn five_nodes_found_a_cluster_although_disks_are_lost_and_ports_close_connections() {

@@ -10,8 +10,8 @@ use clap::builder::ArgPredicate;
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use groups::scope;
-use katakv_model_lib::Scope;
-use katakv_model_lib::scopes::{self, Guarantee, ScopeError};
+use katakv_model_actors::Scope;
+use katakv_model_actors::scopes::{self, Guarantee, ScopeError};
 use std::path::PathBuf;
 
 /// The headings in `--help`, each with its commands.

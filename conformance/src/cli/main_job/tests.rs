@@ -6,7 +6,7 @@ use crate::seeded_bugs::catalog::ALL;
 use crate::seeded_bugs::layers::Layer;
 use crate::seeded_bugs::matrix::Row;
 use katakv_model_search::check::Verdict;
-use katakv_model_show::report::PartResult;
+use katakv_model_ui::report::PartResult;
 use serde_json::json;
 
 fn runner(is_long: bool) -> Runner {

@@ -4,9 +4,9 @@ use super::runner::{Finished, Task};
 use super::{MATRIX, NO_PROOF};
 use crate::cli::guarantee::{self, Verdicts};
 use crate::machine::SYNCS_NOT_CHECKED;
-use katakv_model_lib::scopes::Guarantee;
-use katakv_model_show::diagram::wrap;
-use katakv_model_show::report::PartResult;
+use katakv_model_actors::scopes::Guarantee;
+use katakv_model_ui::diagram::wrap;
+use katakv_model_ui::report::PartResult;
 use tabular::{Table, row};
 
 const COLUMNS: usize = 100;

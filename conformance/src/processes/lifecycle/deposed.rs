@@ -6,8 +6,8 @@ use crate::processes::failover::write;
 use crate::processes::{Processes, node_ids};
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{Client, ClientOptions, Error, ReadPreference};
-use katakv_common::session::Session;
 use katakv_core::{AckLevel, EntryId, Fate, NodeId, Partition, REPLICAS};
+use katakv_wire::session::Session;
 use std::time::Duration;
 
 const KEY: &str = "deposed";

@@ -4,8 +4,8 @@ use super::{keys, with_long_timeout};
 use crate::processes::{HANG_TIMEOUT, Processes, node_ids};
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{Client, Error, ReadPreference};
-use katakv_common::session::Session;
 use katakv_core::{AckLevel, Fate, Partition};
+use katakv_wire::session::Session;
 use std::time::{Duration, Instant};
 
 const SHORT_TTL: Duration = Duration::from_millis(20);

@@ -6,7 +6,7 @@ use crate::replay::real::Mismatch;
 use katakv_client::client::{Client, Error, Session, any_key_in};
 use katakv_core::session::Token;
 use katakv_core::{Bytes, EntryId, LostRange, NodeId, Op, Outcome, Partition, Refusal, Reply, RequestBody};
-use katakv_model_lib::MEMBERS;
+use katakv_model_actors::MEMBERS;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinHandle;
 

@@ -19,7 +19,7 @@ use super::real::Mismatch;
 use application::Application;
 use katakv_core::session::Token;
 use katakv_core::{EntryId, NodeId, Reply, RequestBody};
-use katakv_model_lib::{Action, CLIENT, Client, Msg, SECOND_CLIENT, State, System};
+use katakv_model_actors::{Action, CLIENT, Client, Msg, SECOND_CLIENT, State, System};
 
 /// What a client of the model does in one step.
 enum Event {

@@ -1,13 +1,13 @@
 //! An in-memory network with a real router on it. A request to any node arrives at the harness.
 
 use katakv_client::client::{Client, ClientOptions};
-use katakv_common::wire::{
-    ClientFrame, ClientReply, ClientRequest, ClusterId, Error, Hello, Response, ServerFrame, frame,
-};
 use katakv_core::{EntryId, Epoch, Index, NodeId, Outcome, Partition, Reply, RequestBody};
 use katakv_platform::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
 use katakv_platform::{DiskWork, Platform, Sizes};
 use katakv_server::router::{Router, RouterConfig};
+use katakv_wire::wire::{
+    ClientFrame, ClientReply, ClientRequest, ClusterId, Error, Hello, Response, ServerFrame, frame,
+};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::cell::RefCell;

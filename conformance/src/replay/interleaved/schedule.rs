@@ -4,7 +4,7 @@ use crate::replay::real::{ServerStep, is_at_client};
 use crate::replay::traces::checksum;
 use katakv_codec as codec;
 use katakv_core::{Log, NodeId, PARTITIONS};
-use katakv_model_lib::{Action, MemNode, State, StoreAfterCrash};
+use katakv_model_actors::{Action, MemNode, State, StoreAfterCrash};
 use katakv_model_trace::Trace;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;

@@ -4,7 +4,7 @@ use super::{Schedule, replay};
 use crate::replay::harness::Divergence;
 use crate::replay::real::Mismatch;
 use crate::replay::shrink::{ShrunkTrace, possible};
-use katakv_model_lib::process::terminal::ParallelProgress;
+use katakv_model_actors::process::terminal::ParallelProgress;
 use katakv_model_search::shrink::fewer_steps;
 use std::path::{Path, PathBuf};
 

@@ -1,9 +1,9 @@
 use super::schedule::{Inserted, may_flush, realizable};
 use super::*;
 use katakv_core::{Index, NodeId};
-use katakv_model_lib::{Loss, StoreAfterCrash};
-use katakv_model_show::trace_source;
+use katakv_model_actors::{Loss, StoreAfterCrash};
 use katakv_model_trace::Trace;
+use katakv_model_ui::trace_source;
 use katakv_simulation::data_dir::temporary_in_memory;
 use std::assert_matches;
 
@@ -43,7 +43,7 @@ fn nodes_follow_the_walks_through_every_kind_of_background_work() {
 #[test]
 fn nodes_follow_a_path_through_each_scope() {
     let dir = temporary_in_memory().unwrap();
-    for scope in katakv_model_lib::scopes::all() {
+    for scope in katakv_model_actors::scopes::all() {
         let schedule = Schedule::of(trace_source::walk(scope.name, 1, 0, 40).unwrap()).unwrap();
         replay(0, &schedule, dir.path()).expect(scope.name);
     }

@@ -3,7 +3,7 @@
 
 use super::schedule::realizable;
 use katakv_core::{NodeId, Role, Sound, Timer};
-use katakv_model_lib::{Action, CLIENT, State, System, scopes};
+use katakv_model_actors::{Action, CLIENT, State, System, scopes};
 use katakv_model_trace::Trace;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;

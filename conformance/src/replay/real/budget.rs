@@ -3,7 +3,7 @@
 
 use super::node::place;
 use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Sound, Timer};
-use katakv_model_lib::{Action, DynRules, MemNode, Scope, Start, Wish};
+use katakv_model_actors::{Action, DynRules, MemNode, Scope, Start, Wish};
 
 #[derive(Clone)]
 pub struct Budget {

@@ -15,7 +15,7 @@ use katakv_core::{
     AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, Record, Request, RequestBody,
     RequestId, Snapshot, SnapshotData, Sound, Timer,
 };
-use katakv_model_lib::{
+use katakv_model_actors::{
     Action, Disks, DynRules, Loss, MEMBERS, Msg, Replica, Scope, State, System, Transition,
 };
 use katakv_model_trace::divergence;
@@ -333,7 +333,7 @@ fn queries(system: &System, state: &State) -> Vec<RequestBody> {
 
 /// Whether `action` is a step of a client or its router, in which no node takes part.
 pub fn is_at_client(action: &Action) -> bool {
-    action.node() == katakv_model_lib::CLIENT || matches!(action, Action::ClientRequest { .. })
+    action.node() == katakv_model_actors::CLIENT || matches!(action, Action::ClientRequest { .. })
 }
 
 fn same_effects(node: NodeId, model: &[Effect], real: &[Effect]) -> Result<(), Mismatch> {
@@ -361,8 +361,8 @@ fn compare(real: &mut RealNode, partition: Partition, state: &State, node: NodeI
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::wire::{NodeFrame, PeerFrame, frame};
-    use katakv_model_lib::scopes;
+    use katakv_model_actors::scopes;
+    use katakv_wire::wire::{NodeFrame, PeerFrame, frame};
 
     const VOTER: NodeId = NodeId(1);
 

@@ -26,7 +26,7 @@ use katakv_core::{
     Effect, EntryId, Log, Message, NodeId, Partition, Reply, Snapshot, SnapshotData, Sound, StartFact, Store,
     Timer,
 };
-use katakv_model_lib::{Action, Loss, MemNode, Msg, Scope, State, StoreAfterCrash, System, Wish};
+use katakv_model_actors::{Action, Loss, MemNode, Msg, Scope, State, StoreAfterCrash, System, Wish};
 
 #[derive(Clone)]
 pub struct EnabledSteps {
@@ -304,7 +304,7 @@ mod tests {
     #[test]
     fn a_step_that_was_taken_acknowledges_no_version_with_a_conflict() {
         let (condition, version) = (0, None);
-        let state = katakv_model_lib::System::new(Scope::BASE, &katakv_core::Sound).empty();
+        let state = katakv_model_actors::System::new(Scope::BASE, &katakv_core::Sound).empty();
         for (outcome, versions) in [(Outcome::Done, 1), (Outcome::Conflict { condition, version }, 0)] {
             let mut steps = EnabledSteps::new(Scope::BASE);
             let (request, at, copies) = (RequestId(1), EntryId::ZERO, 2);

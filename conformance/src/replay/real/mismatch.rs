@@ -2,9 +2,9 @@
 
 use super::node::NodeError;
 use katakv_codec::DecodeError;
-use katakv_common::wire::frame::FrameError;
 use katakv_core::NodeId;
-use katakv_model_lib::{CLIENT, SECOND_CLIENT};
+use katakv_model_actors::{CLIENT, SECOND_CLIENT};
+use katakv_wire::wire::frame::FrameError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Mismatch {

@@ -1,7 +1,7 @@
 //! A mutant's mistake, built into a real node.
 
 use katakv_core::{Effect, Input, Refusal, Reply, RequestBody, SessionRead, Sound, step};
-use katakv_model_lib::{DynRules, MemNode, Protocol};
+use katakv_model_actors::{DynRules, MemNode, Protocol};
 use katakv_node::driver::Replica;
 
 /// A step with the mutant's decisions, and with its edits of inputs, effects and answers. These look at `copy`, which is the

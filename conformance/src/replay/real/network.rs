@@ -1,9 +1,9 @@
 //! The bytes in flight between three real nodes.
 
-use katakv_common::wire::NodeFrame;
-use katakv_common::wire::frame::{self, FrameError};
 use katakv_core::{Incarnation, Incarnations, Message, NodeId, Partition, Rules};
-use katakv_model_lib::NetworkKind;
+use katakv_model_actors::NetworkKind;
+use katakv_wire::wire::NodeFrame;
+use katakv_wire::wire::frame::{self, FrameError};
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
@@ -178,7 +178,7 @@ mod tests {
 
     fn frame(epoch: u64) -> Vec<u8> {
         let (message, mut bytes) = (
-            katakv_common::wire::PeerFrame::new(Partition(0), vote(epoch)),
+            katakv_wire::wire::PeerFrame::new(Partition(0), vote(epoch)),
             Vec::new(),
         );
         frame::encode(&mut bytes, &NodeFrame::Message(message));

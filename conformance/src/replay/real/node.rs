@@ -6,15 +6,15 @@ use super::mistake::with_mistake;
 use super::program::{Host, Program};
 use super::records::Records;
 use katakv_codec as codec;
-use katakv_common::wire::Items;
 use katakv_core::{
     Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, SnapshotData,
     Store, StoreData, Timer,
 };
-use katakv_model_lib::{DynRules, MemNode, NEWCOMER, Replica, StoreAfterCrash};
+use katakv_model_actors::{DynRules, MemNode, NEWCOMER, Replica, StoreAfterCrash};
 use katakv_node::driver::Driver;
 use katakv_node::lockstep::{Done, Flushed, LockstepError, Setup};
 use katakv_storage::store::Stores;
+use katakv_wire::wire::Items;
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -400,7 +400,7 @@ mod tests {
         RealNode::new(
             data_dir,
             NodeId(0),
-            katakv_model_lib::Scope::BASE.limits,
+            katakv_model_actors::Scope::BASE.limits,
             Host::Here,
         )
         .unwrap()

@@ -2,7 +2,7 @@
 
 use super::node::NodeError;
 use katakv_core::{Bytes, Input, Message, NodeId, Partition, StoreData};
-use katakv_model_lib::MemNode;
+use katakv_model_actors::MemNode;
 use katakv_node::lockstep::{Command, Done, Flushed, Lockstep, PROTOCOL, Setup};
 use katakv_storage::wal::Lsn;
 use serde::Deserialize;

@@ -1,7 +1,7 @@
 //! How a snapshot arrives: page by page, in frames of its own.
 
-use katakv_common::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Epoch, EpochHistory};
+use katakv_wire::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
 
 /// What the receiver decodes: the sender's epoch, the epoch history, and the pages.
 pub fn decode(frames: Vec<NodeFrame>) -> (Epoch, EpochHistory, Vec<Items>) {

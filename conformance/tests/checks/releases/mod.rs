@@ -7,7 +7,7 @@ mod newer_data;
 mod stored_data;
 
 use crate::programs::run_in;
-use katakv_test_support::samples::{self, RELEASES};
+use katakv_testkit::samples::{self, RELEASES};
 use std::process::Command;
 
 /// Whoever has to change a sample to make a test pass has broken a promise.

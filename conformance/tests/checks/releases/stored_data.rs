@@ -1,4 +1,4 @@
-//! Each kind of file that a release has written. `impl/convert` has the data directories from before 0.1.0.
+//! Each kind of file that a release has written. `impl/extras/convert` has the data directories from before 0.1.0.
 
 use super::samples::{CLUSTER, Nodes, Samples};
 use super::{RELEASES, run_in};
@@ -51,7 +51,7 @@ fn scope_files_open_and_so_do_traces_with_restarts_and_moves() {
                 let text = std::fs::read_to_string(file).unwrap();
                 std::fs::write(file, format!("extends = \"sandbox\"\n{text}")).unwrap();
             }
-            let scope = katakv_model_lib::scopes::chosen(file.to_str().unwrap(), "");
+            let scope = katakv_model_actors::scopes::chosen(file.to_str().unwrap(), "");
             assert!(scope.is_ok(), "{}: {scope:?}", file.display());
         }
         for scope in ["restored", "init-early", "move-back", "move-restored"] {

@@ -8,8 +8,8 @@ use katakv_core::{
     AckLevel, Base, Effect, EntryId, Input, Log, MemLog, MemStore, Membership, Message, Node, NodeId,
     Partition, REPLICAS, Request, RequestBody, RequestId, SnapshotData, Timer, rebuild, recover, stored,
 };
-use katakv_model_lib::process::panic_guard::guard_panic;
-use katakv_model_lib::{Action, Disks, Replica, State, StoreAfterCrash, System, Transition};
+use katakv_model_actors::process::panic_guard::guard_panic;
+use katakv_model_actors::{Action, Disks, Replica, State, StoreAfterCrash, System, Transition};
 use katakv_model_trace::Trace;
 use std::path::Path;
 

@@ -7,8 +7,8 @@
 pub mod transition;
 
 use katakv_core::{Effect, Sound};
-use katakv_model_lib::process::text::grouped;
-use katakv_model_lib::{Scope, State, System};
+use katakv_model_actors::process::text::grouped;
+use katakv_model_actors::{Scope, State, System};
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_search::graph::Graph;
 use serde::Serialize;
@@ -160,7 +160,7 @@ pub fn render(rows: &[Row]) -> String {
 mod tests {
     use super::*;
     use katakv_core::NodeId;
-    use katakv_model_lib::scopes;
+    use katakv_model_actors::scopes;
 
     /// As if production had taken each edge of a small scope once.
     #[test]

@@ -8,7 +8,7 @@ use katakv_core::MembershipChange;
 use katakv_core::{
     Effect, EntryId, Epoch, Index, Input, Log, Message, Node, RequestBody, Role, Store, Timer,
 };
-use katakv_model_lib::{Action, StoreAfterCrash};
+use katakv_model_actors::{Action, StoreAfterCrash};
 use katakv_model_search::edge_class::EdgeClass;
 use std::any::TypeId;
 use std::collections::BTreeSet;
@@ -202,7 +202,7 @@ mod tests {
     use katakv_core::{
         Base, Entries, EpochHistory, HardState, NodeId, Record, Refusal, Reply, RequestId, Sound, Tail,
     };
-    use katakv_model_lib::{System, scopes};
+    use katakv_model_actors::{System, scopes};
     use katakv_model_search::graph::Graph;
 
     /// With entries up to 5, of which 4 are committed and 3 applied.
@@ -312,7 +312,7 @@ mod tests {
         let (mut new, mut serving) = (0, 0);
         let system = System::new(scopes::find("tiny").unwrap(), &Sound);
         Graph::walk(&system, |_, _, transition| {
-            for node in katakv_model_lib::MEMBERS {
+            for node in katakv_model_actors::MEMBERS {
                 let node = transition.state.replica(node).node();
                 match ReplicaRole::of(node) {
                     ReplicaRole::NewLeader => {

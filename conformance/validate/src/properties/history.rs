@@ -5,7 +5,7 @@ use crate::replica::ModelNode;
 use katakv_core::{
     Entry, EntryId, Epoch, EpochHistory, Index, LOG_TIME_AHEAD_MAX_MS, Log, Outcome, Payload, Store,
 };
-use katakv_model_lib::properties::oracle::Oracle;
+use katakv_model_actors::properties::oracle::Oracle;
 use std::collections::HashMap;
 
 pub struct History {

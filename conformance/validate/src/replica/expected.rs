@@ -111,7 +111,7 @@ impl ExpectedEffects {
             Some((expected, effect)) if sum.is_none_or(|sum| sum == expected) => Ok(effect),
             other => Err(EventError::Unexpected {
                 did: did(),
-                expected: other.map(|(_, effect)| katakv_model_show::diagram::effect_text(&effect)),
+                expected: other.map(|(_, effect)| katakv_model_ui::diagram::effect_text(&effect)),
             }),
         }
     }

@@ -13,16 +13,16 @@ pub mod store;
 
 use crate::error::EventError;
 use expected::ExpectedEffects;
-use katakv_common::wire::limits;
 use katakv_core::{
     Config, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, Record, Recovery, Rules, Snapshot,
     SnapshotData, Sound, StartFact, Timer, step,
 };
-use katakv_model_lib::DynRules;
-use katakv_model_lib::process::panic_guard::guard_panic;
+use katakv_model_actors::DynRules;
+use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_mutants::Former;
 use katakv_model_proof::refinement::{self, Cause, View};
 use katakv_node::event_log::Checksum;
+use katakv_wire::wire::limits;
 use std::collections::{BTreeSet, VecDeque};
 use store::RewindableStore;
 

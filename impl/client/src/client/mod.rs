@@ -44,25 +44,25 @@ pub use crate::client::operations::read::{FateReport, GetResponse, StaleGetRespo
 pub use crate::client::operations::scan::ScanResponse;
 pub use crate::client::operations::write::{WriteResponse, put_with_ttl};
 pub use crate::client::routing::cluster::Cluster;
-#[doc(inline)]
-pub use katakv_common::connection::attempts::{AttemptError, Attempts};
-#[doc(inline)]
-pub use katakv_common::connection::calls::CallError;
-#[doc(inline)]
-pub use katakv_common::connection::{CONNECT_TIMEOUT, Connection, IN_FLIGHT_MAX};
-#[doc(inline)]
-pub use katakv_common::options::ClientOptions;
-#[doc(inline)]
-pub use katakv_common::read_preference::{InvalidReadPreference, NoSuchNode, ReadPreference};
-#[doc(inline)]
-pub use katakv_common::session::Session;
-#[doc(inline)]
-pub use katakv_common::wire::{
-    ClusterId, ClusterStatus, ClusterVersions, Error, LayoutChange, NodeVersions, UpgradeStep,
-};
 pub use katakv_core::{
     AckLevel, Bytes, Condition, Entry, EntryId, Epoch, Fate, Index, LostRange, NodeId, Op, Partition,
     Payload, Transaction, Versioned,
+};
+#[doc(inline)]
+pub use katakv_wire::connection::attempts::{AttemptError, Attempts};
+#[doc(inline)]
+pub use katakv_wire::connection::calls::CallError;
+#[doc(inline)]
+pub use katakv_wire::connection::{CONNECT_TIMEOUT, Connection, IN_FLIGHT_MAX};
+#[doc(inline)]
+pub use katakv_wire::options::ClientOptions;
+#[doc(inline)]
+pub use katakv_wire::read_preference::{InvalidReadPreference, NoSuchNode, ReadPreference};
+#[doc(inline)]
+pub use katakv_wire::session::Session;
+#[doc(inline)]
+pub use katakv_wire::wire::{
+    ClusterId, ClusterStatus, ClusterVersions, Error, LayoutChange, NodeVersions, UpgradeStep,
 };
 pub use operations::Client;
 #[doc(hidden)]

@@ -7,9 +7,9 @@
 
 use super::{Driver, Replica};
 use katakv_codec as codec;
-use katakv_common::wire::limits::APPEND_BYTES_MAX;
 use katakv_core::{Index, Log, Partition};
 use katakv_storage::store::SyncTicket;
+use katakv_wire::wire::limits::APPEND_BYTES_MAX;
 
 /// In the WAL a record's tag is its partition. This bit is set in records of checkpoints.
 const CHECKPOINT: u8 = 1 << 7;

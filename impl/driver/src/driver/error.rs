@@ -1,10 +1,10 @@
 //! The errors of the driver, and what to do about each.
 
 use katakv_codec::DecodeError;
-use katakv_common::wire::limits::LimitError;
 use katakv_core::{NodeId, Partition, RecoverError, Violation};
 use katakv_storage::store::StoreError;
 use katakv_storage::wal::WalError;
+use katakv_wire::wire::limits::LimitError;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

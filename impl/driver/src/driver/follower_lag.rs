@@ -1,8 +1,8 @@
 //! How far followers are behind, as far as their leader knows.
 
 use super::Replica;
-use katakv_common::wire::FollowerLag;
 use katakv_core::{AckLevel, Index, Log};
+use katakv_wire::wire::FollowerLag;
 
 /// From how many entries their average size is estimated. It keeps a status cheap when a follower is far
 /// behind: anybody may ask for one, again and again.

@@ -11,12 +11,12 @@ use super::{
     version_file,
 };
 use katakv_codec as codec;
-use katakv_common::placement::Layout;
 use katakv_core::data_dir::{Condition, Flaw, Part};
 use katakv_core::{Origin, rebuild};
 use katakv_storage::disk::{directory, disk};
 use katakv_storage::store::Stores;
 use katakv_storage::wal::Wal;
+use katakv_wire::placement::Layout;
 use std::path::{Path, PathBuf};
 
 impl Driver {

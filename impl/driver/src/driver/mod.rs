@@ -22,9 +22,9 @@
 //! # Example
 //! ```
 //! use katakv_driver::driver::{Driver, DriverConfig, Output};
-//! use katakv_common::placement::Placement;
+//! use katakv_wire::placement::Placement;
 //! use katakv_storage::wal::WalConfig;
-//! use katakv_common::wire::ClusterId;
+//! use katakv_wire::wire::ClusterId;
 //! use katakv_core::{Epoch, Input, Limits, Message, NodeId, Partition, Timer};
 //!
 //! let data_dir = tempfile::tempdir()?;
@@ -93,12 +93,12 @@ pub use open::{DriverConfig, owner_of};
 pub use output::{OutgoingSnapshot, Output};
 pub use stopped::StoppedNode;
 
-use katakv_common::wire::{PartitionStatus, QuarantinePage};
 use katakv_core::{
     Effect, EntryId, Input, Message, Node, NodeId, PARTITIONS, Partition, SnapshotData, Sound, recover, step,
 };
 use katakv_platform::Mechanism;
 use katakv_storage::store::{PartitionStore, Stores};
+use katakv_wire::wire::{PartitionStatus, QuarantinePage};
 use replica_log::ReplicaLog;
 use replicas::Replicas;
 use std::collections::BTreeMap;
@@ -289,8 +289,8 @@ impl Driver {
     /// The rolled-back entries of `partition` from `from` on that can never be committed any more.
     pub fn quarantine(&self, partition: Partition, from: EntryId) -> QuarantinePage {
         let (count_max, bytes_max) = (
-            katakv_common::wire::limits::QUARANTINE_ENTRIES_MAX,
-            katakv_common::wire::limits::QUARANTINE_BYTES_MAX,
+            katakv_wire::wire::limits::QUARANTINE_ENTRIES_MAX,
+            katakv_wire::wire::limits::QUARANTINE_BYTES_MAX,
         );
         let (entries, next) = self.node(partition).quarantine(from, count_max, bytes_max);
         QuarantinePage {
@@ -327,6 +327,6 @@ const OWN: &str = "the caller names a partition of this driver";
 
 /// Checks that the message is within the limits, and that a well-behaved peer can have sent it.
 fn validate_message(node: &Replica, from: NodeId, message: &Message) -> Result<(), HandleError> {
-    katakv_common::wire::limits::check_message(message)?;
+    katakv_wire::wire::limits::check_message(message)?;
     Ok(node.validate(from, message)?)
 }

@@ -4,13 +4,13 @@
 //! Only then does it repair or delete anything, so a directory that fails validation keeps all its data.
 
 use super::{Driver, OpenError, Output, Replicas, StoppedNode, survey, version_file};
-use katakv_common::placement::Placement;
-use katakv_common::wire::ClusterId;
-use katakv_common::wire::limits::check_limits;
 use katakv_core::data_dir::Survey;
 use katakv_core::{Config, HardState, Limits, NodeId, Partition, REPLICAS};
 use katakv_storage::disk::directory;
 use katakv_storage::wal::{Identity, Wal, WalConfig, WalError};
+use katakv_wire::placement::Placement;
+use katakv_wire::wire::ClusterId;
+use katakv_wire::wire::limits::check_limits;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;

@@ -2,12 +2,12 @@
 //! form.
 
 use katakv_codec as codec;
-use katakv_common::wire::PeerFrame;
 use katakv_core::{
     Effect, EntryId, Epoch, EpochHistory, Message, NodeId, Partition, Reply, RequestId, Snapshot,
     SnapshotData, Timer,
 };
 use katakv_storage::store::{ScanView, StoreSnapshot, Stores};
+use katakv_wire::wire::PeerFrame;
 
 /// What to do. The caller can do each at once: what has to wait for the disk waits inside the replica.
 #[derive(Debug)]
@@ -16,7 +16,7 @@ pub enum Output {
     Append {
         /// The partition.
         partition: Partition,
-        /// The encoded record: at most [`RECORD_BYTES_MAX`](katakv_common::wire::limits::RECORD_BYTES_MAX).
+        /// The encoded record: at most [`RECORD_BYTES_MAX`](katakv_wire::wire::limits::RECORD_BYTES_MAX).
         record: Vec<u8>,
     },
     /// Send a message to a peer. It may be lost, repeated or overtaken.

@@ -13,13 +13,13 @@
 use super::log_replay::LogReplay;
 use super::replica_log::ReplicaLog;
 use super::{DriverConfig, OpenError, layout_file, survey};
-use katakv_common::placement::{NODES_MAX, Placement};
-use katakv_common::wire::ClusterId;
 use katakv_core::data_dir::{Condition, Survey};
 use katakv_core::{EntryId, Limits, Log, NodeId, Partition, REPLICAS, RecoverError, Recovery, Store};
 use katakv_storage::disk::disk;
 use katakv_storage::store::{Expected, PartitionStore, Stores};
 use katakv_storage::wal::{Identity, ScannedLog, Wal, WalConfig};
+use katakv_wire::placement::{NODES_MAX, Placement};
+use katakv_wire::wire::ClusterId;
 use std::path::{Path, PathBuf};
 
 /// The log of a stopped node. Reading it changes nothing, and the node cannot start meanwhile.

@@ -6,11 +6,11 @@
 //! directory is vacant, is complete, or must be rebuilt from the node's peers.
 
 use super::{OpenError, data_dir, founding_file, layout_file, origin, version_file};
-use katakv_common::wire::greeting::BOOTSTRAPS;
 use katakv_core::data_dir::{Condition, Flaw, Part, Survey};
 use katakv_storage::disk::{Depth, directory, disk};
 use katakv_storage::store::Stores;
 use katakv_storage::wal::{Wal, WalError};
+use katakv_wire::wire::greeting::BOOTSTRAPS;
 use std::path::Path;
 
 /// The metadata files whose existence is recorded in the file `origin`, so that losing one is noticed.

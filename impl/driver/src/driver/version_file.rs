@@ -4,10 +4,10 @@
 //! finished its upgrade, or has not met a peer yet. A directory without the file has version 12. The node raises the version
 //! before it talks to a peer.
 
-use katakv_common::wire::greeting::{FIRST, SPOKEN};
 use katakv_core::{UpgradeState, WireVersion};
 use katakv_storage::disk::{directory, small_file};
 use katakv_storage::wal::{Identity, Wal, WalError};
+use katakv_wire::wire::greeting::{FIRST, SPOKEN};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 

@@ -1,9 +1,9 @@
 use super::*;
 use crate::peer_connection::EncodedPart;
 use crate::peer_connection::have_room;
-use katakv_common::wire::SnapshotFrame;
-use katakv_common::wire::greeting::SPOKEN;
 use katakv_core::Partition;
+use katakv_wire::wire::SnapshotFrame;
+use katakv_wire::wire::greeting::SPOKEN;
 use std::assert_matches;
 use tokio::net::UnixStream;
 
@@ -23,7 +23,7 @@ async fn a_peer_behind_a_slow_link_stays_connected() {
         connection.send_snapshot_part(&EncodedPart::new(SnapshotFrame {
             partition: Partition(0),
             transfer: 1,
-            part: katakv_common::wire::SnapshotPart::Page {
+            part: katakv_wire::wire::SnapshotPart::Page {
                 number,
                 items: [("k".into(), row)].into_iter().collect(),
                 is_last: false,

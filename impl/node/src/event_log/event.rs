@@ -1,8 +1,8 @@
 //! The events of an event log.
 
 use katakv_codec as codec;
-use katakv_common::wire::ClusterId;
 use katakv_core::{Epoch, EpochHistory, Input, MemLog, MemStore, Node, NodeId, Partition, RequestId, Timer};
+use katakv_wire::wire::ClusterId;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

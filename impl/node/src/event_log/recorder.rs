@@ -4,8 +4,8 @@ use super::event::{Checksum, Event};
 use super::shared::SharedLog;
 use crate::driver::{OutgoingSnapshot, Replica};
 use katakv_codec as codec;
-use katakv_common::wire::PeerFrame;
 use katakv_core::{Input, MemStore, Message, NodeId, Partition, Reply, RequestId, SnapshotData, Timer};
+use katakv_wire::wire::PeerFrame;
 use std::path::PathBuf;
 use std::sync::Arc;
 

@@ -1,11 +1,11 @@
 use super::{Checksum, End, Event, EventLogConfig, EventLogError, EventLogReader, Recorder, files};
 use crate::driver::{Driver, DriverConfig};
-use katakv_common::placement::Placement;
-use katakv_common::wire::{ClusterId, PeerFrame};
 use katakv_core::{Epoch, Input, Limits, Message, NodeId, Partition, Reply, RequestId, Timer};
 use katakv_platform::sizes;
 use katakv_storage::blocks;
 use katakv_storage::wal::WalConfig;
+use katakv_wire::placement::Placement;
+use katakv_wire::wire::{ClusterId, PeerFrame};
 use std::assert_matches;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

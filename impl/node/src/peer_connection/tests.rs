@@ -1,6 +1,6 @@
 use super::*;
-use katakv_common::wire::greeting::FIRST;
 use katakv_core::{Entries, Entry, EntryId, Epoch, Incarnation, Index, Message, Op, Partition, Payload};
+use katakv_wire::wire::greeting::FIRST;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 

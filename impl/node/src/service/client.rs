@@ -6,17 +6,17 @@ use crate::bounds;
 use crate::disk_space::need_room;
 use crate::peer_connection::have_room;
 use crate::reply_slot::ReplySlot;
-use katakv_common::security::Holder;
-use katakv_common::span::Span;
-use katakv_common::wire::{
+use katakv_core::{Partition, Refusal, RequestBody};
+use katakv_listener::capacity::budget::Share;
+use katakv_listener::capacity::counters::Bound;
+use katakv_listener::exchange::Service;
+use katakv_listener::replies::ReplyPermit;
+use katakv_platform::Mechanism;
+use katakv_wire::security::Holder;
+use katakv_wire::span::Span;
+use katakv_wire::wire::{
     AccessToken, ClientFrame, ClientReply, ClientRequest, ClusterId, Error, Role, WrongCluster,
 };
-use katakv_core::{Partition, Refusal, RequestBody};
-use katakv_net::capacity::budget::Share;
-use katakv_net::capacity::counters::Bound;
-use katakv_net::exchange::Service;
-use katakv_net::replies::ReplyPermit;
-use katakv_platform::Mechanism;
 use tokio::task::JoinSet;
 
 /// A client of this node.

@@ -12,17 +12,17 @@ use crate::reply_slot::Responder;
 use crate::snapshots::SnapshotChannels;
 use crate::upgrade::Upgrade;
 use katakv_client::client::Cluster;
-use katakv_common::security::{Credentials, Holder};
-use katakv_common::stream::Socket;
-use katakv_common::wire::UpgradeReply;
-use katakv_net::admission::{Admission, try_acquire};
-use katakv_net::capacity::{Capacity, Place};
-use katakv_net::closing::Closing;
-use katakv_net::error::ConnectionError;
-use katakv_net::exchange;
-use katakv_net::handle::ConnectionHandle;
-use katakv_net::opening::{self, Opened, Purpose};
+use katakv_listener::admission::{Admission, try_acquire};
+use katakv_listener::capacity::{Capacity, Place};
+use katakv_listener::closing::Closing;
+use katakv_listener::error::ConnectionError;
+use katakv_listener::exchange;
+use katakv_listener::handle::ConnectionHandle;
+use katakv_listener::opening::{self, Opened, Purpose};
 use katakv_platform::wait::seldom;
+use katakv_wire::security::{Credentials, Holder};
+use katakv_wire::stream::Socket;
+use katakv_wire::wire::UpgradeReply;
 use std::sync::Arc;
 
 /// What all connections share.

@@ -9,11 +9,11 @@ use crate::bounds;
 use crate::health::PeerHealth;
 use crate::reply_slot::ReplySlot;
 use katakv_client::client::Cluster;
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::{AccessToken, ClientReply, ClientRequest, Error};
 use katakv_core::{NodeId, Refusal};
 use katakv_platform::Mechanism;
 use katakv_platform::tcp::BoxFuture;
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::{AccessToken, ClientReply, ClientRequest, Error};
 use std::time::Duration;
 
 /// Whether `leader` answers this node, and would accept `token`. If not, this node's own replica answers.

@@ -1,11 +1,11 @@
 //! The frames that a peer sends, whatever their tag.
 
-use katakv_common::placement::Layout;
-use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, UPGRADES};
-use katakv_common::wire::health::HealthQuestion;
-use katakv_common::wire::{Introduction, NodeFrame, PeerNews, PeerNote, Starts, frame};
-use katakv_net::error::ConnectionError;
-use katakv_net::exchange::Reader;
+use katakv_listener::error::ConnectionError;
+use katakv_listener::exchange::Reader;
+use katakv_wire::placement::Layout;
+use katakv_wire::wire::greeting::{BOOTSTRAPS, FIRST, UPGRADES};
+use katakv_wire::wire::health::HealthQuestion;
+use katakv_wire::wire::{Introduction, NodeFrame, PeerNews, PeerNote, Starts, frame};
 
 /// One frame after the hello.
 pub(super) enum FromPeer {

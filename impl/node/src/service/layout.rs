@@ -2,12 +2,12 @@
 
 use super::connection::Shared;
 use super::from_peer::FromPeer;
-use katakv_common::stream::WriteHalf;
-use katakv_common::wire::greeting::UPGRADES;
-use katakv_common::wire::{Error, LAYOUT_FOLLOWS, LAYOUT_WAIT, LayoutChange, UpgradeReply, frame};
 use katakv_core::Refusal;
-use katakv_net::bounds::{HELLO_TIMEOUT, LAST_WORDS_TIMEOUT};
-use katakv_net::exchange::Reader;
+use katakv_listener::bounds::{HELLO_TIMEOUT, LAST_WORDS_TIMEOUT};
+use katakv_listener::exchange::Reader;
+use katakv_wire::stream::WriteHalf;
+use katakv_wire::wire::greeting::UPGRADES;
+use katakv_wire::wire::{Error, LAYOUT_FOLLOWS, LAYOUT_WAIT, LayoutChange, UpgradeReply, frame};
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 

@@ -3,11 +3,11 @@
 
 use crate::bounds;
 use crate::reply_slot::ReplySlot;
-use katakv_common::wire::{ClientReply, Error};
 use katakv_core::{Bytes, EpochHistory, Refusal};
-use katakv_net::bounds::SNAPSHOT_PAGE_BYTES;
+use katakv_listener::bounds::SNAPSHOT_PAGE_BYTES;
 use katakv_platform::{self as platform, blocking};
 use katakv_storage::store::{Page, StoreSnapshot};
+use katakv_wire::wire::{ClientReply, Error};
 use rand::RngExt;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
@@ -100,9 +100,9 @@ impl ClientSnapshots {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::wire::Response;
     use katakv_core::{Change, EntryId, Epoch, Index, Partition, Reply, Store};
     use katakv_storage::store::{self, PartitionStore, Stores};
+    use katakv_wire::wire::Response;
     use std::assert_matches;
     use tokio::time::advance;
 

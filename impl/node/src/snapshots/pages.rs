@@ -1,10 +1,10 @@
 //! The pages of one transfer. Several are read at once, because it takes long to find the place in each table.
 
 use crate::peer_connection::EncodedPart;
-use katakv_common::wire::{SnapshotFrame, SnapshotPart};
 use katakv_core::{Bytes, Partition};
 use katakv_platform::{Mechanism, blocking, sizes};
 use katakv_storage::store::{Page, StoreError, StoreSnapshot};
+use katakv_wire::wire::{SnapshotFrame, SnapshotPart};
 use std::collections::VecDeque;
 use std::sync::Arc;
 

@@ -16,7 +16,7 @@
 use crate::bounds::{REPLY_BYTES_PER_ITERATION, REPLY_BYTES_PER_STEP};
 use crate::driver::{Driver, Output, Replica};
 use katakv_core::{EntryId, Message, Partition, RequestBody};
-use katakv_net::capacity::counters::{Bound, BoundCounters};
+use katakv_listener::capacity::counters::{Bound, BoundCounters};
 use katakv_platform::{Mechanism, sizes};
 use katakv_storage::store::Stores;
 use std::mem;
@@ -141,8 +141,8 @@ fn is_unapplied(node: &Replica, at: EntryId) -> bool {
 mod tests {
     use super::*;
     use crate::config::ServerConfig;
-    use katakv_common::wire::ClusterId;
     use katakv_core::{Epoch, Index, NodeId};
+    use katakv_wire::wire::ClusterId;
     use std::net::SocketAddr;
 
     /// Otherwise what a failover has truncated would keep its share of the memory for ever.

@@ -11,7 +11,7 @@ use crate::error::ServeError;
 use katakv_core::takeover::{Obstacle, has_worse_link};
 use katakv_core::{NodeId, Partition, Sound};
 use katakv_platform::Mechanism;
-use katakv_serving::replica::{Reason, ReplicaRules};
+use katakv_policy::replica::{Reason, ReplicaRules};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;

@@ -5,8 +5,8 @@
 //! which are short: all replies of a batch are in memory at the same time. Scans wait here until earlier ones are read.
 
 use crate::bounds::READS_PER_STEP_MAX;
-use katakv_common::wire::limits::{BATCH_BYTES_MAX, BATCH_REQUESTS_MAX};
 use katakv_core::{PARTITIONS, Partition, Request, RequestBody};
+use katakv_wire::wire::limits::{BATCH_BYTES_MAX, BATCH_REQUESTS_MAX};
 use std::collections::VecDeque;
 
 /// The requests that no step has taken yet, by partition.

@@ -1,9 +1,9 @@
-//! Tells [the rules](katakv_serving::replica) what is wrong with a replica, and keeps to what they let it serve.
+//! Tells [the rules](katakv_policy::replica) what is wrong with a replica, and keeps to what they let it serve.
 
 use super::Worker;
 use crate::error::ServeError;
 use katakv_core::{Fate, Index, Input, NodeId, Partition, Reply, RequestId, Sound, Store};
-use katakv_serving::replica::{Condition, Data, Halt, Peer, Replica, ReplicaRules};
+use katakv_policy::replica::{Condition, Data, Halt, Peer, Replica, ReplicaRules};
 
 impl Worker {
     pub(super) fn condition(&self, partition: Partition) -> Condition {

@@ -12,15 +12,15 @@ use crate::metrics::Kind;
 use crate::reply_slot::ReplySlot;
 use crate::snapshots::PageRequest;
 use crate::worker::deferred::DeferredRequest;
-use katakv_common::wire::{ClientReply, ClientRequest, PartitionStatus, PeerFrame, Wait};
 use katakv_core::{
     Bytes, EntryId, Envelope, Input, Log, Message, NodeId, Partition, Refusal, RequestBody, SnapshotData,
     Violation,
 };
-use katakv_net::handle::{CloseReason, ConnectionHandle};
+use katakv_listener::handle::{CloseReason, ConnectionHandle};
 use katakv_platform::Mechanism;
-use katakv_serving::replica::Data;
+use katakv_policy::replica::Data;
 use katakv_storage::wal::WalError;
+use katakv_wire::wire::{ClientReply, ClientRequest, PartitionStatus, PeerFrame, Wait};
 use tokio::time::Instant;
 
 fn refuse(from: NodeId, partition: Partition, error: HandleError, connection: &ConnectionHandle) {

@@ -7,7 +7,7 @@ use crate::driver::committed_bytes_after;
 use crate::health::PeerHealth;
 use katakv_core::takeover::{Follower, Lag, Obstacle};
 use katakv_core::{Epoch, Index, Log, Message, NodeId, Partition, Timer};
-use katakv_net::handle::ConnectionHandle;
+use katakv_listener::handle::ConnectionHandle;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

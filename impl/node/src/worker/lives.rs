@@ -4,10 +4,10 @@
 use super::Worker;
 use crate::driver::Driver;
 use crate::error::ServeError;
-use katakv_common::wire::Starts;
 use katakv_core::{
     Envelope, Incarnation, Incarnations, Input, Joined, Message, NodeId, Partition, Sound, Startup, Timer,
 };
+use katakv_wire::wire::Starts;
 use rand::RngExt;
 
 #[derive(Debug)]

@@ -71,7 +71,7 @@ use balance::Balance;
 use compaction::CompactionProgress;
 use idle::PacedTimers;
 use katakv_core::{Input, PARTITIONS, Partition, Request, Role};
-use katakv_serving::replica::Condition;
+use katakv_policy::replica::Condition;
 use katakv_storage::wal::WalHandle;
 use leaders::Leaders;
 use repeated_acks::RepeatedAcks;

@@ -6,12 +6,12 @@ use super::held_appends::HeldAppends;
 use crate::error::ServeError;
 use crate::health::PeerHealth;
 use crate::inbox::ChangeResult;
-use katakv_common::Address;
-use katakv_common::placement::{KnownLayout, LISTING, Layout, PlannedMove, notes};
-use katakv_common::wire::{Error, LayoutChange, UpgradeReply};
 use katakv_core::node_list::NodeList;
 use katakv_core::{Index, Input, MembershipChange, NodeId, PARTITIONS, Partition, Refusal};
 use katakv_platform::Mechanism;
+use katakv_wire::Address;
+use katakv_wire::placement::{KnownLayout, LISTING, Layout, PlannedMove, notes};
+use katakv_wire::wire::{Error, LayoutChange, UpgradeReply};
 
 /// What a worker keeps about moves.
 #[derive(Debug)]

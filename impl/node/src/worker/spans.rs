@@ -1,9 +1,9 @@
-//! Which requests the records and messages of a partition belong to, for their [spans](katakv_common::span).
+//! Which requests the records and messages of a partition belong to, for their [spans](katakv_wire::span).
 
 use super::Worker;
 use crate::driver::Output;
-use katakv_common::span::{PARENTS_MAX, ParentSpan, Span};
 use katakv_core::{Message, PARTITIONS, Partition};
+use katakv_wire::span::{PARENTS_MAX, ParentSpan, Span};
 use std::mem;
 
 #[derive(Debug, Default)]

@@ -5,8 +5,8 @@
 
 use super::Worker;
 use crate::error::ServeError;
-use katakv_common::clock::Clock;
 use katakv_core::{Index, Input, Log, Op, Partition, Refusal, Request, RequestBody, Role, Store};
+use katakv_wire::clock::Clock;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;

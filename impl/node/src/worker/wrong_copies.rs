@@ -8,8 +8,8 @@
 use super::Worker;
 use crate::driver::Replica;
 use crate::error::ServeError;
-use katakv_common::placement::{KnownLayout, LISTING, notes};
 use katakv_core::{Index, Input, MembershipChange, Partition};
+use katakv_wire::placement::{KnownLayout, LISTING, notes};
 
 impl Worker {
     /// Lets each leader correct the copies of what its log has. This runs with the heartbeats, and not in every iteration.

@@ -5,8 +5,8 @@ use crate::answer::{Answer, Protocol};
 use crate::commands::state::Connection;
 use crate::failure::{Code, Failure};
 use katakv_client::client::{Client, EntryId, Error, Partition};
-use katakv_common::wire::AccessToken;
 use katakv_core::{Bytes, RequestBody, Transaction, decimal};
+use katakv_wire::wire::AccessToken;
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -5,7 +5,7 @@ use crate::commands::keyspace::Call;
 use crate::failure::Failure;
 use crate::request::bytes_of;
 use katakv_core::Bytes;
-use katakv_net::capacity::budget::Share;
+use katakv_listener::capacity::budget::Share;
 use std::collections::BTreeSet;
 
 /// How many commands a transaction may have, and how many bytes their arguments, without the sources of

@@ -8,7 +8,7 @@ use crate::commands::user::User;
 use crate::failure::Failure;
 use katakv_client::client::{AckLevel, Error, Partition};
 use katakv_core::{Bytes, Sound, decimal};
-use katakv_serving::connection::{ConnectionRules, FOLLOWERS, Observation};
+use katakv_policy::connection::{ConnectionRules, FOLLOWERS, Observation};
 use std::time::Duration;
 use tokio::task::JoinSet;
 

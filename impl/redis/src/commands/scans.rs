@@ -12,7 +12,7 @@ use crate::settings::Reads;
 use katakv_client::client::{Cursor, EntryId, Partition};
 use katakv_core::limits::{KEY_BYTES_MAX, SCAN_KEYS_MAX};
 use katakv_core::{Bytes, decimal};
-use katakv_serving::connection::Observation;
+use katakv_policy::connection::Observation;
 use std::collections::VecDeque;
 
 /// How many keys SCAN looks at, as in Redis.

@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::settings::{Reads, level_named};
 use katakv_client::client::{EntryId, Error, Partition, Session};
 use katakv_core::{Bytes, Fate};
-use katakv_serving::connection::Observation;
+use katakv_policy::connection::Observation;
 use std::str::FromStr;
 
 pub(super) const COMMANDS: &[Command] = &[Command {

@@ -14,7 +14,7 @@ use crate::answer::Answer;
 use futures_util::future::join_all;
 use katakv_client::client::{EntryId, Error, Partition, Session, any_key_in};
 use katakv_core::Bytes;
-use katakv_serving::connection::Name;
+use katakv_policy::connection::Name;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;

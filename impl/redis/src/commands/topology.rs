@@ -9,9 +9,9 @@ use crate::commands::{Access, Command};
 use crate::failure::{Code, Failure};
 use crate::settings::Reads;
 use katakv_client::client::Cluster;
-use katakv_common::Address;
-use katakv_common::wire::Status;
 use katakv_core::{Bytes, NodeId, Partition, SLOTS, slot_of_key};
+use katakv_wire::Address;
+use katakv_wire::wire::Status;
 use std::collections::VecDeque;
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! Who has sent a request, and how the replies of nodes reach [`katakv_serving::connection`], which decides what a user
+//! Who has sent a request, and how the replies of nodes reach [`katakv_policy::connection`], which decides what a user
 //! may see. Every command gets its [`User`], and reports each reply to [`Connection::observe`].
 
 use super::state::Connection;
@@ -6,7 +6,7 @@ use crate::answer::Answer;
 use crate::failure::Failure;
 use katakv_client::client::{Client, ClusterId, EntryId, Error, Partition, Session};
 use katakv_core::{Bytes, Sound};
-use katakv_serving::connection::{self as rules, ConnectionRules, Identity, Name, Observation, Positions};
+use katakv_policy::connection::{self as rules, ConnectionRules, Identity, Name, Observation, Positions};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -24,12 +24,12 @@ mod values;
 
 use crate::server::{ConnectionBounds, RedisSettings, ServerConfig};
 use katakv_client::client::ReadPreference;
-use katakv_common::placement::{Nodes, Placement, PlacementError};
-use katakv_common::security::SecuritySettings;
-use katakv_common::wire::ClusterId;
-use katakv_common::{Address, text};
 use katakv_core::NodeId;
 use katakv_node::scrub::ScrubSettings;
+use katakv_wire::placement::{Nodes, Placement, PlacementError};
+use katakv_wire::security::SecuritySettings;
+use katakv_wire::wire::ClusterId;
+use katakv_wire::{Address, text};
 use serde::Deserialize;
 use std::io::ErrorKind;
 use std::num::{NonZeroU32, NonZeroU64, NonZeroUsize};
@@ -292,7 +292,7 @@ impl FromStr for ConfigFile {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::placement::Placement;
+    use katakv_wire::placement::Placement;
     use std::assert_matches;
 
     const MINIMAL: &str = r#"

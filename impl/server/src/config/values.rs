@@ -1,6 +1,6 @@
 //! The forms in which a file has its values.
 
-use katakv_common::Address;
+use katakv_wire::Address;
 use serde::de::value::SeqAccessDeserializer;
 use serde::de::{SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};

@@ -1,9 +1,9 @@
 //! The state of a cluster, partition by partition, and as JSON: for `katakv status` and the status page.
 
 use bytesize::ByteSize;
-use katakv_common::placement::Layout;
-use katakv_common::wire::{ClusterStatus, FollowerLag, PartitionStatus, Status};
 use katakv_core::{Epoch, Move, NodeId, Partition};
+use katakv_wire::placement::Layout;
+use katakv_wire::wire::{ClusterStatus, FollowerLag, PartitionStatus, Status};
 use serde_json::{Value, json};
 
 /// What the nodes report about one partition.
@@ -139,12 +139,12 @@ fn of_partition(of: PartitionView<'_>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::wire::{ClusterId, DiskUsage};
     use katakv_core::{EntryId, Index};
+    use katakv_wire::wire::{ClusterId, DiskUsage};
 
     #[test]
     fn the_last_id_is_shown_like_any_other() {
-        let (nodes, failures) = (vec![None; katakv_common::placement::IDS_MAX], Vec::new());
+        let (nodes, failures) = (vec![None; katakv_wire::placement::IDS_MAX], Vec::new());
         let mut shown = json(&ClusterStatus { nodes, failures });
         add_layout(&mut shown, None);
         assert_eq!(shown["nodes"][254]["node"], "n254");

@@ -1,10 +1,10 @@
 //! Whether the cluster can do without a node: the core's judgement, applied to what the nodes report.
 
 use super::status::{PartitionView, partitions};
-use katakv_common::placement::Layout;
-use katakv_common::wire::{ClusterStatus, Outlook};
 use katakv_core::takeover::{Awaited, Obstacle, awaited};
 use katakv_core::{Members, NodeId, Partition};
+use katakv_wire::placement::Layout;
+use katakv_wire::wire::{ClusterStatus, Outlook};
 use serde_json::{Value, json};
 
 /// What the nodes have reported.
@@ -176,8 +176,8 @@ fn find<K: PartialEq, V: Clone>(pairs: &[(K, V)], wanted: K) -> Option<V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::wire::{ClusterId, PartitionStatus, Status};
     use katakv_core::{Ailment, Epoch, Membership};
+    use katakv_wire::wire::{ClusterId, PartitionStatus, Status};
 
     /// n0 leads everything.
     struct Cluster {

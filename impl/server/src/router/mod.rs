@@ -16,21 +16,21 @@ mod slow_reads;
 use crate::ops::http::{self, HttpState};
 use crate::ops::report_ready;
 use katakv_client::client::{ClientOptions, Cluster, NoSuchNode};
-use katakv_common::Address;
-use katakv_common::clock::Clock;
-use katakv_common::placement::{Nodes, SameAddress};
-use katakv_common::security::{self, Credentials, Holder, SecurityError, SecuritySettings};
-use katakv_common::wire::ClusterId;
-use katakv_net::accept;
-pub use katakv_net::capacity::ConnectionBounds;
-use katakv_net::capacity::counters::BoundCounters;
-use katakv_net::capacity::{BoundTooSmall, Capacity};
-use katakv_net::closing::Closing;
-use katakv_net::listener::{ListenError, Listener};
+use katakv_listener::accept;
+pub use katakv_listener::capacity::ConnectionBounds;
+use katakv_listener::capacity::counters::BoundCounters;
+use katakv_listener::capacity::{BoundTooSmall, Capacity};
+use katakv_listener::closing::Closing;
+use katakv_listener::listener::{ListenError, Listener};
 use katakv_node::worker::panicked;
 use katakv_platform::tcp::BoxFuture;
 use katakv_platform::wait::serve_until;
 use katakv_redis::{Gateway, RedisSettings};
+use katakv_wire::Address;
+use katakv_wire::clock::Clock;
+use katakv_wire::placement::{Nodes, SameAddress};
+use katakv_wire::security::{self, Credentials, Holder, SecurityError, SecuritySettings};
+use katakv_wire::wire::ClusterId;
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
@@ -310,7 +310,7 @@ mod tests {
     #[tokio::test]
     async fn a_router_ends_when_a_task_in_the_background_panics() {
         // The router's tasks run on this thread.
-        let _log = panicking_log("katakv_common::security");
+        let _log = panicking_log("katakv_wire::security");
         let mut config = config(["127.0.0.1:0", "127.0.0.1:0", "0.0.0.0:0"]);
         // It warns of this in the background.
         config.security.insecure = true;

@@ -8,8 +8,8 @@
 //! overload: after a leader's pause all reads are slow, and a queue would only make them miss their deadlines.
 
 use katakv_client::client::Cluster;
-use katakv_common::wire::{ClientReply, ClientRequest, ClusterId, Error};
 use katakv_core::{PARTITIONS, REPLICAS, RequestBody};
+use katakv_wire::wire::{ClientReply, ClientRequest, ClusterId, Error};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::pin::pin;

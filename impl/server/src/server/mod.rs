@@ -32,7 +32,7 @@
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use katakv_net::error::ConnectionError;
+pub use katakv_listener::error::ConnectionError;
 pub use katakv_node::config::{
     BALANCE_AFTER, CHECKPOINT_BYTES, DISK_RESERVE_BYTES, ServerConfig, TTL_KEYS_MAX, Timing, WORKERS_MAX,
     workers_by_cores,
@@ -43,14 +43,12 @@ pub use katakv_node::scrub::ScrubSettings;
 use crate::ops::http::{self, HttpState, NodeProbe};
 use crate::ops::report_ready;
 use katakv_client::client::{ClientOptions, Cluster, ReadPreference};
-use katakv_common::connection::endpoint::CONNECTIONS_MAX;
-use katakv_common::security;
-use katakv_net::accept;
-use katakv_net::admission::Admission;
-use katakv_net::capacity::Capacity;
-pub use katakv_net::capacity::ConnectionBounds;
-use katakv_net::closing::Closing;
-use katakv_net::listener::Listener;
+use katakv_listener::accept;
+use katakv_listener::admission::Admission;
+use katakv_listener::capacity::Capacity;
+pub use katakv_listener::capacity::ConnectionBounds;
+use katakv_listener::closing::Closing;
+use katakv_listener::listener::Listener;
 use katakv_node::disk_space::{self, DiskSpace};
 use katakv_node::driver::version_file;
 use katakv_node::health::Health;
@@ -68,6 +66,8 @@ use katakv_platform::tcp::BoxFuture;
 use katakv_platform::wait::serve_until;
 use katakv_redis::{Gateway, RedisNodes};
 pub use katakv_redis::{Reads, RedisSettings};
+use katakv_wire::connection::endpoint::CONNECTIONS_MAX;
+use katakv_wire::security;
 use std::future::Future;
 use std::sync::Arc;
 use tokio::net::TcpListener;

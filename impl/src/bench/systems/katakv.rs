@@ -2,8 +2,8 @@
 
 use crate::bench::StoreClient;
 use katakv_client::client::Client;
-use katakv_common::session::Session;
 use katakv_core::AckLevel;
+use katakv_wire::session::Session;
 
 /// What a read must see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

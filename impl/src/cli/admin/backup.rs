@@ -9,14 +9,14 @@ use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use crate::cli::process::shutdown;
 use katakv_client::client::{ClientOptions, Cluster, Error};
-use katakv_common::Address;
-use katakv_common::placement::Placement;
-use katakv_common::wire::ClusterId;
 use katakv_core::{Limits, NodeId, Partition};
 use katakv_node::driver::DriverConfig;
 use katakv_server::ops::backup::{self, BackupError, Manifest, RecoverError};
 use katakv_storage::disk::directory;
 use katakv_storage::wal::WalConfig;
+use katakv_wire::Address;
+use katakv_wire::placement::Placement;
+use katakv_wire::wire::ClusterId;
 use std::path::PathBuf;
 
 /// Back up a running cluster into a directory

@@ -6,10 +6,10 @@ use crate::cli::args::typed;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::Subcommand;
-use katakv_common::Address;
-use katakv_common::placement::PlannedMove;
 use katakv_core::{NodeId, Partition};
 use katakv_server::ops::layout::{self, Command, Failure};
+use katakv_wire::Address;
+use katakv_wire::placement::PlannedMove;
 use std::sync::OnceLock;
 
 #[derive(Debug, clap::Args)]

@@ -1,11 +1,11 @@
 //! `--join` and `--cluster`: which cluster is meant, and how to find its nodes by asking one of them.
 
 use crate::cli::exit::{CliError, Code};
-use katakv_common::Address;
-use katakv_common::placement::Nodes;
-use katakv_common::security::Credentials;
-use katakv_common::wire::ClusterId;
 use katakv_server::config::ConfigFile;
+use katakv_wire::Address;
+use katakv_wire::placement::Nodes;
+use katakv_wire::security::Credentials;
+use katakv_wire::wire::ClusterId;
 use std::time::Duration;
 use tokio::runtime::Builder;
 
@@ -54,7 +54,7 @@ impl JoinArg {
                 .enable_all()
                 .build()
                 .map_err(CliError::failed)?;
-            let found = runtime.block_on(katakv_common::find::layout(
+            let found = runtime.block_on(katakv_wire::find::layout(
                 &addresses,
                 cluster,
                 credentials.as_ref(),

@@ -5,11 +5,11 @@ use super::join::{JOIN_TIMEOUT, JoinArg};
 use super::security::CredentialsArgs;
 use crate::cli::exit::CliError;
 use crate::cli::print;
-use katakv_common::placement::Layout;
-use katakv_common::wire::ClusterId;
 use katakv_core::{NodeId, REPLICAS};
 use katakv_server::config::ConfigFile;
 use katakv_server::server::ServerConfig;
+use katakv_wire::placement::Layout;
+use katakv_wire::wire::ClusterId;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 

@@ -1,8 +1,8 @@
 //! `--credentials`, and `--insecure` for servers.
 
 use crate::cli::exit::CliError;
-use katakv_common::security::{Credentials, SecuritySettings};
 use katakv_server::config::ConfigFile;
+use katakv_wire::security::{Credentials, SecuritySettings};
 use std::path::PathBuf;
 
 #[derive(Debug, Default, clap::Args)]

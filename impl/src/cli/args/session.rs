@@ -3,8 +3,8 @@
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::Client;
-use katakv_common::session::{self, MergeError, Session};
 use katakv_core::{LostRange, Partition};
+use katakv_wire::session::{self, MergeError, Session};
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Args)]

@@ -6,12 +6,12 @@ use super::security::CredentialsArgs;
 use super::timeout::TimeoutArg;
 use crate::cli::exit::CliError;
 use katakv_client::client::{Client, ClientOptions, ReadPreference};
-use katakv_common::Address;
-use katakv_common::placement::{Nodes, Placement};
-use katakv_common::security::Credentials;
-use katakv_common::wire::ClusterId;
 use katakv_core::REPLICAS;
 use katakv_server::config::ConfigFile;
+use katakv_wire::Address;
+use katakv_wire::placement::{Nodes, Placement};
+use katakv_wire::security::Credentials;
+use katakv_wire::wire::ClusterId;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 

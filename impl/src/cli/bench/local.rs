@@ -4,7 +4,7 @@ use super::Args;
 use crate::cli::exit::CliError;
 use crate::cli::print;
 use crate::cli::process::dev::{Children, Layout, wait_for_leaders};
-use katakv_common::wire::PartitionStatus;
+use katakv_wire::wire::PartitionStatus;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 

@@ -15,7 +15,7 @@ use crate::bench::systems::KataKv;
 use crate::bench::{Report, StoreClient, Workload, charts, fill, measure, ratios};
 use args::OtherStore;
 use katakv_client::client::Client;
-use katakv_common::session::Session;
+use katakv_wire::session::Session;
 use local::{LocalCluster, TemporaryDir};
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -4,8 +4,8 @@ use super::ReadArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::GetResponse;
-use katakv_common::session::Session;
 use katakv_core::Partition;
+use katakv_wire::session::Session;
 use serde_json::{Value, json};
 
 /// Read a key

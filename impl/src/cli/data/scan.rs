@@ -4,8 +4,8 @@ use super::ReadArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::Cursor;
-use katakv_common::session::Session;
 use katakv_core::limits::SCAN_KEYS_MAX;
+use katakv_wire::session::Session;
 use serde_json::json;
 
 /// Read all keys that begin with PREFIX

@@ -4,7 +4,7 @@ use crate::cli::args::session::merge;
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_common::session::{self, Session};
+use katakv_wire::session::{self, Session};
 use std::path::{Path, PathBuf};
 
 /// Combine session tokens

@@ -7,8 +7,8 @@ use crate::cli::args::ttl::Ttl;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::{Error, WriteResponse, put_with_ttl};
-use katakv_common::session::Session;
 use katakv_core::{Bytes, Condition, EntryId, Op, Partition, Transaction};
+use katakv_wire::session::Session;
 
 /// Set a key
 ///

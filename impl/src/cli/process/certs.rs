@@ -4,9 +4,9 @@ use crate::cli::args::typed;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::value_parser;
-use katakv_common::placement::IDS_MAX;
-use katakv_common::security::authority::{self, Wanted};
-use katakv_common::wire::Role;
+use katakv_wire::placement::IDS_MAX;
+use katakv_wire::security::authority::{self, Wanted};
+use katakv_wire::wire::Role;
 use rustls::pki_types::ServerName;
 use std::path::PathBuf;
 

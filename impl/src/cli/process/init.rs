@@ -4,10 +4,10 @@ use crate::cli::args::node::NodeArgs;
 use crate::cli::args::security::CredentialsArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_common::placement::Layout;
 use katakv_node::driver::Driver;
 use katakv_server::server::ServerConfig;
 use katakv_storage::disk::directory;
+use katakv_wire::placement::Layout;
 
 /// Create the data directory of a new node
 ///

@@ -8,10 +8,10 @@ use crate::cli::args::typed;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::process::shutdown;
 use katakv_client::client::{ClientOptions, ReadPreference};
-use katakv_common::Address;
-use katakv_common::wire::ClusterId;
 use katakv_server::config::ConfigFile;
 use katakv_server::router::{Router, RouterConfig};
+use katakv_wire::Address;
+use katakv_wire::wire::ClusterId;
 use std::num::NonZeroU32;
 use std::time::Duration;
 

@@ -5,9 +5,9 @@ use super::record::Record;
 use crate::cli::exit::CliError;
 use futures_util::future::join_all;
 use katakv_client::client::{AckLevel, Client, Error, put_with_ttl};
-use katakv_common::session::Session;
 use katakv_core::{Op, PARTITIONS, Partition, Transaction};
 use katakv_platform::unix_ms;
+use katakv_wire::session::Session;
 use std::mem;
 use std::time::Duration;
 

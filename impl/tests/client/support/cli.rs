@@ -1,3 +1,3 @@
 //! Other tests need this, too.
 
-pub use katakv_test_support::cli::*;
+pub use katakv_testkit::cli::*;

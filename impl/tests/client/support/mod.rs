@@ -8,7 +8,7 @@
 //! - `collector`: gets the spans that processes report
 //! - `redis_client`: speaks the Redis protocol
 
-#[path = "../../../../model/check/tests/browser/driver.rs"]
+#[path = "../../../../model/cli/tests/browser/driver.rs"]
 #[allow(dead_code, reason = "the model's pages need more of it")]
 pub(crate) mod browser;
 pub(crate) mod cli;

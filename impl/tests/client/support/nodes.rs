@@ -1,3 +1,3 @@
 //! Other tests need this, too.
 
-pub use katakv_test_support::nodes::*;
+pub use katakv_testkit::nodes::*;

@@ -4,7 +4,7 @@ use super::*;
 use katakv::session::Session;
 use katakv::wire::{ClientReply, ClusterId, Error};
 use katakv_core::{Outcome, Partition};
-use katakv_test_support::fake_node::lost;
+use katakv_testkit::fake_node::lost;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -4,7 +4,7 @@ use super::ask_through_router;
 use crate::sessions::{after_failovers, wrote};
 use katakv::client::{ClusterId, Partition, Session};
 use katakv_core::{Reply, RequestBody};
-use katakv_test_support::fake_node::{CLUSTER, FakeNode, Reaction, lost, value, written_on};
+use katakv_testkit::fake_node::{CLUSTER, FakeNode, Reaction, lost, value, written_on};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Each line is a pipeline, and its answers. `T13` is a token with the epochs 1 and 3, and `*` stands for any text.

@@ -7,7 +7,7 @@ use katakv::ops::backup;
 use katakv::placement::{Layout, Nodes, Placement};
 use katakv::wal::WalConfig;
 use katakv_core::{Limits, NodeId, Partition};
-use katakv_test_support::samples::{CLUSTER, RELEASES, Samples};
+use katakv_testkit::samples::{CLUSTER, RELEASES, Samples};
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

@@ -2,7 +2,7 @@
 //! a later release adds is covered automatically.
 
 use super::directories::replace_folder;
-use katakv_test_support::samples::files;
+use katakv_testkit::samples::files;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::collections::BTreeSet;

@@ -8,7 +8,7 @@ use super::harm::{Damage, Harm};
 use katakv::node::driver::{Driver, OpenError, inspect};
 use katakv::ops::backup::{self, Manifest};
 use katakv_core::{Entry, EntryId, Epoch, Log, NodeId, Partition, Payload, Store, StoreData};
-use katakv_test_support::samples::files;
+use katakv_testkit::samples::files;
 use std::collections::BTreeMap;
 
 pub enum Verdict {

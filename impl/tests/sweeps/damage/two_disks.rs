@@ -5,8 +5,8 @@ use super::follower::Follower;
 use super::harm::{Damage, Harm};
 use katakv::ops::backup::{self, Manifest, RecoverError};
 use katakv_core::{Op, Partition, Payload};
-use katakv_test_support::cli::Cli;
-use katakv_test_support::samples::files;
+use katakv_testkit::cli::Cli;
+use katakv_testkit::samples::files;
 use std::fs;
 
 /// Writes a value that fills a block of a table, and names its partition.

@@ -1,7 +1,7 @@
 //! The kinds of what occurs. Each is found by a match over all kinds, without a wildcard.
 
 use katakv_core::{AckLevel, Base, Effect, Message, Outcome, Payload, Refusal, Reply, RequestBody, Timer};
-use katakv_model_lib::{Action, Loss, Msg};
+use katakv_model_actors::{Action, Loss, Msg};
 
 /// Declares the kinds of a type: their names, and the kind of a value. A kind is a variant of the type, or a
 /// pattern.

@@ -6,7 +6,7 @@
 //! until it is decided here which feature it is.
 
 use katakv_core::{AckLevel, Limits};
-use katakv_model_lib::{Loss, NetworkKind, Scope, ScopeSet, Start, StoreAfterCrash, scopes};
+use katakv_model_actors::{Loss, NetworkKind, Scope, ScopeSet, Start, StoreAfterCrash, scopes};
 
 /// What two features need no scope of their own, and why: the first one together with each of the others.
 const EXCUSED: &[(&str, &[&str], &str)] = &[

@@ -3,7 +3,7 @@
 use super::{GuaranteeReport, Occurrence};
 use crate::check::Verdict;
 use crate::verdicts::PropertyVerdict;
-use katakv_model_lib::scopes::Guarantee;
+use katakv_model_actors::scopes::Guarantee;
 
 /// Says why an obligation is not met. `None` if it is met.
 type Obligation = fn(&GuaranteeReport<'_>) -> Option<String>;

@@ -2,9 +2,9 @@
 
 use crate::own::{Condition, Moment, Trouble};
 use katakv_core::{EntryId, Log, SessionRead};
-use katakv_model_lib::process::text::joined;
-use katakv_model_lib::words::standing;
-use katakv_model_lib::{Ack, MemNode, Scope, properties, scopes};
+use katakv_model_actors::process::text::joined;
+use katakv_model_actors::words::standing;
+use katakv_model_actors::{Ack, MemNode, Scope, properties, scopes};
 use katakv_model_mutants::Mutant;
 
 /// A built-in liveness property.

@@ -11,10 +11,10 @@
 
 use crate::own::{Condition, Moment};
 use katakv_core::{Effect, Log, Message, NodeId, Timer};
-use katakv_model_lib::process::text::joined;
-use katakv_model_lib::system::step::Arrival;
-use katakv_model_lib::world::digest::{digest, mix};
-use katakv_model_lib::{Action, Envelope, Msg, Scope, State, System};
+use katakv_model_actors::process::text::joined;
+use katakv_model_actors::system::step::Arrival;
+use katakv_model_actors::world::digest::{digest, mix};
+use katakv_model_actors::{Action, Envelope, Msg, Scope, State, System};
 use katakv_model_trace::Trace;
 use std::iter;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The points that a search has reached, numbered breadth-first, and the fair steps along which the goal stays owed.
 
-use katakv_model_lib::world::digest::Digest;
+use katakv_model_actors::world::digest::Digest;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 use std::iter;

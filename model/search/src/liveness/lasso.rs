@@ -5,7 +5,7 @@
 use super::Liveness;
 use super::fair::{Point, Runs};
 use crate::own::{EVALUATION_TIMEOUT, Trouble};
-use katakv_model_lib::{Action, System, scopes};
+use katakv_model_actors::{Action, System, scopes};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::{Claimed, FairRun, Trace};
 

@@ -7,9 +7,9 @@ use crate::exhaustive::Exhaustive;
 use crate::own::Trouble;
 use crate::progress::{POLL, Progress};
 use crate::scope_report::Verdict;
-use katakv_model_lib::Action;
-use katakv_model_lib::process::{memory, text::grouped};
-use katakv_model_lib::world::digest::mix;
+use katakv_model_actors::Action;
+use katakv_model_actors::process::{memory, text::grouped};
+use katakv_model_actors::world::digest::mix;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 

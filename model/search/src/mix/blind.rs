@@ -2,7 +2,7 @@
 
 use super::{Mixed, Plan, left};
 use crate::check::Verdict;
-use katakv_model_lib::properties::witnesses;
+use katakv_model_actors::properties::witnesses;
 use katakv_model_mutants::Mutant;
 use katakv_model_proof::threads::side_by_side;
 use std::collections::BTreeMap;

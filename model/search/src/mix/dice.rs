@@ -1,6 +1,6 @@
 //! Random numbers that are the same in every build and on every machine.
 
-use katakv_model_lib::world::digest::mix;
+use katakv_model_actors::world::digest::mix;
 
 /// A generator of our own, because the seeds in stored findings must keep their meaning.
 pub struct Dice(u64);

@@ -3,7 +3,7 @@
 use super::dice::Dice;
 use super::features::{FEATURES, Feature, Features, OTHER_LIMITS, VARIATIONS};
 use katakv_core::Limits;
-use katakv_model_lib::{Scope, scopes};
+use katakv_model_actors::{Scope, scopes};
 
 const PLAIN: &str = "network=Ordered,disks=Immediate,start=Leading,writes=1";
 

@@ -3,9 +3,9 @@
 use crate::own::{Condition, Own};
 use crate::recoverability;
 use crate::shrink::{fewer_steps, follow};
-use katakv_model_lib::process::interrupt;
-use katakv_model_lib::properties;
-use katakv_model_lib::{Action, Scope, System, scopes};
+use katakv_model_actors::process::interrupt;
+use katakv_model_actors::properties;
+use katakv_model_actors::{Action, Scope, System, scopes};
 use katakv_model_trace::{Claimed, Question, Trace};
 use serde_json::Value;
 use std::sync::Arc;

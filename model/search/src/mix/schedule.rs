@@ -8,7 +8,7 @@ use super::bias::{Bias, HELD};
 use super::dice::Dice;
 use crate::outline::{kind, kind_of_message};
 use katakv_core::{Message, NodeId, Timer};
-use katakv_model_lib::{Action, MemNode, Msg, Replica, State, System, Transition};
+use katakv_model_actors::{Action, MemNode, Msg, Replica, State, System, Transition};
 
 /// What kind of walk it is.
 #[derive(Clone, Copy, PartialEq)]

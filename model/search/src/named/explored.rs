@@ -8,10 +8,10 @@ use super::{Judge, Judged, Named};
 use crate::find::{self, Answer, Goal, Tally};
 use crate::own::Own;
 use crate::watchdog::{self, Deadline};
-use katakv_model_lib::model::SystemModel;
-use katakv_model_lib::process::panic_guard::guard_panic;
-use katakv_model_lib::system::step::Arrival;
-use katakv_model_lib::{Action, State, properties};
+use katakv_model_actors::model::SystemModel;
+use katakv_model_actors::process::panic_guard::guard_panic;
+use katakv_model_actors::system::step::Arrival;
+use katakv_model_actors::{Action, State, properties};
 use stateright::{Model, Path, Property};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -233,8 +233,8 @@ impl<M: SystemModel> Model for Explored<M> {
 mod tests {
     use super::*;
     use katakv_core::Sound;
-    use katakv_model_lib::system::observed::Watcher;
-    use katakv_model_lib::{Scope, System};
+    use katakv_model_actors::system::observed::Watcher;
+    use katakv_model_actors::{Scope, System};
     use stateright::Checker;
 
     struct PanicsInEachStep;

@@ -1,8 +1,8 @@
 //! Something that is true or false at a moment of a run. `katakv-model` makes conditions from expressions.
 
 use katakv_core::NodeId;
-use katakv_model_lib::system::step::Arrival;
-use katakv_model_lib::{Action, Scope, State, System};
+use katakv_model_actors::system::step::Arrival;
+use katakv_model_actors::{Action, Scope, State, System};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;

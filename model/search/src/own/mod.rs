@@ -10,9 +10,9 @@ pub(crate) use condition::EVALUATION_TIMEOUT;
 pub use condition::{Condition, Language, Moment, Shown, Trouble};
 
 use crate::scope_report::Verdict;
-use katakv_model_lib::system::observed::Watcher;
-use katakv_model_lib::system::step::Arrival;
-use katakv_model_lib::{Action, Scope, State, System};
+use katakv_model_actors::system::observed::Watcher;
+use katakv_model_actors::system::step::Arrival;
+use katakv_model_actors::{Action, Scope, State, System};
 use katakv_model_trace::{Claimed, Trace};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -9,7 +9,7 @@ use katakv_core::session::{Next, Read, Token};
 use katakv_core::{
     AckLevel, Effect, EntryId, Fate, Input, Log, NodeId, Reply, Request, RequestBody, RequestId,
 };
-use katakv_model_lib::{Ack, Action, CLIENT, Msg, State, System, Transition, properties};
+use katakv_model_actors::{Ack, Action, CLIENT, Msg, State, System, Transition, properties};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 

@@ -7,7 +7,7 @@
 use super::client::Client;
 use super::command::Verb;
 use katakv_core::{EntryId, Index, Log, MembershipChange, Message, NodeId, Role};
-use katakv_model_lib::{Action, Expects, MemNode, Msg, State, System, Wish};
+use katakv_model_actors::{Action, Expects, MemNode, Msg, State, System, Wish};
 use std::collections::BTreeSet;
 
 /// The complete state of a game between two commands: the model's state, the client, and the ongoing faults.

@@ -7,7 +7,7 @@ use super::exchange::{Answer, Exchange};
 use crate::own::onward;
 use crate::watchdog::Deadline;
 use katakv_core::{NodeId, Reply};
-use katakv_model_lib::{Action, CLIENT, State, System, properties, scopes};
+use katakv_model_actors::{Action, CLIENT, State, System, properties, scopes};
 use katakv_model_trace::file::STEPS_MAX;
 use katakv_model_trace::{Claimed, Description, Trace, comment};
 use std::collections::VecDeque;

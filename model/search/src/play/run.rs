@@ -6,9 +6,9 @@ use super::command::{Command, Verb};
 use super::exchange::Answer;
 use katakv_core::session;
 use katakv_core::{AckLevel, NodeId, Reply, RequestBody};
-use katakv_model_lib::process::text::joined;
-use katakv_model_lib::transitions::no_op_request;
-use katakv_model_lib::{Action, CLIENT, MemNode, NetworkKind, State, System, words};
+use katakv_model_actors::process::text::joined;
+use katakv_model_actors::transitions::no_op_request;
+use katakv_model_actors::{Action, CLIENT, MemNode, NetworkKind, State, System, words};
 
 /// The most follow-up steps of one command. Without a limit, a mutant could exchange messages for ever.
 const FOLLOWING_STEPS_MAX: u16 = 600;

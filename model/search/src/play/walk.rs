@@ -6,7 +6,7 @@ use super::command::{Command, Verb};
 use super::game::Game;
 use crate::mix::dice::Dice;
 use katakv_core::AckLevel;
-use katakv_model_lib::System;
+use katakv_model_actors::System;
 
 /// How often a walk draws commands, at most.
 const DRAWS_MAX: usize = 14;

@@ -6,9 +6,9 @@
 
 use super::Recoverability;
 use super::repair::Repair;
-use katakv_model_lib::system::observed::Watcher;
-use katakv_model_lib::world::digest::Digest;
-use katakv_model_lib::{Action, State, System, Transition};
+use katakv_model_actors::system::observed::Watcher;
+use katakv_model_actors::world::digest::Digest;
+use katakv_model_actors::{Action, State, System, Transition};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;

@@ -28,9 +28,9 @@ pub(crate) use drains::Drains;
 
 use crate::shortest;
 use katakv_core::Log;
-use katakv_model_lib::process::text::joined;
-use katakv_model_lib::words::standing;
-use katakv_model_lib::{Action, MemNode, NetworkKind, State, System};
+use katakv_model_actors::process::text::joined;
+use katakv_model_actors::words::standing;
+use katakv_model_actors::{Action, MemNode, NetworkKind, State, System};
 use katakv_model_trace::Trace;
 use repair::{Repair, drained};
 use std::ops::ControlFlow;
@@ -165,7 +165,7 @@ pub fn attempt_text(system: &System, state: &State) -> Option<String> {
 mod tests {
     use super::*;
     use katakv_core::{MembershipChange, NodeId, Sound};
-    use katakv_model_lib::{Loss, Wish, scopes};
+    use katakv_model_actors::{Loss, Wish, scopes};
     use std::path::Path;
 
     #[test]

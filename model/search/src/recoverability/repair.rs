@@ -2,8 +2,8 @@
 
 use super::TIMERS_MAX;
 use katakv_core::{AckLevel, Index, Log, Message, StartFact, Timer};
-use katakv_model_lib::world::digest::mix;
-use katakv_model_lib::{Action, Ledger, Msg, Network, NetworkKind, State, System, Wish, properties};
+use katakv_model_actors::world::digest::mix;
+use katakv_model_actors::{Action, Ledger, Msg, Network, NetworkKind, State, System, Wish, properties};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@ use super::{Edge, Milestone, Scenario};
 use katakv_core::{
     AckLevel, Bytes, Effect, Epoch, Index, Log, Message, NodeId, Refusal, Reply, Store, Timer,
 };
-use katakv_model_lib::{Action, CLIENT, MEMBERS, MemNode, Msg, Scope};
+use katakv_model_actors::{Action, CLIENT, MEMBERS, MemNode, Msg, Scope};
 
 const N0: NodeId = MEMBERS[0];
 const N1: NodeId = MEMBERS[1];

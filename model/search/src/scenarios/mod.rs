@@ -15,9 +15,9 @@ mod definitions;
 pub use definitions::{ALL, WHOLE_DESIGN};
 
 use katakv_core::NodeId;
-use katakv_model_lib::system::observed::Watcher;
-use katakv_model_lib::system::step::Arrival;
-use katakv_model_lib::{Action, Scope, State, System};
+use katakv_model_actors::system::observed::Watcher;
+use katakv_model_actors::system::step::Arrival;
+use katakv_model_actors::{Action, Scope, State, System};
 
 /// A run that a guarantee's state graph must contain.
 pub struct Scenario {

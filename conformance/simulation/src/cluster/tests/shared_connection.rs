@@ -116,7 +116,7 @@ fn a_token_from_a_recreated_cluster_is_refused_long_before_the_timeout() {
 
 /// A key of a partition that keeps its majority when n0 and n1 of five nodes are dead, and one of a partition that does not.
 fn keys_up_and_down() -> [String; 2] {
-    let placement = katakv_common::placement::Placement::spread(5).unwrap();
+    let placement = katakv_wire::placement::Placement::spread(5).unwrap();
     [1, 2].map(|dead| {
         let dead_of = |it: &Partition| {
             placement

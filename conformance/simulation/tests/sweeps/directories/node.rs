@@ -1,8 +1,6 @@
 //! The node under test. It starts by the server's own code, on a real driver. Its two peers are scripted: they have restarted, so
 //! they remember no promise, and nothing but the directory can keep the node from voting.
 
-use katakv_common::placement::{Layout, Placement};
-use katakv_common::wire::greeting::SPOKEN;
 use katakv_core::{
     Bootstrap, Bytes, Entry, EntryId, Epoch, Founding, Index, Input, Log, Membership, Message, NodeId, Op,
     Origin, Partition, Payload, Pending, Promise, Startup, UpgradeState,
@@ -12,6 +10,8 @@ use katakv_node::driver::{Driver, DriverConfig, Output, founding_file, version_f
 use katakv_server::server::{ServeError, ServerConfig};
 use katakv_simulation::CLUSTER;
 use katakv_storage::wal::Wal;
+use katakv_wire::placement::{Layout, Placement};
+use katakv_wire::wire::greeting::SPOKEN;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;

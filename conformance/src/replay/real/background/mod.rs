@@ -27,7 +27,7 @@ use anyhow::{Context, bail, ensure};
 use disk::NodeDisk;
 use katakv_core::data_dir::Part;
 use katakv_core::{Index, Partition};
-use katakv_model_lib::MemNode;
+use katakv_model_actors::MemNode;
 use katakv_node::driver::{Compaction, Driver, DriverConfig, survey};
 use katakv_node::lockstep::{Done, Lockstep};
 use katakv_storage::disk::directory;

@@ -11,7 +11,7 @@ use crate::replay::real::enabled_steps::EnabledSteps;
 use crate::replay::real::network::SimulatedNetwork;
 use crate::replay::real::records::Records;
 use katakv_core::PARTITIONS;
-use katakv_model_lib::Action;
+use katakv_model_actors::Action;
 use katakv_model_trace::Trace;
 
 /// The fewest siblings for which a restart is shared. Sharing needs three new nodes, so it pays only if it

@@ -7,7 +7,7 @@ use crate::replay::real::node::{NodeError, place};
 use crate::replay::real::program::{Host, Program};
 use anyhow::ensure;
 use katakv_core::{Bytes, EntryId, Index, NodeId, Partition, RequestBody, Scan, SnapshotData, Store};
-use katakv_model_lib::{MemNode, Replica, State, System};
+use katakv_model_actors::{MemNode, Replica, State, System};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt::{self, Debug};
@@ -222,7 +222,7 @@ mod tests {
     use super::*;
     use crate::replay::model_run::ModelRun;
     use crate::replay::real::background::stepped;
-    use katakv_model_show::trace_source;
+    use katakv_model_ui::trace_source;
     use std::assert_matches;
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::*;
 use katakv_core::{Effect, StartFact};
-use katakv_model_lib::{Action, State, StoreAfterCrash, System, first_start_id};
+use katakv_model_actors::{Action, State, StoreAfterCrash, System, first_start_id};
 use katakv_model_trace::Trace;
 use std::assert_matches;
 

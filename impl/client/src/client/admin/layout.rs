@@ -3,11 +3,11 @@
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
 use crate::client::routing::leader_cache::LeaderSearch;
-use katakv_common::connection::attempts::{AttemptError, Attempts};
-use katakv_common::connection::backoff::Backoff;
-use katakv_common::placement::Layout;
-use katakv_common::wire::{Error, LayoutChange, UpgradeReply, UpgradeRequest};
 use katakv_core::NodeId;
+use katakv_wire::connection::attempts::{AttemptError, Attempts};
+use katakv_wire::connection::backoff::Backoff;
+use katakv_wire::placement::Layout;
+use katakv_wire::wire::{Error, LayoutChange, UpgradeReply, UpgradeRequest};
 
 impl Cluster {
     /// Asks the leader once for `change`, and returns the layout that is known then.

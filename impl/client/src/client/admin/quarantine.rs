@@ -10,9 +10,9 @@
 //! [`Reapply`] knows what it has executed, and does nothing the second time.
 
 use crate::client::operations::Client;
-use katakv_common::session::Session;
-use katakv_common::wire::{ClientReply, ClientRequest, Error, QuarantinePage};
 use katakv_core::{AckLevel, Bytes, Condition, Entry, EntryId, NodeId, Op, Partition, Transaction};
+use katakv_wire::session::Session;
+use katakv_wire::wire::{ClientReply, ClientRequest, Error, QuarantinePage};
 use std::collections::BTreeMap;
 
 /// What became of an operation that was to be executed again.

@@ -3,8 +3,8 @@
 use crate::client::operations::Client;
 use crate::client::operations::keys::any_key_in;
 use crate::client::routing::cluster::Cluster;
-use katakv_common::wire::{ClientReply, ClientRequest, Error, Items};
 use katakv_core::{Bytes, EntryId, Partition, RequestBody};
+use katakv_wire::wire::{ClientReply, ClientRequest, Error, Items};
 
 impl Cluster {
     /// Has the leader open a snapshot, reads the page after the item `after`, and closes the snapshot.

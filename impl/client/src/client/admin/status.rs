@@ -2,13 +2,13 @@
 
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
-use katakv_common::connection::attempts::AttemptError;
-use katakv_common::connection::backoff::SILENCE;
-use katakv_common::placement::IDS_MAX;
-use katakv_common::wire::{
+use katakv_core::NodeId;
+use katakv_wire::connection::attempts::AttemptError;
+use katakv_wire::connection::backoff::SILENCE;
+use katakv_wire::placement::IDS_MAX;
+use katakv_wire::wire::{
     ClientReply, ClientRequest, ClusterStatus, Error, Hindrances, Outlook, UpgradeReply, UpgradeRequest,
 };
-use katakv_core::NodeId;
 
 impl Client {
     /// The status of each node that answers. It fails only if the router does not answer.

@@ -7,10 +7,10 @@
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
 use crate::client::routing::leader_cache::LeaderSearch;
-use katakv_common::connection::attempts::{AttemptError, Attempts};
-use katakv_common::connection::backoff::Backoff;
-use katakv_common::wire::{ClientReply, ClientRequest, Elections, Error};
 use katakv_core::{Epoch, NodeId, Partition, Refusal};
+use katakv_wire::connection::attempts::{AttemptError, Attempts};
+use katakv_wire::connection::backoff::Backoff;
+use katakv_wire::wire::{ClientReply, ClientRequest, Elections, Error};
 
 impl Cluster {
     /// Makes `to` the leader of `partition`. Returns once it serves.

@@ -2,12 +2,12 @@
 
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
-use katakv_common::clock::Clock;
-use katakv_common::connection::attempts::AttemptError;
-use katakv_common::connection::backoff::{Backoff, SILENCE};
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::{ClusterVersions, Error, NodeVersions, UpgradeReply, UpgradeRequest, UpgradeStep};
 use katakv_core::NodeId;
+use katakv_wire::clock::Clock;
+use katakv_wire::connection::attempts::AttemptError;
+use katakv_wire::connection::backoff::{Backoff, SILENCE};
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::{ClusterVersions, Error, NodeVersions, UpgradeReply, UpgradeRequest, UpgradeStep};
 use std::time::Duration;
 
 /// How often a router asks a node for the time.

@@ -2,9 +2,9 @@
 
 use super::Client;
 use super::keys::any_key_in;
-use katakv_common::session::Session;
-use katakv_common::wire::Error;
 use katakv_core::{LostRange, Partition, Reply, RequestBody};
+use katakv_wire::session::Session;
+use katakv_wire::wire::Error;
 use tokio::task::JoinSet;
 
 impl Client {

@@ -5,8 +5,8 @@
 //! state that was read. The next page of that partition reads the same state or a later one, even in another
 //! session.
 
-use katakv_common::wire::ClusterId;
 use katakv_core::{Bytes, EntryId, Epoch, Index, PARTITIONS, Partition};
+use katakv_wire::wire::ClusterId;
 use std::fmt;
 use std::str::FromStr;
 

@@ -1,7 +1,7 @@
 //! Which keys are in which partition. A transaction needs keys of one.
 
-use katakv_common::wire::Error;
 use katakv_core::{Bytes, Partition, Transaction};
+use katakv_wire::wire::Error;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A key in `partition`, whichever.

@@ -2,10 +2,10 @@
 
 use super::keys::any_key_in;
 use super::{Client, Route};
-use katakv_common::session::Session;
-use katakv_common::wire::Error;
 use katakv_core::session::Merge;
 use katakv_core::{EntryId, LostRange, Partition, RequestBody};
+use katakv_wire::session::Session;
+use katakv_wire::wire::Error;
 
 impl Client {
     /// Adds to `session` what `other` has seen. Unlike [`Session::merge`], this works for any number of epochs: if

@@ -18,16 +18,16 @@ use crate::client::operations::write_ids::WriteIds;
 use crate::client::routing::cluster::Cluster;
 use crate::client::routing::to_replicas::Pins;
 use crate::client::routing::via_router::RouterClient;
-use katakv_common::Address;
-use katakv_common::connection::attempts::AttemptError;
-use katakv_common::options::ClientOptions;
-use katakv_common::placement::Nodes;
-use katakv_common::security::Credentials;
-use katakv_common::wire::{
-    AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest, Wait,
-};
 use katakv_core::session::answers;
 use katakv_core::{AckLevel, EntryId, Partition, Reply, RequestBody};
+use katakv_wire::Address;
+use katakv_wire::connection::attempts::AttemptError;
+use katakv_wire::options::ClientOptions;
+use katakv_wire::placement::Nodes;
+use katakv_wire::security::Credentials;
+use katakv_wire::wire::{
+    AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest, Wait,
+};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;

@@ -8,13 +8,13 @@
 
 use super::Client;
 use super::write::WriteResponse;
-use katakv_common::connection::backoff::Backoff;
-use katakv_common::session::Session;
-use katakv_common::wire::{Error, Response};
 use katakv_core::session::{Next, Read, Token};
 use katakv_core::{
     AckLevel, Bytes, EntryId, Fate, LostRange, NodeId, Partition, Payload, Reply, RequestBody,
 };
+use katakv_wire::connection::backoff::Backoff;
+use katakv_wire::session::Session;
+use katakv_wire::wire::{Error, Response};
 
 /// The answer to a read.
 #[derive(Clone, Debug, PartialEq, Eq)]

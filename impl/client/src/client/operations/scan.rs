@@ -6,11 +6,11 @@
 
 use super::Client;
 use super::cursor::Cursor;
-use katakv_common::session::Session;
-use katakv_common::wire::{Error, Response};
 use katakv_core::limits::SCAN_BYTES_MAX;
 use katakv_core::session::{Read, Token};
 use katakv_core::{Bytes, EntryId, NodeId, PARTITIONS, Partition, Reply, RequestBody, Scan, Versioned};
+use katakv_wire::session::Session;
+use katakv_wire::wire::{Error, Response};
 
 /// A page of a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,15 +10,15 @@
 use super::Client;
 use super::keys::check_one_partition;
 use super::write_ids::{Allocation, WriteIdGuard};
-use katakv_common::connection::attempts::AttemptError;
-use katakv_common::session::Session;
-use katakv_common::wire::{ClusterId, Error, Response};
 use katakv_core::session::{Read, Token};
 use katakv_core::{
     AckLevel, Bytes, Condition, EntryId, IdempotentWrite, NodeId, Op, Outcome, Partition, Reply, RequestBody,
     Transaction,
 };
 use katakv_platform::wait;
+use katakv_wire::connection::attempts::AttemptError;
+use katakv_wire::session::Session;
+use katakv_wire::wire::{ClusterId, Error, Response};
 use std::pin::pin;
 use std::time::Duration;
 use tokio::time::timeout;

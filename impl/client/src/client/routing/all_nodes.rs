@@ -1,10 +1,10 @@
 //! Questions to all nodes at once.
 
 use super::cluster::Cluster;
-use katakv_common::connection::backoff::{Backoff, SILENCE};
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::ClusterStatus;
 use katakv_core::NodeId;
+use katakv_wire::connection::backoff::{Backoff, SILENCE};
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::ClusterStatus;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 

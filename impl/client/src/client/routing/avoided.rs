@@ -2,8 +2,8 @@
 //! because it is sick, busy or cut off. They are asked last.
 
 use super::cluster::Cluster;
-use katakv_common::connection::attempts::AttemptError;
 use katakv_core::{NodeId, Refusal};
+use katakv_wire::connection::attempts::AttemptError;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::Duration;

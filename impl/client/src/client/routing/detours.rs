@@ -5,11 +5,11 @@
 
 use super::avoided::Standing;
 use super::cluster::Cluster;
-use katakv_common::connection::attempts::AttemptError;
-use katakv_common::connection::calls::CallError;
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::{ClientReply, ClientRequest, Error, Response, Wait};
 use katakv_core::{NodeId, Partition, RequestBody};
+use katakv_wire::connection::attempts::AttemptError;
+use katakv_wire::connection::calls::CallError;
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::{ClientReply, ClientRequest, Error, Response, Wait};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 

@@ -4,14 +4,14 @@
 //! fit what it knows. It also waits for news: while all replies fit, every other node that it knows may leave.
 
 use crate::client::Cluster;
-use katakv_common::connection::attempts::{AttemptError, Attempts};
-use katakv_common::connection::backoff::SILENCE;
-use katakv_common::placement::Layout;
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::{Error, LAYOUT_WAIT, UpgradeReply, UpgradeRequest};
-use katakv_common::{Address, find};
 use katakv_core::{NodeId, Partition, Refusal};
 use katakv_platform::Tasks;
+use katakv_wire::connection::attempts::{AttemptError, Attempts};
+use katakv_wire::connection::backoff::SILENCE;
+use katakv_wire::placement::Layout;
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::{Error, LAYOUT_WAIT, UpgradeReply, UpgradeRequest};
+use katakv_wire::{Address, find};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;

@@ -4,8 +4,8 @@
 //! There are two sources: the elections that nodes publish, and their replies. The core's [`Directory`]
 //! decides which one counts.
 
-use katakv_common::placement::KnownLayout;
 use katakv_core::{Directory, Elected, NodeId, PARTITIONS, Partition, REPLICAS, Refusal};
+use katakv_wire::placement::KnownLayout;
 use parking_lot::{Mutex, MutexGuard};
 
 #[derive(Debug)]

@@ -12,9 +12,9 @@
 //! This decides only where a read goes first. The session's token decides which replies are valid.
 
 use super::latency::LatencyEstimate;
-use katakv_common::wire::Status;
 use katakv_core::session::may_include;
 use katakv_core::{EntryId, NodeId, PARTITIONS, Partition, REPLICAS};
+use katakv_wire::wire::Status;
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -158,8 +158,8 @@ impl Nearest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::wire::{ClusterId, DiskUsage};
     use katakv_core::{Epoch, Index};
+    use katakv_wire::wire::{ClusterId, DiskUsage};
 
     const P: Partition = Partition(3);
     const ALL: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];

@@ -4,9 +4,9 @@
 //! the leader can tell the difference.
 
 use super::cluster::Cluster;
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::{Error, Wait};
 use katakv_core::{AckLevel, Bytes, EntryId, NodeId, Partition, Reply, RequestBody};
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::{Error, Wait};
 use std::future::pending;
 use std::time::Duration;
 use tokio::time::sleep;

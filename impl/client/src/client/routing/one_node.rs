@@ -5,16 +5,16 @@
 //! goes to the node's next address.
 
 use super::cluster::{Caller, Cluster};
-use katakv_common::connection::attempts::AttemptError;
-use katakv_common::connection::calls::CallError;
-use katakv_common::connection::endpoint::Endpoint;
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::{
+use katakv_core::session::answers;
+use katakv_core::{NodeId, Partition, RequestBody};
+use katakv_wire::connection::attempts::AttemptError;
+use katakv_wire::connection::calls::CallError;
+use katakv_wire::connection::endpoint::Endpoint;
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::{
     AccessToken, ClientReply, ClientRequest, Error, Response, Status, UpgradeReply, UpgradeRequest, Wait,
     WrongCluster,
 };
-use katakv_core::session::answers;
-use katakv_core::{NodeId, Partition, RequestBody};
 
 impl Cluster {
     /// A node's status.

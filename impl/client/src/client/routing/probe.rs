@@ -2,9 +2,9 @@
 
 use super::cluster::Cluster;
 use super::nearest::Nearest;
-use katakv_common::connection::attempts::AttemptError;
-use katakv_common::wire::{ClientReply, ClientRequest};
 use katakv_core::{EntryId, NodeId, Partition, REPLICAS, Refusal};
+use katakv_wire::connection::attempts::AttemptError;
+use katakv_wire::wire::{ClientReply, ClientRequest};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};

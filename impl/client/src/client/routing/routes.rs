@@ -1,13 +1,13 @@
 //! Where this process reaches each node. It may know several addresses: that of its configuration, that of the cluster's list, and
 //! one that it has found through `join`. It keeps to one until that fails, or somebody else answers there.
 
-use katakv_common::Address;
-use katakv_common::connection::endpoint::Endpoint;
-use katakv_common::placement::KnownLayout;
-use katakv_common::security::{Credentials, Holder};
-use katakv_common::stream::in_process::Connector;
-use katakv_common::timeout::Timeout;
 use katakv_core::NodeId;
+use katakv_wire::Address;
+use katakv_wire::connection::endpoint::Endpoint;
+use katakv_wire::placement::KnownLayout;
+use katakv_wire::security::{Credentials, Holder};
+use katakv_wire::stream::in_process::Connector;
+use katakv_wire::timeout::Timeout;
 use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -106,9 +106,9 @@ impl Routes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::placement::{LISTING, Nodes, notes};
     use katakv_core::node_list::NodeList;
     use katakv_core::{Group, Index, MembershipChange};
+    use katakv_wire::placement::{LISTING, Nodes, notes};
 
     const NODE: NodeId = NodeId(1);
 

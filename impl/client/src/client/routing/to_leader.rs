@@ -16,11 +16,11 @@
 
 use super::cluster::Cluster;
 use super::leader_cache::LeaderSearch;
-use katakv_common::connection::attempts::{AttemptError, Attempts};
-use katakv_common::connection::backoff::{Backoff, SILENCE};
-use katakv_common::connection::calls::CallError;
-use katakv_common::wire::{Error, Response, Wait};
 use katakv_core::{Partition, Refusal, Reply, RequestBody};
+use katakv_wire::connection::attempts::{AttemptError, Attempts};
+use katakv_wire::connection::backoff::{Backoff, SILENCE};
+use katakv_wire::connection::calls::CallError;
+use katakv_wire::wire::{Error, Response, Wait};
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use tokio::time::Instant;

@@ -10,13 +10,13 @@
 use super::avoided::Standing;
 use super::cluster::Cluster;
 use super::spread::Spread;
-use katakv_common::connection::attempts::{AttemptError, Attempts};
-use katakv_common::connection::backoff::{Backoff, SILENCE};
-use katakv_common::read_preference::ReadPreference;
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::{Error, Response, Wait};
 use katakv_core::session::is_final;
 use katakv_core::{Fate, NodeId, PARTITIONS, Partition, REPLICAS, Refusal, Reply, RequestBody};
+use katakv_wire::connection::attempts::{AttemptError, Attempts};
+use katakv_wire::connection::backoff::{Backoff, SILENCE};
+use katakv_wire::read_preference::ReadPreference;
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::{Error, Response, Wait};
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;

@@ -1,16 +1,16 @@
 //! Requests through a router: it finds the node, so each is one request and one reply.
 
-use katakv_common::Address;
-use katakv_common::connection::attempts::AttemptError;
-use katakv_common::connection::backoff::Backoff;
-use katakv_common::connection::endpoint::Endpoint;
-use katakv_common::placement::IDS_MAX;
-use katakv_common::security::{Credentials, Holder};
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::{
+use katakv_core::Reply;
+use katakv_wire::Address;
+use katakv_wire::connection::attempts::AttemptError;
+use katakv_wire::connection::backoff::Backoff;
+use katakv_wire::connection::endpoint::Endpoint;
+use katakv_wire::placement::IDS_MAX;
+use katakv_wire::security::{Credentials, Holder};
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::{
     ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest, WrongCluster,
 };
-use katakv_core::Reply;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! Nodes publish the elections that they win, and routers listen.
 
 use super::cluster::Cluster;
-use katakv_common::wire::{ClientReply, ClientRequest, Elections};
 use katakv_core::{Elected, Epoch, NodeId, PARTITIONS};
+use katakv_wire::wire::{ClientReply, ClientRequest, Elections};
 use std::time::Duration;
 
 /// Longer than a node waits for an election before it replies.
@@ -66,8 +66,8 @@ impl Cluster {
 mod tests {
     use super::*;
     use crate::client::ClientOptions;
-    use katakv_common::Address;
-    use katakv_common::placement::{Nodes, Placement};
+    use katakv_wire::Address;
+    use katakv_wire::placement::{Nodes, Placement};
     use tokio::time::Instant;
 
     #[tokio::test(start_paused = true)]

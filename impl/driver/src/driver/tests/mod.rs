@@ -7,14 +7,14 @@ mod refuse;
 mod reopen;
 
 use super::{Driver, DriverConfig, HandleError, OpenError, Output, Replica};
-use katakv_common::placement::Placement;
-use katakv_common::wire::ClusterId;
 use katakv_core::{
     AckLevel, Entries, EntryId, Epoch, Index, Input, Limits, Log, Message, NodeId, Op, Partition, Reply,
     Request, RequestBody, RequestId, Timer,
 };
 use katakv_storage::store::Stores;
 use katakv_storage::wal::{Wal, WalConfig};
+use katakv_wire::placement::Placement;
+use katakv_wire::wire::ClusterId;
 use std::path::{Path, PathBuf};
 
 const P: Partition = Partition(3);

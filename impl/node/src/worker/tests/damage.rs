@@ -3,10 +3,10 @@
 use super::*;
 use crate::driver::scrub::State;
 use crate::driver::{OutgoingSnapshot, Output};
-use katakv_common::wire::Outlook;
-use katakv_common::wire::Wait;
 use katakv_core::{Log, Store};
-use katakv_serving::replica::{Data, Files};
+use katakv_policy::replica::{Data, Files};
+use katakv_wire::wire::Outlook;
+use katakv_wire::wire::Wait;
 
 impl SingleWorker {
     fn damage_tables(&self) {

@@ -1,10 +1,10 @@
 //! What a sick node leaves to others, and what it keeps.
 
 use super::*;
-use katakv_common::wire::Starts;
-use katakv_common::wire::Wait;
 use katakv_core::Ailment;
 use katakv_core::Incarnation;
+use katakv_wire::wire::Starts;
+use katakv_wire::wire::Wait;
 use std::assert_matches;
 use tokio::time::advance;
 

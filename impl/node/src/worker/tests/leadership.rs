@@ -1,8 +1,8 @@
 //! Who hears of elections, and when a leader lets another node lead.
 
 use super::*;
-use katakv_common::wire::Elections;
 use katakv_core::Epoch;
+use katakv_wire::wire::Elections;
 use std::assert_matches;
 
 #[tokio::test(start_paused = true)]

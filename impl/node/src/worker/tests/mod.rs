@@ -18,14 +18,14 @@ use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
 use crate::reply_slot::ReplySlot;
 use crate::snapshots;
-use katakv_common::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame, Wait};
 use katakv_core::Refusal;
 use katakv_core::{
     AckLevel, Bytes, Entry, EntryId, Epoch, Index, Log, Message, NodeId, Op, Payload, Reply, RequestBody,
     Timer,
 };
-use katakv_net::handle::ConnectionHandle;
-use katakv_net::replies::ReplyPermit;
+use katakv_listener::handle::ConnectionHandle;
+use katakv_listener::replies::ReplyPermit;
+use katakv_wire::wire::{ClientReply, ClientRequest, ClusterId, PeerFrame, Wait};
 use std::assert_matches;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -67,7 +67,7 @@ impl SingleWorker {
         let context = WorkerContext {
             health: Arc::new(Health::new(peers.clone(), Arc::clone(&disk_space))),
             peer_connections: peers,
-            layout: katakv_common::placement::KnownLayout::new(&config.nodes),
+            layout: katakv_wire::placement::KnownLayout::new(&config.nodes),
             metrics: Arc::default(),
             snapshots: snapshots::channels().0,
             disk_space,

@@ -1,7 +1,7 @@
 //! A leader whose partition moves.
 
 use super::*;
-use katakv_common::wire::{LayoutChange, UpgradeReply};
+use katakv_wire::wire::{LayoutChange, UpgradeReply};
 use std::num::NonZeroU64;
 
 const NEWCOMER: NodeId = NodeId(3);
@@ -104,7 +104,7 @@ async fn a_partition_is_taken_up_only_when_the_layout_brings_it_and_shown_until_
         config.nodes.addresses.extend_from_within(..1);
         let mut replicas = vec![vec![0, 1, 2]; PARTITIONS.into()];
         replicas[4][0] = NEWCOMER.0;
-        config.nodes.placement = katakv_common::placement::Placement::new(4, Some(&replicas)).unwrap();
+        config.nodes.placement = katakv_wire::placement::Placement::new(4, Some(&replicas)).unwrap();
     })
     .await;
     let (worker, other) = (&mut single.worker, Partition(4));
@@ -137,7 +137,7 @@ async fn no_move_begins_to_a_node_that_is_sick_or_that_the_log_marks_as_leaving(
         let marks = katakv_core::node_list::Marks { version: 1, nodes };
         single.input(
             P,
-            Input::ChangeMembers(katakv_common::placement::notes::keep_marks(&marks)),
+            Input::ChangeMembers(katakv_wire::placement::notes::keep_marks(&marks)),
         );
         single.acknowledge(P, &FOLLOWERS).await;
         assert_eq!(

@@ -1,8 +1,8 @@
 //! To whom a leader transfers its leadership, and for how long its writes pause.
 
 use super::*;
-use katakv_common::wire::Outlook;
 use katakv_core::takeover::{MISSED_HEARTBEATS_MAX, Obstacle};
+use katakv_wire::wire::Outlook;
 
 const TO: NodeId = FOLLOWERS[1];
 const HEARTBEAT: Duration = Duration::from_millis(50);

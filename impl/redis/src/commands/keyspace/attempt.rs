@@ -11,7 +11,7 @@ use crate::settings::Reads;
 use katakv_client::client::{AckLevel, EntryId, Error, Partition};
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
 use katakv_core::{Bytes, Condition, Transaction};
-use katakv_serving::connection::{Name, Observation};
+use katakv_policy::connection::{Name, Observation};
 use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;

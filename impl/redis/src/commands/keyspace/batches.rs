@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use crate::settings::Reads;
 use katakv_client::client::{AckLevel, Partition};
 use katakv_core::Sound;
-use katakv_serving::connection::ConnectionRules;
+use katakv_policy::connection::ConnectionRules;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

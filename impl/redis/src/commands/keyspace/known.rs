@@ -3,7 +3,7 @@
 
 use katakv_client::client::GetResponse;
 use katakv_core::{Bytes, EntryId};
-use katakv_net::capacity::budget::Share;
+use katakv_listener::capacity::budget::Share;
 use std::sync::Arc;
 
 /// How much a command needs of a key.

@@ -37,7 +37,7 @@ use deadline::Deadline;
 use jobs::Job;
 use katakv_client::client::{Condition, Partition};
 use katakv_core::{Bytes, Sound};
-use katakv_serving::connection::ConnectionRules;
+use katakv_policy::connection::ConnectionRules;
 use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;

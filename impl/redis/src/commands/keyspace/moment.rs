@@ -12,7 +12,7 @@ use crate::settings::Reads;
 use katakv_client::client::{Cursor, Error};
 use katakv_core::limits::SCAN_KEYS_MAX;
 use katakv_core::{Bytes, Condition, EntryId, Partition};
-use katakv_serving::connection::Observation;
+use katakv_policy::connection::Observation;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 

@@ -277,7 +277,7 @@ fn a_key_is_set_or_removed_only_if_its_value_compares_as_wanted() {
 #[tokio::test(start_paused = true)]
 async fn each_bound_of_a_size_is_where_it_is_said_to_be() {
     let known = BTreeMap::from([("k".into(), Known::default())]);
-    let command = katakv_net::bounds::CLIENT_FRAME_BYTES_MAX - "time".len();
+    let command = katakv_listener::bounds::CLIENT_FRAME_BYTES_MAX - "time".len();
     for (source, most) in [
         ("redis.pcall('time', ('x'):rep(N))", command),
         ("return ('x'):rep(N)", (4 << 20) - size_of::<Answer>()),

@@ -10,7 +10,7 @@
 use super::interpreter;
 use super::process::Obstacle;
 use crate::failure::{Code, Failure};
-use katakv_common::wire::AccessToken;
+use katakv_wire::wire::AccessToken;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};

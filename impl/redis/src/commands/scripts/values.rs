@@ -13,7 +13,7 @@ use super::numbers;
 use crate::answer::Answer;
 use crate::failure::Failure;
 use katakv_core::Bytes;
-use katakv_net::bounds::CLIENT_FRAME_BYTES_MAX;
+use katakv_listener::bounds::CLIENT_FRAME_BYTES_MAX;
 
 /// A table may contain itself.
 const DEPTH_MAX: usize = 32;

@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::settings::Reads;
-use katakv_common::session::Session;
-use katakv_common::wire::{ClusterId, PartitionStatus, Status};
 use katakv_core::{AckLevel, Condition, LostRange};
-use katakv_serving::connection::{Observation, Positions};
+use katakv_policy::connection::{Observation, Positions};
+use katakv_wire::session::Session;
+use katakv_wire::wire::{ClusterId, PartitionStatus, Status};
 
 impl Connection {
     async fn ask(&mut self, command: &str) -> String {

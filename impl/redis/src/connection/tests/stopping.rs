@@ -4,7 +4,7 @@ use super::*;
 use crate::commands::keyspace::Call;
 use crate::commands::{self, Run};
 use crate::failure::Failure;
-use katakv_net::bounds::LINGER_SILENCE;
+use katakv_listener::bounds::LINGER_SILENCE;
 use tokio::io::BufWriter;
 
 /// Serves a client that sends `parts` with a `pause` after each, and reads only after that. The server stops

@@ -3,10 +3,10 @@
 use super::files::{self, Writer};
 use super::{BackupError, Manifest, PartitionManifest, manifest};
 use katakv_client::client::{AttemptError, Attempts, Cluster, Error, any_key_in};
-use katakv_common::connection::backoff::Backoff;
-use katakv_common::wire::{ClientReply, ClientRequest, Response};
 use katakv_core::{Bytes, Index, NodeId, Partition, REPLICAS, Refusal, Reply, RequestBody};
 use katakv_storage::disk::directory;
+use katakv_wire::connection::backoff::Backoff;
+use katakv_wire::wire::{ClientReply, ClientRequest, Response};
 use std::fs;
 use std::path::Path;
 

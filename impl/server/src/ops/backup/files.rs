@@ -2,9 +2,9 @@
 
 use super::{BackupError, PartitionManifest};
 use katakv_codec as codec;
-use katakv_common::wire::Items;
 use katakv_core::{EpochHistory, Partition};
 use katakv_storage::blocks;
+use katakv_wire::wire::Items;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fs::File;

@@ -4,10 +4,10 @@
 //! for each. That manifest has another file name, so that no script and no earlier release takes the backup for complete.
 
 use super::BackupError;
-use katakv_common::wire::ClusterId;
-use katakv_common::wire::greeting::Release;
 use katakv_core::{EntryId, Epoch, Index, PARTITIONS, Partition};
 use katakv_storage::disk::disk;
+use katakv_wire::wire::ClusterId;
+use katakv_wire::wire::greeting::Release;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::str::Lines;

@@ -6,11 +6,11 @@
 
 use super::files::{Reader, Writer};
 use super::{BackupError, Manifest};
-use katakv_common::wire::{ClusterId, Items};
 use katakv_core::{Bytes, EntryId, Epoch, EpochHistory, Index, Partition};
 use katakv_storage::disk::directory;
 use katakv_storage::merge::merge;
 use katakv_storage::store::{FIRST_EPOCH_MIN, ItemKind, row_of_format_3};
+use katakv_wire::wire::{ClusterId, Items};
 use std::iter;
 use std::path::Path;
 

@@ -143,10 +143,10 @@ fn held(manifest: &Manifest, config: DriverConfig) -> impl Iterator<Item = &Part
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::placement::Placement;
-    use katakv_common::wire::ClusterId;
     use katakv_core::{EntryId, Limits, NodeId, Partition};
     use katakv_storage::wal::WalConfig;
+    use katakv_wire::placement::Placement;
+    use katakv_wire::wire::ClusterId;
     use std::assert_matches;
 
     #[test]

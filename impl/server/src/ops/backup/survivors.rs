@@ -5,12 +5,12 @@
 //!
 //! A store with a matching checksum comes before one that is only [partly trusted](Trust).
 
-use katakv_common::placement::Layout;
 use katakv_core::{AckLevel, EntryId, Log, NodeId, Partition, Recovery, Salvage, Store, Survivor, salvage};
 use katakv_node::driver::data_dir::may_be_set_aside;
 use katakv_node::driver::replica_log::ReplicaLog;
 use katakv_node::driver::{OpenError, StoppedNode, layout_file, scrub};
 use katakv_storage::store::{PartitionStore, StoreError, Stores, Trust};
+use katakv_wire::placement::Layout;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::Path;

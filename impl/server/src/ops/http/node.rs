@@ -1,12 +1,12 @@
 //! What a node answers.
 
-use katakv_common::placement::Layout;
 use katakv_core::takeover::Obstacle;
 use katakv_core::{NodeId, Partition};
 use katakv_node::bounds;
 use katakv_node::health::Health;
 use katakv_node::inbox::{Inbox, Report};
 use katakv_node::metrics::Metrics;
+use katakv_wire::placement::Layout;
 use std::sync::Arc;
 use tokio::time::{Instant, sleep_until};
 
@@ -105,8 +105,8 @@ fn why_not_ready(replicas: &[Report]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::wire::PartitionStatus;
     use katakv_core::{Epoch, Membership, Partition};
+    use katakv_wire::wire::PartitionStatus;
     use tokio::time::timeout;
 
     #[test]

@@ -5,7 +5,7 @@
 
 use crate::ops::takeover::Reports;
 use katakv_client::client::Cluster;
-use katakv_common::wire::{ClusterStatus, Outlook};
+use katakv_wire::wire::{ClusterStatus, Outlook};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;

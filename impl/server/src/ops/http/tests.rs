@@ -1,10 +1,10 @@
 use super::*;
 use katakv_client::client::ClientOptions;
-use katakv_common::placement::Nodes;
-use katakv_common::security::authority::{self, Wanted};
-use katakv_common::wire::ClusterId;
 use katakv_node::inbox::Inbox;
 use katakv_node::metrics::Metrics;
+use katakv_wire::placement::Nodes;
+use katakv_wire::security::authority::{self, Wanted};
+use katakv_wire::wire::ClusterId;
 use std::assert_matches;
 use tokio::net::UnixStream;
 

@@ -1,9 +1,9 @@
 //! What an operator asks for, and is told.
 
-use katakv_common::Address;
-use katakv_common::placement::PlannedMove;
-use katakv_common::wire::Error;
 use katakv_core::{NodeId, Partition};
+use katakv_wire::Address;
+use katakv_wire::placement::PlannedMove;
+use katakv_wire::wire::Error;
 
 /// `katakv node`, `katakv move` and `katakv balance`. Their help says what they do.
 #[derive(Clone, Debug)]

@@ -9,8 +9,8 @@ pub use command::{Command, Failure, Options};
 
 use Failure::Refused;
 use katakv_client::client::Client;
-use katakv_common::placement::{Plan, PlannedMove};
 use katakv_platform::tcp::BoxFuture;
+use katakv_wire::placement::{Plan, PlannedMove};
 use work::Work;
 
 /// Runs `command` to its end. If this is dropped, the same command goes on where it has stopped.

@@ -2,9 +2,9 @@
 
 use super::command::Failure::{self, Refused};
 use crate::ops::takeover::Reports;
-use katakv_common::placement::{Layout, Plan, PlannedMove};
-use katakv_common::wire::{ClusterStatus, ClusterVersions, Outlook, Status};
 use katakv_core::{Ailment, Move, NodeId, Partition};
+use katakv_wire::placement::{Layout, Plan, PlannedMove};
+use katakv_wire::wire::{ClusterStatus, ClusterVersions, Outlook, Status};
 
 pub(super) struct Seen {
     /// After the steps so far. In a dry run it has the node that would be added.

@@ -2,13 +2,13 @@
 
 use super::*;
 use katakv_client::client::ClientOptions;
-use katakv_common::Address;
-use katakv_common::placement::Nodes;
-use katakv_common::wire::Hello;
-use katakv_common::wire::{ClientRequest, ClusterId, Response, ServerFrame, frame};
 use katakv_core::{EntryId, NodeId, Refusal, Reply, RequestBody};
-use katakv_net::capacity::ConnectionBounds;
-use katakv_net::capacity::counters::BoundCounters;
+use katakv_listener::capacity::ConnectionBounds;
+use katakv_listener::capacity::counters::BoundCounters;
+use katakv_wire::Address;
+use katakv_wire::placement::Nodes;
+use katakv_wire::wire::Hello;
+use katakv_wire::wire::{ClientRequest, ClusterId, Response, ServerFrame, frame};
 use std::assert_matches;
 use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
 use tokio::sync::Semaphore;

@@ -1,10 +1,10 @@
 use super::{CLUSTER, Cluster, bind, client_options, guarded, value};
 use crate::ops::backup::{self, BackupError};
 use katakv_client::client::{self, ClientOptions};
-use katakv_common::placement::Placement;
 use katakv_core::{AckLevel, EntryId, Limits, NodeId, Partition};
 use katakv_node::driver::{DriverConfig, inspect};
 use katakv_storage::wal::WalConfig;
+use katakv_wire::placement::Placement;
 use std::assert_matches;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

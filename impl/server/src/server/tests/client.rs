@@ -1,10 +1,10 @@
 //! A client that sends and receives frames, and the requests and replies of most tests.
 
 use super::{CLUSTER, guarded};
-use katakv_common::wire::{
+use katakv_core::{AckLevel, EntryId, Op, Partition, Reply, RequestBody};
+use katakv_wire::wire::{
     ClientFrame, ClientReply, ClientRequest, Hello, Response, ServerFrame, Status, Wait, frame,
 };
-use katakv_core::{AckLevel, EntryId, Op, Partition, Reply, RequestBody};
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;

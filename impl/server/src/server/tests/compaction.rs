@@ -2,13 +2,13 @@ use super::disk::{config, workers};
 use super::{Cluster, NEVER, P, guarded, keys_of};
 use crate::server::{ServerConfig, WORKERS_MAX};
 use katakv_codec as codec;
-use katakv_common::placement::Placement;
 use katakv_core::{
     AckLevel, Condition, Entry, EntryId, Epoch, HardState, Index, Payload, Record, Tail, Transaction,
 };
 use katakv_node::driver::Driver;
 use katakv_node::inbox::Inbox;
 use katakv_storage::wal::{Lsn, Wal};
+use katakv_wire::placement::Placement;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;

@@ -2,28 +2,28 @@
 
 use super::{CLUSTER, Cluster, P, closed, connect, framed, guarded};
 use crate::server::{ConnectionBounds, ConnectionError, ServerConfig};
-use katakv_common::stream::Socket;
-use katakv_common::wire::frame::FrameError;
-use katakv_common::wire::greeting::{BOOTSTRAPS, Greeting, SPOKEN, UPGRADES};
-use katakv_common::wire::{
-    ClientFrame, ClientRequest, ClusterId, Hello, Introduction, Items, NodeFrame, PeerFrame, PeerNews,
-    SnapshotFrame, SnapshotPart, frame,
-};
 use katakv_core::{
     AckLevel, Entry, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Origin, Partition, Payload,
     Snapshot, SnapshotData,
 };
-use katakv_net::admission::Admission;
-use katakv_net::capacity::Capacity;
-use katakv_net::capacity::counters::BoundCounters;
-use katakv_net::closing::Closing;
-use katakv_net::handle::ConnectionHandle;
+use katakv_listener::admission::Admission;
+use katakv_listener::capacity::Capacity;
+use katakv_listener::capacity::counters::BoundCounters;
+use katakv_listener::closing::Closing;
+use katakv_listener::handle::ConnectionHandle;
 use katakv_node::inbox::Inbox;
 use katakv_node::peer_connection::PeerConnection;
 use katakv_node::service::connection::{self, Shared};
 use katakv_node::service::peer::InboundPeers;
 use katakv_node::snapshots;
 use katakv_node::upgrade::Upgrade;
+use katakv_wire::stream::Socket;
+use katakv_wire::wire::frame::FrameError;
+use katakv_wire::wire::greeting::{BOOTSTRAPS, Greeting, SPOKEN, UPGRADES};
+use katakv_wire::wire::{
+    ClientFrame, ClientRequest, ClusterId, Hello, Introduction, Items, NodeFrame, PeerFrame, PeerNews,
+    SnapshotFrame, SnapshotPart, frame,
+};
 use std::assert_matches;
 use std::sync::Arc;
 use tokio::io::AsyncWriteExt;

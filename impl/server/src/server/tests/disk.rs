@@ -6,15 +6,11 @@ use super::{
 };
 use crate::server::{ConnectionBounds, ServeError, ServerConfig, serve};
 use katakv_client::client::{Session, put_with_ttl};
-use katakv_common::Address;
-use katakv_common::placement::Placement;
-use katakv_common::stream::Socket;
-use katakv_common::wire::{NodeFrame, PeerFrame};
 use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_core::{
     AckLevel, EntryId, Epoch, Message, NodeId, Partition, Refusal, Reply, RequestBody, Transaction,
 };
-use katakv_net::handle::ConnectionHandle;
+use katakv_listener::handle::ConnectionHandle;
 use katakv_node::disk_space::{DiskSpace, directory_bytes};
 use katakv_node::driver::OpenError;
 use katakv_node::inbox::Inbox;
@@ -25,6 +21,10 @@ use katakv_node::snapshots;
 use katakv_node::worker::{self, WorkerContext};
 use katakv_storage::disk::disk;
 use katakv_storage::wal::{GroupResult, WalError};
+use katakv_wire::Address;
+use katakv_wire::placement::Placement;
+use katakv_wire::stream::Socket;
+use katakv_wire::wire::{NodeFrame, PeerFrame};
 use std::assert_matches;
 use std::fs;
 use std::future::{pending, ready};
@@ -55,7 +55,7 @@ pub(super) fn workers(
     let (snapshots, queues) = snapshots::channels();
     let context = WorkerContext {
         peer_connections: Default::default(),
-        layout: katakv_common::placement::KnownLayout::new(&config.nodes),
+        layout: katakv_wire::placement::KnownLayout::new(&config.nodes),
         metrics: Arc::default(),
         health: Arc::default(),
         snapshots,
@@ -242,7 +242,7 @@ async fn a_node_tells_its_peers_when_its_disk_is_nearly_full_and_when_it_has_spa
     let message = framed(&NodeFrame::Message(PeerFrame::new(P, vote)));
     let telling = async {
         peer.write_all(&peer_hello(CLUSTER, 1)).await.unwrap();
-        katakv_common::wire::frame::read_any(&mut peer, 64)
+        katakv_wire::wire::frame::read_any(&mut peer, 64)
             .await
             .expect("the node greets");
         for (free_bytes, is_low) in [(1000, 1), (2000, 0)] {
@@ -267,7 +267,7 @@ fn only_the_disks_of_a_partitions_own_replicas_matter_to_its_writes() {
     let peers = peers.map(|peer| Arc::new(PeerConnection::connected(peer, replicas.contains(&peer))));
     let node = Arc::get_mut(&mut shared).unwrap();
     node.config.nodes.placement = placement;
-    node.cluster.known = katakv_common::placement::KnownLayout::new(&node.config.nodes);
+    node.cluster.known = katakv_wire::placement::KnownLayout::new(&node.config.nodes);
     node.peer_connections = peers.into_iter().collect();
     let has_room = |op| {
         let level = AckLevel::Quorum;

@@ -2,9 +2,9 @@ use super::{
     CLUSTER, Cluster, NEVER, RunningNode, ServeError, ServerConfig, bind, guarded, panicking_log, serve_on,
 };
 use katakv_client::client::Connection;
-use katakv_common::placement::Placement;
-use katakv_common::wire::ClientRequest;
 use katakv_core::{AckLevel, EntryId, NodeId, Partition};
+use katakv_wire::placement::Placement;
+use katakv_wire::wire::ClientRequest;
 use std::assert_matches;
 use std::future::pending;
 use std::net::SocketAddr;

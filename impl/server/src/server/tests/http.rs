@@ -1,8 +1,8 @@
 use super::{Cluster, guarded, written};
 use crate::server::ServerConfig;
-use katakv_common::Address;
-use katakv_common::wire::{ClientRequest, Wait};
 use katakv_core::{AckLevel, EntryId, Epoch, Index, PARTITIONS, Partition, Refusal, Reply, RequestBody};
+use katakv_wire::Address;
+use katakv_wire::wire::{ClientRequest, Wait};
 use std::assert_matches;
 use std::net::SocketAddr;
 use std::time::Duration;

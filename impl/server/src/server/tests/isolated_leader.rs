@@ -3,10 +3,10 @@
 use super::{Cluster, NEVER, P, client_options, guarded, keys_of, protocol, put, write};
 use crate::server::ServerConfig;
 use katakv_client::client;
-use katakv_common::session::Session;
 use katakv_core::limits::VALUE_BYTES_MAX;
 use katakv_core::{AckLevel, NodeId, Refusal, Reply};
-use katakv_net::bounds::REQUESTS_KIB_MAX;
+use katakv_listener::bounds::REQUESTS_KIB_MAX;
+use katakv_wire::session::Session;
 use std::assert_matches;
 
 /// How many entries it may acknowledge alone.

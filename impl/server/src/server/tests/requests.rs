@@ -2,10 +2,10 @@ use super::{
     CLUSTER, Cluster, P, client_options, framed, guarded, keys_of, protocol, put, read, value, write, written,
 };
 use katakv_client::client::{self, Session};
-use katakv_common::wire::{ClientFrame, ClientReply, ClientRequest, ClusterId, Error};
 use katakv_core::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use katakv_core::{AckLevel, EntryId, Epoch, Index, NodeId, Partition, Refusal, Reply, RequestBody};
 use katakv_node::bounds;
+use katakv_wire::wire::{ClientFrame, ClientReply, ClientRequest, ClusterId, Error};
 use std::assert_matches;
 use std::collections::BTreeSet;
 use tokio::io::AsyncWriteExt;

@@ -1,8 +1,8 @@
 use super::{Cluster, client_options, guarded};
 use crate::server::Timing;
 use katakv_client::client::Client;
-use katakv_common::session::Session;
 use katakv_core::{AckLevel, NodeId, Partition};
+use katakv_wire::session::Session;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;

@@ -6,15 +6,15 @@ use crate::ops::backup::{self, BackupError};
 use crate::router::{ConnectionBounds, Router, RouterConfig};
 use crate::server::ServerConfig;
 use katakv_client::client::{self, Error};
-use katakv_common::security::authority::{self, Wanted};
-use katakv_common::security::{Credentials, Holder, SecuritySettings};
-use katakv_common::session::Session;
-use katakv_common::stream::{self, Socket};
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::greeting::{FIRST, SPOKEN};
-use katakv_common::wire::{ClientRequest, Hello, NodeFrame, PeerFrame, Role, SnapshotFrame, SnapshotPart};
 use katakv_core::{AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Partition};
 use katakv_node::driver::version_file;
+use katakv_wire::security::authority::{self, Wanted};
+use katakv_wire::security::{Credentials, Holder, SecuritySettings};
+use katakv_wire::session::Session;
+use katakv_wire::stream::{self, Socket};
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::greeting::{FIRST, SPOKEN};
+use katakv_wire::wire::{ClientRequest, Hello, NodeFrame, PeerFrame, Role, SnapshotFrame, SnapshotPart};
 use std::assert_matches;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -276,7 +276,7 @@ async fn only_an_admin_finishes_an_upgrade() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn any_client_finds_the_nodes_from_one_and_only_an_admin_changes_them() {
-    use katakv_common::placement::Nodes;
+    use katakv_wire::placement::Nodes;
     let cluster = start().await;
     let find = async |id| {
         let credentials = Credentials::open(dir(&cluster, "read")).ok();

@@ -3,15 +3,15 @@
 use super::{CLUSTER, Cluster, P, client_options, connect, framed, guarded};
 use crate::ops::layout::{self, Command, Options};
 use katakv_client::client::Client;
-use katakv_common::placement::{Layout, WholeLayout};
-use katakv_common::wire::greeting::{BOOTSTRAPS, Greeting, OPENING_BYTES_MAX, UPGRADES};
-use katakv_common::wire::health::{ANSWER_FOLLOWS, HealthQuestion};
-use katakv_common::wire::{
+use katakv_core::{AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Origin};
+use katakv_node::driver::founding_file;
+use katakv_wire::placement::{Layout, WholeLayout};
+use katakv_wire::wire::greeting::{BOOTSTRAPS, Greeting, OPENING_BYTES_MAX, UPGRADES};
+use katakv_wire::wire::health::{ANSWER_FOLLOWS, HealthQuestion};
+use katakv_wire::wire::{
     Hello, Introduction, LAYOUT_FOLLOWS, NodeFrame, PeerFrame, PeerNews, PeerNote, SnapshotFrame,
     SnapshotPart, Starts, frame,
 };
-use katakv_core::{AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Origin};
-use katakv_node::driver::founding_file;
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;

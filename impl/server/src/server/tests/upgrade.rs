@@ -6,13 +6,13 @@ use super::{
 };
 use crate::server::ServerConfig;
 use katakv_client::client::{Client, Error, Session, UpgradeStep};
-use katakv_common::timeout::Timeout;
-use katakv_common::wire::greeting::{BOOTSTRAPS, FIRST, Greeting, Release, SPOKEN, UPGRADES};
-use katakv_common::wire::{Hello, Introduction, PeerNews, UpgradeFrame, UpgradeReply, UpgradeRequest, frame};
 use katakv_core::{
     AckLevel, EntryId, Epoch, Index, Message, NodeId, Origin, UpgradeState, WireVersion, WireVersions,
 };
 use katakv_node::driver::{Driver, version_file};
+use katakv_wire::timeout::Timeout;
+use katakv_wire::wire::greeting::{BOOTSTRAPS, FIRST, Greeting, Release, SPOKEN, UPGRADES};
+use katakv_wire::wire::{Hello, Introduction, PeerNews, UpgradeFrame, UpgradeReply, UpgradeRequest, frame};
 use std::assert_matches;
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -263,8 +263,8 @@ fn an_introduction_and_a_vote_that_names_its_log_keep_their_bytes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_promises_only_what_it_speaks_and_uses_only_what_it_has_promised() {
-    use katakv_common::connection::endpoint::Endpoint;
-    use katakv_common::wire::UpgradeRequest::{Promise, Use};
+    use katakv_wire::connection::endpoint::Endpoint;
+    use katakv_wire::wire::UpgradeRequest::{Promise, Use};
     let (cluster, first) = (unfinished().await, UpgradeState::at(FIRST));
     let node = Endpoint::new(cluster.addrs[0].into(), None);
     for (request, state) in [

@@ -3,9 +3,9 @@
 use super::disk::{config, workers};
 use super::{Cluster, NEVER, P, guarded, keys_of};
 use crate::server::{ServerConfig, WORKERS_MAX};
-use katakv_common::wire::{ClientReply, ClientRequest, Elections, PeerFrame};
 use katakv_core::{AckLevel, Epoch, Message, NodeId, PARTITIONS, Partition};
-use katakv_net::handle::{CloseReason, ConnectionHandle};
+use katakv_listener::handle::{CloseReason, ConnectionHandle};
+use katakv_wire::wire::{ClientReply, ClientRequest, Elections, PeerFrame};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

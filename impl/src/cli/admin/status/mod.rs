@@ -7,10 +7,10 @@ use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::Error;
-use katakv_common::placement::Layout;
-use katakv_common::wire::{Cause, Hindrances, Outlook};
 use katakv_server::ops::status;
 use katakv_server::ops::takeover::Reports;
+use katakv_wire::placement::Layout;
+use katakv_wire::wire::{Cause, Hindrances, Outlook};
 use serde_json::Value;
 use std::time::Instant;
 

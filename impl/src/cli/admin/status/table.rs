@@ -1,9 +1,9 @@
 //! The state of a cluster as text.
 
-use katakv_common::placement::Layout;
-use katakv_common::wire::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 use katakv_core::{Move, NodeId, Partition};
 use katakv_server::ops::status::{partitions, size};
+use katakv_wire::placement::Layout;
+use katakv_wire::wire::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 use std::fmt::Write;
 use tabular::{Row, Table, row};
 
@@ -156,8 +156,8 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::wire::ClusterId;
     use katakv_core::{Epoch, Membership, Partition};
+    use katakv_wire::wire::ClusterId;
 
     fn node(id: u8, epoch: u64, serving: bool) -> Option<Status> {
         let state = |partition| {

@@ -1,8 +1,8 @@
 //! The versions in a cluster, its sick nodes, and what an upgrade waits for: as text, and as JSON.
 
-use katakv_common::wire::greeting::Greeting;
-use katakv_common::wire::{ClusterVersions, NodeVersions, UpgradeStep};
 use katakv_core::Ailment;
+use katakv_wire::wire::greeting::Greeting;
+use katakv_wire::wire::{ClusterVersions, NodeVersions, UpgradeStep};
 use serde_json::{Value, json};
 use std::fmt::Write;
 use tabular::{Table, row};
@@ -81,9 +81,9 @@ pub(super) fn add_json(status: &mut Value, versions: Option<&ClusterVersions>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::wire::ClusterId;
-    use katakv_common::wire::greeting::{FIRST, SPOKEN};
     use katakv_core::{NodeId, UpgradeState};
+    use katakv_wire::wire::ClusterId;
+    use katakv_wire::wire::greeting::{FIRST, SPOKEN};
 
     #[test]
     fn it_names_who_is_sick_who_is_waited_for_and_who_cannot_go_back() {

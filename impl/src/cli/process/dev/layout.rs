@@ -3,15 +3,15 @@
 use crate::cli::config;
 use crate::cli::exit::CliError;
 use katakv_client::client::{Client, ClientOptions};
-use katakv_common::Address;
-use katakv_common::placement::{Nodes, Placement};
-use katakv_common::security::Credentials;
-use katakv_common::security::authority::{self, Wanted};
-use katakv_common::wire::ClusterId;
 use katakv_core::{NodeId, Partition};
 use katakv_node::driver::{Driver, OpenError};
 use katakv_server::server::ServerConfig;
 use katakv_storage::disk::directory;
+use katakv_wire::Address;
+use katakv_wire::placement::{Nodes, Placement};
+use katakv_wire::security::Credentials;
+use katakv_wire::security::authority::{self, Wanted};
+use katakv_wire::wire::ClusterId;
 use std::fs::{self, File};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -207,7 +207,7 @@ fn make_credentials(data: &Path, nodes: u8) -> Result<Credentials, CliError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_common::security::Holder;
+    use katakv_wire::security::Holder;
     use std::collections::BTreeSet;
 
     #[test]

@@ -1,9 +1,9 @@
 use super::*;
-use katakv_common::clock::Clock;
-use katakv_common::placement::{KnownLayout, Nodes, Placement};
-use katakv_common::wire::greeting::{FIRST, Greeting, SPOKEN, UPGRADES};
-use katakv_common::wire::{ClusterId, NodeVersions, UpgradeFrame, frame};
 use katakv_core::{Group, Index, Members, UpgradeState};
+use katakv_wire::clock::Clock;
+use katakv_wire::placement::{KnownLayout, Nodes, Placement};
+use katakv_wire::wire::greeting::{FIRST, Greeting, SPOKEN, UPGRADES};
+use katakv_wire::wire::{ClusterId, NodeVersions, UpgradeFrame, frame};
 use std::net::SocketAddr;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};

@@ -8,12 +8,12 @@ pub(crate) mod replies;
 pub(crate) mod requests;
 
 use katakv_codec as codec;
-use katakv_common::wire::frame;
 use katakv_core::{
     ClientRecord, ClientTable, Condition, Entries, Entry, EntryId, Epoch, EpochHistory, IdempotentWrite,
     Index, Op, Outcome, Payload, Record, Snapshot, SnapshotData, StoreData, Transaction, Versioned, WriteId,
     WriteResult,
 };
+use katakv_wire::wire::frame;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;

@@ -1,8 +1,8 @@
 //! What nodes say to one another, and how a connection begins.
 
 use super::{assert_frame, entries, id, snapshot};
-use katakv_common::wire::{ClusterId, Hello, Items, NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
 use katakv_core::{Entries, Epoch, Index, Message, NodeId, Partition, Promise};
+use katakv_wire::wire::{ClusterId, Hello, Items, NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
 
 #[test]
 fn hellos() {

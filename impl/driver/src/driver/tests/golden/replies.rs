@@ -1,13 +1,13 @@
 //! What clients are answered.
 
 use super::{assert_frame, id};
-use katakv_common::wire::{
-    ClientReply, ClusterId, ClusterStatus, DiskUsage, Elections, Error, FollowerLag, Items, PartitionStatus,
-    QuarantinePage, Response, Role, ServerFrame, Status, WrongCluster,
-};
 use katakv_core::{
     Epoch, Fate, Index, LostRange, Membership, NodeId, Outcome, Partition, Refusal, Reply, ScanPage,
     Versioned,
+};
+use katakv_wire::wire::{
+    ClientReply, ClusterId, ClusterStatus, DiskUsage, Elections, Error, FollowerLag, Items, PartitionStatus,
+    QuarantinePage, Response, Role, ServerFrame, Status, WrongCluster,
 };
 
 const CLUSTER: ClusterId = ClusterId(7);

@@ -1,8 +1,8 @@
 //! What clients ask.
 
 use super::{assert_frame, id, idempotent_write, living, transaction};
-use katakv_common::wire::{ClientFrame, ClientRequest, ClusterId, Wait};
 use katakv_core::{AckLevel, Epoch, NodeId, Op, Partition, RequestBody, Scan};
+use katakv_wire::wire::{ClientFrame, ClientRequest, ClusterId, Wait};
 
 #[test]
 fn requests_to_a_partition() {

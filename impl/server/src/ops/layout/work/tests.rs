@@ -1,6 +1,6 @@
 use super::*;
-use katakv_common::wire::{ClusterId, ClusterStatus, NodeVersions, PartitionStatus};
 use katakv_core::{Ailment, Epoch, UpgradeState};
+use katakv_wire::wire::{ClusterId, ClusterStatus, NodeVersions, PartitionStatus};
 use std::assert_matches;
 use std::net::SocketAddr;
 
@@ -113,7 +113,7 @@ fn a_replica_does_not_leave_two_that_cannot_hear_each_other() {
         ("++-r", Lossy, false),
     ] {
         let mut seen = work(true, states).seen;
-        seen.outlooks.push(katakv_common::wire::Outlook {
+        seen.outlooks.push(katakv_wire::wire::Outlook {
             scrub: None,
             node: NodeId(0),
             peers: vec![(MOVE.to, obstacle)],

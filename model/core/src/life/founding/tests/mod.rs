@@ -1,4 +1,4 @@
-//! Each rule by one example. `model/check/tests/sweeps/founding/model.rs` searches the orders in which they can meet.
+//! Each rule by one example. `model/cli/tests/sweeps/founding/model.rs` searches the orders in which they can meet.
 
 mod older;
 

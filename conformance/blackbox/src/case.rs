@@ -1,0 +1,359 @@
+//! A path of the model as one replica sees it: its inputs, and what must come of each.
+//!
+//! A node may write any number of records, so a case does not count them. A record of the model stands for all that
+//! the node hands over from that step on, until the model writes its next one.
+
+use crate::expected::{Expected, replies_to_get};
+use crate::keys::Keys;
+use crate::lines::{Event, Level, Output, Reply, Request};
+use crate::stage::Stage;
+use katakv_core::{Effect, EntryId, Index, Input, Log, Message, NodeId, Role, Timer};
+use katakv_model_actors::{Action, MemNode, State, System, Transition};
+use serde::Serialize;
+use std::collections::{BTreeSet, VecDeque};
+
+/// The ids of the model's own requests are below this one.
+const FIRST_QUESTION: u64 = 100;
+
+/// A test vector: one line of a file of `--export`. It begins with an empty disk.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Case {
+    /// The outputs that count: types of messages, `reply` and `timer`.
+    pub compared: &'static [&'static str],
+    pub steps: Vec<Step>,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Step {
+    /// The runner fills in `seq`, the `records` of `start` and the `count` of `synced`. It sends no count of 0.
+    pub input: Event,
+    /// For `synced` and `start`: the records of the first so many steps are on the disk. `start` loses the others.
+    pub durable: usize,
+    /// Whether the runner then syncs all unsynced records, up to three times. Those answers belong to this step.
+    pub settle: bool,
+    /// Null while the first leader is set up: then nothing is compared.
+    pub expected: Option<Expected>,
+    #[serde(skip)]
+    pub context: Context,
+}
+
+/// What explains a failure in a step.
+#[derive(Clone, Default)]
+pub struct Context {
+    /// How many steps of the path are taken with it.
+    pub taken: usize,
+    /// If it is no step of the path: its requests, which change nothing.
+    pub questions: Vec<Request>,
+    pub occasion: Occasion,
+    /// The messages that wait for the disk after it.
+    pub held: Vec<Output>,
+}
+
+/// What an input is, where that says more about the rule than the outputs do.
+#[derive(Clone, Copy, Default)]
+pub enum Occasion {
+    EarlierEpoch,
+    VoteRequest,
+    Vote,
+    /// A vote for a replica that has timed out since it campaigned, and asks for pre-votes.
+    LateVote,
+    /// A pre-vote of the leader that the replica trusts.
+    LeaderAsks,
+    /// The second follower has entries on its disk that the leader has not synced.
+    Overtaken,
+    /// An append that contradicts the replica's log.
+    Conflict,
+    #[default]
+    Other,
+}
+
+impl Occasion {
+    fn of(node: &MemNode, input: &Input) -> Occasion {
+        let Input::Receive { from, message } = input else {
+            return Occasion::Other;
+        };
+        match message {
+            _ if message.epoch() < node.epoch() => Occasion::EarlierEpoch,
+            Message::RequestVote { .. } => Occasion::VoteRequest,
+            Message::Vote { .. } | Message::VoteFor { .. }
+                if matches!(node.role(), Role::PreCandidate { .. }) =>
+            {
+                Occasion::LateVote
+            }
+            Message::Vote { .. } | Message::VoteFor { .. } => Occasion::Vote,
+            Message::PreVote { epoch, .. } if *epoch == node.epoch() && node.leader() == Some(*from) => {
+                Occasion::LeaderAsks
+            }
+            Message::Appended { matched, .. } if is_overtaken(node, *from, *matched) => Occasion::Overtaken,
+            _ if Stage::needed_for(node, input) == Stage::Failover => Occasion::Conflict,
+            _ => Occasion::Other,
+        }
+    }
+}
+
+/// Whether both followers are ahead of the disk of `node`, once `from` has `matched`.
+fn is_overtaken(node: &MemNode, from: NodeId, matched: Index) -> bool {
+    let mut others = node.followers().filter(|(peer, _)| *peer != from);
+    matched > node.durable() && others.any(|(_, progress)| progress.matched > node.durable())
+}
+
+/// A scope of a stage.
+pub struct World {
+    pub stage: Stage,
+    pub system: System,
+    pub keys: Keys,
+    pub initial: State,
+    empty: State,
+    prelude: Vec<Action>,
+}
+
+impl World {
+    pub fn new(stage: Stage, system: System, keys: Keys) -> World {
+        World {
+            stage,
+            keys,
+            initial: system.initial(),
+            empty: system.empty(),
+            prelude: system.prelude(),
+            system,
+        }
+    }
+
+    pub fn perform(&self, state: &State, action: &Action) -> Transition {
+        self.system
+            .perform(state, action)
+            .expect("it is a path of the model")
+    }
+
+    /// Whether the step of `node` needs the rules of a later stage.
+    pub fn is_beyond(&self, node: &MemNode, transition: &Transition) -> bool {
+        (transition.input.as_ref()).is_some_and(|input| Stage::needed_for(node, input) > self.stage)
+    }
+
+    /// What the sessions that read in this state have seen: nothing, a write, or what a replica has answered.
+    pub fn tokens(&self, state: &State) -> BTreeSet<EntryId> {
+        if self.stage != Stage::ReadYourWrites {
+            return BTreeSet::new();
+        }
+        let written = state.ledger.acks.iter().map(|ack| ack.at);
+        let read = state.all().map(|replica| replica.node().applied());
+        written.chain(read).chain([EntryId::ZERO]).collect()
+    }
+
+    /// What `node` sees of `path`, as far as it is within the stage.
+    pub fn case(&self, node: NodeId, path: &[Action]) -> Case {
+        let (mut state, mut view) = (self.empty.clone(), View::default());
+        view.step(
+            None,
+            [state.replica(node).node(); 2],
+            &[Effect::Arm(Timer::Election)],
+        );
+        let prelude = self.prelude.iter().map(|action| (0, action));
+        for (taken, action) in prelude.chain((1..).zip(path)) {
+            let transition = self.perform(&state, action);
+            if action.node() == node {
+                let [before, after] = [&state, &transition.state].map(|state| state.replica(node).node());
+                if taken > 0 && self.is_beyond(before, &transition) {
+                    break;
+                }
+                view.taken = taken;
+                if let Action::Crash { keep, .. } = action {
+                    view.crash(usize::from(*keep), [before, after]);
+                }
+                let step = view.step(transition.input.as_deref(), [before, after], &transition.effects);
+                match taken {
+                    0 => step.expected = None,
+                    _ => view.ask(
+                        after,
+                        &self.system.key().to_string(),
+                        self.keys,
+                        self.tokens(&transition.state),
+                    ),
+                }
+            }
+            state = transition.state;
+        }
+        let (compared, mut steps) = (self.stage.compared(), view.steps);
+        for step in &mut steps {
+            self.keys.rename_in_event(&mut step.input);
+            let Some(expected) = &mut step.expected else {
+                continue;
+            };
+            for output in expected
+                .required
+                .iter_mut()
+                .flatten()
+                .chain(&mut expected.optional)
+            {
+                self.keys.rename_in_output(output);
+            }
+            expected
+                .required
+                .retain(|choices| compared.contains(&choices[0].kind()));
+            expected
+                .optional
+                .retain(|output| compared.contains(&output.kind()));
+        }
+        Case { compared, steps }
+    }
+}
+
+/// A case so far.
+#[derive(Default)]
+struct View {
+    steps: Vec<Step>,
+    taken: usize,
+    questions: u64,
+    unsynced: VecDeque<Unsynced>,
+    /// The highest commit index that the node may have found in its records.
+    remembered: Index,
+}
+
+/// A record of the model on its way to the disk.
+struct Unsynced {
+    /// The position of the step that wrote it.
+    step: usize,
+    /// What may leave when it is synced. The model drops repeated and outdated messages, and a node need not.
+    held: Vec<Output>,
+}
+
+impl View {
+    fn crash(&mut self, keep: usize, [before, after]: [&MemNode; 2]) {
+        self.unsynced.drain(..keep);
+        let survives = |index: &Index| before.log().epoch_at(*index) == after.log().epoch_at(*index);
+        let kept = (0..=before.commit().0).map(Index).rfind(survives);
+        self.remembered = self.remembered.max(kept.unwrap_or_default());
+    }
+
+    /// Without an input, the replica starts.
+    fn step(
+        &mut self,
+        input: Option<&Input>,
+        [before, after]: [&MemNode; 2],
+        effects: &[Effect],
+    ) -> &mut Step {
+        let position = self.steps.len();
+        let event = input.map_or_else(|| Event::start(after.config()), Event::of);
+        let mut expected = Expected::of(&event, [before, after], effects, self.remembered);
+        if let Some(synced) = self
+            .unsynced
+            .pop_front_if(|_| matches!(event, Event::Synced { .. }))
+        {
+            expected.optional.extend(synced.held);
+        }
+        let durable = self.durable();
+        // That adds the record of this step, or drops those that a crash has lost.
+        self.unsynced
+            .resize_with(after.records_in_flight() as usize, || Unsynced {
+                step: position,
+                held: Vec::new(),
+            });
+        let held = after
+            .held_messages()
+            .map(|(to, message)| Output::message(to, message.into()));
+        let held = Vec::from_iter(held);
+        if let Some(newest) = self.unsynced.back_mut() {
+            newest.held.retain(|output| !held.contains(output));
+            newest.held.extend(held.iter().cloned());
+        }
+        self.steps.push(Step {
+            input: event,
+            durable,
+            settle: self.unsynced.is_empty(),
+            expected: Some(expected),
+            context: Context {
+                taken: self.taken,
+                questions: Vec::new(),
+                occasion: input.map_or(Occasion::Other, |input| Occasion::of(before, input)),
+                held,
+            },
+        });
+        &mut self.steps[position]
+    }
+
+    fn durable(&self) -> usize {
+        self.unsynced
+            .front()
+            .map_or(self.steps.len(), |oldest| oldest.step)
+    }
+
+    /// Requests that change nothing are no steps of the model. They show whom a node follows, and what it has applied.
+    fn ask(&mut self, node: &MemNode, key: &str, keys: Keys, tokens: BTreeSet<EntryId>) {
+        let (mut requests, mut expected) = (Vec::new(), Expected::default());
+        let mut next_id = || {
+            self.questions += 1;
+            FIRST_QUESTION + self.questions
+        };
+        if !node.serving() {
+            let id = next_id();
+            requests.push(Request::Put {
+                id,
+                key: key.into(),
+                value: "refused".into(),
+                level: Level::Leader,
+            });
+            expected.required.push(vec![Output::Reply(match node.leader() {
+                Some(leader) if leader == node.id() => Reply::NotServing { id },
+                leader => Reply::NotLeader {
+                    id,
+                    leader: leader.map(|leader| leader.0),
+                },
+            })]);
+        }
+        // Each session reads one key, and the new one reads all the others, too.
+        let written = keys.all(key);
+        let others = written[1..].iter().copied().chain(["absent"]);
+        let of_new_session = Vec::from_iter(others.filter_map(|key| Some((key, *tokens.first()?))));
+        for (key, seen) in written.iter().copied().cycle().zip(tokens).chain(of_new_session) {
+            let id = next_id();
+            requests.push(Request::Get {
+                id,
+                key: key.into(),
+                seen: seen.into(),
+            });
+            expected
+                .required
+                .push(replies_to_get(node, id, key, seen, keys, self.remembered));
+        }
+        // Only the refusal of a put shows whom a replica trusts after its leader's pre-vote.
+        let occasion = match self.steps.last().map(|step| step.context.occasion) {
+            Some(Occasion::LeaderAsks) => Occasion::LeaderAsks,
+            _ => Occasion::Other,
+        };
+        if !requests.is_empty() {
+            self.steps.push(Step {
+                input: Event::Requests {
+                    requests: requests.clone(),
+                },
+                durable: self.durable(),
+                settle: self.unsynced.is_empty(),
+                expected: Some(expected),
+                context: Context {
+                    taken: self.taken,
+                    questions: requests,
+                    occasion,
+                    held: Vec::new(),
+                },
+            });
+        }
+    }
+}
+
+/// `steps` from the initial state on, without those that are impossible.
+pub fn possible_steps(system: &System, steps: &[Action]) -> Vec<Action> {
+    let mut state = system.initial();
+    let (mut possible, mut enabled) = (Vec::new(), Vec::new());
+    for action in steps {
+        enabled.clear();
+        system.enabled(&state, &mut enabled);
+        if enabled.contains(action)
+            && let Some(transition) = system.perform(&state, action)
+        {
+            state = transition.state;
+            possible.push(action.clone());
+        }
+    }
+    possible
+}

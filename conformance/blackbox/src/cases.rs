@@ -1,0 +1,204 @@
+//! All cases of a stage: the paths that cover every edge of its small scopes, and random walks through larger ones, each
+//! as seen by each replica. Most paths differ only in what the others do, so there are far fewer cases than edges.
+
+use crate::case::{Case, World};
+use crate::failure::Failure;
+use crate::keys::Keys;
+use crate::lines::json;
+use crate::process::Program;
+use crate::run::run;
+use crate::stage::{Paths, Stage};
+use anyhow::Context;
+use katakv_core::{NodeId, REPLICAS, Sound};
+use katakv_model_actors::world::digest::{Digests, digest};
+use katakv_model_actors::{Action, MEMBERS, System};
+use katakv_model_search::graph::Graph;
+use katakv_model_search::mix::{dice::Dice, schedule::Schedule};
+use katakv_model_search::shard::Shard;
+use std::fs::{self, File};
+use std::io::{BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+const WALK_STEPS_MAX: usize = 100;
+const LONG_WALK_STEPS_MAX: usize = 400;
+
+/// The cases of a stage, short ones first. They are the same in each run.
+#[derive(Clone)]
+pub struct Cases {
+    /// Whose they are.
+    pub stage: Stage,
+    /// The edges of the state graphs that all shards together cover.
+    pub edges: usize,
+    /// The random walks that all shards together take.
+    pub walks: usize,
+    sources: Vec<Source>,
+}
+
+/// What a case is made from.
+#[derive(Clone)]
+struct Source {
+    world: Arc<World>,
+    node: NodeId,
+    path: Vec<Action>,
+}
+
+/// Other projects pass these cases, so their replicas start as in the model of 0.4.0: a vote does not name the candidate's log.
+fn as_released(system: System) -> System {
+    let [_today, of_0_4_0, ..] = System::RELEASES;
+    of_0_4_0(system).with_drained_start()
+}
+
+impl Cases {
+    /// Searches the scopes of the stage.
+    pub fn of(stage: Stage) -> Cases {
+        let mut cases = Cases {
+            stage,
+            edges: 0,
+            walks: 0,
+            sources: Vec::new(),
+        };
+        for (kind, scope) in stage.scopes() {
+            let keys = match kind {
+                Paths::LongWalks(_) => Keys::Several,
+                Paths::EveryEdge | Paths::Walks(_) => Keys::One,
+            };
+            let world = Arc::new(World::new(stage, as_released(System::new(scope, &Sound)), keys));
+            let paths = match kind {
+                Paths::EveryEdge => Graph::walk(&world.system, |before, action, transition| {
+                    let node = before.replica(action.node()).node();
+                    assert!(
+                        !world.is_beyond(node, transition),
+                        "no case would have `{action}` of {}",
+                        scope.name
+                    );
+                    cases.edges += 1;
+                })
+                .cover(),
+                Paths::Walks(count) => cases.take_walks(&world, count, WALK_STEPS_MAX),
+                Paths::LongWalks(count) => cases.take_walks(&world, count, LONG_WALK_STEPS_MAX),
+            };
+            cases.sources.extend(distinct(&world, &paths));
+        }
+        if let Some(trace) = stage.trace() {
+            // The trace of `failover` is newer than the first test vectors, as the long walks are.
+            let keys = if stage == Stage::Failover {
+                Keys::Several
+            } else {
+                Keys::One
+            };
+            let world = World::new(stage, as_released(trace.system().expect("it has a scope")), keys);
+            cases.sources.extend(distinct(&Arc::new(world), &[trace.steps]));
+        }
+        // The cases with several keys come last. So each older case keeps its line among the test vectors,
+        // and its share.
+        cases
+            .sources
+            .sort_by_key(|source| (source.world.keys == Keys::Several, source.path.len()));
+        cases
+    }
+
+    fn take_walks(&mut self, world: &World, count: u64, steps_max: usize) -> Vec<Vec<Action>> {
+        self.walks += count as usize;
+        (0..count).map(|number| walk(world, number, steps_max)).collect()
+    }
+
+    /// Only the cases that have these keys.
+    #[cfg(test)]
+    pub(crate) fn with(mut self, keys: Keys) -> Cases {
+        self.sources.retain(|source| source.world.keys == keys);
+        self
+    }
+
+    /// Keeps one share of them. An empty one is an error.
+    pub fn shard(mut self, shard: Shard) -> anyhow::Result<Cases> {
+        self.sources = shard.of(self.sources)?;
+        Ok(self)
+    }
+
+    /// How many there are.
+    pub fn count(&self) -> usize {
+        self.sources.len()
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Case> {
+        self.sources
+            .iter()
+            .map(|source| source.world.case(source.node, &source.path))
+    }
+
+    /// Takes one process of `program` through the cases, up to the first failure. `passed` is called after each case before
+    /// that. It is an error if the program cannot be started.
+    pub fn test(&self, program: &Program, mut passed: impl FnMut()) -> anyhow::Result<Option<Failure>> {
+        let mut process = program.start()?;
+        for (case, Source { world, node, path }) in self.iter().zip(&self.sources) {
+            if let Err(stop) = run(&mut process, &case) {
+                drop(process);
+                return Ok(Some(Failure::shrunk(program, world, *node, path, stop)));
+            }
+            passed();
+        }
+        process.finish();
+        Ok(None)
+    }
+
+    /// Writes them into `dir` as test vectors, one a line. Returns the file.
+    pub fn export(&self, dir: &Path) -> anyhow::Result<PathBuf> {
+        let file = dir.join(self.stage.name()).with_extension("jsonl");
+        let write = || {
+            fs::create_dir_all(dir)?;
+            let mut out = BufWriter::new(File::create(&file)?);
+            self.iter()
+                .try_for_each(|case| writeln!(out, "{}", json(&case)))?;
+            out.flush()
+        };
+        write().with_context(|| format!("cannot write {}", file.display()))?;
+        Ok(file)
+    }
+}
+
+fn walk(world: &World, number: u64, steps_max: usize) -> Vec<Action> {
+    let mut state = world.initial.clone();
+    let mut schedule = Schedule::new(Dice::new([world.stage as u64, number]), &state, None);
+    let steps = std::iter::from_fn(|| {
+        let (action, transition) = schedule.step(&world.system, &state)?;
+        state = transition.state;
+        Some(action)
+    });
+    steps.take(steps_max).collect()
+}
+
+/// Each sequence of inputs that a replica gets on one of the paths, unless it is the beginning of another one.
+fn distinct(world: &Arc<World>, paths: &[Vec<Action>]) -> Vec<Source> {
+    let (mut covered, mut ends) = (Digests::default(), Vec::new());
+    for path in paths {
+        let mut state = world.initial.clone();
+        // For each replica: a digest of its inputs so far, and the path up to the last one.
+        let mut views = MEMBERS.map(|node| (digest(&node), node, &path[..0]));
+        let mut has_left = [false; REPLICAS];
+        for (position, action) in path.iter().enumerate() {
+            let (node, transition) = (action.node(), world.perform(&state, action));
+            let replica = usize::from(node.0);
+            has_left[replica] |= world.is_beyond(state.replica(node).node(), &transition);
+            state = transition.state;
+            if !has_left[replica] {
+                let kept = match action {
+                    Action::Crash { keep, .. } => *keep,
+                    _ => 0,
+                };
+                let before = views[replica].0;
+                covered.insert(before);
+                let inputs = digest(&(before, transition.input, kept, world.tokens(&state)));
+                views[replica] = (inputs, node, &path[..=position]);
+            }
+        }
+        ends.extend(views);
+    }
+    ends.retain(|(inputs, ..)| covered.insert(*inputs));
+    let source = |(_, node, path): (u64, NodeId, &[Action])| Source {
+        world: Arc::clone(world),
+        node,
+        path: path.to_vec(),
+    };
+    ends.into_iter().map(source).collect()
+}

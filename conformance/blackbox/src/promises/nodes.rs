@@ -1,0 +1,355 @@
+//! The processes, as a function from a replica's inputs since its `start` to its next answer.
+//!
+//! A process cannot be copied. To go on from an earlier state, it gets the same inputs again. It must give
+//! the same answers, so each such replay also tests that the node is deterministic. A step that is known
+//! needs no process.
+//!
+//! A process gets a new input only after it has itself given every earlier answer of that incarnation. So
+//! the judge sees one real execution even if the node is not deterministic: a process that answers
+//! differently has diverged, and its answer reaches neither the judge nor another replica.
+
+use super::alarm::{Alarm, Kind};
+use super::answer::Answer;
+use super::budget::Budget;
+use super::offers::REPLICAS_MAX;
+use crate::printed::printable;
+use crate::process::{Broken, Process, Program};
+use katakv_model_actors::process::terminal::note;
+use katakv_model_actors::world::digest::digest;
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+/// From so many bytes of lines on, the exchanges should be forgotten.
+const KEPT_BYTES_MAX: usize = 32 << 20;
+
+/// One path must not print more: 1 GiB.
+const PRINTED_BYTES_MAX: usize = 1 << 30;
+
+/// Replaces the index of a process's last exchange when its state matches no recorded exchange: either the
+/// process has answered differently than before, or `Nodes::forget` has dropped the exchanges.
+const NOWHERE: usize = usize::MAX;
+
+/// Names an exchange: the place of the one before it, and the digest of its input.
+type Key = (Option<usize>, u64);
+
+fn key(previous: Option<usize>, input: &str) -> Key {
+    (previous, digest(&input))
+}
+
+/// A line to a replica, and its line back.
+#[derive(Debug)]
+pub struct Exchange {
+    /// Its place among all that are kept, and that of the one before it in the same life.
+    place: usize,
+    previous: Option<usize>,
+    seq: usize,
+    input: String,
+    line: String,
+    pub answer: Answer,
+    /// What the process has written to stderr before this answer, if logs are kept.
+    pub log: OnceLock<String>,
+}
+
+pub struct Nodes {
+    pub program: Program,
+    pub budget: Budget,
+    /// The most steps that a successful recovery has taken.
+    pub slowest_recovery: usize,
+    /// Each with the place of its last exchange.
+    processes: [Option<(Process, usize)>; REPLICAS_MAX],
+    exchanges: Vec<Arc<Exchange>>,
+    known: HashMap<Key, Arc<Exchange>>,
+    /// What processes that have ended have answered. Their successors are asked again.
+    former: HashMap<Key, Arc<Exchange>>,
+    bytes: usize,
+    keeps_logs: bool,
+    /// Whether the node is assumed to answer the same inputs in the same way. Only then are its answers
+    /// cached, because a process must repeat a cached answer before a path can continue with a new input.
+    is_deterministic: bool,
+    /// Whether a process has answered the same inputs differently than before.
+    pub has_diverged: bool,
+    /// Set in a [playback](Nodes::playback): the alarm with which the recorded execution ends.
+    recorded_alarm: Option<Alarm>,
+    /// Whether the order of the messages to one replica counts.
+    pub keep_order: bool,
+    /// How long an answer may take, if that is less than the program's timeout. The first answer of a process
+    /// has the whole timeout. If this is set, a hang is not tried again.
+    pub hurry: Option<Duration>,
+}
+
+impl Nodes {
+    pub fn new(program: &Program) -> Nodes {
+        Nodes {
+            program: program.clone(),
+            budget: Budget::new(None, usize::MAX, Duration::MAX),
+            slowest_recovery: 0,
+            processes: Default::default(),
+            exchanges: Vec::new(),
+            known: HashMap::new(),
+            former: HashMap::new(),
+            bytes: 0,
+            keeps_logs: false,
+            is_deterministic: true,
+            has_diverged: false,
+            recorded_alarm: None,
+            keep_order: false,
+            hurry: None,
+        }
+    }
+
+    /// Replicas that answer from the history of `alarm`, without any process.
+    pub fn playback(&self, alarm: &Alarm) -> Nodes {
+        let keyed =
+            |exchange: &Arc<Exchange>| (key(exchange.previous, &exchange.input), Arc::clone(exchange));
+        Nodes {
+            known: alarm.history.iter().map(keyed).collect(),
+            recorded_alarm: Some(alarm.clone()),
+            ..Nodes::new(&self.program)
+        }
+    }
+
+    /// Stops caching answers, so that a real process executes every step from now on. Also keeps the
+    /// processes' stderr, since a replay may not reproduce a failure.
+    pub fn expect_nondeterminism(&mut self) {
+        self.is_deterministic = false;
+        self.keeps_logs = true;
+        self.forget();
+    }
+
+    /// What `node` answers after the exchange `previous`, or at a start. `fields` are those of the input,
+    /// without `seq`.
+    pub fn ask(
+        &mut self,
+        node: u8,
+        previous: Option<&Exchange>,
+        fields: &str,
+    ) -> Result<Arc<Exchange>, Alarm> {
+        let seq = previous.map_or(0, |previous| previous.seq + 1);
+        let previous = previous.map(|previous| previous.place);
+        let input = format!("{{\"seq\":{seq},{fields}}}");
+        let key = key(previous, &input);
+        if let Some(exchange) = self.known.get(&key) {
+            return Ok(Arc::clone(exchange));
+        }
+        if let Some(alarm) = &self.recorded_alarm {
+            return Err(alarm.clone());
+        }
+        match self.ask_process(node, key, &input) {
+            // The machine may have been busy. A node that hangs does so in a new process, too.
+            Err(alarm) if alarm.kind == Kind::Hangs && self.hurry.is_none() => {
+                let timeout = self.program.timeout;
+                note(format_args!(
+                    "n{node} has not answered within {timeout:?}. A new process gets the same inputs."
+                ));
+                // A nondeterministic node may answer differently before the retry reaches the slow input. In
+                // that case, report the original timeout.
+                self.ask_process(node, key, &input)
+                    .map_err(|again| if self.expects(&again) { alarm } else { again })
+            }
+            answered => answered,
+        }
+    }
+
+    fn ask_process(&mut self, node: u8, key: Key, input: &str) -> Result<Arc<Exchange>, Alarm> {
+        let (previous, _) = key;
+        let (mut process, at) = self.process(node)?;
+        if previous.is_none() || at != previous {
+            process.begin_case();
+            if let Err(alarm) = self.restore(&mut process, node, previous) {
+                if self.expects(&alarm) {
+                    self.processes[usize::from(node)] = Some((process, NOWHERE));
+                }
+                return Err(alarm);
+            }
+        }
+        process.send(input);
+        let former = self.former.get(&key).cloned();
+        let exchange = self.receive(&mut process, node, previous, input, former.as_ref())?;
+        if self.keeps_logs {
+            self.bytes += exchange.log.get_or_init(|| process.recent_stderr()).len();
+        }
+        if former.is_none() {
+            self.bytes += exchange.input.len() + exchange.line.len();
+            self.exchanges.push(Arc::clone(&exchange));
+        }
+        if self.is_deterministic {
+            self.known.insert(key, Arc::clone(&exchange));
+        }
+        self.processes[usize::from(node)] = Some((process, exchange.place));
+        Ok(exchange)
+    }
+
+    /// Restores `process` to the state after the exchange `last`, by sending the earlier inputs again. A
+    /// deterministic node gets them all at once, which is faster. A nondeterministic node gets one at a time,
+    /// so that no input follows an answer that differs.
+    fn restore(&mut self, process: &mut Process, node: u8, last: Option<usize>) -> Result<(), Alarm> {
+        let batch_size = if self.is_deterministic { usize::MAX } else { 1 };
+        for batch in self.life(last).chunks(batch_size) {
+            for exchange in batch {
+                process.send(&exchange.input);
+            }
+            for exchange in batch {
+                self.receive(process, node, exchange.previous, &exchange.input, Some(exchange))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The alarm for an answer that can be read, but makes no sense where it stands.
+    pub fn refuse(&self, node: u8, exchange: &Exchange, why: String) -> Alarm {
+        if let Some(alarm) = &self.recorded_alarm {
+            return alarm.clone();
+        }
+        let mut alarm = self.alarm(node, exchange.previous, &exchange.input, &Broken::Garbles(why));
+        alarm.answers.push(exchange.line.clone());
+        alarm
+    }
+
+    /// From now on new processes answer, and each must answer as the former ones did.
+    pub fn renew(&mut self) {
+        self.finish();
+        self.former.extend(self.known.drain());
+    }
+
+    /// From now on the stderr of each exchange is kept. New processes answer, so no exchange lacks it.
+    pub fn keep_logs(&mut self) {
+        self.renew();
+        self.keeps_logs = true;
+    }
+
+    /// Frees the memory, if much is used. No earlier exchange may be continued afterwards.
+    pub fn tidy(&mut self) {
+        if self.is_full() {
+            self.forget();
+        }
+    }
+
+    /// Frees the memory, however little is used.
+    pub fn forget(&mut self) {
+        self.exchanges.clear();
+        self.known.clear();
+        self.former.clear();
+        self.bytes = 0;
+        for (_, at) in self.processes.iter_mut().flatten() {
+            *at = NOWHERE;
+        }
+    }
+
+    /// Whether `alarm` is only the divergence of a node that is known to be nondeterministic.
+    pub fn expects(&self, alarm: &Alarm) -> bool {
+        alarm.kind == Kind::NotDeterministic && !self.is_deterministic
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.bytes > KEPT_BYTES_MAX
+    }
+
+    /// Lets the processes exit in good order.
+    pub fn finish(&mut self) {
+        for (process, _) in self.processes.iter_mut().filter_map(Option::take) {
+            process.finish();
+        }
+    }
+
+    /// The process of `node`, and the place of its last exchange. The caller puts it back, unless it fails.
+    fn process(&mut self, node: u8) -> Result<(Process, Option<usize>), Alarm> {
+        if let Some((mut process, at)) = self.processes[usize::from(node)].take() {
+            process.timeout = self.timeout();
+            return Ok((process, Some(at)));
+        }
+        let started = self.program.start();
+        let process = started.map_err(|error| Alarm::new(Kind::CannotStart, format!("{error:#}")))?;
+        Ok((process, None))
+    }
+
+    fn timeout(&self) -> Duration {
+        self.program.timeout.min(self.hurry.unwrap_or(Duration::MAX))
+    }
+
+    /// The exchanges from a start up to `last`.
+    fn life(&self, last: Option<usize>) -> Vec<Arc<Exchange>> {
+        let backwards = std::iter::successors(last, |place| self.exchanges[*place].previous);
+        let mut life = Vec::from_iter(backwards.map(|place| Arc::clone(&self.exchanges[place])));
+        life.reverse();
+        life
+    }
+
+    /// Reads the answer to `input`. If there is an `earlier` one, the two must say the same.
+    fn receive(
+        &mut self,
+        process: &mut Process,
+        node: u8,
+        previous: Option<usize>,
+        input: &str,
+        earlier: Option<&Arc<Exchange>>,
+    ) -> Result<Arc<Exchange>, Alarm> {
+        process.begin_answer();
+        let received = process.receive();
+        self.budget.inputs += 1;
+        if let Err(Broken::Hangs(waited)) = received {
+            self.budget.hung += waited;
+        }
+        let failed = |process: &mut Process, broken: Broken, line: Option<String>| Alarm {
+            answers: Vec::from_iter(line),
+            stderr: process.stderr(),
+            ..self.alarm(node, previous, input, &broken)
+        };
+        let bytes = received.map_err(|broken| failed(process, broken, None))?;
+        process.timeout = self.timeout();
+        if let Some(earlier) = earlier.filter(|earlier| earlier.line.as_bytes() == bytes.trim_ascii()) {
+            return Ok(Arc::clone(earlier));
+        }
+        let line = String::from_utf8_lossy(bytes.trim_ascii()).into_owned();
+        let seq = previous.map_or(0, |previous| self.exchanges[previous].seq + 1);
+        let parsed = if self.bytes > PRINTED_BYTES_MAX {
+            Err("the answers of one path have more than 1 GiB".to_owned())
+        } else {
+            Answer::parse(&bytes, seq, self.keep_order)
+        };
+        let answer = parsed.map_err(|why| failed(process, Broken::Garbles(why), Some(line.clone())))?;
+        match earlier {
+            Some(earlier) if earlier.answer == answer => Ok(Arc::clone(earlier)),
+            Some(earlier) => {
+                self.has_diverged = true;
+                Err(Alarm {
+                    inputs: self.inputs(previous, input),
+                    answers: vec![earlier.line.clone(), line],
+                    ..Alarm::new(
+                        Kind::NotDeterministic,
+                        format!("n{node} has got the same inputs twice, and has answered in two ways"),
+                    )
+                })
+            }
+            None => Ok(Arc::new(Exchange {
+                place: self.exchanges.len(),
+                previous,
+                seq,
+                input: input.to_owned(),
+                line,
+                answer,
+                log: OnceLock::new(),
+            })),
+        }
+    }
+
+    fn alarm(&self, node: u8, previous: Option<usize>, input: &str, broken: &Broken) -> Alarm {
+        let kind = match broken {
+            Broken::Hangs(_) => Kind::Hangs,
+            Broken::Exits(_) | Broken::Closes => Kind::Exits,
+            Broken::Floods | Broken::Garbles(_) => Kind::Garbles,
+        };
+        Alarm {
+            inputs: self.inputs(previous, input),
+            ..Alarm::new(kind, format!("n{node} {}", printable(&broken.to_string())))
+        }
+    }
+
+    fn inputs(&self, previous: Option<usize>, input: &str) -> Vec<String> {
+        let earlier = self
+            .life(previous)
+            .into_iter()
+            .map(|exchange| exchange.input.clone());
+        earlier.chain([input.to_owned()]).collect()
+    }
+}

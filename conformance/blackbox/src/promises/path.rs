@@ -1,0 +1,245 @@
+//! Steps from empty disks, as they are saved in a file; and their replay.
+
+use super::action::Action;
+use super::alarm::{Alarm, Guarantee, Kind};
+use super::nodes::Nodes;
+use super::offers::{Offers, REPLICAS_MIN, Setup, is_cluster_size};
+use super::recovery::{Fault, recover};
+use super::world::World;
+use crate::lines::{Level, json};
+use crate::printed::printable;
+use anyhow::{Context, ensure};
+use katakv_model_actors::process::text::joined;
+use katakv_model_actors::process::text_file;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use std::sync::Arc;
+
+/// The version of the file. Every later release reads this one.
+const FORMAT: u32 = 1;
+
+/// No path prints more than 1 GiB.
+const FILE_BYTES_MAX: u64 = 1 << 30;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Path {
+    pub format: u32,
+    /// How many members the cluster begins with.
+    #[serde(default = "fewest_replicas")]
+    pub replicas: u8,
+    /// A limit that is missing has its first value.
+    #[serde(default)]
+    pub limits: Map<String, Value>,
+    /// The offers that the user has replaced.
+    #[serde(default, skip_serializing_if = "Map::is_empty")]
+    pub offers: Map<String, Value>,
+    #[serde(default)]
+    pub seed: u32,
+    /// Whether each start of a replica gets a different seed. Up to 0.5.0, a replica that restarted without a
+    /// new record got the same seed again, and the findings of those releases may depend on that.
+    #[serde(default)]
+    pub unique_seeds: bool,
+    #[serde(default)]
+    pub without: Vec<Guarantee>,
+    pub steps: Vec<Action>,
+    /// If the faults end after the steps: the level of the write that must then reach every replica.
+    pub recovery: Option<Level>,
+    /// The fault that does not end then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lasting: Option<Fault>,
+    /// How well the finding replayed when it was saved.
+    #[serde(skip_serializing)]
+    pub replays: Option<Replays>,
+}
+
+/// How often a failing path was replayed on fresh processes, and how many of those replays failed again.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Replays {
+    pub tried: usize,
+    pub repeated: usize,
+}
+
+fn fewest_replicas() -> u8 {
+    REPLICAS_MIN
+}
+
+/// What has become of a path.
+pub struct Replayed {
+    pub world: World,
+    /// The steps that were possible, up to the alarm.
+    pub taken: Path,
+    /// How many steps were taken as they stand in the path.
+    pub unchanged: usize,
+    pub alarm: Option<Alarm>,
+}
+
+impl Path {
+    pub fn new(setup: &Setup, steps: Vec<Action>) -> Path {
+        Path {
+            format: FORMAT,
+            replicas: setup.replicas,
+            limits: setup.limits.clone(),
+            offers: setup.offers.replaced.clone(),
+            seed: setup.seed,
+            unique_seeds: setup.unique_seeds,
+            without: setup.without.clone(),
+            steps,
+            recovery: None,
+            lasting: None,
+            replays: None,
+        }
+    }
+
+    pub fn with_steps(&self, steps: Vec<Action>) -> Path {
+        Path {
+            steps,
+            replays: None,
+            ..self.clone()
+        }
+    }
+
+    /// The path to an `alarm` in a recovery. Only a lack of progress needs the recovery. For other alarms its
+    /// `steps` are steps like any others, and can be shrunk.
+    pub fn with_recovery(
+        mut self,
+        level: Level,
+        lasting: Option<Fault>,
+        steps: Vec<Action>,
+        alarm: &Alarm,
+    ) -> Path {
+        if matches!(alarm.kind, Kind::Breaks(Guarantee::Progress) | Kind::Undecided) {
+            self.recovery = Some(level);
+            self.lasting = lasting;
+        } else {
+            self.steps.extend(steps);
+        }
+        self
+    }
+
+    /// Before any replica has started.
+    pub fn world(&self, offers: &Offers) -> World {
+        let mut limits = offers.first_limits();
+        limits.extend(self.limits.clone());
+        World::new(Arc::new(Setup {
+            offers: offers.clone(),
+            replicas: self.replicas,
+            limits,
+            seed: self.seed,
+            unique_seeds: self.unique_seeds,
+            without: self.without.clone(),
+        }))
+    }
+
+    /// Takes each step, or the closest one that is possible. A recovery has this `time_limit`.
+    pub fn replay(&self, nodes: &mut Nodes, offers: &Offers, time_limit: f64) -> Replayed {
+        let mut world = self.world(offers);
+        let mut taken = Path::new(&world.setup, Vec::new());
+        let mut unchanged = 0;
+        let mut outcome = world.start(nodes);
+        for step in &self.steps {
+            if outcome.is_err() {
+                break;
+            }
+            if let Some(action) = world.closest(step) {
+                unchanged += usize::from(action == *step);
+                outcome = world.take(nodes, &action);
+                taken.steps.push(action);
+            }
+        }
+        if let (Ok(()), Some(level)) = (&outcome, self.recovery) {
+            let mut steps = Vec::new();
+            let lasting = self.lasting.filter(|fault| fault.leaves_quorum(&world));
+            outcome = recover(&mut world, nodes, level, lasting, time_limit, &mut steps);
+            if let Err(alarm) = &outcome {
+                taken = taken.with_recovery(level, lasting, steps, alarm);
+            }
+        }
+        Replayed {
+            world,
+            taken,
+            unchanged,
+            alarm: outcome.err(),
+        }
+    }
+
+    pub fn limits_in_words(&self) -> String {
+        let limits = self.limits.iter().map(|(name, value)| format!("{name}={value}"));
+        printable(&format!("The limits: {}.", joined(limits, ", ")))
+    }
+
+    /// The file: JSON, with one step a line. `about` is for the reader.
+    pub fn to_text(&self, about: &str) -> String {
+        let steps = joined(self.steps.iter().map(|step| format!("\n    {}", json(step))), ",");
+        let fields = [
+            ("about", json(&about)),
+            ("format", json(&self.format)),
+            ("replicas", json(&self.replicas)),
+            ("limits", json(&self.limits)),
+            ("offers", json(&self.offers)),
+            ("seed", json(&self.seed)),
+            ("unique_seeds", json(&self.unique_seeds)),
+            ("without", json(&self.without)),
+            ("steps", format!("[{steps}\n  ]")),
+            ("recovery", json(&self.recovery)),
+            ("lasting", json(&self.lasting)),
+            ("replays", json(&self.replays)),
+        ];
+        let fields = fields.map(|(key, value)| format!("  \"{key}\": {value}"));
+        format!("{{\n{}\n}}\n", fields.join(",\n"))
+    }
+
+    pub fn read(file: &std::path::Path) -> anyhow::Result<Path> {
+        let text = text_file::read(file, |_| FILE_BYTES_MAX);
+        let text = text.with_context(|| format!("cannot read {}", file.display()))?;
+        Path::from_text(&text).with_context(|| {
+            format!(
+                "{} cannot be replayed; give --replay a finding.json of `test --promises`",
+                file.display()
+            )
+        })
+    }
+
+    fn from_text(text: &str) -> anyhow::Result<Path> {
+        #[derive(Deserialize)]
+        struct Header {
+            format: u32,
+            about: Option<Value>,
+            seed: Option<Value>,
+            unique_seeds: Option<bool>,
+        }
+        let header: Header = serde_json::from_str(text)?;
+        let format = header.format;
+        ensure!(
+            format == FORMAT,
+            "it has format {format}, and this release reads format {FORMAT}"
+        );
+        let mut path: Path = serde_json::from_str(text)?;
+        // A file without `unique_seeds` is either from an old release, which reused seeds, or written by
+        // hand. Every release has saved `about` and `seed`, so those keys tell the two apart.
+        let is_saved = header.about.is_some() && header.seed.is_some();
+        path.unique_seeds = header.unique_seeds.unwrap_or(!is_saved);
+        ensure!(is_cluster_size(path.replicas), "`replicas` must be 3, 4 or 5");
+        let mut last = path.replicas - 1;
+        for (number, step) in (1..).zip(&path.steps) {
+            if *step == (Action::Join { node: last + 1 }) && is_cluster_size(last + 2) {
+                last += 1;
+            }
+            let other = match step {
+                Action::Deliver { from: peer, .. } | Action::Disconnect { peer, .. } => Some(peer),
+                Action::Members { members, .. } => members.last(),
+                _ => None,
+            };
+            ensure!(
+                step.node() <= last && other <= Some(&last),
+                "step {number} names a replica other than 0 to {last}: {}",
+                printable(&step.to_string())
+            );
+        }
+        let mut faulty = path.lasting.iter().flat_map(Fault::nodes);
+        ensure!(
+            faulty.all(|node| *node <= last),
+            "`lasting` names a replica other than 0 to {last}"
+        );
+        Ok(path)
+    }
+}

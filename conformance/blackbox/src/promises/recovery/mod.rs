@@ -1,0 +1,444 @@
+//! The faults end, and a new write must reach every replica.
+//!
+//! What was in flight is lost. From then on messages and syncs take no time, and a timer fires after one to
+//! two times its duration. Slow is not wrong: the time limit is generous, and all timers but the shortest grow with
+//! it. So a design that needs many quiet heartbeats in a row gets them, even if it starts elections without
+//! need.
+//!
+//! One [`Fault`] may last, which a majority has to tolerate. `branches` has short recoveries that judge no
+//! progress.
+
+mod branches;
+mod fault;
+
+pub use branches::{fail_over, read_at_deposed, resize, rival, split};
+pub use fault::Fault;
+
+use super::action::{Action, Write};
+use super::alarm::{Alarm, Guarantee, Kind};
+use super::nodes::Nodes;
+use super::offers::{Links, Reads};
+use super::schedule::seems_to_lead;
+use super::world::World;
+use crate::lines::Level;
+use katakv_model_actors::process::text::grouped;
+use katakv_model_search::mix::dice::Dice;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+/// How long a recovery may take, in beats. A beat is the shortest timer, or a tenth of the longest one if
+/// that is more.
+pub const TIME_LIMIT: f64 = 6000.0;
+
+/// The time limit where progress is not judged: long enough for an election and some reads.
+pub const SHORT_TIME_LIMIT: f64 = 80.0;
+
+/// After each so many beats, the longer timers have grown by their declared duration.
+const GROWTH_BEATS: f64 = 400.0;
+
+/// How often messages go back and forth before the clock goes on. Some designs never fall silent.
+const WAVES_MAX: usize = 16;
+
+/// The time limit also ends after so many steps for each of its beats, and for each step before the recovery.
+const STEPS_EACH: usize = 6;
+
+/// An interrupted wait is reported as undecided if it has taken more than this many times the steps of the
+/// slowest recovery so far. A shorter one was merely under way when the search ended.
+const SLOWDOWN_MAX: usize = 4;
+
+/// How often each replica is asked again for a key that no replica has answered.
+const READ_RETRIES: usize = 3;
+
+/// No walk writes this key, so no late write replaces the new one.
+const KEY: &str = "new";
+
+struct Recovery<'a> {
+    world: &'a mut World,
+    nodes: &'a mut Nodes,
+    /// The replicas that take part.
+    present: Vec<u8>,
+    lasting: Option<Fault>,
+    taken: &'a mut Vec<Action>,
+    dice: Dice,
+    /// The latest write before the faults have ended.
+    earlier: u16,
+    beat: f64,
+    steps_max: usize,
+    /// In beats.
+    now: f64,
+    /// For each replica and timer: the step that has started it, and when it fires.
+    deadlines: BTreeMap<(u8, String), (usize, f64)>,
+}
+
+/// Runs until a write at `level` is acknowledged and read everywhere, or the `time_limit` ends. The steps go to
+/// `taken`.
+pub fn recover(
+    world: &mut World,
+    nodes: &mut Nodes,
+    level: Level,
+    lasting: Option<Fault>,
+    time_limit: f64,
+    taken: &mut Vec<Action>,
+) -> Result<(), Alarm> {
+    let is_judged = !world.setup.without.contains(&Guarantee::Progress);
+    let time_limit = if is_judged { time_limit } else { SHORT_TIME_LIMIT };
+    let mut recovery = Recovery::new(world, nodes, lasting, taken);
+    recovery.run(level, time_limit).map_err(|alarm| {
+        let is_long = recovery.taken.len() > SLOWDOWN_MAX * recovery.nodes.slowest_recovery;
+        match recovery.stall() {
+            Some(why) if alarm.kind == Kind::Interrupted && is_judged && is_long => {
+                Alarm::new(Kind::Undecided, why)
+            }
+            _ => alarm,
+        }
+    })?;
+    recovery.world.judge.judged[Guarantee::Progress as usize] += 1;
+    match recovery.stall().filter(|_| is_judged) {
+        Some(why) => {
+            let alarm = Alarm::new(Kind::Breaks(Guarantee::Progress), why);
+            Err(recovery.world.with_history(alarm))
+        }
+        None => {
+            recovery.nodes.slowest_recovery = recovery.nodes.slowest_recovery.max(recovery.taken.len());
+            recovery.heal()
+        }
+    }
+}
+
+fn read_newest(node: u8) -> Action {
+    let key = Some(KEY.to_owned());
+    Action::Read { node, key }
+}
+
+impl<'a> Recovery<'a> {
+    fn new(
+        world: &'a mut World,
+        nodes: &'a mut Nodes,
+        lasting: Option<Fault>,
+        taken: &'a mut Vec<Action>,
+    ) -> Recovery<'a> {
+        world.network.clear();
+        Recovery {
+            dice: Dice::new([world.setup.seed.into()]),
+            earlier: world.judge.latest_write(),
+            beat: (world.setup.offers.longest_timer() / 10.0).max(1.0),
+            present: world
+                .nodes()
+                .filter(|node| !lasting.is_some_and(|fault| fault.keeps_away(*node)))
+                .collect(),
+            lasting,
+            steps_max: 0,
+            now: 0.0,
+            deadlines: BTreeMap::new(),
+            world,
+            nodes,
+            taken,
+        }
+    }
+
+    fn run(&mut self, level: Level, time_limit: f64) -> Result<(), Alarm> {
+        self.steps_max = self.world.scaled(STEPS_EACH) * (time_limit as usize + self.world.steps);
+        self.disconnect_the_unreachable()?;
+        self.settle()?;
+        let judge = &mut self.world.judge;
+        let acknowledged = judge.writes.values().filter(|fate| fate.acknowledged.is_some());
+        judge.unread = acknowledged.map(|fate| fate.write.key.clone()).collect();
+        while self.now < time_limit && !self.is_over() {
+            self.put(level)?;
+            // Clients come ever more seldom, so that what they cause does not keep the replicas from catching
+            // up.
+            let next_timer = self.next_timer().map_or(0.0, |(_, due)| due);
+            let until = next_timer.max(self.now + (self.now / 4.0).max(2.0));
+            self.wait(until, time_limit)?;
+            if self.acknowledged().is_some() {
+                self.read()?;
+                if self.lack().is_none() {
+                    return self.retry_reads();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Says what the cluster has failed to do so far, if anything.
+    fn stall(&self) -> Option<String> {
+        let (except, steps) = (Fault::exception(self.lasting), grouped(self.taken.len()));
+        Some(format!(
+            "The faults have ended{except}, and {steps} steps later {}",
+            self.lack()?
+        ))
+    }
+
+    fn is_over(&self) -> bool {
+        self.taken.len() >= self.steps_max
+    }
+
+    /// Ends the lasting fault. The replicas that it has cut off are asked for the newest key before they hear
+    /// any news, since a deposed leader may serve only one stale read.
+    fn heal(&mut self) -> Result<(), Alarm> {
+        let Some(fault) = self.lasting.take().filter(|_| self.acknowledged().is_some()) else {
+            return Ok(());
+        };
+        self.present = self.world.nodes().collect();
+        while let Some(step) = self.world.reconnection(|_, _| true) {
+            self.take(step)?;
+        }
+        for &node in fault.nodes() {
+            self.world
+                .take_closest(self.nodes, &[read_newest(node)], self.taken)?;
+        }
+        self.settle()?;
+        for &node in fault.nodes() {
+            // A leader may confirm its reads only with its next heartbeat.
+            if self.present.contains(&node) && seems_to_lead(self.world, node) {
+                self.fire_timers_of(node)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets time pass. Removed replicas run on and may depose every leader soon, so after a membership change
+    /// clients come as soon as there is a new one.
+    fn wait(&mut self, until: f64, time_limit: f64) -> Result<(), Alarm> {
+        let leaders = |world: &World| world.nodes().filter(|node| seems_to_lead(world, *node)).count();
+        let mut before = leaders(self.world);
+        while self.fire_next_timer(until, time_limit)? {
+            let after = leaders(self.world);
+            if after > before && !self.world.judge.knows_members {
+                return Ok(());
+            }
+            before = after;
+        }
+        self.now = self.now.max(until);
+        Ok(())
+    }
+
+    fn reaches(&self, from: u8, to: u8) -> bool {
+        let is_cut =
+            matches!(self.lasting, Some(Fault::Cut(ends)) if ends == [from, to] || ends == [to, from]);
+        self.present.contains(&from) && self.present.contains(&to) && !is_cut
+    }
+
+    fn disconnect_the_unreachable(&mut self) -> Result<(), Alarm> {
+        for node in self.present.clone() {
+            for peer in self.world.nodes() {
+                if self.world.has_connection(node, peer) && !self.reaches(node, peer) {
+                    self.take(Action::Disconnect { node, peer })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, action: Action) -> Result<(), Alarm> {
+        let taken = self.world.take(self.nodes, &action);
+        self.taken.push(action);
+        taken
+    }
+
+    /// Asks one replica after the other, until one acknowledges. Those that say that they lead come first.
+    fn put(&mut self, level: Level) -> Result<(), Alarm> {
+        let mut nodes = self.present.clone();
+        nodes.sort_by_key(|node| std::cmp::Reverse(self.world.replica(*node).leads()));
+        for node in nodes {
+            self.put_at(node, level)?;
+            if self.acknowledged() == Some(self.world.judge.latest_write()) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn put_at(&mut self, node: u8, level: Level) -> Result<(), Alarm> {
+        if let Some(id) = self.world.judge.latest_write().checked_add(1) {
+            let key = KEY.to_owned();
+            let writes = vec![Write { id, key, level }];
+            self.take(Action::Put { node, writes })?;
+        }
+        self.settle()
+    }
+
+    fn read(&mut self) -> Result<(), Alarm> {
+        if self.world.setup.offers.reads != Reads::None {
+            for node in self.present.clone() {
+                self.take(Action::Read { node, key: None })?;
+            }
+        }
+        self.settle()
+    }
+
+    /// Reads each unanswered key again, at one replica at a time. Concurrent reads may contend and all be
+    /// refused, which would hide a lost write. Skipped while a link stays cut, since replicas may then refuse
+    /// reads.
+    fn retry_reads(&mut self) -> Result<(), Alarm> {
+        if self.world.setup.offers.reads == Reads::None || matches!(self.lasting, Some(Fault::Cut(_))) {
+            return Ok(());
+        }
+        for node in self.present.repeat(READ_RETRIES) {
+            for key in self.world.judge.unread.clone() {
+                self.take(Action::Read { node, key: Some(key) })?;
+                self.settle()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Syncs and delivers, until nothing is left or the clock must go on.
+    fn settle(&mut self) -> Result<(), Alarm> {
+        for _ in 0..WAVES_MAX {
+            while let Some(step) = self.world.reconnection(|node, peer| self.reaches(node, peer)) {
+                self.take(step)?;
+            }
+            for node in self.present.clone() {
+                let answers = self.world.replica(node).unsynced();
+                if answers > 0 {
+                    self.take(Action::Sync { node, answers })?;
+                }
+            }
+            let mut wave = std::mem::take(&mut self.world.network);
+            wave.retain(|letter| self.reaches(letter.from, letter.to));
+            // Where links may repeat a message, a second copy means nothing. Answered twice each time, it
+            // would swamp them.
+            if self.world.setup.offers.links == Links::Duplicating {
+                let mut known = HashSet::new();
+                wave.retain(|letter| known.insert((letter.from, letter.to, letter.message.digest)));
+            }
+            if wave.is_empty()
+                && self
+                    .present
+                    .iter()
+                    .all(|node| self.world.replica(*node).unsynced() == 0)
+            {
+                break;
+            }
+            for letter in &wave {
+                if self.is_over() {
+                    break;
+                }
+                if self.world.is_early(letter) {
+                    self.take(Action::Disconnect {
+                        node: letter.to,
+                        peer: letter.from,
+                    })?;
+                }
+                if self.world.can_arrive(letter) {
+                    self.taken.push(letter.delivery());
+                    self.world.deliver(self.nodes, letter)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Fires the timer that is due next, if it is due by `until`. Returns whether one has fired.
+    fn fire_next_timer(&mut self, until: f64, time_limit: f64) -> Result<bool, Alarm> {
+        let Some((timeout, due)) = self.next_timer() else {
+            return Ok(false);
+        };
+        if due > until.min(time_limit) || self.is_over() {
+            return Ok(false);
+        }
+        self.now = due;
+        self.take(timeout)?;
+        self.settle()?;
+        Ok(true)
+    }
+
+    /// The timeout that is due next, and when.
+    fn next_timer(&mut self) -> Option<(Action, f64)> {
+        let mut earlier = std::mem::take(&mut self.deadlines);
+        for &node in &self.present {
+            for (timer, started) in &self.world.replica(node).timers {
+                let key = (node, timer.clone());
+                let running = earlier.remove(&key).filter(|(step, _)| step == started);
+                let deadline = running.unwrap_or_else(|| {
+                    let declared = self.world.setup.offers.duration(timer);
+                    let growth = if declared > 1.0 {
+                        self.now / GROWTH_BEATS
+                    } else {
+                        0.0
+                    };
+                    let beats = declared / self.beat * (1.0 + growth) * (1.0 + self.dice.share());
+                    (*started, self.now + beats)
+                });
+                self.deadlines.insert(key, deadline);
+            }
+        }
+        let next = self
+            .deadlines
+            .iter()
+            .min_by(|(_, (_, one)), (_, (_, other))| one.total_cmp(other));
+        let ((node, timer), (_, due)) = next?;
+        Some((
+            Action::Timeout {
+                node: *node,
+                timer: timer.clone(),
+            },
+            *due,
+        ))
+    }
+
+    /// The latest of the new writes that is acknowledged.
+    fn acknowledged(&self) -> Option<u16> {
+        let new = self
+            .world
+            .judge
+            .writes
+            .iter()
+            .rev()
+            .take_while(|(id, _)| **id > self.earlier);
+        let mut acknowledged = new.filter(|(_, fate)| fate.acknowledged.is_some());
+        acknowledged.next().map(|(id, _)| *id)
+    }
+
+    /// What has not happened yet.
+    fn lack(&self) -> Option<String> {
+        let Some(id) = self.acknowledged() else {
+            return Some("no replica has acknowledged a new write".to_owned());
+        };
+        // A replica that cannot reach the leader need not get the write.
+        if let Some(Fault::Cut(_)) = self.lasting {
+            return None;
+        }
+        let members = self.members(id);
+        let is_member = |node: &&u8| members.as_ref().is_none_or(|members| members.contains(node));
+        let mut lacks = self
+            .present
+            .iter()
+            .filter(is_member)
+            .map(|node| self.lack_at(*node));
+        let lack = match self.world.setup.offers.reads {
+            Reads::None => None,
+            Reads::Session | Reads::Stale if members.is_some() => lacks.find_map(|lack| lack),
+            _ => lacks.collect::<Option<Vec<_>>>().map(|all| all.join(", ")),
+        };
+        Some(format!("{}. But {}", self.world.judge.writes[&id].told(), lack?))
+    }
+
+    /// The replicas that must get the write `id`. After a membership change only its leader can name them.
+    fn members(&self, id: u16) -> Option<BTreeSet<u8>> {
+        if self.world.judge.knows_members {
+            return Some((0..self.world.setup.replicas).collect());
+        }
+        let (node, _) = self.world.judge.writes[&id].acknowledged?;
+        self.world.replica(node).members().cloned()
+    }
+
+    fn lack_at(&self, node: u8) -> Option<String> {
+        let view = &self.world.judge.views[usize::from(node)];
+        let Some(at) = view.at else {
+            return Some(format!(
+                "n{node} answers no read with a value, as `offers.reads` says that it would"
+            ));
+        };
+        if view.latest_write <= self.earlier {
+            return Some(format!(
+                "n{node} shows none of the new writes, and stays at index {}",
+                at.index
+            ));
+        }
+        let seen = view.behind.filter(|seen| seen.index <= at.index)?;
+        Some(format!(
+            "n{node}, which is at {at}, answers `not_caught_up` to a session that has seen {seen}"
+        ))
+    }
+}

@@ -1,0 +1,450 @@
+//! Random walks. Each round draws the limits, and its walks mostly go on from situations that have been rare
+//! in it.
+
+mod scenarios;
+mod tries;
+
+use super::action::Action;
+use super::alarm::{Alarm, Guarantee, Kind};
+use super::budget::Budget;
+use super::finding::{REPLAYS, file_stem};
+use super::nodes::Nodes;
+use super::offers::{Offers, Setup};
+use super::path::{Path, Replayed};
+use super::plan::Plan;
+use super::recovery::{Fault, SHORT_TIME_LIMIT, TIME_LIMIT, recover};
+use super::schedule::{Cuts, Habits, Schedule, seems_to_lead};
+use super::settings::Settings;
+use super::story::sentence;
+use super::verdict::Effort;
+use super::world::World;
+use crate::lines::Level;
+use crate::printed::printable;
+use crate::process::Program;
+use katakv_model_actors::process::terminal::note;
+use katakv_model_actors::process::text::grouped;
+use katakv_model_search::mix::archive::{Archive, PathEnd};
+use katakv_model_search::mix::dice::Dice;
+use scenarios::Sequences;
+use std::fs;
+use std::sync::Arc;
+use std::time::Instant;
+use tries::Tries;
+
+/// The steps of a round. Many rounds find sooner what needs certain limits, and deep faults need many steps
+/// in one. So every second round gets twice as many, every fourth four times as many, and so on, for so many
+/// doublings.
+const ROUND_STEPS: usize = 1500;
+const DOUBLINGS: u32 = 4;
+
+/// The lengths of walks.
+const WALK_STEPS: [usize; 5] = [12, 24, 48, 48, 96];
+const CALM_STEPS: usize = 120;
+
+/// A random walk takes at most this many times its planned number of steps. It can exceed the plan because
+/// idle timer ticks and repeated syncs are not counted.
+const STRETCH_MAX: usize = 3;
+
+/// The longest paths of rounds. Most faults need few entries and epochs, and steps are cheap while logs are
+/// short.
+const DEPTHS: [usize; 8] = [60, 90, 90, 120, 120, 120, 200, 600];
+
+/// At the end of one walk in so many the faults end. That takes longer than most walks.
+const RECOVERY_EVERY: usize = 6;
+
+/// A search that keeps going ends with so many findings.
+const FINDINGS_MAX: usize = 10;
+
+/// The end of a path.
+#[derive(Clone)]
+struct End {
+    world: World,
+    habits: Habits,
+    cuts: Cuts,
+    /// Its last step, among all that the round has taken.
+    step: Option<usize>,
+    /// The length of the path, without the steps that only [wait](Schedule::is_waiting).
+    depth: usize,
+}
+
+impl PathEnd for End {
+    fn cost(&self) -> (usize, usize) {
+        (self.world.steps, 0)
+    }
+}
+
+/// A path with the alarm at its end.
+pub type Raised = Box<(Path, Alarm)>;
+
+pub struct Search<'a> {
+    plan: &'a Plan,
+    pub nodes: Nodes,
+    started: Instant,
+    effort: Effort,
+    failovers: Tries,
+    splits: Tries,
+    /// How many recoveries could have had a lasting fault.
+    fault_turn: usize,
+    /// How many steps the search has spent on the guided scenarios of [`Sequences`].
+    sequence_steps: usize,
+    /// Whether the run without faults has revealed a leader, by the `leads` field of an answer or by the
+    /// timers.
+    sees_leader: bool,
+    /// The first path to each different alarm.
+    found: Vec<(Path, Alarm)>,
+}
+
+impl<'a> Search<'a> {
+    pub fn new(plan: &'a Plan, program: &Program) -> Search<'a> {
+        Search {
+            plan,
+            nodes: Nodes::new(program),
+            started: Instant::now(),
+            failovers: Tries::default(),
+            splits: Tries::default(),
+            fault_turn: 0,
+            sequence_steps: 0,
+            sees_leader: false,
+            found: Vec::new(),
+            effort: Effort {
+                seed: plan.seed,
+                without: plan.without.clone(),
+                ..Effort::default()
+            },
+        }
+    }
+
+    /// Returns the processes, the effort, and all that was found. `last` has ended the search.
+    pub fn end(mut self, last: Option<Raised>) -> (Nodes, Effort, Vec<(Path, Alarm)>) {
+        self.nodes.budget.progress.clear();
+        self.effort.steps = self.steps();
+        self.effort.time = self.started.elapsed();
+        self.effort.is_cut_short = last.is_some();
+        self.found.extend(last.map(|raised| *raised));
+        (self.nodes, self.effort, self.found)
+    }
+
+    pub fn run(&mut self, offers: &Offers) -> Result<(), Raised> {
+        self.nodes.budget = Budget::new(Some("searching"), self.plan.steps, self.plan.time);
+        let Err(raised) = self.rounds(offers) else {
+            return Ok(());
+        };
+        let (path, alarm) = &*raised;
+        match alarm.kind {
+            Kind::Interrupted => return Ok(()),
+            Kind::Undecided => {
+                self.effort.undecided = Some((path.clone(), alarm.why.clone()));
+                return Ok(());
+            }
+            Kind::NotDeterministic | Kind::CannotStart => {}
+            _ => self.announce(path, alarm, ""),
+        }
+        Err(raised)
+    }
+
+    fn rounds(&mut self, offers: &Offers) -> Result<(), Raised> {
+        // Without any fault first, and twice. That gives the plainest error for a node that does not work at
+        // all, or whose answers differ from process to process.
+        let mut path = Path::new(&Setup::plain(offers, &self.plan.without), Vec::new());
+        path.recovery = Some(offers.levels[0]);
+        self.follow(&path, offers)?;
+        self.nodes.renew();
+        let world = self.follow(&path, offers)?;
+        let leaders = world.nodes().filter(|node| seems_to_lead(&world, *node));
+        self.sees_leader = !world.judge.leaders.is_empty() || leaders.count() == 1;
+        let first = self.plan.shard.first_walk(0);
+        let mut settings = Settings::new(offers);
+        let mut sequences = Sequences::new(offers, Dice::new([self.plan.seed, first]));
+        for round in 1u64.. {
+            if !self.goes_on() {
+                break;
+            }
+            self.nodes.forget();
+            let mut dice = Dice::new([self.plan.seed, first + round]);
+            let steps = ROUND_STEPS << round.trailing_zeros().min(DOUBLINGS);
+            let setup = Setup {
+                seed: dice.word() as u32,
+                replicas: settings.next_size(steps),
+                limits: settings.next(&mut dice, steps),
+                ..Setup::plain(offers, &self.plan.without)
+            };
+            self.round(&Arc::new(setup), &mut dice, steps, &mut sequences)?;
+        }
+        Ok(())
+    }
+
+    pub fn replay(&mut self, mut path: Path, offers: &Offers) -> Result<(), Raised> {
+        self.nodes.budget.stage = Some("replaying");
+        path.without.extend(&self.plan.without);
+        self.effort.without.clone_from(&path.without);
+        path.lasting = path.lasting.filter(|fault| fault.is_tolerated(offers));
+        let level = path.lasting.map_or(path.recovery, |_| Some(Level::Quorum));
+        let level = level.filter(|level| offers.levels.contains(level));
+        path.recovery = level.or(Some(offers.levels[0]));
+        self.effort.saved_replays = path.replays;
+        self.effort.replayed = Some((0, path.steps.len()));
+        self.follow(&path, offers)?;
+        if !offers.deterministic {
+            for _ in 1..REPLAYS {
+                self.nodes.renew();
+                self.follow(&path, offers)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn follow(&mut self, path: &Path, offers: &Offers) -> Result<World, Raised> {
+        let Replayed {
+            mut world,
+            taken,
+            unchanged,
+            alarm,
+        } = path.replay(&mut self.nodes, offers, TIME_LIMIT);
+        self.effort.collect(&mut world);
+        if let Some((count, _)) = &mut self.effort.replayed {
+            *count = unchanged;
+        }
+        alarm.map_or(Ok(world), |alarm| Err(Box::new((taken, alarm))))
+    }
+
+    fn steps(&self) -> usize {
+        self.nodes.budget.steps
+    }
+
+    fn goes_on(&self) -> bool {
+        !self.nodes.budget.is_spent()
+    }
+
+    /// Decides whether the search continues after `outcome`. A differing answer from a node that is known to
+    /// be nondeterministic is only counted. Another alarm is recorded if the search can go on, and otherwise
+    /// returned.
+    fn get_past(&mut self, outcome: Result<(), Raised>) -> Result<(), Raised> {
+        let Err(raised) = outcome else { return Ok(()) };
+        let (path, alarm) = &*raised;
+        if self.nodes.expects(alarm) {
+            self.effort.diverged += 1;
+            return Ok(());
+        }
+        if self.found.iter().any(|(_, known)| known.is_like(alarm)) {
+            return Ok(());
+        }
+        // Each further hang would cost the whole timeout, and the other kinds make all results doubtful.
+        let is_harmless = matches!(alarm.kind, Kind::Breaks(_) | Kind::Exits | Kind::Garbles);
+        if !is_harmless || !self.plan.keeps_going || self.found.len() + 1 == FINDINGS_MAX {
+            return Err(raised);
+        }
+        self.announce(path, alarm, ", and the search goes on");
+        self.found.push(*raised);
+        Ok(())
+    }
+
+    /// Names a finding and saves its path before it is shrunk, so that Ctrl-C or a time limit cannot erase it.
+    fn announce(&mut self, path: &Path, alarm: &Alarm, next: &str) {
+        let summary = sentence(alarm);
+        if let Some(dir) = &self.plan.output {
+            let file = dir.join(file_stem(self.found.len())).with_extension("json");
+            // Ignore a failure here. The final report writes the file again, and reports any error.
+            let _ = fs::create_dir_all(dir).and_then(|()| fs::write(file, path.to_text(&summary)));
+        }
+        self.nodes.budget.progress.clear();
+        let steps = grouped(self.steps());
+        let cause = alarm
+            .cause()
+            .map(|line| format!(" Its stderr: {}", printable(line)));
+        let cause = cause.unwrap_or_default();
+        note(format_args!("Found after {steps} steps{next}: {summary}{cause}"));
+    }
+
+    /// A new execution on empty disks.
+    fn start(&mut self, setup: &Arc<Setup>) -> Result<End, Raised> {
+        let mut start = End {
+            world: World::new(Arc::clone(setup)),
+            habits: Habits::default(),
+            cuts: Cuts::default(),
+            step: None,
+            depth: 0,
+        };
+        if let Err(alarm) = start.world.start(&mut self.nodes) {
+            return Err(Box::new((Path::new(&start.world.setup, Vec::new()), alarm)));
+        }
+        Ok(start)
+    }
+
+    fn round(
+        &mut self,
+        setup: &Arc<Setup>,
+        dice: &mut Dice,
+        steps: usize,
+        sequences: &mut Sequences,
+    ) -> Result<(), Raised> {
+        self.effort.rounds += 1;
+        self.open_round(setup)?;
+        let start = self.start(setup)?;
+        // A fault after a membership change lies deeper.
+        let phases = if start.world.setup.changes_members() { 2 } else { 1 };
+        let mut round = Round {
+            depth: phases * start.world.scaled(dice.one_of(&DEPTHS)),
+            archive: Archive::default(),
+            taken: Vec::new(),
+        };
+        let resized = self.try_resize(&round, &start);
+        self.get_past(resized)?;
+        while round.taken.len() < steps && self.goes_on() && !self.nodes.is_full() {
+            let mut end = match round.archive.draw(dice) {
+                Some(end) => end.clone(),
+                None => self.start(setup)?,
+            };
+            let mut walked = self.walk(&mut round, &mut end, dice);
+            if walked.is_ok() && self.effort.walks.is_multiple_of(RECOVERY_EVERY) {
+                walked = self.recover(&round, end, dice);
+            }
+            self.get_past(walked)?;
+            self.play_sequences(sequences, &setup.offers)?;
+        }
+        Ok(())
+    }
+
+    fn walk(&mut self, round: &mut Round, end: &mut End, dice: &mut Dice) -> Result<(), Raised> {
+        self.effort.walks += 1;
+        let last = end.step.map(|step| round.taken[step].1.node());
+        let mut schedule = Schedule::new(
+            Dice::new([dice.word()]),
+            last,
+            end.cuts,
+            &mut end.world,
+            &end.habits,
+        );
+        let steps_min = if schedule.is_calm {
+            CALM_STEPS
+        } else {
+            round.depth / 5
+        };
+        let length = dice.one_of(&WALK_STEPS).max(steps_min);
+        let goal = end.depth + length;
+        let steps_max = end.world.steps + STRETCH_MAX * length;
+        while end.depth < goal && end.world.steps < steps_max {
+            let action = schedule.next(&mut end.world, &end.habits);
+            round.extend(end, action.clone());
+            self.effort.crashes += usize::from(matches!(action, Action::Crash { .. }));
+            let taken = end.world.take(&mut self.nodes, &action);
+            self.effort.collect(&mut end.world);
+            taken.map_err(|alarm| Box::new((round.path(end), alarm)))?;
+            let moment = end.habits.note(&end.world, &action);
+            self.try_branches(round, end, &action, moment)?;
+            if end.depth < round.depth {
+                end.cuts = schedule.cuts;
+                for situation in end.habits.situations(&end.world, action.node()) {
+                    round.archive.add(situation, end);
+                }
+            }
+            schedule.react(&mut end.world, &end.habits, &action, moment);
+            end.depth += usize::from(!schedule.is_waiting(moment));
+        }
+        Ok(())
+    }
+
+    /// Lets `run` take steps from a copy of `end`.
+    fn branch(
+        &mut self,
+        round: &Round,
+        end: &End,
+        run: impl FnOnce(&mut World, &mut Nodes, &mut Vec<Action>) -> Result<(), Alarm>,
+    ) -> Result<(), Raised> {
+        let mut world = end.world.clone();
+        let mut steps = Vec::new();
+        let outcome = run(&mut world, &mut self.nodes, &mut steps);
+        self.effort.collect(&mut world);
+        outcome.map_err(|alarm| {
+            let mut path = round.path(end);
+            path.steps.extend(steps);
+            Box::new((path, alarm))
+        })
+    }
+
+    /// A second lack of progress would not be reported, so it is not worth the wait.
+    fn has_stalled(&self) -> bool {
+        let stall = Kind::Breaks(Guarantee::Progress);
+        self.found.iter().any(|(_, alarm)| alarm.kind == stall)
+    }
+
+    /// Up to half of the recoveries have a lasting fault, once the cluster has served: a bootstrap may need
+    /// all replicas.
+    fn next_lasting_fault(&mut self, world: &World) -> Option<Fault> {
+        if !world.judge.has_acknowledged() {
+            return None;
+        }
+        let turn = self.fault_turn;
+        self.fault_turn += 1;
+        // The place moves on by one with each cycle through the four faults, so each replica gets each fault.
+        let one = world.after(0, turn / 4 + turn % 4);
+        let pair = [one, world.after(one, 1)];
+        let minority = Some(Fault::BothAway(pair)).filter(|fault| fault.leaves_quorum(world));
+        let faults = [
+            minority.or(Some(Fault::Away(one))),
+            Some(Fault::Cut(pair)),
+            None,
+            None,
+        ];
+        faults[turn % faults.len()].filter(|fault| fault.may_last(world))
+    }
+
+    fn recover(&mut self, round: &Round, end: End, dice: &mut Dice) -> Result<(), Raised> {
+        let lasting = self.next_lasting_fault(&end.world);
+        self.recover_with(round, end, lasting, dice)
+    }
+
+    fn recover_with(
+        &mut self,
+        round: &Round,
+        mut end: End,
+        lasting: Option<Fault>,
+        dice: &mut Dice,
+    ) -> Result<(), Raised> {
+        let level = dice.one_of(&end.world.setup.offers.levels);
+        let level = lasting.map_or(level, |_| Level::Quorum);
+        let mut steps = Vec::new();
+        let time_limit = if self.has_stalled() {
+            SHORT_TIME_LIMIT
+        } else {
+            TIME_LIMIT
+        };
+        let recovered = recover(
+            &mut end.world,
+            &mut self.nodes,
+            level,
+            lasting,
+            time_limit,
+            &mut steps,
+        );
+        self.effort.collect(&mut end.world);
+        recovered.map_err(|alarm| {
+            Box::new((
+                round.path(&end).with_recovery(level, lasting, steps, &alarm),
+                alarm,
+            ))
+        })
+    }
+}
+
+#[derive(Default)]
+struct Round {
+    /// No walk begins where a path is longer.
+    depth: usize,
+    archive: Archive<End>,
+    /// Each step, with the one before it.
+    taken: Vec<(Option<usize>, Action)>,
+}
+
+impl Round {
+    /// Appends `action` to the path that leads to `end`.
+    fn extend(&mut self, end: &mut End, action: Action) {
+        self.taken.push((end.step.replace(self.taken.len()), action));
+    }
+
+    fn path(&self, end: &End) -> Path {
+        let backwards = std::iter::successors(end.step, |step| self.taken[*step].0);
+        let mut steps = Vec::from_iter(backwards.map(|step| self.taken[step].1.clone()));
+        steps.reverse();
+        Path::new(&end.world.setup, steps)
+    }
+}

@@ -1,0 +1,215 @@
+//! A shorter and plainer path to an alarm of the same kind.
+
+use super::action::Action;
+use super::alarm::Kind;
+use super::budget::{Budget, INPUTS_MIN, TIME_MIN};
+use super::nodes::Nodes;
+use super::offers::Offers;
+use super::path::Path;
+use super::plan::Plan;
+use katakv_model_actors::process::terminal::note;
+use katakv_model_search::shrink::fewer_steps;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The most steps of all attempts together.
+const STEPS_MAX: usize = 150_000;
+
+/// All hangs together may take this many times the timeout of one answer.
+const TIMEOUTS_MAX: u32 = 3;
+
+/// An attempt that costs a new process counts as this many further steps.
+const RESTART_STEPS: usize = 200;
+
+/// How many replays a nondeterministic node gets to reproduce the alarm on the whole path, before shrinking
+/// is given up.
+const TRIES: usize = 8;
+
+/// Once the node has hung, an answer that takes longer counts as a hang.
+const HANG: Duration = Duration::from_millis(300);
+
+/// So many steps in a row are left out at most, at every place. A round trip with its syncs has about that
+/// many.
+const RUN_MAX: usize = 6;
+
+struct Shrinker<'a> {
+    nodes: &'a mut Nodes,
+    offers: &'a Offers,
+    kind: Kind,
+    time_limit: f64,
+    best: Path,
+    inputs_max: usize,
+}
+
+/// `path` leads to an alarm of this `kind`. The attempts have this `time_limit`, so the result needs a
+/// replay with all of it.
+pub fn shrink(
+    nodes: &mut Nodes,
+    plan: &Plan,
+    offers: &Offers,
+    path: &Path,
+    kind: Kind,
+    time_limit: f64,
+) -> Path {
+    nodes.budget.progress.clear();
+    note(format_args!("Shrinking a path of {} steps.", path.steps.len()));
+    nodes.budget = Budget::new(Some("shrinking"), STEPS_MAX, plan.time.max(TIME_MIN));
+    let mut shrinker = Shrinker {
+        nodes,
+        offers,
+        kind,
+        time_limit,
+        best: path.clone(),
+        inputs_max: plan.steps.max(INPUTS_MIN),
+    };
+    // Give up if even the whole path does not reproduce the alarm. A failed attempt with fewer steps would
+    // then say nothing about whether those steps are needed.
+    if !offers.deterministic && !(0..TRIES).any(|_| shrinker.attempt(path.steps.clone())) {
+        shrinker.inputs_max = 0;
+    }
+    shrinker.end_all_faults();
+    loop {
+        let before = shrinker.best.steps.len();
+        fewer_steps(shrinker.best.steps.clone(), |steps| {
+            if shrinker.is_over() {
+                // Leaves `fewer_steps` nothing to try.
+                return Some(Vec::new());
+            }
+            shrinker.attempt(steps).then(|| shrinker.best.steps.clone())
+        });
+        shrinker.leave_out_runs();
+        shrinker.simplify_steps();
+        if shrinker.best.steps.len() == before {
+            break;
+        }
+    }
+    if shrinker.is_over() {
+        shrinker.nodes.budget.progress.clear();
+        note(
+            "Shrinking has stopped early, so a shorter path may exist. Its limits are in specs/your-code/promises.md.",
+        );
+    }
+    shrinker.renumber_writes();
+    shrinker.nodes.hurry = None;
+    shrinker.best
+}
+
+impl Shrinker<'_> {
+    fn is_over(&self) -> bool {
+        let budget = &self.nodes.budget;
+        budget.is_spent()
+            || budget.inputs >= self.inputs_max
+            || budget.hung / TIMEOUTS_MAX >= self.nodes.program.timeout
+    }
+
+    /// Keeps `steps` as the best ones, if they lead to the alarm.
+    fn attempt(&mut self, steps: Vec<Action>) -> bool {
+        !self.is_over() && self.replay(steps)
+    }
+
+    fn replay(&mut self, steps: Vec<Action>) -> bool {
+        let mut shown = self.shows(&self.best.with_steps(steps));
+        // A nondeterministic node must raise the alarm twice, so that one lucky execution does not replace a
+        // path that reproduces it reliably.
+        if !self.offers.deterministic {
+            shown = shown.and_then(|path| self.shows(&path));
+        }
+        let Some(path) = shown else { return false };
+        self.best = path;
+        true
+    }
+
+    /// Replays `path`. If that raises the same kind of alarm again, returns the steps that were taken.
+    fn shows(&mut self, path: &Path) -> Option<Path> {
+        self.nodes.tidy();
+        let has_hung = self.kind == Kind::Hangs || !self.nodes.budget.hung.is_zero();
+        self.nodes.hurry = Some(if has_hung { HANG } else { Duration::MAX });
+        let replayed = path.replay(self.nodes, self.offers, self.time_limit);
+        let kind = replayed.alarm.map(|alarm| alarm.kind);
+        self.charge(kind);
+        (kind == Some(self.kind)).then_some(replayed.taken)
+    }
+
+    /// Counts the `ending` of an attempt against the budget.
+    fn charge(&mut self, ending: Option<Kind>) {
+        self.nodes.budget.steps += match ending {
+            None | Some(Kind::Breaks(_)) => 0,
+            // Use up the budget. The caller then shrinks again, and treats the node as nondeterministic.
+            Some(Kind::NotDeterministic) => STEPS_MAX,
+            Some(_) => RESTART_STEPS,
+        };
+    }
+
+    /// A lack of progress may not need the fault that lasts.
+    fn end_all_faults(&mut self) {
+        let lasting = self.best.lasting.take();
+        if lasting.is_some() && !self.attempt(self.best.steps.clone()) {
+            self.best.lasting = lasting;
+        }
+    }
+
+    /// `fewer_steps` tries pieces only at multiples of their size.
+    fn leave_out_runs(&mut self) {
+        for length in (2..=RUN_MAX).rev() {
+            let mut first = 0;
+            while first + length <= self.best.steps.len() && !self.is_over() {
+                let mut steps = self.best.steps.clone();
+                steps.drain(first..first + length);
+                if !self.attempt(steps) {
+                    first += 1;
+                }
+            }
+        }
+    }
+
+    fn simplify_steps(&mut self) {
+        let mut place = 0;
+        while place < self.best.steps.len() && !self.is_over() {
+            let mut plainer = plainer(&self.best.steps, place).into_iter();
+            let is_simplified = plainer.any(|step| {
+                let mut steps = self.best.steps.clone();
+                steps[place] = step;
+                self.attempt(steps)
+            });
+            if !is_simplified {
+                place += 1;
+            }
+        }
+    }
+
+    /// The values become v1, v2 and so on.
+    fn renumber_writes(&mut self) {
+        let mut steps = self.best.steps.clone();
+        let writes = steps.iter_mut().flat_map(|step| match step {
+            Action::Put { writes, .. } => writes.as_mut_slice(),
+            _ => &mut [],
+        });
+        for (write, id) in writes.zip(1..) {
+            write.id = id;
+        }
+        self.replay(steps);
+    }
+}
+
+/// What could stand at `place` and says less: one write fewer, one key in place of all, a crash that keeps
+/// nothing.
+fn plainer(steps: &[Action], place: usize) -> Vec<Action> {
+    let node = steps[place].node();
+    match &steps[place] {
+        Action::Put { writes, .. } if writes.len() > 1 => Vec::from_iter((0..writes.len()).map(|left_out| {
+            let mut writes = writes.clone();
+            writes.remove(left_out);
+            Action::Put { node, writes }
+        })),
+        Action::Read { key: None, .. } => {
+            let writes = steps.iter().flat_map(|step| match step {
+                Action::Put { writes, .. } => writes.as_slice(),
+                _ => &[],
+            });
+            let keys = BTreeSet::from_iter(writes.map(|write| write.key.clone()));
+            Vec::from_iter(keys.into_iter().map(|key| Action::Read { node, key: Some(key) }))
+        }
+        Action::Crash { keep: 1.., .. } => vec![Action::Crash { node, keep: 0 }],
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,102 @@
+//! An accepted connection, as the rest of the process sees it: others may close it.
+
+use crate::error::ConnectionError;
+use katakv_wire::stream::inflow::Inflow;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tokio::sync::watch;
+
+/// Why this process closes a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CloseReason {
+    /// The peer sent what no correct peer sends.
+    Refused,
+    /// The same peer has opened another one.
+    Replaced,
+    /// It is idle, and another client needs its place.
+    Idle,
+    /// It makes no progress, and another client needs its memory.
+    Stalled,
+}
+
+/// A connection that others may close.
+#[derive(Debug)]
+pub struct ConnectionHandle {
+    /// Counts up in the order in which this process accepts connections. A node relies on that order for its peers' starts.
+    pub id: u64,
+    /// The other end.
+    pub addr: SocketAddr,
+    /// What arrives on it.
+    pub inflow: Inflow,
+    closed: watch::Sender<Option<CloseReason>>,
+}
+
+impl ConnectionHandle {
+    pub fn new(addr: SocketAddr) -> ConnectionHandle {
+        static LAST_ID: AtomicU64 = AtomicU64::new(0);
+        ConnectionHandle {
+            id: LAST_ID.fetch_add(1, Ordering::Relaxed),
+            addr,
+            inflow: Inflow::default(),
+            closed: watch::Sender::new(None),
+        }
+    }
+
+    /// Closes it soon. What it has sent and is still queued must be ignored.
+    pub fn close(&self, why: CloseReason) {
+        // The first reason counts. But an idle connection may take its time, and a stalled one may not.
+        self.closed.send_if_modified(|closed| {
+            let counts = closed.is_none() || why == CloseReason::Stalled;
+            if counts {
+                *closed = Some(why);
+            }
+            counts
+        });
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.closed.borrow().is_some()
+    }
+
+    /// Resolves when it is closed.
+    pub async fn closing(&self) -> ConnectionError {
+        self.closed_as(|_| true).await
+    }
+
+    /// Resolves when it is closed because it holds memory without progress.
+    pub(crate) async fn stalled(&self) -> ConnectionError {
+        self.closed_as(|reason| reason == CloseReason::Stalled).await
+    }
+
+    async fn closed_as(&self, awaited: impl Fn(CloseReason) -> bool) -> ConnectionError {
+        let mut closed = self.closed.subscribe();
+        let reason = closed.wait_for(|closed| closed.is_some_and(&awaited)).await;
+        match reason.as_deref() {
+            Ok(Some(CloseReason::Replaced)) => ConnectionError::Replaced,
+            Ok(Some(CloseReason::Idle)) => ConnectionError::Idle,
+            Ok(Some(CloseReason::Stalled)) => ConnectionError::Stalled,
+            Ok(Some(CloseReason::Refused) | None) | Err(_) => ConnectionError::Refused,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::assert_matches;
+
+    #[tokio::test]
+    async fn an_idle_connection_may_finish_and_a_stalled_one_may_not() {
+        let connection = ConnectionHandle::new(([127, 0, 0, 1], 1).into());
+        connection.close(CloseReason::Idle);
+        connection.close(CloseReason::Replaced);
+        assert_matches!(connection.closing().await, ConnectionError::Idle);
+        tokio::select! {
+            biased;
+            _ = connection.stalled() => panic!("it is only idle"),
+            () = std::future::ready(()) => {}
+        }
+        connection.close(CloseReason::Stalled);
+        assert_matches!(connection.stalled().await, ConnectionError::Stalled);
+    }
+}

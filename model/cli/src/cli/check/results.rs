@@ -1,0 +1,144 @@
+//! What `check` has found: as text, as JSON, and as tests for CI systems. All three have the same verdict.
+
+use crate::cli::output::Path;
+use katakv_model_actors::process::text::grouped;
+use katakv_model_mutants::Mutant;
+use katakv_model_search::check::{ScopeReport, Verdict};
+use katakv_model_search::guarantee::GuaranteeReport;
+use katakv_model_search::own::Outcome;
+use katakv_model_search::reached::Reached;
+use katakv_model_ui::junit::{self, Case};
+use katakv_model_ui::{guarantee, json, outcomes, reached, table};
+use serde_json::{Value, json};
+
+pub(super) struct Results<'a> {
+    pub(super) reports: &'a [ScopeReport],
+    /// One for each report.
+    pub(super) reached: &'a [Reached],
+    pub(super) guarantees: Vec<GuaranteeReport<'a>>,
+    /// The user's own properties: first those of `--always`, then those of `--eventually`.
+    pub(super) outcomes: &'a [Outcome],
+    /// How many of the outcomes are of `--always`.
+    pub(super) always: usize,
+    /// The path of each report that has a counterexample.
+    pub(super) violations: &'a [Path],
+    /// The constraints of `--only` and `--from`, as the end of a sentence.
+    pub(super) restriction: String,
+    pub(super) unused_bounds: Vec<String>,
+    /// A sentence for each scope whose counterexample may not be the shortest.
+    pub(super) long_paths: Vec<String>,
+    /// A sentence on an expression that may not mean what the user expects.
+    pub(super) hint: Option<String>,
+    /// The sentences for a user who has named a scope, and may have meant the guarantee of the same name.
+    pub(super) namesake: Option<String>,
+    pub(super) mutant: Option<&'static Mutant>,
+    /// The sentence that says so, if the search had a mutant that changed nothing.
+    pub(super) never_triggered: Option<String>,
+}
+
+impl Results<'_> {
+    pub(super) fn verdict(&self) -> Verdict {
+        let scopes = self.reports.iter().map(|report| self.verdict_on(report));
+        scopes
+            .chain(self.outcomes.iter().map(|outcome| outcome.verdict))
+            .chain(self.guarantees.iter().map(GuaranteeReport::verdict))
+            .fold(Verdict::Holds, Ord::max)
+    }
+
+    fn verdict_on(&self, report: &ScopeReport) -> Verdict {
+        match report.verdict() {
+            Verdict::Holds if self.never_triggered.is_some() => Verdict::NotExhausted,
+            verdict => verdict,
+        }
+    }
+
+    /// The paths come last, so that the text is a file of traces. A brief text has one path for each guarantee at most.
+    pub(super) fn text(&self, is_brief: bool, is_verbose: bool) -> String {
+        let summary = if is_verbose {
+            table::scopes_summary
+        } else {
+            table::short_summary
+        };
+        let mut blocks = Vec::from_iter((!is_brief).then(|| summary(self.reports)));
+        if !is_brief && !self.guarantees.is_empty() {
+            let bounds = |it: &ScopeReport| format!("{} has {}\n", it.scope.name, it.scope.bounds());
+            blocks.push(self.reports.iter().map(bounds).collect());
+        }
+        blocks.extend((!is_brief).then(|| self.reached.iter().map(reached::line).collect()));
+        blocks.extend(self.guarantees.iter().map(guarantee::text));
+        let restricted = self.restriction.strip_prefix(',').map(|restriction| {
+            format!("The search was restricted: these verdicts apply{restriction}. No witness was required")
+        });
+        let remarks = restricted
+            .iter()
+            .chain(&self.unused_bounds)
+            .chain(&self.hint)
+            .chain(&self.never_triggered)
+            .chain(&self.long_paths);
+        blocks.extend(remarks.map(|remark| format!("{remark}.\n")));
+        // A guarantee and the user's own properties end with verdicts of their own.
+        if self.verdict() == Verdict::Holds && self.guarantees.is_empty() && self.outcomes.is_empty() {
+            let states = grouped(self.reports.iter().map(|report| report.unique).sum());
+            let namesake = String::from_iter(self.namesake.iter().map(|hint| format!(" {hint}")));
+            blocks.push(format!(
+                "No property is violated in any of {states} states.{namesake}\n"
+            ));
+        }
+        if let Some(Mutant {
+            name,
+            scope,
+            killed_by,
+            ..
+        }) = self.mutant
+            && self.verdict() == Verdict::Holds
+        {
+            let killer = killed_by.name();
+            blocks.push(format!(
+                "The mutant {name} survives this search. “{killer}” catches it in `{scope}`.\n"
+            ));
+        }
+        let count = if is_brief {
+            self.guarantees.len()
+        } else {
+            usize::MAX
+        };
+        let paths = self
+            .violations
+            .iter()
+            .take(count)
+            .map(|path| path.explained.text());
+        let paths = String::from_iter(paths.map(|path| format!("\nA path to the violation:\n{path}")));
+        blocks.join("\n") + &outcomes::text(self.outcomes) + &paths
+    }
+
+    pub(super) fn json(&self, only: &[String]) -> Value {
+        let mut run = json::check_report(self.reports);
+        let mut paths = self.violations.iter();
+        for (index, report) in self.reports.iter().enumerate() {
+            let path = report.counterexample.as_ref().and_then(|_| paths.next());
+            run["scopes"][index]["counterexample"] = json!(path.map(|path| &path.explained.claimed));
+            run["scopes"][index]["reached"] = reached::json(&self.reached[index]);
+            run["scopes"][index]["verdict"] = json::verdict_text(self.verdict_on(report)).into();
+        }
+        let (always, eventually) = self.outcomes.split_at(self.always);
+        run["always"] = outcomes::json(always);
+        run["eventually"] = outcomes::json(eventually);
+        run["guarantees"] = self.guarantees.iter().map(guarantee::json).collect();
+        run["never_triggered"] = self.never_triggered.is_some().into();
+        run["only"] = json!(only);
+        run["unused_bounds"] = json!(self.unused_bounds);
+        run["verdict"] = json::verdict_text(self.verdict()).into();
+        run
+    }
+
+    pub(super) fn cases(&self) -> Vec<Case> {
+        let mut cases = junit::of_check(self.reports);
+        for (case, report) in cases.iter_mut().zip(self.reports) {
+            case.verdict = self.verdict_on(report);
+        }
+        cases.extend(self.guarantees.iter().map(guarantee::case));
+        cases.iter_mut().for_each(|case| case.name += &self.restriction);
+        cases.extend(self.outcomes.iter().map(outcomes::case));
+        cases
+    }
+}

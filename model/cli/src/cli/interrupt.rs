@@ -1,0 +1,35 @@
+//! Ctrl-C.
+
+use katakv_model_actors::process::interrupt;
+use katakv_model_actors::process::terminal::note;
+use std::process::ExitCode;
+
+/// As shells have it: 128 and the number of the signal.
+const INTERRUPTED: u8 = 130;
+
+/// Ctrl-C prints `message` and ends the process.
+pub(crate) fn ends_with(message: &'static str) {
+    // If no handler can be set, Ctrl-C ends the process without the message.
+    let _ = ctrlc::set_handler(move || {
+        note(format_args!("\n{message}"));
+        std::process::exit(INTERRUPTED.into());
+    });
+}
+
+/// Ctrl-C stops the search, and the results so far are printed. A second one ends the process.
+pub(crate) fn ends_early() {
+    let _ = ctrlc::set_handler(|| {
+        if interrupt::request() {
+            std::process::exit(INTERRUPTED.into());
+        }
+        note("\nstopping with the results so far; press Ctrl-C again to quit at once");
+    });
+}
+
+/// The exit code after Ctrl-C, if it was pressed.
+pub(crate) fn code() -> Option<ExitCode> {
+    interrupt::requested().then(|| {
+        note("interrupted: the results are incomplete");
+        ExitCode::from(INTERRUPTED)
+    })
+}

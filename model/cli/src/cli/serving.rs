@@ -1,0 +1,173 @@
+//! `serving`.
+
+use super::explore::PORT;
+use super::{FAILURE, USAGE, code, error, interrupt, success};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use katakv_core::Sound;
+use katakv_model_actors::process::suggest;
+use katakv_model_actors::process::terminal::{Progress, say};
+use katakv_model_actors::process::text::grouped;
+use katakv_model_policy::{Finding, Mutant, Outcome, Subject, connection, replica, rules};
+use katakv_model_search::check::Verdict;
+use katakv_model_ui::explore::server::{Page, Server};
+use std::process::ExitCode;
+
+#[derive(clap::Args)]
+#[command(after_help = "\
+The server has two sets of rules beside the protocol: what a replica with a fault may serve and who leads in \
+its place, and what a Redis connection may see. Each has a small Stateright actor model of its own. \
+specs/serving.md has their bounds, and says what they leave out.
+
+Examples:
+  katakv-model serving                                     search every state of both models
+  katakv-model serving --mutants                           check that every wrong rule is caught
+  katakv-model serving --mutant halt-never-ends            print how one of them fails
+  katakv-model serving --mutant halt-never-ends --explore  open that in Stateright's Explorer
+
+Exit codes:
+  0    every property holds, or every mutant is caught
+  1    a property is violated, a mutant is not caught, or the port cannot be used
+  2    wrong usage
+  3    a model has too many states
+  130  ended with Ctrl-C")]
+#[command(group = clap::ArgGroup::new("one").multiple(true).args(["model", "mutant"]))]
+pub(crate) struct Args {
+    /// Search only this model.
+    #[arg(value_parser = subjects())]
+    model: Option<Subject>,
+    /// Search under these wrong rules, and print a counterexample.
+    #[arg(long, value_name = "NAME")]
+    mutant: Option<String>,
+    /// List the mutants, and check that each violates its property.
+    #[arg(long, conflicts_with_all = ["mutant", "explore"])]
+    mutants: bool,
+    /// After the search, serve Stateright's Explorer: at the end of the counterexample, if there is one.
+    #[arg(long, requires = "one")]
+    explore: bool,
+    /// The Explorer's port on the loopback interface.
+    #[arg(long, default_value_t = PORT, requires = "explore")]
+    port: u16,
+}
+
+fn subjects() -> impl TypedValueParser<Value = Subject> {
+    let values = Subject::ALL.map(|it| PossibleValue::new(it.name()).help(it.description()));
+    let named = |name: String| Subject::ALL.into_iter().find(|it| it.name() == name);
+    PossibleValuesParser::new(values).map(move |name| named(name).expect("the name is listed"))
+}
+
+pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
+    interrupt::ends_with("stopped");
+    let mut subjects = args.model.map_or(Subject::ALL.to_vec(), |one| vec![one]);
+    let mutant = args.mutant.as_deref();
+    if let Some(name) = mutant {
+        let names = |subject: &Subject| Vec::from_iter(subject.mutants().iter().map(|it| it.name));
+        let known = Vec::from_iter(subjects.iter().flat_map(names));
+        subjects.retain(|subject| names(subject).contains(&name));
+        if subjects.is_empty() {
+            let list = "`katakv-model serving --mutants`";
+            return Err(error(USAGE, suggest::unknown("mutant", name, &known, list)));
+        }
+    }
+    if args.mutants {
+        let mutants = (subjects.iter()).flat_map(|it| it.mutants().into_iter().map(move |one| (*it, one)));
+        let missed = mutants.filter(|(subject, mutant)| !is_caught(*subject, mutant));
+        return Ok(success(missed.count() == 0));
+    }
+    let mut worst = Verdict::Holds;
+    for subject in subjects {
+        let outcome = search(subject, mutant);
+        worst = worst.max(print(subject, mutant, &outcome, args.explore));
+        if args.explore {
+            return explore(subject, mutant, &outcome.finding, args.port);
+        }
+    }
+    Ok(code(worst))
+}
+
+fn search(subject: Subject, mutant: Option<&str>) -> Outcome {
+    let (name, mut progress) = (mutant.unwrap_or(subject.name()), Progress::new());
+    let outcome = subject.check(mutant, &mut |states| {
+        progress.show(|| format!("{name}: {} states", grouped(states)));
+    });
+    progress.clear();
+    outcome
+}
+
+/// Searches under a mutant, and prints the result.
+fn is_caught(subject: Subject, mutant: &Mutant<()>) -> bool {
+    let finding = search(subject, Some(mutant.name)).finding;
+    let is_caught = matches!(finding, Finding::Violated(_));
+    let verdict = if is_caught { "caught" } else { "NOT CAUGHT" };
+    say(format_args!(
+        "{} ({}): {}\n  {verdict}: {finding}",
+        mutant.name,
+        subject.name(),
+        mutant.description
+    ));
+    is_caught
+}
+
+fn print(subject: Subject, mutant: Option<&str>, outcome: &Outcome, explores: bool) -> Verdict {
+    let (name, finding) = (subject.name(), &outcome.finding);
+    let about = format!(
+        "{name} ({}; part of {})",
+        subject.description(),
+        subject.guarantee()
+    );
+    match finding {
+        Finding::Holds => {
+            say(format_args!(
+                "{about}: {finding} in all {} states",
+                grouped(outcome.states)
+            ));
+            (outcome.properties.iter()).for_each(|property| say(format_args!("  {property}")));
+        }
+        Finding::Violated(found) => {
+            say("The counterexample. Steps that make no visible change to an actor are left out.");
+            say(format_args!("{}\n{about}: {finding}", found.text));
+            if !explores {
+                let mutant = mutant.map(|it| format!(" --mutant {it}")).unwrap_or_default();
+                say(format_args!(
+                    "To open it: katakv-model serving {name}{mutant} --explore"
+                ));
+            }
+        }
+        _ => say(format_args!("{about}: {finding}")),
+    }
+    match finding {
+        Finding::Holds => Verdict::Holds,
+        Finding::NotExhausted => Verdict::NotExhausted,
+        Finding::Violated(_) | Finding::Unreached(_) | Finding::Panicked => Verdict::Fails,
+    }
+}
+
+fn explore(
+    subject: Subject,
+    mutant: Option<&str>,
+    finding: &Finding,
+    port: u16,
+) -> Result<ExitCode, ExitCode> {
+    let address = match finding {
+        Finding::Violated(found) => &found.address,
+        _ => "",
+    };
+    let server = Server {
+        port,
+        // With a limit, Stateright would call an unfinished search safe.
+        states_max: 0,
+        ready: |address: &str| say(format_args!("Open {address}\nEnd it with Ctrl-C.")),
+    };
+    let served = match subject {
+        Subject::Replica => {
+            let model = replica::model(rules(replica::MUTANTS, mutant, &Sound));
+            server.serve(model, address, Page::Plain)
+        }
+        Subject::Connection => {
+            let model = connection::model(rules(connection::MUTANTS, mutant, &Sound));
+            server.serve(model, address, Page::Plain)
+        }
+    };
+    served
+        .map(|()| ExitCode::SUCCESS)
+        .map_err(|problem| error(FAILURE, problem))
+}

@@ -1,0 +1,168 @@
+//! The types of expressions. A text knows the words that it can be, and a list about how long it gets.
+
+use katakv_model_actors::process::suggest;
+use std::fmt;
+
+/// The error for an unknown `name` of the kind `what`. The message lists all `known` names, because a user of
+/// the Explorer has no `--help`.
+pub(super) fn unknown(what: &str, name: &str, known: &[&str]) -> String {
+    suggest::unknown_with(what, name, known, &format!("there are: {}", known.join(", ")))
+}
+
+#[derive(Clone, PartialEq)]
+pub(super) enum Type {
+    /// Of the items of `[]`.
+    Nothing,
+    Bool,
+    Number,
+    /// Any text, of about this length.
+    Text(usize),
+    /// One of the texts that the user has written.
+    Quoted(Vec<String>),
+    /// One of the words that a field can have, and what such a word is called.
+    Word(&'static str, Vec<String>),
+    List(Box<Type>, usize),
+    /// A list of different types, such as `[n0.role, n0.epoch]`. It can only be compared.
+    Tuple(Vec<Type>),
+    /// The keys as a list, and a value.
+    Map(Box<Type>, Box<Type>),
+    Record(&'static str, Vec<(&'static str, Type)>),
+}
+
+use Type::{Bool, List, Map, Nothing, Number, Quoted, Record, Text, Tuple, Word};
+
+impl Type {
+    pub(super) fn list(self, length: usize) -> Type {
+        List(Box::new(self), length)
+    }
+
+    pub(super) fn is_text(&self) -> bool {
+        matches!(self, Text(_) | Quoted(_) | Word(..))
+    }
+
+    /// Whether it is a node or a state, or has one in it.
+    pub(super) fn has_node(&self) -> bool {
+        match self {
+            Record(what, _) => ["node", "state"].contains(what),
+            List(item, _) | Map(_, item) => item.has_node(),
+            Tuple(items) => items.iter().any(Type::has_node),
+            _ => false,
+        }
+    }
+
+    /// About how many plain values and letters it consists of.
+    pub(super) fn size(&self) -> usize {
+        match self {
+            Nothing | Bool | Number | Word(..) => 1,
+            Text(length) => *length,
+            Quoted(texts) => texts.iter().map(String::len).fold(1, usize::max),
+            List(item, length) => item.size().saturating_mul(*length).max(1),
+            Tuple(items) => items.iter().map(Type::size).sum(),
+            Map(keys, value) => keys.size().saturating_mul(value.size()),
+            Record(_, fields) => fields.iter().map(|(_, field)| field.size()).sum(),
+        }
+    }
+
+    pub(super) fn field(&self, name: &str) -> Result<Type, String> {
+        match self {
+            Record(_, fields) => named("field", name, fields),
+            Map(_, value) => Ok((**value).clone()),
+            other => Err(format!("{other} has no field {name:?}")),
+        }
+    }
+
+    /// What a loop or `in` goes through, and how many there are.
+    pub(super) fn items(&self) -> Result<(&Type, usize), String> {
+        match self {
+            List(item, length) => Ok((item, *length)),
+            Map(keys, _) => keys.items(),
+            other => Err(format!("{other} is no list")),
+        }
+    }
+
+    /// The type of a value that is this or `other`.
+    pub(super) fn or(&self, other: &Type) -> Result<Type, String> {
+        let both = |one: &[String], other: &[String]| {
+            Vec::from_iter(
+                one.iter()
+                    .chain(other.iter().filter(|it| !one.contains(it)))
+                    .cloned(),
+            )
+        };
+        Ok(match (self, other) {
+            (Nothing, any) | (any, Nothing) => any.clone(),
+            (Quoted(one), Quoted(other)) => Quoted(both(one, other)),
+            (Word(what, one), Word(_, other) | Quoted(other)) | (Quoted(other), Word(what, one)) => {
+                Word(what, both(one, other))
+            }
+            (List(one, length), List(other, other_length)) => one.or(other)?.list(*length.max(other_length)),
+            (Map(keys, value), Map(other_keys, other)) => {
+                Map(keys.or(other_keys)?.into(), value.or(other)?.into())
+            }
+            (Tuple(one), Tuple(other)) if one.len() == other.len() => Tuple(
+                one.iter()
+                    .zip(other)
+                    .map(|(one, other)| one.or(other))
+                    .collect::<Result<_, _>>()?,
+            ),
+            _ if self.is_text() && other.is_text() => Text(self.size().max(other.size())),
+            _ if self == other => self.clone(),
+            _ => return Err(format!("it mixes {self} with {other}")),
+        })
+    }
+
+    /// Fails if a comparison with `other` would have the same result in every state.
+    pub(super) fn can_equal(&self, other: &Type) -> Result<(), String> {
+        match (self, other) {
+            (Word(what, words), Quoted(texts)) | (Quoted(texts), Word(what, words)) => {
+                let known = Vec::from_iter(words.iter().map(|word| (word.as_str(), Nothing)));
+                texts
+                    .iter()
+                    .try_for_each(|text| named(what, text, &known).map(drop))
+            }
+            (Word(one, _), Word(other, _)) if one != other => {
+                Err(format!("no {one} is equal to any {other}"))
+            }
+            (List(one, _), List(other, _)) => one.can_equal(other),
+            (Tuple(one), Tuple(other)) if one.len() == other.len() => one
+                .iter()
+                .zip(other)
+                .try_for_each(|(one, other)| one.can_equal(other)),
+            _ if self.or(other).is_ok() => Ok(()),
+            (Word(..) | Quoted(_), Record("node", _)) | (Record("node", _), Word(..) | Quoted(_)) => {
+                Err("it compares a text with a whole node; did you mean its `.id`?".to_owned())
+            }
+            (Word(what, words), other) | (other, Word(what, words)) => Err(format!(
+                "it compares a text with {other}; each {what} is one of {words:?}"
+            )),
+            _ => Err(format!("it compares {self} with {other}")),
+        }
+    }
+}
+
+/// The last of `known` with this name, or an error that says what was probably meant.
+pub(super) fn named(what: &str, name: &str, known: &[(impl AsRef<str>, Type)]) -> Result<Type, String> {
+    let names = known
+        .iter()
+        .map(|(name, _)| name.as_ref())
+        .filter(|name| name.starts_with(char::is_alphabetic));
+    let found = known.iter().rfind(|(known, _)| known.as_ref() == name);
+    found
+        .map(|(_, found)| found.clone())
+        .ok_or_else(|| unknown(what, name, &Vec::from_iter(names)))
+}
+
+impl fmt::Display for Type {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Nothing => "an item of an empty list",
+            Bool => "a boolean",
+            Number => "a number",
+            Text(_) | Quoted(_) | Word(..) => "a text",
+            List(..) => "a list",
+            Tuple(_) => "a tuple that mixes types",
+            Map(..) => "a map",
+            Record(what, _) => return write!(f, "a {what}"),
+        })
+    }
+}

@@ -1,0 +1,83 @@
+//! Raising a bound of a guarantee is safe.
+
+use crate::cli::run;
+use crate::guarantees::{assert_says, check_in};
+use katakv_core::Sound;
+use katakv_model_actors::actors::Actors;
+use katakv_model_actors::{Action, Msg, System, scopes};
+use katakv_model_search::check;
+use katakv_model_trace::Trace;
+
+#[test]
+fn a_bound_brings_what_it_needs_and_lowers_no_larger_budget() {
+    for (scope, bounds, says) in [
+        (
+            "window",
+            "writes=1,losses=[1,[{latest=255}]]",
+            "recall_attempts=3",
+        ),
+        (
+            "compacted-epochs",
+            "pre_vote=true,crashes=0,compactions=0",
+            "n0 leads 2 0 2 epochs, 0 writes, 3 pre-votes",
+        ),
+        ("server-window", "writes=2", "3 writes"),
+        ("server-window", "writes=1", "1 write,"),
+        ("server-window", "epochs=2", "1 of 2 epochs"),
+    ] {
+        // One scope does not exercise all properties.
+        let text = check_in("replication", &[scope], &format!("--with {bounds}"), 3);
+        assert_says(&text, &["was not exercised", says]);
+    }
+}
+
+#[test]
+fn a_duplicating_network_repeats_a_write_only_in_a_stored_trace() {
+    let mut scope = scopes::chosen("overwrite", "network=duplicating,crashes=0,writes=0").unwrap();
+    scope.stop.states_max = 5_000;
+    let system = || System::new(scope, &Sound);
+    let plain = check::exhaust(system(), 1, |_| {});
+    assert!(plain.passes());
+    assert_eq!(
+        check::exhaust(Actors::new(system()), 1, |_| {}).unique,
+        plain.unique
+    );
+
+    let request = Action::ClientRequest {
+        node: katakv_core::NodeId(0),
+    };
+    let sent = system().perform(&system().initial(), &request).unwrap().state;
+    let mut actions = Vec::new();
+    system().enabled(&sent, &mut actions);
+    actions.retain(|it| {
+        matches!(
+            it,
+            Action::Deliver {
+                msg: Msg::Request(_),
+                ..
+            }
+        )
+    });
+    let trace = Trace::new(
+        scope.name,
+        None,
+        vec![request, actions[0].clone(), actions[0].clone()],
+    );
+    assert!(trace.replay(&system()).is_err());
+    assert!(trace.replay(&trace.system().unwrap()).is_ok());
+}
+
+#[test]
+fn a_stopped_guarantee_names_the_limit_and_a_bound_to_lower() {
+    for (flag, limit) in [
+        ("--memory-mib 1", "the memory limit of 1 MiB"),
+        ("--seconds 0", "the time limit of 0 s"),
+    ] {
+        let text = check_in("replication", &["server"], &format!("--with crashes=9 {flag}"), 3);
+        assert_says(&text, &[limit, "--with crashes=8"]);
+    }
+    assert_says(
+        &run(&["check", "replication", "--with", "replicas=5"], 2),
+        &["always has three replicas"],
+    );
+}

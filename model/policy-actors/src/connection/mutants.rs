@@ -1,0 +1,165 @@
+//! Deliberate bugs in the rules of a connection. Each overrides one method.
+
+use super::properties::*;
+use crate::Mutant;
+use katakv_core::{Bytes, EntryId, LostRange, Sound};
+use katakv_policy::connection::{ConnectionRules, FOLLOWERS, Identity, Observation, Positions, User};
+
+macro_rules! mutant {
+    ($name:literal, $violates:expr, $description:literal, $rule:item) => {{
+        struct Wrong;
+        impl ConnectionRules for Wrong {
+            $rule
+        }
+        Mutant { name: $name, description: $description, violates: $violates, rules: &Wrong }
+    }};
+}
+
+/// The mutants, each with a property that it violates.
+pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
+    mutant!(
+        "token-read-ignores-watch",
+        NO_LOST_UPDATE,
+        "as in 0.7.0, a read does not raise the floor, so a read with a token may be older than the WATCH before it",
+        fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
+            match observation {
+                Observation::Read(at) => user.seen.record_read(at),
+                _ => Sound.observe(positions, user, observation),
+            }
+        }
+    ),
+    mutant!(
+        "token-replaces-the-connection",
+        READS_ITS_WRITES,
+        "as in 0.7.0, a read with a token has no floor, so it misses the write before it in a pipeline",
+        fn floor(&self, positions: &Positions, user: &User, key: Option<&Bytes>) -> EntryId {
+            match user.identity {
+                Identity::Connection => Sound.floor(positions, user, key),
+                _ => EntryId::ZERO,
+            }
+        }
+    ),
+    mutant!(
+        "floor-ignores-the-token",
+        READS_ITS_WRITES,
+        "an uncommitted write raises the floor of its keys, and not that of its token",
+        fn floor(&self, positions: &Positions, _: &User, key: Option<&Bytes>) -> EntryId {
+            Sound.floor(positions, &User::default(), key)
+        }
+    ),
+    mutant!(
+        "floor-ignores-reads-with-tokens",
+        MONOTONIC,
+        "a read with a token does not raise the floor, so the next user may read an older state",
+        fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
+            match observation {
+                Observation::Read(at) if user.identity != Identity::Connection => user.seen.record_read(at),
+                _ => Sound.observe(positions, user, observation),
+            }
+        }
+    ),
+    mutant!(
+        "floor-enters-the-token",
+        OWN_LOSS,
+        "a read copies the floor into its session, which then has another user's uncommitted write",
+        fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
+            Sound.observe(positions, user, observation);
+            if let Observation::Read(_) = observation {
+                user.seen.record_read(positions.floor.highest());
+            }
+        }
+    ),
+    mutant!(
+        "entry-shared-in-doubt",
+        WRITE_FINDS_LOSS,
+        "a session with a position in doubt shares an entry, so its writes never find the loss",
+        fn may_share_entry(&self, _: &User) -> bool {
+            true
+        }
+    ),
+    mutant!(
+        "shared-read-ignores-the-session",
+        LOSS_IS_REPORTED,
+        "a command uses a shared read from a later epoch, which lacks its session's lost write",
+        fn may_share_read(&self, positions: &Positions, _: &User, at: EntryId) -> bool {
+            at >= positions.floor.highest()
+        }
+    ),
+    mutant!(
+        "shared-entry-hides-a-loss",
+        LOSS_IS_REPORTED,
+        "a read that is answered from the first entry of a new epoch does not check the writes before it",
+        fn must_check_shared_read(&self, _: &User) -> bool {
+            false
+        }
+    ),
+    mutant!(
+        "wait-counts-a-loss-as-zero",
+        WAIT_COVERS,
+        "WAIT answers 0 for a lost write and forgets it, so a second WAIT succeeds",
+        fn followers(&self, copies: Result<u8, LostRange>) -> Result<u8, LostRange> {
+            Sound.followers(copies).or(Ok(0))
+        }
+    ),
+    mutant!(
+        "wait-covers-only-the-last-epoch",
+        WAIT_COVERS,
+        "WAIT covers only the last write with a token, although a failover may have lost an earlier one",
+        fn awaited(&self, positions: &Positions, user: &User) -> Vec<EntryId> {
+            let mut positions = positions.clone();
+            positions.written_by_others = Vec::from_iter(positions.written_by_others.pop());
+            Sound.awaited(&positions, user)
+        }
+    ),
+    mutant!(
+        "wait-ignores-the-doubt",
+        WAIT_COVERS,
+        "WAIT covers only the last write without a token, and not the session's position in doubt",
+        fn awaited(&self, positions: &Positions, _: &User) -> Vec<EntryId> {
+            Sound.awaited(positions, &User::default())
+        }
+    ),
+    mutant!(
+        "any-loss-satisfies-wait",
+        WAIT_COVERS,
+        "one user's LOST makes WAIT forget the lost write of another user",
+        fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
+            match observation {
+                Observation::Lost(range) => Sound.observe(positions, user, Observation::AwaitedLost(range)),
+                _ => Sound.observe(positions, user, observation),
+            }
+        }
+    ),
+    mutant!(
+        "wait-trusts-a-deposed-leader",
+        WAIT_COVERS,
+        "as in 0.8.0, a write that a deposed leader acknowledges makes WAIT forget the newer write before it",
+        fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
+            Sound.observe(positions, user, observation);
+            match (observation, user.identity) {
+                (Observation::Uncommitted(at, _), Identity::Connection) => positions.written = vec![at],
+                (Observation::Uncommitted(at, _), _) => positions.written_by_others.retain(|it| *it <= at),
+                _ => {}
+            }
+        }
+    ),
+    mutant!(
+        "reset-forgets-the-writes",
+        WAIT_COVERS,
+        "as in 0.8.0, WAIT covers no write from before RESET",
+        fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
+            match observation {
+                Observation::Reset => (*positions, *user) = Default::default(),
+                _ => Sound.observe(positions, user, observation),
+            }
+        }
+    ),
+    mutant!(
+        "reset-trusts-the-last-write",
+        WAIT_COVERS,
+        "after RESET, WAIT counts the copies of the last write, although a failover may have lost an earlier one",
+        fn known_followers(&self, positions: &Positions, _: u8) -> Option<u8> {
+            (positions.is_reset && positions.lagging_last < FOLLOWERS).then_some(1)
+        }
+    ),
+];

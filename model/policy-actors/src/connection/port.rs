@@ -1,0 +1,424 @@
+//! The Redis port. It takes the steps of `impl/redis` in the same order, and the same [`ConnectionRules`] decide.
+//!
+//! The server's code is sequential, and waits for replies. So is this: [`Run`] executes a pipeline from its beginning with
+//! the replies so far, and stops at the first request that has none. After the next reply it runs again.
+
+use super::vocabulary::{A, Answer, B, Call, Command, Msg, Pipeline, Seen, Who, list};
+use katakv_core::session::{Next, Read, Token};
+use katakv_core::{
+    AckLevel, Bytes, Condition, EntryId, LostRange, Op, Outcome, Reply, RequestBody, Transaction,
+};
+use katakv_policy::connection::{ConnectionRules, Identity, Name, Observation, Positions, User};
+use std::{fmt, slice};
+
+/// The port's state.
+#[derive(Clone, Default, PartialEq, Hash)]
+pub struct Port {
+    /// As it was before the present pipeline.
+    connection: Connection,
+    /// The present pipeline, Ann's token in it, and the partition's replies so far.
+    running: Option<(Pipeline, Seen, Vec<Reply>)>,
+}
+
+#[derive(Clone, Default, PartialEq, Hash)]
+struct Connection {
+    positions: Positions,
+    /// The user of the requests without a token.
+    own: User,
+    watched: Option<Condition>,
+}
+
+impl Port {
+    /// Takes a pipeline or a reply. Returns the next request, or the answers.
+    pub(super) fn receive(&mut self, rules: &dyn ConnectionRules, msg: Msg) -> Msg {
+        let (pipeline, token, replies) = match (msg, self.running.take()) {
+            (Msg::Pipeline(pipeline, token), None) => (pipeline, token, Vec::new()),
+            (Msg::Reply(reply), Some((pipeline, token, replies))) => {
+                (pipeline, token, [replies, vec![reply]].concat())
+            }
+            _ => unreachable!("one message is in flight"),
+        };
+        let identity = Identity::Token(Name::of(format!("{token:?}").as_bytes()));
+        let mut run = Run {
+            rules,
+            pipeline: &pipeline,
+            connection: self.connection.clone(),
+            anns: vec![
+                User {
+                    identity,
+                    seen: token.token()
+                };
+                pipeline.calls.len()
+            ],
+            replies: replies.iter(),
+        };
+        match run.pipeline() {
+            Ok(answers) => {
+                self.connection = run.connection;
+                Msg::Answers(answers, Seen::of(self.connection.own.seen))
+            }
+            Err(request) => {
+                self.running = Some((pipeline, token, replies));
+                Msg::Request(request)
+            }
+        }
+    }
+}
+
+/// One execution of a pipeline.
+struct Run<'a> {
+    rules: &'a dyn ConnectionRules,
+    pipeline: &'a Pipeline,
+    connection: Connection,
+    /// Each call with a token has a session of its own.
+    anns: Vec<User>,
+    replies: slice::Iter<'a, Reply>,
+}
+
+/// The error is the request whose reply has yet to come.
+type Waits<T> = Result<T, RequestBody>;
+
+/// What a read has returned.
+#[derive(Clone)]
+struct Found {
+    at: EntryId,
+    version: Option<EntryId>,
+    value: Option<Bytes>,
+}
+
+impl Run<'_> {
+    fn pipeline(&mut self) -> Waits<Vec<(Answer, Option<Seen>)>> {
+        let calls = &self.pipeline.calls;
+        let mut answers = Vec::new();
+        while let rest @ [first, ..] = &calls[answers.len()..] {
+            let gets = rest
+                .iter()
+                .take_while(|call| matches!(call.command, Command::Get(_)))
+                .count();
+            match first.command {
+                Command::Get(_) if gets > 1 => answers.extend(self.read_together(&rest[..gets])?),
+                Command::Get(_) => answers.push(value_of(self.read(first, self.pipeline.reads_at_leader)?)),
+                Command::Set(_) | Command::GetSet => answers.extend(self.write(rest)?),
+                Command::Watch => answers.push(self.watch(first)?),
+                Command::Exec => answers.push(self.exec(first)?),
+                Command::Wait => answers.push(self.wait(first)?),
+                Command::Reset => answers.push(self.reset(first)),
+            }
+        }
+        let tokens = calls
+            .iter()
+            .map(|call| (call.who == Who::Ann).then(|| Seen::of(self.user(call).seen)));
+        Ok(answers.into_iter().zip(tokens).collect())
+    }
+
+    fn read(&mut self, call: &Call, at_leader: bool) -> Waits<Result<Found, LostRange>> {
+        let (found, seen) = self.fetch(call, at_leader)?;
+        self.user(call).seen = seen;
+        Ok(self.accept(call, found))
+    }
+
+    /// Sends the reads at the same time, and accepts the replies in order. Answers as many of the first calls as it can.
+    fn read_together(&mut self, calls: &[Call]) -> Waits<Vec<Answer>> {
+        let at_leader = self.pipeline.reads_at_leader;
+        let fetched = Waits::<Vec<_>>::from_iter(calls.iter().map(|call| self.fetch(call, at_leader)))?;
+        let mut answers = Vec::new();
+        for (call, (found, seen)) in calls.iter().zip(fetched) {
+            let is_lost = found.is_err();
+            let is_overtaken = found.as_ref().is_ok_and(|found| found.at < self.floor(call));
+            if !answers.is_empty() && (is_lost || is_overtaken && call.who == Who::Ann) {
+                break;
+            }
+            if is_lost {
+                return Ok(vec![value_of(self.accept(call, found))]);
+            }
+            answers.push(value_of(if is_overtaken {
+                self.read(call, at_leader)?
+            } else {
+                self.user(call).seen = seen;
+                self.accept(call, found)
+            }));
+        }
+        Ok(answers)
+    }
+
+    /// Reads under a copy of the user's session, and again for as long as the result is below the floor.
+    fn fetch(&mut self, call: &Call, at_leader: bool) -> Waits<(Result<Found, LostRange>, Token)> {
+        let mut seen = self.user(call).seen;
+        let read = if at_leader {
+            Read::leader_first()
+        } else {
+            Read::session()
+        };
+        let mut found = self.session_read(&mut seen, call.key(), read)?;
+        while let floor = self.floor(call)
+            && found.as_ref().is_ok_and(|found| found.at < floor)
+        {
+            match self.session_read(&mut Token::new(floor, None), call.key(), Read::session())? {
+                Ok(newer) => found = Ok(newer),
+                Err(range) => self.observe(call, Observation::FloorLost(range)),
+            }
+        }
+        Ok((found, seen))
+    }
+
+    fn accept(&mut self, call: &Call, found: Result<Found, LostRange>) -> Result<Found, LostRange> {
+        match &found {
+            Ok(found) => self.observe(call, Observation::Read(found.at)),
+            Err(range) => self.observe(call, Observation::Lost(*range)),
+        }
+        found
+    }
+
+    /// Answers the first call, which writes, and those after it that share its entry.
+    fn write(&mut self, calls: &[Call]) -> Waits<Vec<Answer>> {
+        let (rules, level) = (self.rules, self.pipeline.level);
+        let first = &calls[0];
+        if !rules.may_share_entry(self.user(first)) {
+            return Ok(vec![self.write_alone(first, None)?]);
+        }
+        // At level `leader` a `SET` needs no majority, and a command that returns a value does.
+        let fits = |call: &Call| match call.command {
+            Command::Set(_) => true,
+            command => level != AckLevel::Leader && [Command::Get(A), Command::GetSet].contains(&command),
+        };
+        let others = calls[1..]
+            .iter()
+            .take_while(|call| fits(call) && rules.may_share_entry(self.user(call)));
+        let calls = &calls[..=others.count()];
+
+        // A shared entry is read for and written without a session.
+        let mut read = None;
+        if first.command == Command::GetSet {
+            let user = *self.user(first);
+            read = self
+                .session_read(&mut Token::default(), A, Read::leader_first())?
+                .ok();
+            if !read
+                .as_ref()
+                .is_some_and(|it| rules.may_share_read(&self.connection.positions, &user, it.at))
+            {
+                return Ok(vec![self.write_alone(first, None)?]);
+            }
+        }
+        let last_value = calls.iter().rev().find_map(Call::value);
+        let Ok((at, copies)) = self.transact(read.as_ref().map(condition), last_value)? else {
+            return Ok(vec![Answer::Aborted]);
+        };
+        let mut value = read.clone().and_then(|read| read.value);
+        let mut answers = Vec::new();
+        for call in calls {
+            if let Some(read) = &read {
+                self.observe(call, Observation::Read(read.at));
+            }
+            self.observe_write(call, at, copies);
+            let returns_value = matches!(call.command, Command::Get(_) | Command::GetSet);
+            answers.push(Answer::Done(at, value.clone().filter(|_| returns_value)));
+            value = call.value().or(value);
+        }
+        for (call, answer) in calls.iter().zip(&mut answers) {
+            if call.command == Command::Get(A)
+                && rules.must_check_shared_read(self.user(call))
+                && let Err(range) = self.read(call, self.pipeline.reads_at_leader)?
+            {
+                *answer = Answer::Lost(range);
+            }
+        }
+        Ok(answers)
+    }
+
+    /// Writes an entry under the user's session, which first checks its position in doubt.
+    fn write_alone(&mut self, call: &Call, mut unchanged: Option<Condition>) -> Waits<Answer> {
+        let mut value = None;
+        if call.command == Command::GetSet {
+            match self.read(call, true)? {
+                Ok(found) => (unchanged, value) = (Some(condition(&found)), found.value),
+                Err(range) => return Ok(Answer::Lost(range)),
+            }
+        }
+        let (seen, mut read) = (self.user(call).seen, Read::session());
+        if seen.in_doubt.is_some() {
+            let reply = self.ask(read.request(&seen, A.into()))?;
+            if let Next::Lost(range) = read.receive(&mut self.user(call).seen, &reply) {
+                self.observe(call, Observation::Lost(range));
+                return Ok(Answer::Lost(range));
+            }
+        }
+        Ok(match self.transact(unchanged, call.value())? {
+            Ok((at, copies)) => {
+                self.observe_write(call, at, copies);
+                Answer::Done(at, value)
+            }
+            Err(conflict_at) => {
+                self.user(call).seen.record_write(conflict_at);
+                self.observe(call, Observation::Read(conflict_at));
+                Answer::Aborted
+            }
+        })
+    }
+
+    fn watch(&mut self, call: &Call) -> Waits<Answer> {
+        let found = self.read(call, true)?;
+        self.connection.watched = found.as_ref().ok().map(condition);
+        Ok(found.map_or_else(Answer::Lost, |found| Answer::Done(found.at, None)))
+    }
+
+    fn exec(&mut self, call: &Call) -> Waits<Answer> {
+        match self.connection.watched.take() {
+            None => Ok(self.write(slice::from_ref(call))?.remove(0)),
+            watched => self.write_alone(call, watched),
+        }
+    }
+
+    /// `WAIT` has no timeout here. Without writes it counts the two followers.
+    fn wait(&mut self, call: &Call) -> Waits<Answer> {
+        if let Some(known) = self.rules.known_followers(&self.connection.positions, 1) {
+            return Ok(Answer::Followers(known));
+        }
+        let mut followers = 2;
+        for at in self
+            .rules
+            .awaited(&self.connection.positions, &self.connection.own)
+        {
+            let copies = match self.ask(RequestBody::AwaitLevel {
+                at,
+                level: AckLevel::Quorum,
+            })? {
+                Reply::Written { copies, .. } => Ok(copies),
+                Reply::Lost(range) => {
+                    self.observe(call, Observation::AwaitedLost(range));
+                    Err(range)
+                }
+                _ => unreachable!("the partition answers once the write is decided"),
+            };
+            match self.rules.followers(copies) {
+                Ok(count) => followers = followers.min(count),
+                Err(range) => return Ok(Answer::Lost(range)),
+            }
+        }
+        if followers > 0 {
+            self.observe(call, Observation::AwaitedCommitted(followers));
+        }
+        Ok(Answer::Followers(followers))
+    }
+
+    fn reset(&mut self, call: &Call) -> Answer {
+        self.observe(call, Observation::Reset);
+        self.connection.watched = None;
+        Answer::Reset
+    }
+
+    /// What the client library does for a read: [`Read`] decides each step.
+    fn session_read(
+        &mut self,
+        token: &mut Token,
+        key: &str,
+        mut read: Read,
+    ) -> Waits<Result<Found, LostRange>> {
+        let mut first = None;
+        let reply = loop {
+            let reply = self.ask(read.request(token, key.into()))?;
+            match read.receive(token, &reply) {
+                Next::Request => first = first.or(Some(reply)),
+                Next::ReturnFirst => break first,
+                _ => break Some(reply),
+            }
+        };
+        Ok(match reply {
+            Some(Reply::Value {
+                at, version, value, ..
+            }) => Ok(Found { at, version, value }),
+            Some(Reply::Lost(range)) => Err(range),
+            _ => unreachable!("the partition refuses nothing"),
+        })
+    }
+
+    /// Returns the entry and its copies, or the entry at which the condition has failed.
+    fn transact(
+        &mut self,
+        unchanged: Option<Condition>,
+        value: Option<Bytes>,
+    ) -> Waits<Result<(EntryId, u8), EntryId>> {
+        let transaction = Transaction {
+            conditions: Vec::from_iter(unchanged),
+            ops: Vec::from_iter(value.map(|value| Op::Put { key: A.into(), value })),
+        };
+        let level = self.pipeline.level;
+        Ok(match self.ask(RequestBody::Transact { transaction, level })? {
+            Reply::Written {
+                at,
+                copies,
+                outcome: Outcome::Done,
+            } => Ok((at, copies)),
+            Reply::Written { at, .. } => Err(at),
+            _ => unreachable!("the partition refuses nothing"),
+        })
+    }
+
+    fn ask(&mut self, request: RequestBody) -> Waits<Reply> {
+        self.replies.next().cloned().ok_or(request)
+    }
+
+    fn user(&mut self, call: &Call) -> &mut User {
+        match call.who {
+            Who::Ann => &mut self.anns[call.number - self.pipeline.calls[0].number],
+            Who::Bob => &mut self.connection.own,
+        }
+    }
+
+    fn floor(&mut self, call: &Call) -> EntryId {
+        let user = *self.user(call);
+        self.rules
+            .floor(&self.connection.positions, &user, Some(&call.key().into()))
+    }
+
+    fn observe(&mut self, call: &Call, observation: Observation<'_>) {
+        let mut user = *self.user(call);
+        self.rules
+            .observe(&mut self.connection.positions, &mut user, observation);
+        *self.user(call) = user;
+    }
+
+    fn observe_write(&mut self, call: &Call, at: EntryId, copies: u8) {
+        match copies {
+            1 => self.observe(call, Observation::Uncommitted(at, &[Name::of(A.as_bytes())])),
+            _ => self.observe(call, Observation::Committed(at, copies)),
+        }
+    }
+}
+
+fn value_of(found: Result<Found, LostRange>) -> Answer {
+    found.map_or_else(Answer::Lost, |found| Answer::Done(found.at, found.value))
+}
+
+fn condition(found: &Found) -> Condition {
+    Condition {
+        key: A.into(),
+        version: found.version,
+    }
+}
+
+impl fmt::Debug for Port {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Connection {
+            positions,
+            own,
+            watched,
+        } = &self.connection;
+        let floors = [A, B].map(|key| format!("{key} {}", positions.floor.of(None, &key.into())));
+        let replies = self.running.iter().flat_map(|(.., replies)| replies);
+        f.debug_struct("Port")
+            .field("floor", &format_args!("{}", list(floors)))
+            .field("session", &Seen::of(own.seen))
+            .field("written", &format_args!("{}", list(&positions.written)))
+            .field(
+                "written_by_others",
+                &format_args!("{}", list(&positions.written_by_others)),
+            )
+            .field("lagging", &positions.lagging)
+            .field("lagging_last", &positions.lagging_last)
+            .field("is_reset", &positions.is_reset)
+            .field("is_watching", &watched.is_some())
+            .field("replies_since", &format_args!("{}", list(replies)))
+            .finish()
+    }
+}

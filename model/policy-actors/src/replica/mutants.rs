@@ -1,0 +1,148 @@
+//! Wrong rules that the model must find. Most of them apply the correct rule to a distorted fact.
+
+use super::{ABLE_REPLICA_LEADS, HALT_ENDS, NO_SUSPECT_SNAPSHOT, NO_SUSPECT_VALUE};
+use crate::Mutant;
+use katakv_core::Sound;
+use katakv_core::takeover::Obstacle;
+use katakv_policy::replica::{Condition, Data, Decision, Files, Leader, Peer, Reason, Replica, ReplicaRules};
+use std::time::Duration;
+
+/// All mutants of [`ReplicaRules`].
+pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
+    Mutant {
+        name: "suspect-follower-serves",
+        description: "only a leader asks whether its store is suspect",
+        violates: NO_SUSPECT_VALUE,
+        rules: &Serves(|replica| {
+            if replica.leader != Some(replica.id) {
+                replica.condition.files = Files::Intact;
+            }
+        }),
+    },
+    Mutant {
+        name: "learner-is-no-better-copy",
+        description: "a suspect leader compares itself only with voters, so it fills a rebuilt replica",
+        violates: NO_SUSPECT_SNAPSHOT,
+        rules: &Serves(|replica| {
+            replica
+                .peers
+                .retain(|it| !it.obstacles.contains(&Obstacle::Learner))
+        }),
+    },
+    Mutant {
+        name: "report-outlives-rebuild",
+        description: "a rebuilt peer counts as suspect until it has answered again",
+        violates: NO_SUSPECT_SNAPSHOT,
+        rules: &Serves(|replica| replica.peers.iter_mut().for_each(|it| it.has_reconnected = false)),
+    },
+    Mutant {
+        name: "restart-outweighs-report",
+        description: "a suspect leader answers nobody until a restarted peer has reported again, even if that peer has died",
+        violates: ABLE_REPLICA_LEADS,
+        rules: &Serves(|replica| {
+            let restarted = replica.peers.iter_mut().filter(|it| it.has_reconnected);
+            restarted.for_each(|it| it.files = Files::Faulty);
+        }),
+    },
+    Mutant {
+        name: "suspect-leader-never-serves",
+        description: "a suspect leader refuses even if no replica has a better copy",
+        violates: ABLE_REPLICA_LEADS,
+        rules: &Serves(|replica| replica.leader = None),
+    },
+    Mutant {
+        name: "halt-never-ends",
+        description: "one failed read halts a replica for good",
+        violates: HALT_ENDS,
+        rules: &NeverResumes,
+    },
+    Mutant {
+        name: "unreadable-leader-stays",
+        description: "a failed read counts as no fault",
+        violates: ABLE_REPLICA_LEADS,
+        rules: &HandsOver(|leader| {
+            let condition = &mut leader.replica.condition;
+            if condition.has_failed_read {
+                (condition.files, condition.has_failed_read) = (Files::Intact, false);
+            }
+        }),
+    },
+    Mutant {
+        name: "stuck-leader-only-transfers",
+        description: "a leader whose transfers wait for its log neither falls silent nor steps down",
+        violates: ABLE_REPLICA_LEADS,
+        rules: &HandsOver(|leader| (leader.attempt, leader.election_min) = (None, Duration::MAX)),
+    },
+    Mutant {
+        name: "hand-back-pause-never-ends",
+        description: "a halted leader that has ever begun a transfer keeps the partition",
+        violates: ABLE_REPLICA_LEADS,
+        rules: &HandsOver(|leader| {
+            if let (Some(attempt), Some(_)) = (&mut leader.attempt, leader.replica.condition.halt) {
+                attempt.age = Duration::ZERO;
+            }
+        }),
+    },
+    Mutant {
+        name: "halted-and-sick-take-turns",
+        description: "a halted leader does not prefer a fit follower to a sick one, which hands the partition back",
+        violates: ABLE_REPLICA_LEADS,
+        rules: &HandsOver(|leader| {
+            if leader.replica.condition.halt.is_some() {
+                let peers = leader.replica.peers.iter_mut();
+                peers.for_each(|peer| peer.obstacles.retain(|it| it.rules_out()));
+            }
+        }),
+    },
+    Mutant {
+        name: "promotion-overtakes-transfer",
+        description: "a new leader hands over before a learner has answered, and then outgrows the log of its target",
+        violates: ABLE_REPLICA_LEADS,
+        rules: &HandsOver(|leader| leader.is_new = false),
+    },
+    Mutant {
+        name: "balancer-ignores-files",
+        description: "the balancer gives the partition back to a node with a faulty file",
+        violates: ABLE_REPLICA_LEADS,
+        rules: &IgnoresFiles,
+    },
+];
+
+/// Decides what to serve after this change of the facts.
+struct Serves(fn(&mut Replica));
+
+impl ReplicaRules for Serves {
+    fn may_serve(&self, replica: &Replica, data: Data) -> bool {
+        let mut replica = replica.clone();
+        self.0(&mut replica);
+        Sound.may_serve(&replica, data)
+    }
+}
+
+/// Decides whether to hand over after this change of the facts.
+struct HandsOver(fn(&mut Leader));
+
+impl ReplicaRules for HandsOver {
+    fn hand_over(&self, leader: &Leader) -> Decision {
+        let mut leader = leader.clone();
+        self.0(&mut leader);
+        Sound.hand_over(&leader)
+    }
+}
+
+struct NeverResumes;
+
+impl ReplicaRules for NeverResumes {
+    fn resumes(&self, _: Condition) -> bool {
+        false
+    }
+}
+
+struct IgnoresFiles;
+
+impl ReplicaRules for IgnoresFiles {
+    fn objection(&self, own: Condition, reason: Reason, peer: &Peer) -> Option<Obstacle> {
+        let objection = Sound.objection(own, reason, peer);
+        objection.filter(|obstacle| *obstacle != Obstacle::Damaged)
+    }
+}

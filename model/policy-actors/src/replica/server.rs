@@ -1,0 +1,405 @@
+//! One node: a real replica, and the little that a server's worker adds. It gathers facts, asks the rules, and executes
+//! their answers.
+
+use super::store::FallibleStore;
+use super::world::{Event, Fault, REPLICAS};
+use katakv_core::takeover::{Follower, Obstacle};
+use katakv_core::{
+    AckLevel, Ailment, Config, Effect, Epoch, Index, Input, Limits, MemLog, Message, Node, NodeId, Op,
+    Record, Reply, Request, RequestBody, RequestId, Role, Sound, Store, Timer,
+};
+use katakv_policy::replica::{
+    Attempt, Condition, Data, Decision, Files, Halt, Leader, Peer, Reason, Replica, ReplicaRules, Sickness,
+};
+use std::fmt;
+use std::time::Duration;
+
+pub(super) type Rules = &'static (dyn ReplicaRules + Sync);
+
+const KEY: &str = "key";
+/// The balancer wants this replica to lead.
+const PREFERRED: NodeId = NodeId(0);
+/// A leader whose log has hung for so long steps down, even if no transfer has failed.
+const ELECTION_MIN: Duration = Duration::from_secs(3);
+/// The worker ends a transfer after so long. Here that happens at the next tick.
+const PAUSE_MAX: Duration = Duration::from_millis(450);
+/// No rule tells older transfers apart.
+const AGE_MAX: Duration = Duration::from_secs(2);
+const SECOND: Duration = Duration::from_secs(1);
+
+/// What travels to a node.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Msg {
+    /// From the world.
+    Event(Event),
+    /// A message of the protocol.
+    Peer(Message),
+    /// A client increments the key.
+    Increment,
+    /// The sender's health has changed.
+    Report(Report),
+    /// The sender has restarted.
+    Connected,
+    /// The sender has stopped.
+    Disconnected,
+}
+
+/// What a node tells its peers. It does not say that it has halted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Report {
+    is_sick: bool,
+    files: Files,
+}
+
+/// The state of a node.
+#[derive(Clone, PartialEq, Hash)]
+pub struct Server {
+    pub(super) node: Node<MemLog, FallibleStore>,
+    fault: Option<Fault>,
+    /// For how long the node has known that its log is slow or hangs.
+    sick_for: Option<Duration>,
+    /// The last report of each node, its own included, and whether that node has restarted since.
+    reports: [(Report, bool); 3],
+    /// The node that is known to be dead, which may be this one.
+    dead: Option<NodeId>,
+    /// The latest transfer, with its epoch.
+    attempt: Option<(Epoch, Attempt)>,
+    /// Whether the replica leads, and sends nothing.
+    is_silent: bool,
+    /// Whether the replica has restarted its election timer since its last tick.
+    has_restarted_timer: bool,
+    /// Whether the replica was elected since its last tick.
+    is_new_leader: bool,
+}
+
+/// The messages that a step sends.
+pub(super) type Outbox = Vec<(NodeId, Msg)>;
+
+impl Server {
+    /// Starts a node on a disk that has only these `records`.
+    fn start(id: NodeId, records: Option<Record>) -> Server {
+        let config = Config::new(id, REPLICAS, Limits::default());
+        let (log, store) = (MemLog::default(), FallibleStore::default());
+        let node = katakv_core::recover(config, records, log, store, &mut Vec::new());
+        let fit = Report {
+            is_sick: false,
+            files: Files::Intact,
+        };
+        Server {
+            node: node.expect("an empty disk is valid"),
+            fault: None,
+            sick_for: None,
+            reports: [(fit, false); 3],
+            dead: None,
+            attempt: None,
+            is_silent: false,
+            has_restarted_timer: false,
+            is_new_leader: false,
+        }
+    }
+
+    /// A cluster at rest that n0 leads. The logs are compacted, so a rebuilt replica needs a snapshot.
+    pub(super) fn cluster() -> [Server; 3] {
+        let mut servers = REPLICAS.map(|id| Server::start(id, None));
+        let mut sent = Vec::new();
+        servers[0].step(&Sound, Input::Timeout(Timer::Election), &mut sent);
+        let mut in_flight = Vec::from_iter(sent.drain(..).map(|it| (REPLICAS[0], it)));
+        while !in_flight.is_empty() {
+            let (from, (to, msg)) = in_flight.remove(0);
+            servers[usize::from(to.0)].receive(&Sound, Some(from), msg, &mut sent);
+            in_flight.extend(sent.drain(..).map(|it| (to, it)));
+        }
+        for server in &mut servers {
+            server.step(&Sound, Input::Compact { to: Index(1) }, &mut sent);
+        }
+        servers
+    }
+
+    /// Handles a message of the node `from`, or of the world.
+    pub(super) fn receive(&mut self, rules: Rules, from: Option<NodeId>, msg: Msg, out: &mut Outbox) {
+        match (from, msg) {
+            _ if self.is_dead() => return,
+            (_, Msg::Event(Event::Tick(_))) => return self.tick(rules, out),
+            (_, Msg::Event(Event::Die(id))) => {
+                self.dead = Some(id);
+                let last_words = |peer| [(peer, Msg::Connected), (peer, Msg::Disconnected)];
+                return out.extend(self.node.peers().flat_map(last_words));
+            }
+            (_, Msg::Event(event)) => self.undergo(rules, event, out),
+            (_, Msg::Increment) => {
+                let op = Op::Increment {
+                    key: KEY.into(),
+                    by: 1,
+                };
+                let level = AckLevel::Quorum;
+                if rules.may_serve(&self.replica(), Data::Values) {
+                    self.step(rules, request(RequestBody::Write { op, level }), out);
+                }
+            }
+            (Some(from), Msg::Peer(message)) => self.step(rules, Input::Receive { from, message }, out),
+            (Some(from), Msg::Report(report)) => self.reports[usize::from(from.0)] = (report, false),
+            (Some(from), Msg::Connected) => self.reports[usize::from(from.0)].1 = true,
+            (Some(from), Msg::Disconnected) => self.dead = Some(from),
+            (None, _) => unreachable!("the world sends only events"),
+        }
+        self.look_after_replica(rules, false, out);
+    }
+
+    fn undergo(&mut self, rules: Rules, event: Event, out: &mut Outbox) {
+        let id = self.node.id();
+        self.fault = match event {
+            Event::Strike(_, fault) => Some(fault),
+            Event::SuspectAll => Some(Fault::Suspect),
+            _ => None,
+        };
+        self.node.store_mut().is_unreadable = matches!(self.fault, Some(Fault::Unreadable | Fault::Halted));
+        match event {
+            Event::Strike(_, Fault::Hung | Fault::Halted) => {
+                out.extend(self.node.leader().map(|leader| (leader, Msg::Increment)));
+            }
+            Event::Recover(_) => self.step(rules, Input::Synced(self.node.records_in_flight()), out),
+            Event::Rebuild(_) => {
+                *self = Server {
+                    reports: self.reports,
+                    dead: self.dead,
+                    ..Server::start(id, Some(katakv_core::rebuild(1)))
+                };
+                out.extend(self.node.peers().map(|peer| (peer, Msg::Connected)));
+                // The peers ask again.
+                self.reports[usize::from(id.0)].1 = true;
+            }
+            _ => {}
+        }
+    }
+
+    /// The node examines itself, its timer fires, and it reviews its leadership.
+    fn tick(&mut self, rules: Rules, out: &mut Outbox) {
+        let id = self.node.id();
+        self.sick_for = match self.fault {
+            Some(Fault::Slow) => Some(SECOND),
+            Some(Fault::Hung) => Some(ELECTION_MIN.min(self.sick_for.unwrap_or_default() + SECOND)),
+            _ => None,
+        };
+        let report = Report {
+            is_sick: self.sick_for.is_some(),
+            files: self.condition().files,
+        };
+        if std::mem::replace(&mut self.reports[usize::from(id.0)], (report, false)) != (report, false) {
+            out.extend(self.node.peers().map(|peer| (peer, Msg::Report(report))));
+        }
+        if let Some((_, Attempt { age, .. })) = &mut self.attempt {
+            *age = AGE_MAX.min(*age + SECOND);
+        }
+        if self.leads() {
+            // A transfer that has not ended by now has failed.
+            self.step(rules, Input::Transfer { to: Some(id) }, out);
+            self.step(rules, Input::Timeout(Timer::Heartbeat), out);
+        } else if !self.has_restarted_timer {
+            self.step(rules, Input::Timeout(Timer::Election), out);
+        }
+        (self.has_restarted_timer, self.is_new_leader) = (false, false);
+        self.look_after_replica(rules, true, out);
+    }
+
+    fn look_after_replica(&mut self, rules: Rules, is_review: bool, out: &mut Outbox) {
+        if rules.resumes(self.condition()) {
+            self.node.store_mut().resume();
+            self.step(rules, Input::Resume, out);
+        }
+        let leader = self.leads().then(|| self.leader(is_review));
+        self.is_silent = false;
+        let Some(leader) = leader else {
+            return;
+        };
+        let Leader { replica, is_free, .. } = &leader;
+        let may_balance = is_review && *is_free && replica.condition.files == Files::Intact;
+        let is_welcome = |peer: &Peer| {
+            peer.id == PREFERRED
+                && rules
+                    .objection(replica.condition, Reason::Balance, peer)
+                    .is_none()
+        };
+        let to = match rules.hand_over(&leader) {
+            Decision::Transfer(to, _) => to,
+            Decision::FallSilent => {
+                self.is_silent = true;
+                return self.step(rules, Input::Transfer { to: None }, out);
+            }
+            Decision::StepDown => return self.step(rules, Input::StepDown, out),
+            Decision::Stay if may_balance && replica.peers.iter().any(is_welcome) => Some(PREFERRED),
+            Decision::Stay => return,
+        };
+        self.step(rules, Input::Transfer { to }, out);
+        let epoch = self.node.epoch();
+        let attempt = self.node.transfer_target().map(|to| Attempt {
+            to,
+            is_of_this_epoch: true,
+            age: Duration::ZERO,
+        });
+        self.attempt = Some(epoch).zip(attempt);
+    }
+
+    /// Gives the protocol one input, and executes the effects. A log that does not hang syncs at once.
+    fn step(&mut self, rules: Rules, input: Input, out: &mut Outbox) {
+        let (has_led, mut effects) = (self.leads(), Vec::new());
+        katakv_core::step(&Sound, &mut self.node, input, &mut effects);
+        self.is_new_leader = self.leads() && (self.is_new_leader || !has_led);
+        for effect in effects {
+            match effect {
+                Effect::Send { .. } if self.is_silent && self.node.serving() => {}
+                Effect::Send {
+                    to,
+                    message: Message::Snapshot { .. },
+                } if !rules.may_serve(&self.replica(), Data::Snapshot(to)) => {}
+                Effect::Send { to, message } => out.push((to, Msg::Peer(message))),
+                Effect::Arm(timer) => self.has_restarted_timer = timer == Timer::Election,
+                Effect::Persist(_) | Effect::Reply { .. } => {}
+            }
+        }
+        let unsynced = self.node.records_in_flight();
+        if unsynced > 0 && self.fault != Some(Fault::Hung) {
+            self.step(rules, Input::Synced(unsynced), out);
+        }
+    }
+
+    fn condition(&self) -> Condition {
+        let is_unreadable = self.node.store().is_unreadable;
+        let halt = if is_unreadable {
+            Halt::Lasts
+        } else {
+            Halt::HasPassed
+        };
+        let halt = self.node.store().has_halted().then_some(halt);
+        Condition {
+            sickness: self.sick_for.map(|time| match self.fault {
+                Some(Fault::Hung) => Sickness::LogHangs(time),
+                _ => Sickness::Slow,
+            }),
+            files: match self.fault {
+                Some(Fault::Suspect) => Files::Suspect,
+                _ if is_unreadable || halt.is_some() => Files::Faulty,
+                _ => Files::Intact,
+            },
+            // Clients read all the time.
+            has_failed_read: is_unreadable,
+            halt,
+        }
+    }
+
+    fn replica(&self) -> Replica {
+        let peer = |id: NodeId| {
+            let (Report { is_sick, files }, has_reconnected) = self.reports[usize::from(id.0)];
+            let progress = self.node.progress_of(id);
+            let follower = Follower {
+                progress,
+                bytes_behind: 0,
+                is_late: false,
+            };
+            let of_node = match self.dead == Some(id) {
+                true => Some(Obstacle::Silent),
+                false => is_sick.then_some(Obstacle::Sick(Ailment::LogIsSlow)),
+            };
+            Peer {
+                id,
+                files,
+                has_reconnected,
+                obstacles: follower.obstacles().chain(of_node).collect(),
+                matched: progress.map_or(Index::ZERO, |progress| progress.matched),
+                hurries: true,
+            }
+        };
+        Replica {
+            id: self.node.id(),
+            leader: self.node.leader(),
+            condition: self.condition(),
+            peers: self.node.peers().map(peer).collect(),
+        }
+    }
+
+    fn leader(&self, is_review: bool) -> Leader {
+        Leader {
+            replica: self.replica(),
+            is_free: self.is_free(),
+            is_new: self.is_new_leader,
+            is_silent: self.is_silent,
+            is_stopping: false,
+            is_review,
+            attempt: self.attempt.map(|(epoch, attempt)| Attempt {
+                is_of_this_epoch: epoch == self.node.epoch(),
+                ..attempt
+            }),
+            pause_max: PAUSE_MAX,
+            election_min: ELECTION_MIN,
+        }
+    }
+
+    fn is_dead(&self) -> bool {
+        self.dead == Some(self.node.id())
+    }
+
+    fn leads(&self) -> bool {
+        matches!(self.node.role(), Role::Leader(_))
+    }
+
+    /// Whether the replica leads, and takes writes.
+    pub(super) fn is_free(&self) -> bool {
+        self.node.serving() && self.node.transfer_target().is_none()
+    }
+
+    /// Whether a client that asked now would get a value.
+    pub(super) fn would_answer(&self, rules: Rules) -> bool {
+        let (mut node, mut effects) = (self.node.clone(), Vec::new());
+        let read = request(RequestBody::StaleRead { key: KEY.into() });
+        katakv_core::step(&Sound, &mut node, read, &mut effects);
+        let is_value = |effect: &Effect| matches!(effect, Effect::Reply { reply, .. } if !matches!(reply, Reply::Refused(_)));
+        !self.is_dead() && rules.may_serve(&self.replica(), Data::Values) && effects.iter().any(is_value)
+    }
+}
+
+fn request(body: RequestBody) -> Input {
+    let id = RequestId(0);
+    Input::Requests(vec![Request { id, body }])
+}
+
+impl fmt::Debug for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let node = &self.node;
+        match (node.role(), node.transfer_target()) {
+            _ if self.is_dead() => return write!(f, "{} is dead", node.id()),
+            (Role::Leader(_), _) if self.is_silent => write!(f, "{} leads in silence", node.id()),
+            (_, Some(to)) => write!(f, "{} hands over to {to}", node.id()),
+            (Role::Leader(_), _) => write!(f, "{} leads", node.id()),
+            (Role::Follower { leader: Some(it) }, _) => write!(f, "{} follows {it}", node.id()),
+            (Role::Follower { leader: None }, _) => write!(f, "{} knows no leader", node.id()),
+            (Role::Candidate { .. } | Role::PreCandidate { .. }, _) => write!(f, "{} campaigns", node.id()),
+        }?;
+        write!(f, " in epoch {}", node.epoch().0)?;
+        f.write_str(if node.store().has_halted() {
+            ", has halted"
+        } else {
+            ""
+        })?;
+        f.write_str(match self.fault {
+            None if node.store().has_halted() => ", but can read its store again",
+            Some(Fault::Slow) => ", and its log is slow",
+            Some(Fault::Hung) => ", and its log hangs",
+            Some(Fault::Unreadable | Fault::Halted) => ", and cannot read its store",
+            Some(Fault::Suspect) => ", and its store is suspect",
+            None if !node.membership().is_voter() => ", as a learner",
+            None => "",
+        })
+    }
+}
+
+impl fmt::Debug for Msg {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Msg::Event(event) => event.fmt(f),
+            Msg::Peer(message) => write!(f, "{message}"),
+            Msg::Increment => f.write_str("Increment"),
+            Msg::Report(report) => report.fmt(f),
+            Msg::Connected => f.write_str("Connected"),
+            Msg::Disconnected => f.write_str("Disconnected"),
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Steps that real nodes have recorded, prepared for drawing like those of the model.
+
+use super::changes;
+use super::sent_messages::SentMessages;
+use super::text::shortened;
+use super::trace_steps::{BandRole, DrawnStep, TakenBy, Told, TraceSteps, sends};
+use katakv_core::{Effect, Input, NodeId, REPLICAS};
+use katakv_model_actors::process::text::joined;
+use katakv_model_actors::words::records::record_text;
+use katakv_model_actors::words::state_table::{NODE_ROWS, StateTable};
+use katakv_model_actors::{Action, CLIENT, MemNode, Msg, Wish};
+
+/// A real value may have a megabyte.
+const LETTERS_MAX: usize = 160;
+
+/// One step of a real replica.
+pub struct RecordedStep {
+    /// Where it stands in the recording.
+    pub place: String,
+    /// What the replica got. Without an input it has started.
+    pub input: Option<Input>,
+    /// The replica before it, if that is known.
+    pub before: Option<MemNode>,
+    /// The replica after it.
+    pub after: MemNode,
+    /// What the protocol has asked the node to do.
+    pub effects: Vec<Effect>,
+}
+
+impl RecordedStep {
+    /// The step as a sentence.
+    pub fn description(&self) -> String {
+        let node = self.after.id();
+        let asked = |wish| Action::Ask { node, wish }.to_string();
+        let sentence = match self.input.clone() {
+            None => format!("{node} starts"),
+            Some(Input::Receive { from, message }) => format!("{from} → {node}: {}", Msg::Peer(message)),
+            Some(Input::Timeout(timer)) => Action::Timeout { node, timer }.to_string(),
+            Some(Input::Requests(requests)) => {
+                let bodies = joined(requests.iter().map(|request| &request.body), "; ");
+                format!("clients ask {node}: {bodies}")
+            }
+            Some(Input::Synced(1)) => Action::Sync { node }.to_string(),
+            Some(Input::Synced(records)) => format!("{node} syncs {records} records"),
+            Some(Input::Compact { .. }) => Action::Compact { node }.to_string(),
+            Some(Input::Transfer { to: Some(to) }) => Action::Transfer { node, to }.to_string(),
+            Some(Input::Transfer { to: None }) => format!("{node} is asked to transfer leadership"),
+            Some(Input::Connected { peer }) => format!("{node} has a new connection with {peer}"),
+            Some(Input::Clock { .. }) => format!("{node} is given the time"),
+            Some(Input::ChangeMembers(change)) => asked(Wish::ChangeMembers(change)),
+            Some(Input::Start(fact)) => asked(Wish::Start(fact)),
+            Some(Input::AskIfDismissed(member)) => asked(Wish::AskIfDismissed(member)),
+            Some(Input::UncountedHeartbeat) => {
+                format!("{node} is asked to send heartbeats, and not count them")
+            }
+            Some(Input::Resume) => format!("{node} applies entries again"),
+            Some(Input::StepDown) => Action::StepDown { node }.to_string(),
+        };
+        format!("{} ({})", short(&sentence), self.place)
+    }
+}
+
+/// An effect in words: `the message “Vote e1” to n2`.
+pub fn effect_text(effect: &Effect) -> String {
+    short(&match effect {
+        Effect::Persist(record) => format!("the record “{}”", record_text(record)),
+        Effect::Send { to, message } => format!("the message “{message}” to {to}"),
+        Effect::Reply { request, reply } => format!("the answer “{reply}” to request {}", request.0),
+        Effect::Arm(timer) => format!("the timer {timer:?}"),
+    })
+}
+
+pub(super) fn short(text: &str) -> String {
+    match text.char_indices().nth(LETTERS_MAX) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+impl TraceSteps {
+    /// Prepares `recorded`, which are steps of the replicas on `members`. `wrong` is what is wrong after the last one.
+    pub fn of_recording(
+        title: String,
+        members: &[NodeId],
+        recorded: &[RecordedStep],
+        wrong: Option<String>,
+    ) -> TraceSteps {
+        let mut messages = SentMessages::between(members);
+        // Each replica begins as its first step has found it.
+        let mut nodes = Vec::from_iter(members.iter().map(|member| {
+            let first = recorded.iter().find(|step| step.after.id() == *member);
+            first.and_then(|step| step.before.as_ref())
+        }));
+        let drawn = |nodes: &[Option<&MemNode>]| DrawnStep {
+            node: None,
+            description: "Before these steps".to_owned(),
+            sends: Vec::new(),
+            changes: Vec::new(),
+            band_roles: nodes
+                .iter()
+                .map(|node| node.map_or(BandRole::Follower, BandRole::of))
+                .collect(),
+            violations: Vec::new(),
+            told: Told::default(),
+            state_table: StateTable::of_nodes(nodes),
+        };
+        let mut steps = vec![drawn(&nodes)];
+        for step in recorded {
+            let Some(lane) = messages.lane(step.after.id()) else {
+                continue;
+            };
+            nodes[usize::from(lane.0).min(REPLICAS)] = Some(&step.after);
+            messages.take_recorded(steps.len(), lane, step);
+            steps.push(DrawnStep {
+                node: Some(lane),
+                description: step.description(),
+                changes: changes::of_recorded(step),
+                ..drawn(&nodes)
+            });
+        }
+        let sent_messages = messages.all;
+        for (number, step) in steps.iter_mut().enumerate() {
+            step.sends = sends(
+                TakenBy::Protocol,
+                sent_messages.iter().filter(|sent| sent.sent == number),
+            );
+        }
+        if let Some(last) = steps.last_mut() {
+            last.violations.extend(wrong);
+        }
+        TraceSteps {
+            title: shortened(&title, LETTERS_MAX),
+            about: "What real nodes have recorded, in an order in which it can have happened. A message that is never \
+                    delivered here may have arrived later."
+                .to_owned(),
+            divergence: None,
+            repeats_from: None,
+            taken_by: TakenBy::Protocol,
+            members: members.into(),
+            rows: NODE_ROWS.map(|(name, _)| name).into(),
+            has_client: sent_messages.iter().any(|sent| sent.is_clients()),
+            steps,
+            sent_messages,
+        }
+    }
+
+    /// The steps as lines of text, each with what it has changed.
+    pub fn lines(&self) -> String {
+        let mut text = String::new();
+        for (number, step) in self.steps.iter().enumerate() {
+            if number > 0 {
+                text += &format!("{number:>4}. {}\n", step.description);
+            }
+            let changes = joined(step.changes.iter().map(|change| change.text()), "; ");
+            let replies = self
+                .sent_messages
+                .iter()
+                .filter(|sent| (sent.sent, sent.to) == (number, CLIENT));
+            let replies = short(&joined(replies.map(|reply| reply.text()), "; "));
+            for line in [&changes, &replies]
+                .into_iter()
+                .chain(&step.violations)
+                .filter(|line| !line.is_empty())
+            {
+                text += &format!("      {line}\n");
+            }
+        }
+        text
+    }
+}

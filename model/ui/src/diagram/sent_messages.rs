@@ -1,0 +1,301 @@
+//! What became of each message: the step that sent it, and the steps that delivered it.
+
+use super::opaque::{Caption, lane_of};
+use super::recorded::{RecordedStep, short};
+use katakv_core::{Effect, Input, Message, NodeId, RequestId};
+use katakv_model_actors::process::text::joined;
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::words::records::node_name;
+use katakv_model_actors::world::nodes::NODES;
+use katakv_model_actors::{Action, CLIENT, Envelope, Msg, NetworkKind, SECOND_CLIENT, System};
+
+/// A message that a step has sent, or a batch of client requests.
+pub(super) struct SentMessage {
+    /// The lanes.
+    pub(super) from: NodeId,
+    pub(super) to: NodeId,
+    /// Their names.
+    pub(super) names: [String; 2],
+    pub(super) messages: Vec<Msg>,
+    /// What stands in their place, if they are not of our protocol.
+    caption: Option<Caption>,
+    /// The step that sent it.
+    pub(super) sent: usize,
+    /// The steps that delivered it: several, on a network that duplicates.
+    pub(super) delivered: Vec<usize>,
+    /// Its class on a stage: `wrong` if the correct protocol does not send it, `named` if a violation is about it.
+    pub(super) mark: &'static str,
+}
+
+impl SentMessage {
+    /// One that is not of our protocol, and not delivered yet. An end is a replica, or else the clients.
+    pub(super) fn opaque(sent: usize, ends: [Option<NodeId>; 2], caption: &Caption) -> SentMessage {
+        let [from, to] = ends.map(|end| end.map_or(CLIENT, lane_of));
+        SentMessage {
+            from,
+            to,
+            names: ends.map(|end| end.map_or(node_name(CLIENT), |node| node.to_string())),
+            messages: Vec::new(),
+            caption: Some(caption.clone()),
+            sent,
+            delivered: Vec::new(),
+            mark: "",
+        }
+    }
+
+    /// Whether it was sent and delivered in one step, as the requests and replies of clients that are no
+    /// actors.
+    pub(super) fn is_at_once(&self) -> bool {
+        self.delivered.first() == Some(&self.sent)
+    }
+
+    /// Whether it is such a reply.
+    pub(super) fn is_reply_at_once(&self) -> bool {
+        self.is_at_once() && self.to == CLIENT
+    }
+
+    /// Whether it is drawn beside the step that sent it, and not as an arrow between two steps.
+    pub(super) fn is_stub(&self) -> bool {
+        self.delivered.is_empty() || self.is_reply_at_once()
+    }
+
+    /// The message in full: `n0 → n1: Vote e1`.
+    pub(super) fn text(&self) -> String {
+        let [from, to] = &self.names;
+        let text = match &self.caption {
+            Some(caption) => caption.text.clone(),
+            None => short(&joined(&self.messages, " and ")),
+        };
+        format!("{from} → {to}: {text}")
+    }
+
+    /// The message without its ends, however long it is.
+    pub(super) fn content(&self) -> String {
+        match &self.caption {
+            Some(caption) => caption.text.clone(),
+            None => joined(&self.messages, " and "),
+        }
+    }
+
+    /// What [`delivery_text`] makes of the step that delivers the message.
+    pub(super) fn delivery(&self) -> String {
+        format!("{} → {}: {}", self.names[0], self.names[1], self.content())
+    }
+
+    /// The label, and `fate` if no step delivers the message.
+    pub(super) fn label_with(&self, fate: &str) -> String {
+        self.label() + if self.delivered.is_empty() { fate } else { "" }
+    }
+
+    /// The message in a few letters.
+    pub(super) fn label(&self) -> String {
+        match &self.caption {
+            Some(caption) => caption.label.clone(),
+            None => short(&joined(self.messages.iter().map(label), " and ")),
+        }
+    }
+
+    /// The ends, for a picture in which the second client has a lane of its own.
+    pub(super) fn ends(&self) -> [NodeId; 2] {
+        let second = node_name(SECOND_CLIENT);
+        [(self.from, 0), (self.to, 1)].map(|(lane, end)| {
+            if self.names[end] == second {
+                SECOND_CLIENT
+            } else {
+                lane
+            }
+        })
+    }
+
+    pub(super) fn is_clients(&self) -> bool {
+        [self.from, self.to].contains(&CLIENT)
+    }
+
+    fn is(&self, from: NodeId, to: NodeId, message: &Msg) -> bool {
+        (self.from, self.to, &self.messages[..]) == (from, to, std::slice::from_ref(message))
+    }
+}
+
+/// The text by which a picture finds the message that `action` delivers.
+pub(crate) fn delivery_text(action: &Action) -> Option<String> {
+    let Action::Deliver { from, to, msg } = action else {
+        return None;
+    };
+    Some(between(*from, *to, msg))
+}
+
+/// What [`delivery_text`] makes of the step that delivers a message in flight.
+pub(super) fn envelope_text(envelope: &Envelope) -> String {
+    between(envelope.from, envelope.to, &envelope.msg)
+}
+
+fn between(from: NodeId, to: NodeId, message: &Msg) -> String {
+    format!("{} → {}: {message}", node_name(from), node_name(to))
+}
+
+/// Of an append its entries, of other messages what stands before the details.
+pub(crate) fn label(message: &Msg) -> String {
+    if let Msg::Peer(Message::Append { epoch, entries, .. }) = message {
+        return match &entries[..] {
+            [] => format!("Heartbeat {epoch}"),
+            [one] => format!("Append {}", one.id),
+            [first, .., last] => format!("Append {}-{}", first.id, last.id.index),
+        };
+    }
+    let text = message.to_string();
+    let details = [", ", " last ", " hint ", " as of ", " of ", " rebuild ", ": "];
+    let end = details.iter().filter_map(|details| text.find(details)).min();
+    text[..end.unwrap_or(text.len())].to_owned()
+}
+
+/// The messages of a trace, while its steps are taken.
+pub(super) struct SentMessages {
+    pub(super) all: Vec<SentMessage>,
+    /// Whether a message stays on the network after its delivery.
+    duplicates: bool,
+    /// Whether of two equal messages the later one is delivered. On the way into a cycle, the earlier one was lost.
+    pub(super) delivers_latest: bool,
+    /// Of real nodes: each lane, and the node in it.
+    lanes: Vec<(NodeId, NodeId)>,
+}
+
+impl SentMessages {
+    pub(super) fn new(network: NetworkKind) -> SentMessages {
+        SentMessages {
+            all: Vec::new(),
+            duplicates: network == NetworkKind::Duplicating,
+            delivers_latest: false,
+            lanes: Vec::new(),
+        }
+    }
+
+    /// Those of real nodes.
+    pub(super) fn between(members: &[NodeId]) -> SentMessages {
+        SentMessages {
+            lanes: NODES.into_iter().zip(members.iter().copied()).collect(),
+            ..SentMessages::new(NetworkKind::Ordered)
+        }
+    }
+
+    pub(super) fn lane(&self, node: NodeId) -> Option<NodeId> {
+        Some(self.lanes.iter().find(|(_, member)| *member == node)?.0)
+    }
+
+    /// Takes the step with this number, of the real node in `lane`.
+    pub(super) fn take_recorded(&mut self, number: usize, lane: NodeId, step: &RecordedStep) {
+        match &step.input {
+            Some(Input::Receive { from, message }) => {
+                if let Some(from) = self.lane(*from) {
+                    self.deliver(number, from, lane, &Msg::Peer(message.clone()));
+                }
+            }
+            Some(Input::Requests(requests)) => {
+                let requests = requests.iter().cloned().map(Msg::Request).collect();
+                self.send(number, CLIENT, lane, requests, true);
+            }
+            _ => {}
+        }
+        let mut replies = Vec::new();
+        for effect in &step.effects {
+            match effect {
+                Effect::Send { to, message } => {
+                    if let Some(to) = self.lane(*to) {
+                        self.send(number, lane, to, vec![Msg::Peer(message.clone())], false);
+                    }
+                }
+                Effect::Reply { request, reply } => replies.push(Msg::Reply(*request, reply.clone())),
+                Effect::Persist(_) | Effect::Arm(_) => {}
+            }
+        }
+        if !replies.is_empty() {
+            self.send(number, lane, CLIENT, replies, true);
+        }
+    }
+
+    fn deliver(&mut self, number: usize, from: NodeId, to: NodeId, message: &Msg) {
+        let mut open = self
+            .all
+            .iter_mut()
+            .filter(|sent| self.duplicates || sent.delivered.is_empty())
+            .filter(|sent| sent.is(from, to, message));
+        let sent = if self.delivers_latest {
+            open.next_back()
+        } else {
+            open.next()
+        };
+        if let Some(sent) = sent {
+            sent.delivered.push(number);
+        }
+    }
+
+    /// Takes the step with this number: what it delivers and what it sends.
+    pub(super) fn take(&mut self, number: usize, system: &System, step: &Step<'_>) {
+        let node = step.action.node();
+        if let Action::Deliver { from, msg, .. } = step.action {
+            match *from {
+                // Only now is it known to which replica the read has gone.
+                SECOND_CLIENT => self.send(number, SECOND_CLIENT, node, vec![msg.clone()], true),
+                from => self.deliver(number, from, node, msg),
+            }
+        } else if let Some(Input::Requests(requests)) = step.transition.input.as_deref() {
+            let requests = requests.iter().cloned().map(Msg::Request).collect();
+            self.send(number, CLIENT, node, requests, true);
+        }
+        for effect in step.effects() {
+            match effect {
+                Effect::Send { to, message } => {
+                    self.send(number, node, *to, vec![Msg::Peer(message.clone())], false);
+                }
+                Effect::Reply { request, reply } => {
+                    let actor = system.sender_of(*request);
+                    // Use id 0 if no actor sent the request. The original id may be `NO_REQUESTER`, which
+                    // equals `TOKEN`, so the reply would be labelled as a session token passed between
+                    // clients.
+                    let reply = Msg::Reply(actor.map_or(RequestId(0), |_| *request), reply.clone());
+                    self.send(
+                        number,
+                        node,
+                        actor.unwrap_or(CLIENT),
+                        vec![reply],
+                        actor.is_none(),
+                    );
+                }
+                Effect::Persist(_) | Effect::Arm(_) => {}
+            }
+        }
+        // The client actor's request is no effect of a replica.
+        if let Action::ClientRequest { .. } = step.action
+            && node != CLIENT
+        {
+            let is_request = |envelope: &&Envelope| (envelope.from, envelope.to) == (CLIENT, node);
+            let mut in_flight = step.transition.state.network.envelopes();
+            let request = in_flight.rfind(is_request).map(|request| request.msg.clone());
+            self.send(number, CLIENT, node, Vec::from_iter(request), false);
+        }
+    }
+
+    fn send(&mut self, sent: usize, from: NodeId, to: NodeId, messages: Vec<Msg>, is_at_once: bool) {
+        let name = |lane: NodeId| {
+            let real = self.lanes.iter().find(|(other, _)| *other == lane);
+            real.map_or(node_name(lane), |(_, node)| node.to_string())
+        };
+        let names = [from, to].map(name);
+        // All clients are in one lane.
+        let [from, to] = [from, to].map(|end| if end == SECOND_CLIENT { CLIENT } else { end });
+        // A network that duplicates keeps one of each.
+        let is_known = |other: &SentMessage| messages.iter().all(|message| other.is(from, to, message));
+        if self.duplicates && !is_at_once && self.all.iter().any(is_known) {
+            return;
+        }
+        self.all.push(SentMessage {
+            from,
+            to,
+            names,
+            messages,
+            caption: None,
+            sent,
+            delivered: Vec::from_iter(is_at_once.then_some(sent)),
+            mark: "",
+        });
+    }
+}

@@ -1,0 +1,74 @@
+//! Messages: an arrow from the step that sends one to the step that delivers it, or a stub if none does.
+
+use super::layout::{LINE, Layout, is_rightwards};
+use super::shapes::Svg;
+use crate::diagram::sent_messages::SentMessage;
+use crate::diagram::text::{escape, shortened};
+use katakv_model_actors::CLIENT;
+
+/// The letters on an arrow: there is less room between the clients and the first replica.
+fn label(sent: &SentMessage, suffix: &str) -> String {
+    let letters = if [sent.from, sent.to].contains(&CLIENT) {
+        17
+    } else {
+        24
+    };
+    shortened(&format!("{}{suffix}", sent.label()), letters)
+}
+
+impl Svg {
+    /// The arrow of a message, to each step that delivers it.
+    pub(super) fn message(&mut self, layout: &Layout, sent: &SentMessage) {
+        if sent.is_stub() {
+            return;
+        }
+        let (side, end) = direction(sent, " end", "");
+        let (from, tip) = (layout.lane(sent.from), layout.lane(sent.to) - 7 * side);
+        let class = format!("label{end}");
+        for (place, delivered) in sent.delivered.iter().enumerate() {
+            let arrives = layout.rows[*delivered].arrives;
+            self.put(format_args!("<g><title>{}</title>", escape(&sent.text())));
+            // A level arrow has its label above. Others come from above, so theirs stands below.
+            if sent.is_at_once() {
+                self.arrow("message", (from, arrives), (tip, arrives));
+                self.label(&class, (tip - 10 * side, arrives - 4), &label(sent, ""));
+            } else if place == 0 {
+                self.arrow("message", (from, layout.rows[sent.sent].leaves), (tip, arrives));
+                self.label(&class, (tip - 10 * side, arrives + 12), &label(sent, ""));
+            } else {
+                // Where a network repeats messages, whole arrows would cover everything.
+                self.arrow("message stub", (tip - 34 * side, arrives - 6), (tip, arrives));
+                self.label(&class, (tip - 10 * side, arrives + 12), &label(sent, " again"));
+            }
+            self.put(format_args!("</g>"));
+        }
+    }
+
+    /// The messages of a step that no step delivers, and its replies to clients.
+    pub(super) fn stubs<'a>(&mut self, layout: &Layout, sent: impl Iterator<Item = &'a SentMessage>) {
+        for (place, sent) in sent.filter(|sent| sent.is_stub()).enumerate() {
+            let from = layout.lane(sent.from);
+            let y = layout.rows[sent.sent].stubs + 10 + LINE * place as i32;
+            self.put(format_args!("<g><title>{}</title>", escape(&sent.text())));
+            if sent.is_reply_at_once() {
+                self.arrow("message", (from, y), (layout.lane(sent.to) + 7, y));
+                self.label("label end", (from - 10, y - 3), &label(sent, ""));
+            } else {
+                let (side, end) = direction(sent, "", " end");
+                self.line("message stub", (from, y), (from + 30 * side, y));
+                self.dot("open", (from + 34 * side, y));
+                let text = format!("{} to {}", label(sent, ""), sent.names[1]);
+                self.label(&format!("label faint{end}"), (from + 42 * side, y + 4), &text);
+            }
+            self.put(format_args!("</g>"));
+        }
+    }
+}
+
+/// 1 and `right` for a message to the right, -1 and `left` for one to the left.
+fn direction<'a>(sent: &SentMessage, right: &'a str, left: &'a str) -> (i32, &'a str) {
+    match is_rightwards(sent.from, sent.to) {
+        true => (1, right),
+        false => (-1, left),
+    }
+}

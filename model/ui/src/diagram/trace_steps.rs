@@ -1,0 +1,384 @@
+//! A trace, prepared for drawing: each step with its description, its changes and its messages, and the
+//! reasons why properties are violated.
+
+use super::changes::{self, Change, Kind};
+use super::figure::{Fault, Figure};
+use super::sent_messages::{SentMessage, SentMessages};
+use crate::explain::{Explained, Explainer, Mistake};
+use katakv_core::{NodeId, Role, SessionRead, Store};
+use katakv_model_actors::system::step::Step;
+use katakv_model_actors::words::state_table::{ROWS, StateTable};
+use katakv_model_actors::world::nodes::NODES;
+use katakv_model_actors::{Ack, Action, CLIENT, MemNode, State, System, properties};
+use katakv_model_mutants as mutants;
+use katakv_model_search::liveness;
+use katakv_model_trace::{Claimed, Description, FairRun, ReplayError, Trace};
+use serde::Serialize;
+
+/// A trace, prepared for drawing.
+pub struct TraceSteps {
+    /// What the trace is of.
+    pub title: String,
+    /// What is wrong with the mutant, or what the scope is for.
+    pub about: String,
+    /// Where a real node does something else than the model, if one does.
+    pub divergence: Option<Divergence>,
+    /// The nodes of the lanes.
+    pub(crate) members: Vec<NodeId>,
+    /// The names of the rows of each state.
+    pub(crate) rows: Vec<&'static str>,
+    /// The initial state, and then each step.
+    pub(super) steps: Vec<DrawnStep>,
+    pub(super) sent_messages: Vec<SentMessage>,
+    /// Whether there are requests or replies.
+    pub(super) has_client: bool,
+    /// The step to which the last one leads back, if the trace ends in a cycle.
+    pub(super) repeats_from: Option<usize>,
+    pub(super) taken_by: TakenBy,
+}
+
+/// What has taken the steps.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TakenBy {
+    /// The model, or our own nodes.
+    Protocol,
+    /// The proof, which has facts in place of a network and clients.
+    Proof,
+    /// A program whose state is unknown.
+    Opaque,
+}
+
+impl TakenBy {
+    /// The words for a message that no step delivers. The run of a foreign program is over. A path of the
+    /// model, or a part of a recording, may go on and deliver the message.
+    pub(super) fn undelivered(self) -> &'static str {
+        match self {
+            TakenBy::Opaque => "never delivered",
+            TakenBy::Protocol | TakenBy::Proof => "not delivered",
+        }
+    }
+}
+
+/// How a real node differs from the model at the end of a trace.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Divergence {
+    /// The difference in a sentence.
+    pub words: String,
+    /// What the model has, and what the node has instead.
+    pub sides: Vec<[String; 2]>,
+}
+
+/// One step, or the initial state.
+pub(super) struct DrawnStep {
+    /// Where it happens. The initial state is at no replica.
+    pub(super) node: Option<NodeId>,
+    pub(super) description: String,
+    /// The messages that it sends.
+    pub(super) sends: Vec<String>,
+    pub(super) changes: Vec<Change>,
+    /// What each replica is after it.
+    pub(super) band_roles: Vec<BandRole>,
+    /// Why properties are violated after it that held before.
+    pub(super) violations: Vec<String>,
+    pub(super) told: Told,
+    /// The whole state after it.
+    pub(super) state_table: StateTable,
+}
+
+impl DrawnStep {
+    pub(super) fn has(&self, kind: Kind) -> bool {
+        self.changes.iter().any(|change| change.kind == kind)
+    }
+}
+
+/// What only a step of the model has.
+#[derive(Default)]
+pub(super) struct Told {
+    /// What a mutant does wrong in it, and what it should have done.
+    pub(super) mistakes: Vec<String>,
+    /// The node's decision, and the values that the user has asked to see.
+    pub(super) values: Vec<String>,
+    /// That the faults end after it, or that a cycle begins.
+    pub(super) marks: Vec<String>,
+    /// After the last step, what else is known.
+    pub(super) remarks: Vec<String>,
+    /// The markup of the nodes.
+    pub(super) grid: String,
+    /// What a mutant's step does, and what the correct protocol does instead: lines with their classes.
+    pub(super) outputs: Vec<(&'static str, String)>,
+    /// The lines that stand for the whole step beside a stage, with their classes.
+    pub(super) brief: Vec<(&'static str, String)>,
+}
+
+/// A replica's role, as far as a band shows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum BandRole {
+    Follower,
+    PreCandidate,
+    Candidate { epoch: u64 },
+    Leader { epoch: u64 },
+}
+
+impl BandRole {
+    pub(super) fn of(node: &MemNode) -> BandRole {
+        let epoch = node.epoch().0;
+        match node.role() {
+            Role::Follower { .. } => BandRole::Follower,
+            Role::PreCandidate { .. } => BandRole::PreCandidate,
+            Role::Candidate { .. } => BandRole::Candidate { epoch },
+            Role::Leader(_) => BandRole::Leader { epoch },
+        }
+    }
+}
+
+impl TraceSteps {
+    /// The lanes of the replicas, from the left. Each has the id that the model has there.
+    pub(super) fn lanes(&self) -> impl Iterator<Item = NodeId> + use<> {
+        NODES.into_iter().take(self.members.len())
+    }
+
+    /// Prepares `trace`.
+    pub fn of(trace: &Trace) -> Result<TraceSteps, ReplayError> {
+        let explainer = Explainer::of(trace)?;
+        Ok(TraceSteps::drawn(explainer.system(), &explainer.explain()?, true))
+    }
+
+    /// Prepares a path through `system`. Only a page needs a grid for each step.
+    pub fn drawn(system: &System, explained: &Explained, has_grids: bool) -> TraceSteps {
+        let Claimed { trace, claim } = &explained.claimed;
+        let mut sent_messages = SentMessages::new(system.scope.network);
+        sent_messages.delivers_latest = claim.run.is_some();
+        let mut steps = Vec::from_iter((0..explained.states.len()).map(|number| {
+            let mut step = state_after(system, explained, number, has_grids);
+            if let Some(action) = trace.steps[..number].last() {
+                let before = &explained.states[number - 1];
+                let transition = system
+                    .perform(before, action)
+                    .expect("the step has led to the next state");
+                let taken = Step {
+                    before,
+                    action,
+                    transition: &transition,
+                };
+                sent_messages.take(number, system, &taken);
+                step.node = Some(match action {
+                    Action::ClientRequest { .. } => CLIENT,
+                    _ => action.node(),
+                });
+                let description = Description::of(system, before, action);
+                step.told.values.splice(..0, description.decision());
+                step.description = description.event;
+                step.changes.extend(changes::of(&taken));
+            }
+            step
+        }));
+        let sent_messages = sent_messages.all;
+        for (number, step) in steps.iter_mut().enumerate() {
+            step.sends = sends(
+                TakenBy::Protocol,
+                sent_messages.iter().filter(|sent| sent.sent == number),
+            );
+        }
+        steps[trace.steps.len()].told.remarks = explained.remarks.clone();
+        let (title, mut about) = match trace.mutant.as_deref().and_then(mutants::find) {
+            Some(mutant) => (
+                format!("{} in the scope {}", mutant.name, trace.scope),
+                format!("What is wrong with this protocol: {}.", mutant.description),
+            ),
+            None => (
+                format!("{} steps in the scope {}", trace.steps.len(), trace.scope),
+                system.scope.description.to_owned(),
+            ),
+        };
+        about.extend(
+            claim
+                .question
+                .as_ref()
+                .map(|question| format!(" The question: {question}.")),
+        );
+        TraceSteps {
+            repeats_from: claim.run.and_then(|run| run.cycle_from),
+            taken_by: TakenBy::Protocol,
+            title,
+            about,
+            divergence: None,
+            members: explained.states[0]
+                .all()
+                .map(|replica| replica.node().id())
+                .collect(),
+            rows: ROWS.map(|(name, _)| name).into(),
+            has_client: sent_messages.iter().any(SentMessage::is_clients)
+                || steps.iter().any(|step| step.node == Some(CLIENT)),
+            steps,
+            sent_messages,
+        }
+    }
+
+    /// A title for the state after a step, and the tables before that step and after it.
+    pub(crate) fn around(&self, number: usize) -> (String, [&StateTable; 2]) {
+        let title = match number {
+            0 => "The start".to_owned(),
+            _ => format!("After step {number}: {}", self.steps[number].description),
+        };
+        (
+            title,
+            [number.saturating_sub(1), number].map(|number| &self.steps[number].state_table),
+        )
+    }
+}
+
+/// What there is to say about the state after so many steps.
+fn state_after(system: &System, explained: &Explained, number: usize, has_grid: bool) -> DrawnStep {
+    let Explained { states, failures, .. } = explained;
+    let (state, run, previous) = (
+        &states[number],
+        explained.claimed.claim.run,
+        number.checked_sub(1),
+    );
+    let violated = properties::violated(system, state);
+    let violated_before = previous.map_or(0, |before| properties::violated(system, &states[before]));
+    let mut violations = properties::reasons(system, state, violated & !violated_before);
+    if !violations.is_empty() {
+        violations.extend(sessions(system, state, violated));
+    }
+    if previous.is_none_or(|before| failures[before].is_none()) {
+        violations.extend(failures[number].clone());
+    }
+    let grid = has_grid.then(|| {
+        let mut violations = properties::reasons(system, state, violated);
+        violations.extend(failures[number].clone());
+        let mut figure = Figure::of(system, state);
+        figure.faults = Fault::on_path(explained, number);
+        figure.violations = &violations;
+        figure.nodes()
+    });
+    let mistakes = explained.mistakes.iter().filter(|mistake| mistake.step == number);
+    let is_mistaken = mistakes.clone().any(|mistake| mistake.is_in_step);
+    let outputs = mistakes.clone().flat_map(|Mistake { outputs, .. }| {
+        [
+            ("wrong", format!("✗ {}", outputs[0])),
+            ("right", outputs[1].clone()),
+        ]
+    });
+    let outputs = Vec::from_iter(outputs);
+    let mistakes = Vec::from_iter(mistakes.map(|mistake| mistake.text()));
+    let mut state_table = StateTable::of(state);
+    if let Some(run) = run.filter(|run| run.faulty_steps < number) {
+        mark_lost(&mut state_table.network, state, &states[run.faulty_steps], run);
+    }
+    DrawnStep {
+        node: None,
+        description: initial_text(state),
+        sends: Vec::new(),
+        changes: Vec::from_iter(is_mistaken.then(changes::mistake)),
+        band_roles: state.all().map(|replica| BandRole::of(replica.node())).collect(),
+        violations,
+        told: Told {
+            mistakes,
+            values: explained.values[number].clone(),
+            marks: run.map(|run| run.before(number + 1)).unwrap_or_default(),
+            remarks: Vec::new(),
+            grid: grid.unwrap_or_default(),
+            outputs,
+            brief: Vec::new(),
+        },
+        state_table,
+    }
+}
+
+/// The model keeps a lost message in flight. `lines` are those of the messages of `state`, and the faults have ended at `end`.
+fn mark_lost(lines: &mut [String], state: &State, end: &State, run: FairRun) {
+    let mut lost = Vec::from_iter(end.network.envelopes().filter(|it| !liveness::is_repeated(it)));
+    for (line, envelope) in lines.iter_mut().zip(state.network.envelopes()) {
+        let was_in_flight = lost.extract_if(.., |it| *it == envelope).next().is_some();
+        if was_in_flight
+            || run
+                .away
+                .is_some_and(|away| [envelope.from, envelope.to].contains(&away))
+        {
+            *line += " (lost)";
+        }
+    }
+}
+
+/// If a property of sessions is violated: what each session would get from each replica.
+fn sessions(system: &System, state: &State, violated: u64) -> Vec<String> {
+    let of_sessions = [
+        "read your writes",
+        "no silent loss",
+        "compaction keeps the epoch history",
+    ];
+    if !properties::names(violated)
+        .iter()
+        .any(|name| of_sessions.contains(name))
+    {
+        return Vec::new();
+    }
+    let session = |ack: &Ack| {
+        let answers = state.all().map(|replica| {
+            let node = replica.node();
+            let words = |answer| match (answer, node.store().get(system.key())) {
+                (SessionRead::Answer, Some(found)) => String::from_utf8_lossy(&found.value).into_owned(),
+                (SessionRead::Answer, None) => "no value".to_owned(),
+                (SessionRead::NotCaughtUp, _) => "NotCaughtUp".to_owned(),
+                (SessionRead::Lost(_), _) => "LOST".to_owned(),
+            };
+            let given = words(system.rules.session_read(node.log(), node.applied(), ack.at));
+            match words(katakv_core::session_read(node.log(), node.applied(), ack.at)) {
+                right if right == given => format!("{} would answer {given}", node.id()),
+                right => format!(
+                    "{} would answer {given}, which is WRONG: it must be {right}",
+                    node.id()
+                ),
+            }
+        });
+        format!(
+            "If the session that wrote v{} read now: {}.",
+            ack.write,
+            Vec::from_iter(answers).join("; ")
+        )
+    };
+    state.ledger.acks.iter().map(session).collect()
+}
+
+fn initial_text(state: &State) -> String {
+    let leader = state.all().find(|replica| replica.node().serving());
+    match leader.map(|leader| leader.node()) {
+        Some(leader) => format!(
+            "Start: {} leads epoch {} and serves",
+            leader.id(),
+            leader.epoch().0
+        ),
+        None => "Start: three empty disks".into(),
+    }
+}
+
+/// The messages of a step, in a trace that has ended.
+pub(super) fn sends<'a>(taken_by: TakenBy, sent: impl Iterator<Item = &'a SentMessage>) -> Vec<String> {
+    by_receivers(sent.filter(|sent| !sent.is_at_once()), |sent| {
+        sent.label_with(&format!(", {}", taken_by.undelivered()))
+    })
+}
+
+/// Messages, those with the same text in one line: `to n1 and n2: Append e1:2`.
+pub(super) fn by_receivers<'a>(
+    sent: impl Iterator<Item = &'a SentMessage>,
+    text_of: impl Fn(&SentMessage) -> String,
+) -> Vec<String> {
+    let mut lines: Vec<(String, Vec<String>)> = Vec::new();
+    for sent in sent {
+        let text = text_of(sent);
+        let to = sent.names[1].clone();
+        match lines
+            .iter_mut()
+            .find(|(known, receivers)| *known == text && !receivers.contains(&to))
+        {
+            Some((_, receivers)) => receivers.push(to),
+            None => lines.push((text, vec![to])),
+        }
+    }
+    let lines = lines.into_iter();
+    lines
+        .map(|(text, receivers)| format!("to {}: {text}", receivers.join(" and ")))
+        .collect()
+}

@@ -1,0 +1,210 @@
+//! The other future of a counterexample: its steps under the sound rules.
+
+use super::mistakes::{FAIR_STEPS_MAX, Harm, Taken, Trial, Wrong, attempt, enabled};
+use super::{Explained, Explainer};
+use katakv_model_actors::process::text::{clauses, listed};
+use katakv_model_actors::{Action, State, scopes};
+use katakv_model_search::liveness::{Liveness, Point};
+use katakv_model_search::outline::outline;
+use katakv_model_trace::{Claimed, FairRun, Trace};
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+/// What the sound protocol makes of a mutant's path.
+pub struct SoundFuture {
+    /// A path of the sound protocol, with the question of the mutant's path.
+    pub claimed: Claimed,
+    /// For each step of the mutant: the numbers of the steps in its place, or why there is none. All but the
+    /// last of them are syncs, for which the sound protocol waits. In place of a cycle, the path goes on beyond them.
+    pub counterparts: Vec<Result<RangeInclusive<usize>, String>>,
+    /// A sentence on the violation that is gone, if it is.
+    pub ending: Option<String>,
+}
+
+/// Why the sound protocol, after the steps `so_far`, has no step in the place of `taken`.
+fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
+    let sound = &trial.sound.faulty;
+    let first = sound.initial();
+    let state = so_far.last().map_or(&first, |last| &last.transition.state);
+    let is_ignored =
+        |it: &Action| outline(it) == outline(&taken.action) && attempt(sound, state, it).is_none();
+    let is_in_flight = |state: &State| {
+        let mut envelopes = state.network.envelopes();
+        envelopes.any(|it| {
+            let (from, to, msg) = (it.from, it.to, it.msg.clone());
+            Action::Deliver { from, to, msg } == taken.action
+        })
+    };
+    let was_dropped = || {
+        !is_in_flight(state)
+            && so_far.iter().any(|it| is_in_flight(&it.before))
+            && so_far.iter().all(|it| it.action != taken.action)
+    };
+    match taken.action {
+        Action::Sync { node } => format!("{node} has nothing to sync."),
+        Action::Deliver { .. } if enabled(sound, state).iter().any(is_ignored) => {
+            "The message arrives, and changes nothing.".to_owned()
+        }
+        Action::Deliver { to, .. } if was_dropped() => {
+            format!("The message was sent, but {to} no longer accepts it.")
+        }
+        _ => "This step is not possible in this run.".to_owned(),
+    }
+}
+
+/// Says how the steps that the sound protocol has `taken` differ from the mutant's `steps`.
+fn difference(steps: &[Action], taken: &[Taken]) -> Option<String> {
+    let mut missing = Vec::new();
+    let mut other_messages = Vec::new();
+    let mut other_steps = Vec::new();
+    for (number, step) in (1..).zip(steps) {
+        match taken.iter().find(|it| it.place == Some(number)) {
+            None => missing.push(number),
+            Some(same) if same.action == *step => {}
+            Some(_) if matches!(step, Action::Deliver { .. }) => other_messages.push(number),
+            Some(other) => other_steps.push(format!("has “{}” as step {number}", other.action)),
+        }
+    }
+    let numbered = |words, numbers: &[usize]| match numbers {
+        [] => None,
+        [one] => Some(format!("{words} step {one}")),
+        _ => Some(format!("{words} steps {}", listed(numbers))),
+    };
+    let added = taken.iter().filter(|it| it.place.is_none());
+    let syncing = listed(BTreeSet::from_iter(added.map(|it| it.action.node())));
+    let mut phrases = Vec::from_iter((!syncing.is_empty()).then(|| format!("waits for a sync at {syncing}")));
+    phrases.extend(numbered(
+        "delivers its own version of the message in",
+        &other_messages,
+    ));
+    phrases.extend(other_steps);
+    phrases.extend(numbered("cannot take", &missing));
+    (!phrases.is_empty()).then(|| format!("On the initial path, the correct protocol {}.", clauses(phrases)))
+}
+
+/// A fair run of the sound protocol that begins like `taken`: how many of those steps it keeps, and its further steps up to
+/// the goal of `property`.
+fn to_the_goal(
+    trial: &Trial<'_>,
+    property: &Liveness,
+    run: FairRun,
+    taken: &[Taken],
+) -> Option<(usize, Vec<Action>)> {
+    let (runs, (faulty, fair)) = (trial.sound, taken.split_at(run.faulty_steps));
+    let end = match faulty.last() {
+        Some(last) => Point::faulty(last.transition.state.clone(), Some((&last.before, &last.action))),
+        None => Point::faulty(runs.faulty.initial(), None),
+    };
+    let (mut point, mut kept) = (runs.end_faults(&end, run.away), faulty.len());
+    for Taken { action, .. } in fair {
+        let mut possible = runs.steps(&point).into_iter();
+        let Some(next) = possible.find(|next| next.step() == Some(action)) else {
+            break;
+        };
+        (point, kept) = (next, kept + 1);
+    }
+    let mut further = Vec::new();
+    while further.len() < FAIR_STEPS_MAX {
+        if property.eventually.is_true(&point.moment(&runs.faulty)).ok()? {
+            return Some((kept, further));
+        }
+        point = runs.steps(&point).into_iter().next()?;
+        further.push(point.step()?.clone());
+    }
+    None
+}
+
+/// The trace of a fair run. The end of the faults loses messages, which an ordered network would have to deliver first.
+fn possible(trial: &Trial<'_>, steps: Vec<Action>) -> Option<Trace> {
+    let scope = trial.sound.faulty.scope;
+    let scopes = [scope]
+        .into_iter()
+        .chain(scopes::with(scope, "network=Unordered"));
+    let mut traces = scopes.map(|scope| Trace::new(scope.name, None, steps.clone()));
+    traces.find(|trace| trace.system().is_ok_and(|system| trace.replay(&system).is_ok()))
+}
+
+impl Explainer {
+    /// The steps of the trace, as nearly as the sound protocol can take them, and a sentence on what differs.
+    /// `states` are those along the trace.
+    pub(crate) fn sound_steps(&self, states: &[State]) -> (Vec<Action>, Option<String>) {
+        let steps = &self.claimed.trace.steps;
+        // This `Trial` only replays the steps, so its `harm` is an unused placeholder.
+        let trial = Trial {
+            mutant: &self.runs,
+            sound: &self.sound,
+            steps,
+            states,
+            harm: Harm::Stuck,
+        };
+        let taken = trial.take_again(steps.len(), &Wrong::new());
+        let difference = difference(steps, &taken);
+        (taken.into_iter().map(|taken| taken.action).collect(), difference)
+    }
+
+    /// `None` unless `explained` is a counterexample of a mutant.
+    pub fn sound_future(&self, explained: &Explained) -> Option<SoundFuture> {
+        let Claimed { trace, claim } = &explained.claimed;
+        let trial = Trial {
+            mutant: &self.runs,
+            sound: &self.sound,
+            steps: &trace.steps,
+            states: &explained.states,
+            harm: self.mutant.and(self.harm(explained))?,
+        };
+        let nowhere = Wrong::new();
+        let everywhere = Wrong::from_iter(0..trial.afterwards());
+        let sound = trial.take_again(trace.steps.len(), &nowhere);
+        let mut counterparts = Vec::new();
+        // After each step of the mutant, how many the sound protocol has taken.
+        let mut counts = vec![0];
+        for taken in trial.take_again(trace.steps.len(), &everywhere) {
+            let before = counts[counterparts.len()];
+            let same = sound.iter().position(|other| other.place == taken.place);
+            counts.push(same.map_or(before, |index| index + 1));
+            let numbers = same.map(|index| before + 1..=index + 1);
+            counterparts.push(numbers.ok_or_else(|| why_not(&trial, &taken, &sound[..before])));
+        }
+        let mut claim = claim.clone();
+        if let Some(run) = &mut claim.run {
+            run.faulty_steps = counts[run.faulty_steps];
+            run.cycle_from = None;
+        }
+        let steps = sound.iter().map(|taken| taken.action.clone());
+        let mut path = Trace::new(&trace.scope, None, steps.collect());
+        let mut ending = match trial.harm {
+            Harm::Violates(property) => format!("“{}” holds in every state of this run.", property.name),
+            Harm::Is(condition, value) => format!("`{}` is never {value} in this run.", condition.text()),
+            Harm::Stuck => "From here the replicas can recover.".to_owned(),
+            Harm::Misses(..) => {
+                "After the same faults, the fair run nearest to these steps ends in no such cycle.".to_owned()
+            }
+        };
+        // The steps of a cycle leave out what the correct protocol sends, so they end where it still looks stuck.
+        if let (Harm::Misses(property, _), Some(run)) = (trial.harm, claim.run)
+            && let Some((kept, further)) = to_the_goal(&trial, property, run, &sound)
+            && let Some(whole) = possible(&trial, [&path.steps[..kept], &further].concat())
+        {
+            // From here on the two runs have nothing in common, and each row has the next step of both.
+            let parting = counterparts
+                .iter()
+                .rposition(|it| it.as_ref().is_ok_and(|it| *it.end() <= kept));
+            let later = counterparts.iter_mut().skip(parting.map_or(0, |last| last + 1));
+            for (number, counterpart) in (kept + 1..).zip(later) {
+                *counterpart = (number <= whole.steps.len())
+                    .then_some(number..=number)
+                    .ok_or(String::new());
+            }
+            ending = format!(
+                "After the same faults, this run reaches the goal of “{}”.",
+                property.name
+            );
+            path = whole;
+        }
+        Some(SoundFuture {
+            claimed: Claimed { trace: path, claim },
+            counterparts,
+            ending: (!trial.does_harm(&nowhere)).then_some(ending),
+        })
+    }
+}

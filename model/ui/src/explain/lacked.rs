@@ -1,0 +1,76 @@
+//! The path that a mutant lacks, if a missing witness catches it, and where the mutant leaves that path.
+
+use super::mistakes::{Harm, Trial};
+use super::{Explainer, Mistake};
+use katakv_core::Sound;
+use katakv_model_actors::properties::witnesses;
+use katakv_model_actors::{System, scopes};
+use katakv_model_mutants::{self as mutants, Killer, Mutant};
+use katakv_model_search::shortest;
+use katakv_model_trace::Trace;
+use std::collections::BTreeMap;
+use std::sync::{LazyLock, OnceLock};
+
+/// What a mutant lacks.
+pub(crate) struct Lacked {
+    pub(crate) mutant: &'static Mutant,
+    /// The sound protocol's shortest path to the witness.
+    pub(crate) correct: Trace,
+    /// The mutant's steps along that path, up to its mistake.
+    pub(crate) departure: Trace,
+    pub(crate) mistake: Mistake,
+}
+
+impl Lacked {
+    /// `None` if the mutant has a counterexample. Each page of the mutant asks, so the search's result is kept.
+    pub(crate) fn of(mutant: &'static Mutant) -> Option<&'static Lacked> {
+        static FOUND: LazyLock<BTreeMap<&str, OnceLock<Option<Lacked>>>> =
+            LazyLock::new(|| mutants::ALL.iter().map(|it| (it.name, OnceLock::new())).collect());
+        FOUND
+            .get(mutant.name)?
+            .get_or_init(|| Lacked::search(mutant))
+            .as_ref()
+    }
+
+    fn search(mutant: &'static Mutant) -> Option<Lacked> {
+        let witness = witnesses::all().find(|witness| mutant.killed_by == Killer::Witness(witness.name))?;
+        let sound = System::new(scopes::find(mutant.scope)?, &Sound);
+        let steps = shortest::paths_to_witnesses(&sound, shortest::UNIQUE_MAX, &[witness]).pop()??;
+        let correct = Trace::new(mutant.scope, None, steps);
+        let (steps, states) = (&correct.steps, correct.replay(&sound).ok()?);
+        let explainer = Explainer::of(&Trace::new(mutant.scope, Some(mutant.name), Vec::new())).ok()?;
+        let trial = Trial {
+            mutant: &explainer.runs,
+            sound: &explainer.sound,
+            steps,
+            states: &states,
+            harm: Harm::Stuck,
+        };
+        // A mutant that cannot elect the scope's first leader has left the path before its first step.
+        let number = if trial.mutant.faulty.initial().all().eq(states[0].all()) {
+            (1..=steps.len()).find(|it| trial.departs(&states[it - 1], &steps[it - 1]))?
+        } else {
+            0
+        };
+        let departure = Trace::new(mutant.scope, Some(mutant.name), steps[..number].to_vec());
+        departure.replay(&trial.mutant.faulty).ok()?;
+        let mut mistake = trial.tell(number);
+        mistake.consequence = format!("With the mistake, “{}” never happens.", witness.name);
+        Some(Lacked {
+            mutant,
+            correct,
+            departure,
+            mistake,
+        })
+    }
+}
+
+/// The sound protocol's shortest path to the witness of `mutant`, and where the mutant first leaves it.
+pub fn lacked_path(mutant: &Mutant) -> Option<String> {
+    let Lacked { correct, mistake, .. } = Lacked::of(mutants::find(mutant.name)?)?;
+    Some(format!(
+        "The correct protocol gets there like this:\n{}{}",
+        correct.with_violations().ok()?,
+        mistake.text()
+    ))
+}

@@ -1,0 +1,304 @@
+//! A mistake in three parts: the wrong decision, the correct one, and the consequence.
+//!
+//! Both decisions are made in the same state. The consequence is read off the mutant's own path. A later step is
+//! no consequence if it ends alike under the sound rules.
+
+use super::contrast::{self, pair};
+use super::mistakes::{Harm, Trial, Wrong, enabled};
+use super::{Mistake, answers, without_method};
+use katakv_core::{Effect, Entry, EntryId, Input, Log};
+use katakv_model_actors::words::{records::without_ids, subject};
+use katakv_model_actors::{Action, Envelope, Msg, State, System, Transition};
+use katakv_model_search::decisions;
+use katakv_model_search::liveness::Point;
+use katakv_model_search::own::Moment;
+use katakv_model_trace::difference::Phrases;
+use katakv_model_trace::{Description, short_text};
+
+/// A mistake that comes after the path is looked for in so many steps of a fair run.
+const LATER_STEPS_MAX: usize = 200;
+
+const IN_AN_ANSWER: &str = "is in an answer";
+
+/// The wrong decision and the correct one; and the effect in the same step, unless they already state it.
+type Told = ([String; 2], Option<String>);
+
+/// A state after a step, and the effects of that step.
+type After<'a> = (&'a State, &'a [Effect]);
+
+/// A delivery without effect has no transition.
+fn after<'a>(before: &'a State, transition: Option<&'a Transition>) -> After<'a> {
+    transition.map_or((before, &[]), |it| (&it.state, &it.effects))
+}
+
+impl Trial<'_> {
+    /// The mistake at `place`.
+    pub(super) fn tell(&self, place: usize) -> Mistake {
+        let found = match place {
+            0 => self.before_the_start(),
+            _ if place == self.afterwards() => self.in_an_answer().or_else(|| self.later()),
+            _ => {
+                let told = self.in_step(&self.states[place - 1], &self.steps[place - 1]);
+                Some((format!("is in step {place}"), told))
+            }
+        };
+        let (location, ([wrong, correct], effect)) = found.unwrap_or_else(|| {
+            let decisions = pair("the cluster", "fails in the state that they lead to", "does not");
+            ("is in none of these steps".to_owned(), (decisions, None))
+        });
+        let consequence = match (effect, self.sequel(place)) {
+            (Some(effect), Some(sequel)) => format!("{effect} Then, {sequel}"),
+            (Some(effect), None) => effect,
+            (None, Some(sequel)) => format!("With the mistake, {sequel}"),
+            (None, None) => self.ending(),
+        };
+        let is_in_step = (1..=self.steps.len()).contains(&place);
+        let effects = is_in_step.then(|| {
+            let (before, action) = (&self.states[place - 1], &self.steps[place - 1]);
+            self.truncation(before, action)
+                .or_else(|| self.effect(before, action).1)
+        });
+        // A failed check is no output, and the decision before it says more.
+        let effects = effects
+            .flatten()
+            .filter(|[wrong, _]| !wrong.contains("fails a check"));
+        let outputs = effects.unwrap_or_else(|| {
+            let is_here = is_in_step || location.starts_with(IN_AN_ANSWER);
+            let lead = if is_here {
+                String::new()
+            } else {
+                format!("The mistake {location}: ")
+            };
+            [lead + &wrong, without_method(&correct)]
+        });
+        Mistake {
+            step: place.min(self.steps.len()),
+            is_in_step,
+            outputs,
+            wrong: format!("The mistake {location}: {wrong}"),
+            correct,
+            consequence,
+        }
+    }
+
+    /// The outcome of a later step: the next crash of the mistaken replica, which shows what its disk lacks,
+    /// or else the last step of a replica up to the violation.
+    fn sequel(&self, place: usize) -> Option<String> {
+        if let Harm::Stuck | Harm::Misses(..) = self.harm {
+            return None;
+        }
+        let mistaken = self.steps.get(place.checked_sub(1)?)?.node();
+        let is_crash = |step: &Action| matches!(step, Action::Crash { node, .. } if *node == mistaken);
+        let mut later = (place..self.steps.len())
+            .filter(|index| self.states[0].find(self.steps[*index].node()).is_some());
+        let crash = later.clone().find(|index| is_crash(&self.steps[*index]));
+        crash.into_iter().chain(later.next_back()).find_map(|index| {
+            let outcome =
+                Description::of(&self.mutant.faulty, &self.states[index], &self.steps[index]).outcome()?;
+            let sound = self.sound_outcome(index + 1).unwrap_or_default();
+            let mut clauses = outcome.trim_end_matches('.').split(", and ");
+            let differs = clauses.any(|clause| !sound.contains(clause));
+            differs.then(|| format!("in step {}, {outcome}", index + 1))
+        })
+    }
+
+    /// The outcome of the step at `place` if the whole path is taken under the sound rules.
+    fn sound_outcome(&self, place: usize) -> Option<String> {
+        let taken = self
+            .take_again(place, &Wrong::new())
+            .pop()
+            .filter(|it| it.place == Some(place))?;
+        Description::of(&self.sound.faulty, &taken.before, &taken.action).outcome()
+    }
+
+    fn ending(&self) -> String {
+        match self.harm {
+            Harm::Violates(property) => format!("The mistake leads to the violation of “{}”.", property.name),
+            Harm::Misses(property, _) => {
+                format!("The mistake leads to the violation of “{}”.", property.name)
+            }
+            Harm::Is(condition, value) => format!("The mistake makes `{}` {value}.", condition.text()),
+            Harm::Stuck => "The mistake keeps the replicas from recovering.".to_owned(),
+        }
+    }
+
+    /// How the two protocols differ in a step. If no rule of the core decides it, their effects are compared.
+    fn in_step(&self, before: &State, action: &Action) -> Told {
+        let (mutant, sound) = (&self.mutant.faulty, &self.sound.faulty);
+        let is_allowed = |system: &System| enabled(system, before).contains(action);
+        let (decision, (subject, effects)) = if is_allowed(mutant) && !is_allowed(sound) {
+            let subject = subject(action);
+            let accepts = match action {
+                Action::Timeout { .. } => "accepts this timeout",
+                _ => "accepts this request",
+            };
+            let effects = pair(&subject, accepts, "does not");
+            (decisions::decisive(mutant, is_allowed), (subject, Some(effects)))
+        } else {
+            let outcome = |system: &System| system.perform(before, action).map(|it| (it.state, it.effects));
+            (decisions::decisive(mutant, outcome), self.effect(before, action))
+        };
+        let cause = decision
+            .map(|decision| decision.told(&subject))
+            .or_else(|| self.misread(before, action));
+        match (cause, effects) {
+            (Some(told), Some([effect, _])) => {
+                let quoted = told[0].split(['“', '”']).nth(1).unwrap_or_default();
+                let effect = effect.replace(&format!("sends “{quoted}”"), "sends it");
+                (told, Some(format!("With the mistake, {effect}")))
+            }
+            (Some(told), None) | (None, Some(told)) => (told, None),
+            (None, None) => (
+                pair(&subject, "takes this step", "ends it in another state"),
+                None,
+            ),
+        }
+    }
+
+    /// How a mutant changes the message of a step before its replica takes it, if it does.
+    fn misread(&self, before: &State, action: &Action) -> Option<[String; 2]> {
+        let Action::Deliver {
+            from,
+            to,
+            msg: Msg::Peer(message),
+        } = action
+        else {
+            return None;
+        };
+        let (from, sent) = (*from, message.clone());
+        let mut input = Input::Receive { from, message: sent };
+        self.mutant
+            .faulty
+            .rules
+            .edit_input(before.find(*to)?.node(), &mut input);
+        let wrong = match input {
+            Input::Receive { message: taken, .. } if taken != *message => {
+                format!("treats the message as if it were “{taken}”")
+            }
+            Input::Resume => "ignores the message".to_owned(),
+            _ => return None,
+        };
+        let right = without_ids(&format!("takes it as it is: “{message}”"));
+        Some(pair(&to.to_string(), &wrong, &right))
+    }
+
+    /// The first entry that a message removes from a log, although the correct protocol keeps it. The record of that
+    /// step names only the entries that stay.
+    fn truncation(&self, before: &State, action: &Action) -> Option<[String; 2]> {
+        let Action::Deliver { to, .. } = action else {
+            return None;
+        };
+        let sides = [self.mutant, self.sound].map(|runs| runs.faulty.perform(before, action));
+        let [wrong, right] = sides.each_ref().map(|side| after(before, side.as_ref()).0);
+        let [had, has, keeps] =
+            [before.find(*to)?, wrong.find(*to)?, right.find(*to)?].map(|it| it.node().log());
+        let is_gone =
+            |entry: &&Entry| keeps.entry(entry.id.index) == Some(*entry) && has.last().index < entry.id.index;
+        let entry = had
+            .all()
+            .iter()
+            .find(is_gone)
+            .filter(|_| has.last() != EntryId::ZERO)?;
+        Some(pair(&to.to_string(), &format!("truncates “{entry}”"), "keeps it"))
+    }
+
+    /// Whom a step leaves otherwise than under the sound protocol, and how, if that can be said.
+    fn effect(&self, before: &State, action: &Action) -> (String, Option<[String; 2]>) {
+        let (node, subject) = (action.node(), subject(action));
+        let sides = [self.mutant, self.sound].map(|runs| runs.faulty.perform(before, action));
+        let [wrong, right] = sides.each_ref().map(|side| after(before, side.as_ref()));
+        let in_memory = |(state, effects): After<'_>| Phrases::default().effects(effects).state(state, node);
+        let on_disk = |(state, _): After<'_>| Phrases::default().disk(state, node);
+        let differences = [
+            in_memory(wrong).against(in_memory(right)),
+            on_disk(wrong).against(on_disk(right)),
+        ];
+        let told = differences
+            .iter()
+            .find_map(|difference| contrast::sentences(&subject, difference));
+        // A message that a replica refuses because of a restart is dropped at once.
+        let is_refused = |late: &&Envelope| right.0.network.envelopes().all(|kept| kept != *late);
+        match wrong.0.network.envelopes().find(is_refused) {
+            Some(Envelope {
+                msg: request @ Msg::Request(_),
+                ..
+            }) if matches!(action, Action::ClientRequest { .. }) => {
+                let is_sound = |sent: &&Envelope| wrong.0.network.envelopes().all(|other| other != *sent);
+                let told = right.0.network.envelopes().find(is_sound).map(|sound| {
+                    let right = format!("instead sends “{}”", sound.msg);
+                    pair("the client", &format!("sends “{request}”"), &right)
+                });
+                ("the client".to_owned(), told)
+            }
+            Some(late) if wrong.1 == right.1 && told.is_none() => {
+                let wrong = format!("stays open to the late message “{late}”");
+                let told = pair(&late.to.to_string(), &wrong, "refuses it from now on");
+                (late.to.to_string(), Some(told))
+            }
+            _ => (subject, told),
+        }
+    }
+
+    fn before_the_start(&self) -> Option<(String, Told)> {
+        // The mutant's own way may end before the step that it gets wrong.
+        let mut ways = [self.mutant, self.sound].into_iter();
+        ways.find_map(|runs| self.on_the_way(&runs.faulty))
+    }
+
+    /// The first departure on the way of `system` to its first state.
+    fn on_the_way(&self, system: &System) -> Option<(String, Told)> {
+        let mut state = system.empty();
+        for action in system.prelude() {
+            if self.departs(&state, &action) {
+                let told = self.in_step(&state, &action);
+                let action = short_text(system, &state, &action);
+                return Some((format!("comes before step 1, at “{action}”"), told));
+            }
+            state = system.perform(&state, &action)?.state;
+        }
+        None
+    }
+
+    /// The first departure in a fair run from the end of the path.
+    fn later(&self) -> Option<(String, Told)> {
+        let end = Point::faulty(self.states[self.steps.len()].clone(), None);
+        let away = match self.harm {
+            Harm::Misses(_, run) => run.away,
+            _ => None,
+        };
+        let mut point = self.sound.end_faults(&end, away);
+        for _ in 0..LATER_STEPS_MAX {
+            let next = self.sound.steps(&point);
+            let mut actions = next.iter().filter_map(Point::step);
+            if let Some(action) = actions.find(|it| self.departs(&point.state, it)) {
+                let told = self.in_step(&point.state, action);
+                let action = short_text(&self.mutant.faulty, &point.state, action);
+                return Some((
+                    format!("comes after these steps. In one run from here it is at “{action}”"),
+                    told,
+                ));
+            }
+            point = next.into_iter().next()?;
+        }
+        None
+    }
+
+    fn in_an_answer(&self) -> Option<(String, Told)> {
+        let (steps, mutant) = (self.steps.len(), &self.mutant.faulty);
+        let state = &self.states[steps];
+        let violation = match self.harm {
+            Harm::Violates(property) => (property.why)(mutant, state),
+            Harm::Misses(property, run) => property.eventually.why(&Moment {
+                away: run.away,
+                ..Moment::new(mutant, state, None)
+            }),
+            _ => None,
+        };
+        let told = answers::wrong_one(mutant, &self.sound.faulty, state, &violation.unwrap_or_default())?;
+        let location = match steps {
+            0 => format!("{IN_AN_ANSWER}, in the first state"),
+            _ => format!("{IN_AN_ANSWER}, after step {steps}"),
+        };
+        Some((location, (told, None)))
+    }
+}

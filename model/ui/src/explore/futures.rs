@@ -1,0 +1,71 @@
+//! The page behind "Take the correct rule": a mutant's path beside that of the correct protocol.
+
+use super::address::Setting;
+use super::banner::{Banner, told};
+use super::view::paragraphs;
+use crate::diagram::figure::{Detail, Fault, Figure};
+use crate::diagram::{self, TraceSteps, escape};
+use crate::explain::{Explained, Explainer};
+use katakv_model_actors::{Action, System};
+use katakv_model_search::own::Language;
+
+fn last_nodes(system: &System, explained: &Explained, violations: &[String]) -> String {
+    let end = explained.claimed.trace.steps.len();
+    let mut figure = Figure::of(system, &explained.states[end]);
+    figure.faults = Fault::on_path(explained, end);
+    figure.details = &[Detail::Vote];
+    figure.violations = violations;
+    figure.nodes()
+}
+
+impl Banner {
+    /// The markup of both futures: of the whole path, or else of its first steps up to `now`.
+    pub(super) fn futures(&self, now: usize, language: &dyn Language) -> Result<String, String> {
+        let whole = &self.opened.claimed.trace.steps;
+        let with_mistake = |steps: &[Action]| {
+            self.explainers.iter().find_map(|explainer| {
+                let wrong = explainer.along(steps).ok().filter(|it| !it.mistakes.is_empty())?;
+                Some((explainer.sound_future(&wrong)?, wrong))
+            })
+        };
+        let found = with_mistake(whole).or_else(|| with_mistake(whole.get(..now)?));
+        let (future, wrong) = found.ok_or("no mistake of a mutant leads to a violation on this path")?;
+        let explainer = Explainer::new(future.claimed.clone(), language)?;
+        let sound = explainer
+            .explain()
+            .map_err(|error| format!("under today's correct protocol, {error}"))?;
+        let (wrong_ending, violations) = self.verdict(self.system(), &wrong, &[], None);
+        let (sound_ending, remaining) = self.verdict(explainer.system(), &sound, &[], None);
+        let (rows, first) = diagram::side_by_side(
+            &TraceSteps::drawn(self.system(), &wrong, false),
+            &TraceSteps::drawn(explainer.system(), &sound, false),
+            &future,
+        );
+        let mistake = &wrong.mistakes[0];
+        let difference = match first {
+            None => "the steps are the same, and the first difference comes after them.".to_owned(),
+            // A cycle only repeats what was a mistake the first time, too.
+            Some(first)
+                if wrong.claimed.claim.run.is_none() && mistake.is_in_step && first < mistake.step =>
+            {
+                format!(
+                    "the first difference is in step {first}, and the first that the violation needs in step {}.",
+                    mistake.step
+                )
+            }
+            Some(first) => format!("the first difference is in step {first}."),
+        };
+        Ok(format!(
+            include_str!("futures.html"),
+            title = escape(&self.title),
+            difference = difference,
+            mistakes = told(&wrong.mistakes),
+            address = escape(&Setting::default().address_of(&future.claimed, language)?),
+            wrong_ending = wrong_ending,
+            sound_ending = paragraphs("holds", future.ending.as_deref()) + &sound_ending,
+            wrong_grid = last_nodes(self.system(), &wrong, &violations),
+            sound_grid = last_nodes(explainer.system(), &sound, &remaining),
+            rows = rows,
+        ))
+    }
+}

@@ -1,0 +1,325 @@
+//! What changes with each step of a game: the nodes, their buttons, the client, and the messages in flight.
+//!
+//! `page/sandbox.css` places the nodes, and moves a message from its sender to its receiver.
+
+use crate::diagram::figure::{self, Fault, Figure, token_text};
+use crate::diagram::{escape, message_label};
+use katakv_core::{AckLevel, Input, NodeId, Op, Progress, Reply, RequestBody, RequestId, Role, Store, Timer};
+use katakv_model_actors::process::text::joined;
+use katakv_model_actors::words::records::node_name;
+use katakv_model_actors::{Action, CLIENT, Disks, MemNode, Msg};
+use katakv_model_search::play::{Answer, Client, Cluster, Game, Verb};
+
+/// How many of its latest requests the client shows.
+const EXCHANGES_SHOWN: usize = 3;
+
+/// How many entries at the end of its log a node shows.
+const ENTRIES_SHOWN: usize = 6;
+
+/// The markup of the network, of each node and its buttons, of the client and its buttons, and of the
+/// internals. `step` is the number of a step to animate, and `caption` is markup.
+pub(super) fn parts(game: &Game, cluster: &Cluster, step: Option<usize>, caption: &str) -> Vec<String> {
+    let ids = cluster.ids();
+    let mut parts = vec![format!(
+        "<div class=\"ring of{}\" aria-hidden=\"true\">{}{}</div><p class=\"caption\">{caption}</p>",
+        ids.len(),
+        ring(game, cluster),
+        messages(game, cluster, step),
+    )];
+    parts.extend(
+        ids.into_iter()
+            .flat_map(|id| [node(game, cluster, id), buttons(game, cluster, id)]),
+    );
+    parts.extend([
+        client(&cluster.client),
+        put_buttons(game, cluster),
+        internals(game, cluster),
+    ]);
+    parts
+}
+
+/// Formats a count with its noun, as in `1 step` or `2 steps`.
+pub(super) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// The picture of a cluster, with its faults.
+pub(super) fn figure<'a>(game: &'a Game, cluster: &'a Cluster) -> Figure<'a> {
+    let mut figure = Figure::of(&game.system, &cluster.state);
+    figure.entries_max = ENTRIES_SHOWN;
+    let down = cluster.ids().into_iter().filter(|id| cluster.is_down(*id));
+    figure.faults.extend(down.map(|id| (id, Fault::Down)));
+    figure
+        .faults
+        .extend(cluster.isolated.iter().map(|id| (*id, Fault::CutOff)));
+    figure
+        .faults
+        .extend(cluster.stalled.iter().map(|id| (*id, Fault::Stalled)));
+    figure
+}
+
+/// The attribute that puts an element between two nodes.
+fn between(from: NodeId, to: NodeId) -> String {
+    let [from, to] = [from, to].map(node_name);
+    format!("style=\"--x0:var(--{from}x);--y0:var(--{from}y);--x1:var(--{to}x);--y1:var(--{to}y)\"")
+}
+
+fn ring(game: &Game, cluster: &Cluster) -> String {
+    let ids = cluster.ids();
+    let mut markup = format!("<b class=\"disc user\" {}>client</b>", between(CLIENT, CLIENT));
+    for (place, &id) in ids.iter().enumerate() {
+        for &peer in &ids[..place] {
+            let cut = if cluster.connects(id, peer) { "" } else { " cut" };
+            markup += &format!("<i class=\"wire{cut}\" {}></i>", between(id, peer));
+        }
+        let epoch = cluster.state.replica(id).node().epoch();
+        markup += &format!(
+            "<b class=\"disc {}\" {}>{id}<small>{epoch}</small></b>",
+            figure(game, cluster).class(id),
+            between(id, id)
+        );
+    }
+    markup
+}
+
+/// Renders a packet on each connection with messages in flight, and one for the message delivered in `step`.
+fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
+    let mark = |class: &str, from, to, label: &str| {
+        format!(
+            "<i class=\"packet {class}\" {}>{}</i>",
+            between(from, to),
+            escape(label)
+        )
+    };
+    let kind = |message: &Msg| {
+        message_label(message)
+            .split(' ')
+            .next()
+            .unwrap_or_default()
+            .to_owned()
+    };
+    let before = step.map_or(&cluster.state, |step| &game.states[step - 1]);
+    let mut envelopes = Vec::from_iter(cluster.state.network.envelopes());
+    envelopes.retain(|it| !cluster.is_down(it.from) && !cluster.is_down(it.to));
+    let mut markup = String::new();
+    for queue in envelopes.chunk_by(|one, next| (one.from, one.to) == (next.from, next.to)) {
+        let last = queue[queue.len() - 1];
+        let is_new = before.network.envelopes().all(|old| old != last);
+        markup += &if cluster.connects(last.from, last.to) {
+            mark(
+                if is_new { "leaves" } else { "" },
+                last.from,
+                last.to,
+                &kind(&last.msg),
+            )
+        } else {
+            mark("held", last.from, last.to, &format!("{} waiting", queue.len()))
+        };
+    }
+    let Some(step) = step.map(|step| &game.trace.steps[step - 1]) else {
+        return markup;
+    };
+    let node = step.node();
+    markup += &match step {
+        Action::Deliver { from, msg, .. } => mark("arrives", *from, node, &kind(msg)),
+        Action::Write { .. } | Action::Idempotent { .. } | Action::NoOp { .. } | Action::Read { .. } => {
+            let input = game.system.perform(before, step).and_then(|it| it.input);
+            let kind = input.as_deref().and_then(request_kind);
+            String::from_iter(kind.map(|kind| mark("travels", CLIENT, node, kind)))
+        }
+        Action::Sync { .. } => mark("local", node, node, "sync"),
+        Action::Timeout { .. } => mark("local", node, node, "timer"),
+        _ => String::new(),
+    };
+    // An acknowledgement for a client actor is among the messages in flight.
+    let mut direct = cluster
+        .state
+        .ledger
+        .acks
+        .iter()
+        .filter(|ack| game.system.sender_of(RequestId(ack.write.into())).is_none());
+    if direct.any(|ack| {
+        before
+            .ledger
+            .acks
+            .iter()
+            .all(|old| (old.at, old.node) != (ack.at, ack.node))
+    }) {
+        markup += &mark("travels", node, CLIENT, "ok");
+    }
+    markup
+}
+
+/// A word for the request in `input`, if a client has sent one.
+fn request_kind(input: &Input) -> Option<&'static str> {
+    let Input::Requests(requests) = input else {
+        return None;
+    };
+    Some(match &requests.first()?.body {
+        RequestBody::Write {
+            op: Op::Put { .. }, ..
+        } => "put",
+        RequestBody::Write { .. } | RequestBody::Transact { .. } | RequestBody::Idempotent { .. } => "write",
+        RequestBody::Read { .. } | RequestBody::LinearizableRead { .. } | RequestBody::StaleRead { .. } => {
+            "get"
+        }
+        _ => "request",
+    })
+}
+
+fn node(game: &Game, cluster: &Cluster, id: NodeId) -> String {
+    let (node, figure) = (cluster.state.replica(id).node(), figure(game, cluster));
+    let role = match node.serving() {
+        _ if cluster.is_down(id) => "<mark>down</mark>".to_owned(),
+        true => format!("<b>{}</b>, serves", figure::role(node)),
+        false => figure::role(node),
+    };
+    let value = node
+        .store()
+        .get(game.system.key())
+        .map(|found| found.value.to_string());
+    let mut facts = vec![role, format!("epoch {}", node.epoch().0)];
+    facts.extend(value.map(|value| format!("k = {}", escape(&value))));
+    for (nodes, fault) in [
+        (&cluster.isolated, "isolated"),
+        (&cluster.stalled, "disk stalled"),
+    ] {
+        facts.extend(nodes.contains(&id).then(|| format!("<mark>{fault}</mark>")));
+    }
+    format!(
+        "<div class=\"facts {}\"><b class=\"name\">{id}</b> {}</div>{}",
+        figure.class(id),
+        facts.join(" · "),
+        figure.log(id)
+    )
+}
+
+/// Renders what the logs do not show: each leader's view of its followers, the latest votes, and the router.
+fn internals(game: &Game, cluster: &Cluster) -> String {
+    let nodes = Vec::from_iter(cluster.state.all().map(|replica| replica.node()));
+    let window = game.system.scope.limits.window;
+    let mut markup = String::new();
+    for leader in nodes
+        .iter()
+        .filter(|it| !cluster.is_down(it.id()) && matches!(it.role(), Role::Leader(_)))
+    {
+        let rows = leader.followers().map(|(id, progress)| {
+            let Progress { matched, next, .. } = progress;
+            let used = if progress.probing {
+                "probing".to_owned()
+            } else {
+                format!("{} of {window}", progress.in_flight.len())
+            };
+            format!("<tr><th>{id}</th><td>{matched}</td><td>{next}</td><td>{used}</td></tr>")
+        });
+        markup += &format!(
+            "<table><tr><th>{} tracks</th><th>matched</th><th>next</th><th>window</th></tr>{}</table>",
+            leader.id(),
+            String::from_iter(rows)
+        );
+    }
+    let epoch = nodes.iter().map(|node| node.epoch()).max().unwrap_or_default();
+    let voters = nodes.iter().filter(|node| node.epoch() == epoch);
+    let votes = joined(
+        voters.filter_map(|it| Some(format!("{} for {}", it.id(), it.hard().vote?))),
+        ", ",
+    );
+    if !votes.is_empty() {
+        markup += &format!("<p><b>Votes in {epoch}:</b> {votes}</p>");
+    }
+    if let Some(router) = &cluster.state.router {
+        let known = router
+            .directory
+            .leader()
+            .map_or("no leader".to_owned(), |id| format!("“{id} leads”"));
+        markup += &format!("<p><b>The router knows:</b> {known}, and no client</p>");
+    }
+    markup
+}
+
+fn buttons(game: &Game, cluster: &Cluster, id: NodeId) -> String {
+    let replica = cluster.state.replica(id);
+    let toggle = |is_on, begin, end| if is_on { end } else { begin };
+    let mut all = vec![
+        (Verb::Get, "get"),
+        toggle(
+            cluster.is_down(id),
+            (Verb::Kill, "kill"),
+            (Verb::Restart, "restart"),
+        ),
+        toggle(
+            cluster.isolated.contains(&id),
+            (Verb::Isolate, "isolate"),
+            (Verb::Reconnect, "reconnect"),
+        ),
+        toggle(
+            cluster.stalled.contains(&id),
+            (Verb::Stall, "stall disk"),
+            (Verb::Resume, "resume disk"),
+        ),
+        toggle(
+            replica.timer() == Timer::Heartbeat,
+            (Verb::Timeout, "time out"),
+            (Verb::Timeout, "heartbeat"),
+        ),
+    ];
+    if game.system.scope.disks == Disks::Immediate {
+        all.retain(|(verb, _)| *verb != Verb::Stall);
+    }
+    // Give a deposed leader that still serves its own put button. The client's buttons reach only the latest
+    // leader.
+    if replica.node().serving() && cluster.leader().map(MemNode::id) != Some(id) {
+        all.push((Verb::Put(AckLevel::Quorum), "put here"));
+    }
+    all.extend(
+        cluster
+            .further_verbs(&game.system, id)
+            .into_iter()
+            .map(|verb| (verb, verb.word())),
+    );
+    // A button keeps its id when it toggles, and so keeps the keyboard's focus.
+    String::from_iter(all.into_iter().enumerate().map(|(place, (verb, label))| {
+        let command = verb.at(id);
+        let title = command.title();
+        format!("<button id=\"{id}-{place}\" data-do=\"{command}\" title=\"{title}\">{label}</button>")
+    }))
+}
+
+/// A button is disabled if the scope has no such put left.
+fn put_buttons(game: &Game, cluster: &Cluster) -> String {
+    let levels = [
+        (AckLevel::Quorum, "two nodes have"),
+        (AckLevel::Leader, "the leader has"),
+        (AckLevel::All, "all nodes have"),
+    ];
+    String::from_iter(levels.map(|(level, who)| {
+        let is_refused = |it: &MemNode| {
+            cluster
+                .step_for(&game.system, Verb::Put(level), it.id())
+                .is_none()
+        };
+        let attributes = if cluster.leader().is_some_and(is_refused) {
+            "title=\"The scope allows no such put now\" disabled".to_owned()
+        } else {
+            format!("title=\"Acknowledged once {who} synced it\"")
+        };
+        format!("<button id=\"put-{level}\" data-do=\"put-{level}\" {attributes}>put ({level})</button>")
+    }))
+}
+
+fn client(client: &Client) -> String {
+    let token = token_text(&client.token);
+    let latest = &client.exchanges[client.exchanges.len().saturating_sub(EXCHANGES_SHOWN)..];
+    let lines = latest.iter().map(|exchange| {
+        let class = match exchange.answer {
+            Answer::Reply(Reply::Written { .. } | Reply::Value { .. }) => "",
+            _ => "failed",
+        };
+        format!("<div class=\"{class}\">{}</div>", escape(&exchange.to_string()))
+    });
+    format!(
+        "<div class=\"facts\"><b class=\"name\">client</b> session token: <b>{token}</b></div>\
+         <div class=\"exchanges\">{}</div>",
+        String::from_iter(lines)
+    )
+}

@@ -1,0 +1,216 @@
+//! The server of the Explorer.
+//!
+//! Stateright's server takes no further routes. So it listens on a port of its own, and this one passes on
+//! what is Stateright's: `/.states`, `/.status` and `/.runtocompletion`.
+
+use super::banner::Banner;
+use super::http::{self, Request};
+use super::{ExploreError, Explorer, Setting, listed};
+use crate::diagram::Sight;
+use crate::trace_source;
+use katakv_model_actors::Scope;
+use katakv_model_actors::actors::Actors;
+use katakv_model_search::named::{Explored, Picture};
+use katakv_model_search::own::Language;
+use katakv_model_trace::{Claimed, Trace};
+use serde_json::json;
+use stateright::Model;
+use std::collections::HashMap;
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::io::{self, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use std::{env, fs, thread};
+
+/// [`ADDITIONS`] stand before this part of Stateright's page.
+const STATERIGHTS_SCRIPT: &str = "<script src=\"app.js\">";
+
+const ADDITIONS: &str = concat!(
+    "<style>",
+    include_str!("../diagram/picture.css"),
+    include_str!("../diagram/figure/figure.css"),
+    include_str!("page/page.css"),
+    include_str!("page/guarantees.css"),
+    include_str!("page/sandbox.css"),
+    "</style>",
+    include_str!("page/page.html"),
+    "<script>",
+    include_str!("page/server.js"),
+    include_str!("page/address.js"),
+    include_str!("page/view.js"),
+    include_str!("page/search.js"),
+    include_str!("page/sandbox.js"),
+    include_str!("page/main.js"),
+    "</script>",
+);
+
+/// What the server adds to Stateright's page.
+pub enum Page {
+    /// Nothing, for a model that has no pictures of its own.
+    Plain,
+    /// The stage, which shows the model's own pictures.
+    Pictures,
+    /// The stage, and the [`Explorer`] that answers questions. The flag stops the search of the model.
+    Protocol(Explorer, Arc<AtomicBool>),
+}
+
+/// Serves on the loopback interface until the process ends.
+pub struct Server<F> {
+    /// Port 0 is any free one.
+    pub port: u16,
+    /// "Run to completion" ends after so many states.
+    pub states_max: usize,
+    /// Gets the address to open, once the server listens.
+    pub ready: F,
+}
+
+impl<F: FnOnce(&str)> Server<F> {
+    /// Serves the model of the protocol, opened at the end of a trace or else on the start page.
+    pub fn of_protocol(
+        self,
+        opened: Option<(&Claimed, Setting)>,
+        language: &'static (dyn Language + Sync),
+    ) -> Result<(), ExploreError> {
+        let saved = |file: &str| fs::read_to_string(trace_source::specs().join(file)).ok();
+        let is_start_page = opened.is_none();
+        let base = Trace::new(Scope::BASE.name, None, Vec::new()).into();
+        let (claimed, setting) = opened.unwrap_or((&base, Setting::default()));
+        let impossible = |_: String| ExploreError::Replay;
+        let (world, path) = setting.open(claimed, language).map_err(impossible)?;
+        let address = if is_start_page {
+            String::new()
+        } else {
+            world.setting.address(&path)
+        };
+        let names = listed::properties_of(&world.plain, world.walk(&path).map_err(impossible)?.end());
+        let banner = Banner::new(&world, &path).map_err(impossible)?;
+        let picture: Picture = Box::new(move |steps, next| banner.page(steps, next, Sight::WIDTH));
+        let system = world.system(&world.own).map_err(impossible)?;
+        let page = |stop_flag| Page::Protocol(Explorer { language, saved }, stop_flag);
+        if world.setting.actors {
+            let model = Explored::new(Actors::new(system), &names, world.own, self.states_max, picture);
+            let page = page(model.stop_flag());
+            self.serve(model, &address, page)
+        } else {
+            let model = Explored::new(system, &names, world.own, self.states_max, picture);
+            let page = page(model.stop_flag());
+            self.serve(model, &address, page)
+        }
+    }
+
+    /// Serves any model, opened at `address`, which begins with `#`.
+    pub fn serve<M>(self, model: M, address: &str, page: Page) -> Result<(), ExploreError>
+    where
+        M: Model + Send + Sync + 'static,
+        M::Action: Debug + Send + Sync + Clone + PartialEq,
+        M::State: Debug + Hash + Send + Sync + Clone + PartialEq,
+    {
+        let (additions, ours) = match page {
+            Page::Plain => ("", None),
+            Page::Pictures => (ADDITIONS, None),
+            Page::Protocol(explorer, stop_flag) => (ADDITIONS, Some((explorer, stop_flag))),
+        };
+        let Server {
+            port,
+            states_max,
+            ready,
+        } = self;
+        let no_port = |error| ExploreError::Port(port, error);
+        let server = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(no_port)?;
+        let free = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
+        let stateright = free.map_err(no_port)?;
+        // Our model keeps the limit itself. Stateright's own limit would leave the last states unjudged.
+        let target = if ours.is_some() { 0 } else { states_max };
+        let behind =
+            thread::spawn(move || drop(model.checker().target_state_count(target).serve(stateright)));
+        while let Err(error) = TcpStream::connect(stateright) {
+            if behind.is_finished() {
+                return Err(no_port(error));
+            }
+            thread::sleep(Duration::from_millis(5));
+        }
+        let files = Arc::new(page_files(stateright, additions).map_err(no_port)?);
+        ready(&format!(
+            "http://{}/{address}",
+            server.local_addr().map_err(no_port)?
+        ));
+        let served = json!({"address": address, "statesMax": states_max, "answers": ours.is_some()});
+        for stream in server.incoming().flatten() {
+            let (served, ours, files) = (served.to_string(), ours.clone(), Arc::clone(&files));
+            // A request fails if its page has gone, so there is nobody to tell.
+            thread::spawn(move || match (http::read(&stream), ours) {
+                (Err(refusal), _) => http::refuse(&stream, refusal),
+                (Ok(request), _) if request.url == "/.served" => http::respond(&stream, "200 OK", &served),
+                (Ok(request), Some((explorer, _))) if request.url == "/.ask" => {
+                    answer(&stream, &request, explorer)
+                }
+                (Ok(request), Some((_, stop_flag))) if request.url == "/.stop" && request.is_json => {
+                    stop_flag.store(true, Ordering::Relaxed);
+                    http::respond(&stream, "200 OK", "")
+                }
+                (Ok(request), _) => match files.get(&*request.url).filter(|_| request.method == "GET") {
+                    Some(file) => http::respond(&stream, "200 OK", file),
+                    None => {
+                        let (status, body) = ask(stateright, &request.method, &request.url)?;
+                        http::respond(&stream, &status, &body)
+                    }
+                },
+            });
+        }
+        Ok(())
+    }
+}
+
+/// Sends each line at once. A page stops a search by closing the connection.
+fn answer(mut stream: &TcpStream, request: &Request, explorer: Explorer) -> io::Result<()> {
+    // A browser does not let the pages of other sites send this type.
+    if !request.is_json {
+        return http::respond(stream, "415 Unsupported Media Type", "send application/json");
+    }
+    let mut send = |text: &str| stream.write_all(text.as_bytes()).and_then(|()| stream.flush());
+    send(
+        "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\
+         Transfer-Encoding: chunked\r\nConnection: close\r\n\r\n",
+    )?;
+    explorer.answer(&request.body, &mut |line| {
+        send(&format!("{:x}\r\n{line}\n\r\n", line.len() + 1)).is_ok()
+    });
+    send("0\r\n\r\n")
+}
+
+/// The status and the body of Stateright's response.
+fn ask(stateright: SocketAddr, method: &str, url: &str) -> io::Result<(String, String)> {
+    let mut stream = TcpStream::connect(stateright)?;
+    stream.write_all(format!("{method} {url} HTTP/1.0\r\n\r\n").as_bytes())?;
+    let response = io::read_to_string(stream)?;
+    let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();
+    let status = head.lines().next().and_then(|line| Some(line.split_once(' ')?.1));
+    Ok((status.unwrap_or("502 Bad Gateway").to_owned(), body.to_owned()))
+}
+
+/// The files of Stateright's page by their routes, with our additions.
+///
+/// Stateright prefers the files in `./ui` to its own. If that folder exists, the process leaves its working folder
+/// for these four requests.
+fn page_files(stateright: SocketAddr, additions: &str) -> io::Result<HashMap<&'static str, String>> {
+    let home = env::current_dir().ok().filter(|home| home.join("ui").exists());
+    let mut parents = home.iter().flat_map(|home| home.ancestors());
+    parents
+        .find(|it| !it.join("ui").exists())
+        .map(env::set_current_dir)
+        .transpose()?;
+    let routes = ["/", "/app.css", "/app.js", "/knockout-3.5.0.js"];
+    let files = routes.map(|route| Ok((route, ask(stateright, "GET", route)?.1)));
+    home.map(env::set_current_dir).transpose()?;
+    let mut files: HashMap<_, _> = io::Result::from_iter(files)?;
+    files.entry("/").and_modify(|page| {
+        let scripts = [additions, STATERIGHTS_SCRIPT].concat();
+        *page = page
+            .replacen("lang=\"en_US\"", "lang=\"en\"", 1)
+            .replacen(STATERIGHTS_SCRIPT, &scripts, 1);
+    });
+    Ok(files)
+}

@@ -1,0 +1,101 @@
+//! A check that shows how far it is, and each result as soon as there is one.
+
+use katakv_model_actors::process::interrupt;
+use katakv_model_actors::process::terminal::Progress;
+use katakv_model_actors::{Scope, ScopeSet};
+use katakv_model_search::check::{self, ScopeReport, SearchOptions, Stage};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
+use std::thread;
+
+/// What the search of one scope has to say.
+enum Update<R> {
+    Stage(Stage),
+    Done(R),
+}
+
+/// Checks `scopes` until Ctrl-C, and shows the progress on stderr. `on_stage` gets how far the search of a scope is.
+/// `on_report` gets the results, in the order of `scopes`.
+pub fn check(
+    scopes: &[Scope],
+    options: SearchOptions,
+    on_stage: impl FnMut(&Scope, &Stage),
+    on_report: impl FnMut(&ScopeReport),
+) -> Vec<ScopeReport> {
+    check_by(
+        |scope, options, progress| check::run(scope, options, progress),
+        scopes,
+        options,
+        on_stage,
+        on_report,
+    )
+}
+
+/// The same, where `run` searches one scope.
+pub fn check_by<R: Send>(
+    run: impl Fn(Scope, SearchOptions, &mut (dyn FnMut(Stage) + Send)) -> R + Sync,
+    scopes: &[Scope],
+    options: SearchOptions,
+    mut on_stage: impl FnMut(&Scope, &Stage),
+    mut on_report: impl FnMut(&R),
+) -> Vec<R> {
+    let mut progress = Progress::new();
+    let mut reports = Vec::new();
+    // Two threads are faster with a scope each than with one together. Large scopes need the memory for themselves.
+    let is_small = |scope: &Scope| scope.set <= ScopeSet::Standard;
+    for group in scopes.chunk_by(|one, next| is_small(one) && is_small(next)) {
+        let (first, mut done) = (reports.len(), BTreeMap::new());
+        side_by_side(&run, group, options, |place, update| match update {
+            Update::Stage(stage) => {
+                on_stage(&group[place], &stage);
+                if first + place == reports.len() {
+                    let (number, name) = (reports.len() + 1, group[place].name);
+                    progress.show(|| format!("{number} of {}, {name}: {stage}", scopes.len()));
+                }
+            }
+            Update::Done(report) => {
+                done.insert(first + place, report);
+                while let Some(report) = done.remove(&reports.len()) {
+                    progress.clear();
+                    on_report(&report);
+                    reports.push(report);
+                }
+            }
+        });
+    }
+    reports
+}
+
+/// Divides the threads among `scopes`. `on_update` also gets the place of the scope.
+fn side_by_side<R: Send>(
+    run: &(impl Fn(Scope, SearchOptions, &mut (dyn FnMut(Stage) + Send)) -> R + Sync),
+    scopes: &[Scope],
+    options: SearchOptions,
+    mut on_update: impl FnMut(usize, Update<R>),
+) {
+    let searches = options.threads.clamp(1, scopes.len());
+    let options = SearchOptions {
+        threads: options.threads / searches,
+        ..options
+    };
+    let (next, (sender, updates)) = (AtomicUsize::new(0), mpsc::channel());
+    let search = |sender: mpsc::Sender<_>| {
+        while !interrupt::requested() {
+            let place = next.fetch_add(1, Ordering::Relaxed);
+            let Some(scope) = scopes.get(place) else { break };
+            // It fails only if the caller has panicked.
+            let send = |update| drop(sender.send((place, update)));
+            let report = run(*scope, options, &mut |stage| send(Update::Stage(stage)));
+            send(Update::Done(report));
+        }
+    };
+    thread::scope(|threads| {
+        for sender in vec![sender; searches] {
+            threads.spawn(move || search(sender));
+        }
+        for (place, update) in updates {
+            on_update(place, update);
+        }
+    });
+}

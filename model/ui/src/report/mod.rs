@@ -1,0 +1,150 @@
+//! A run on one page: tables, coverage, charts, and a page for each counterexample.
+//!
+//! A command collects its results in a [`Report`] and writes it into a directory. The pages load nothing from
+//! elsewhere.
+
+mod chart;
+mod page;
+mod seeded_bugs;
+mod tables;
+
+pub use seeded_bugs::{SeededBug, SeededBugs};
+
+use crate::diagram::{self, Divergence, TraceSteps, escape};
+use katakv_model_actors::Scope;
+use katakv_model_search::check::{ScopeReport, Stage};
+use katakv_model_search::mutant_search::MutantResult;
+use katakv_model_trace::Trace;
+use std::io;
+use std::path::Path;
+
+/// How far a search was at some moment.
+pub struct Sample {
+    /// The scope that was searched.
+    pub scope: &'static str,
+    /// Seconds since the search began.
+    pub seconds: f64,
+    /// Unique states.
+    pub unique: usize,
+}
+
+/// The edges of one kind in the model's state graphs, and how many of them real nodes have taken.
+pub struct Edges {
+    /// The kind: a fault, a delivery, a timer...
+    pub class: String,
+    /// How many there are.
+    pub in_model: usize,
+    /// How many were taken.
+    pub taken: usize,
+}
+
+/// The result of one part of a run.
+pub struct PartResult {
+    /// Its command: `check`, `mutants`...
+    pub name: &'static str,
+    /// Whether everything that ran holds.
+    pub holds: bool,
+    /// The result in one line.
+    pub summary: String,
+    /// What belongs to this part, but did not run.
+    pub left_out: Option<String>,
+}
+
+impl PartResult {
+    /// How the summary of a part begins that the machine has kept from running.
+    pub const TROUBLE: &str = "trouble with this machine";
+
+    /// The result of a part that has left nothing out.
+    pub fn whole(name: &'static str, holds: bool, summary: String) -> PartResult {
+        PartResult {
+            name,
+            holds,
+            summary,
+            left_out: None,
+        }
+    }
+
+    /// The result in a few words. A part "holds" only if all of it ran.
+    pub fn verdict(&self) -> &'static str {
+        match (self.holds, &self.left_out) {
+            (false, _) if self.summary.starts_with(PartResult::TROUBLE) => "COULD NOT RUN",
+            (false, _) => "DOES NOT HOLD",
+            (true, None) => "holds",
+            (true, Some(_)) => "sample holds",
+        }
+    }
+}
+
+/// The results of a run.
+#[derive(Default)]
+pub struct Report {
+    /// The parts of the run.
+    pub parts: Vec<PartResult>,
+    /// The scopes that were checked.
+    pub checked: Vec<ScopeReport>,
+    /// How far their searches were, from time to time.
+    pub samples: Vec<Sample>,
+    /// The mutants that were searched for counterexamples.
+    pub mutant_results: Vec<MutantResult>,
+    /// The edges that were replayed on real nodes.
+    pub edges: Vec<Edges>,
+    /// The seeded bugs that were tried.
+    pub seeded_bugs: Option<SeededBugs>,
+    /// Other output, each with a title.
+    pub texts: Vec<(String, String)>,
+}
+
+impl Report {
+    /// Records how far a search is, ten times a second at most.
+    pub fn sample(&mut self, scope: &Scope, stage: &Stage) {
+        let Stage::Search(so_far) = stage else { return };
+        let last = self.samples.iter().rfind(|last| last.scope == scope.name);
+        if last.is_none_or(|last| so_far.seconds - last.seconds >= 0.1) {
+            self.samples.push(Sample {
+                scope: scope.name,
+                seconds: so_far.seconds,
+                unique: so_far.unique,
+            });
+        }
+    }
+
+    /// Writes `index.html` and the pages of the counterexamples into `directory`.
+    pub fn write(&self, directory: &Path) -> io::Result<()> {
+        std::fs::create_dir_all(directory.join("counterexamples"))?;
+        for (name, trace, divergence) in self.counterexamples() {
+            let mut trace_steps = TraceSteps::of(trace).map_err(io::Error::other)?;
+            trace_steps.divergence = divergence.map(|words| Divergence {
+                words: words.to_owned(),
+                sides: Vec::new(),
+            });
+            std::fs::write(directory.join(link(name)), diagram::page(&trace_steps))?;
+        }
+        std::fs::write(directory.join("index.html"), page::of(self))
+    }
+
+    /// Every counterexample: what it belongs to, its trace, and how a real node differs from the model at its
+    /// end, if one does.
+    fn counterexamples(&self) -> impl Iterator<Item = (&str, &Trace, Option<&str>)> {
+        let of_mutants = self
+            .mutant_results
+            .iter()
+            .map(|result| (result.mutant.name, &result.trace));
+        let of_scopes = self
+            .checked
+            .iter()
+            .map(|report| (report.scope.name, &report.counterexample));
+        let found = of_mutants
+            .chain(of_scopes)
+            .filter_map(|(name, trace)| Some((name, trace.as_ref()?, None)));
+        let seeded_bugs = self.seeded_bugs.iter().flat_map(|seeded_bugs| &seeded_bugs.rows);
+        found.chain(seeded_bugs.filter_map(|row| {
+            let (trace, divergence) = row.shortest.as_ref()?;
+            Some((row.bug.as_str(), trace, Some(divergence.as_str())))
+        }))
+    }
+}
+
+/// Where the page of a counterexample is.
+fn link(name: &str) -> String {
+    format!("counterexamples/{name}.html")
+}
