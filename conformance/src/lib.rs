@@ -5,8 +5,7 @@
 //!
 //! | folder | what it does |
 //! |---|---|
-//! | `replay` | model to nodes: real nodes follow every edge of a scope's state graph |
-//! | `generated` | the named tests that are generated from the three guarantees |
+//! | `replay` | model to nodes: real nodes follow every edge of a scope's state graph, and the generated tests. It is a crate of its own |
 //! | `processes` | real processes: their leader is killed, their disks are lost, and they are restarted in turn |
 //! | `simulation` | whole clusters with faults, in one process, each decided by one seed. It is a crate of its own |
 //! | `validate` | processes to model: what nodes have recorded is replayed through the protocol. It is a crate of its own |
@@ -18,8 +17,6 @@
 )]
 
 pub mod cli;
-pub mod generated;
 mod machine;
 mod processes;
-pub mod replay;
 pub mod seeded_bugs;

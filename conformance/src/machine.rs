@@ -1,7 +1,7 @@
 //! The limits of the machine that runs the suite. Trouble with them is no verdict on the protocol.
 
-use crate::replay::harness::Divergence;
 use katakv_model_ui::report::PartResult;
+use katakv_replay::harness::Divergence;
 use katakv_simulation::data_dir;
 use katakv_storage::disk::{Mode, disk};
 use rustix::io::Errno;

@@ -1,10 +1,11 @@
 //! The generated tests of the three guarantees: `cargo test --workspace --test traces failover::`. Each file in
 //! `specs/traces/saved` is a test, too.
 
-use katakv_conformance::generated::{self, Test};
-use katakv_conformance::replay::harness::Harness;
-use katakv_conformance::replay::traces::load;
 use katakv_model_trace::file;
+use katakv_replay::generated;
+use katakv_replay::generated::Test;
+use katakv_replay::harness::Harness;
+use katakv_replay::traces::load;
 use katakv_simulation::data_dir::temporary_in_memory;
 use libtest_mimic::{Arguments, Failed, Trial};
 use std::path::Path;

@@ -60,7 +60,7 @@ impl Runner {
         };
         let mut row = Verdicts::unknown(guarantee.name);
         self.run(task, |report| {
-            let replayed = generated::replay(&crate::generated::of(guarantee), data_dir)?;
+            let replayed = generated::replay(&katakv_replay::generated::of(guarantee), data_dir)?;
             let (part, verdicts) = guarantee::check(
                 guarantee,
                 is_long,

@@ -3,7 +3,6 @@
 use super::model::threads;
 use super::part::Part;
 use super::replay::diverged;
-use crate::replay::harness;
 use katakv_core::Timer;
 use katakv_model_actors::process::terminal::Progress;
 use katakv_model_actors::{Action, MEMBERS, System};
@@ -14,6 +13,7 @@ use katakv_model_search::shard::Shard;
 use katakv_model_trace::Description;
 use katakv_model_ui::mix as show;
 use katakv_model_ui::report::Report;
+use katakv_replay::harness;
 use std::path::Path;
 use std::time::Duration;
 

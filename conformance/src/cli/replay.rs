@@ -5,12 +5,6 @@ use super::model::threads;
 use super::part::{Part, counted, next_steps, number};
 use super::{generated, server_steps, servers};
 use crate::machine::{self, ensure_no_trouble};
-use crate::replay::harness::{self, Coverage, Divergence, Harness};
-use crate::replay::real::Process;
-use crate::replay::saved::{self, Saved};
-use crate::replay::servers::ServerTrace;
-use crate::replay::shrink::shrink_on;
-use crate::replay::traces::{Suite, save};
 use anyhow::{Context, ensure};
 use katakv_model_actors::process::terminal::{ParallelProgress, note};
 use katakv_model_actors::scopes::{Guarantee, Selection};
@@ -18,6 +12,13 @@ use katakv_model_actors::{Scope, scopes};
 use katakv_model_search::watchdog;
 use katakv_model_trace::{Claimed, Question, Trace};
 use katakv_model_ui::report::{Edges, Report};
+use katakv_replay::harness::{Coverage, Divergence, Harness};
+use katakv_replay::real::Process;
+use katakv_replay::saved::Saved;
+use katakv_replay::servers::ServerTrace;
+use katakv_replay::shrink::shrink_on;
+use katakv_replay::traces::{Suite, save};
+use katakv_replay::{harness, saved};
 use katakv_simulation::data_dir::free_bytes;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -382,7 +383,7 @@ mod tests {
     #[test]
     fn too_many_open_files_are_no_divergence() {
         let error = std::io::Error::from(rustix::io::Errno::MFILE);
-        let mismatch = crate::replay::real::Mismatch::Node(error.into());
+        let mismatch = katakv_replay::real::Mismatch::Node(error.into());
         let divergence = Divergence {
             trace: 0,
             step: 0,

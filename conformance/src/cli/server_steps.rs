@@ -4,12 +4,13 @@ use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
 use super::part::{Part, counted, next_steps, number};
 use crate::machine::{self, ensure_no_trouble};
-use crate::replay::harness::Divergence;
-use crate::replay::interleaved::{self, Schedule, WALKS, walk};
-use crate::replay::traces::sample;
 use katakv_model_actors::process::terminal::{ParallelProgress, note};
 use katakv_model_actors::scopes::Guarantee;
 use katakv_model_trace::Trace;
+use katakv_replay::harness::Divergence;
+use katakv_replay::interleaved;
+use katakv_replay::interleaved::{Schedule, WALKS, walk};
+use katakv_replay::traces::sample;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -212,7 +213,7 @@ mod tests {
             traces: Some(file.clone()),
             ..TraceSelection::default()
         };
-        let (_, saved) = crate::replay::saved::read(&file).unwrap();
+        let (_, saved) = katakv_replay::saved::read(&file).unwrap();
         let again = schedules(&selection, &Trace::read(&file).unwrap(), saved.schedules).unwrap();
         assert_eq!((again.len(), again[0].segment_bytes), (2, 1));
     }

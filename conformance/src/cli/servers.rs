@@ -3,10 +3,10 @@
 use super::model::threads;
 use super::part::{Part, next_steps, number};
 use super::server_page;
-use crate::replay::servers::ServerTrace;
 use anyhow::{Context, ensure};
 use katakv_model_actors::process::terminal::{ParallelProgress, note};
 use katakv_model_proof::threads::side_by_side;
+use katakv_replay::servers::ServerTrace;
 use katakv_simulation::replay::{Divergence, Obstacle, Verdict};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -140,8 +140,8 @@ fn diverged(trace: &ServerTrace, divergence: &Divergence, file: &Path) -> anyhow
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replay::saved;
     use katakv_model_trace::Trace;
+    use katakv_replay::saved;
 
     #[test]
     fn a_failure_is_saved_and_drawn_and_says_what_to_do_next() {

@@ -1,8 +1,8 @@
 //! `matrix` and `mutate` build wrong code. They need the sources, where Cargo builds and runs `katakv-mutate`.
 
-use crate::replay::traces::Shard;
 use crate::seeded_bugs::catalog::{self, SeededBug};
 use anyhow::{Context, ensure};
+use katakv_replay::traces::Shard;
 use std::path::Path;
 use std::process::Command;
 

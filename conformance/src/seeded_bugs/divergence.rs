@@ -1,9 +1,9 @@
 //! The shortest trace on which a replay shows a seeded bug.
 
-use crate::replay::harness::replay;
-use crate::replay::shrink::shrink;
-use crate::replay::traces::load;
 use katakv_model_trace::Trace;
+use katakv_replay::harness::replay;
+use katakv_replay::shrink::shrink;
+use katakv_replay::traces::load;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::path::Path;

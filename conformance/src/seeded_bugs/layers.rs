@@ -1,12 +1,11 @@
 //! The layers of tests that look for a seeded bug.
 
 use super::divergence::ShrunkDivergence;
-use crate::generated;
 use crate::machine::check_syncs;
-use crate::replay::harness;
-use crate::replay::traces::load;
 use anyhow::{Context, bail};
 use clap::ValueEnum;
+use katakv_replay::traces::load;
+use katakv_replay::{generated, harness};
 use katakv_simulation::plan::LeftOut;
 use katakv_simulation::search::first_failure;
 use katakv_simulation::story::story;

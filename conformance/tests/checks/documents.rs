@@ -199,7 +199,7 @@ fn names_of_the_code_exist() {
     for dir in ["model", "impl", "conformance"] {
         add_words_of_code(&root().join(dir), &mut known);
     }
-    for test in katakv_conformance::generated::all() {
+    for test in katakv_replay::generated::all() {
         known.extend(test.name.split("::").map(str::to_owned));
     }
     // Such as `Limits::window`, `NotLeader` and `append_to_log`. Names in capitals may belong to Redis or to a shell.

@@ -1,11 +1,11 @@
 //! The replay follows the golden traces, and finds differences.
 
-use katakv_conformance::replay::harness::{Harness, replay};
-use katakv_conformance::replay::real::Mismatch;
-use katakv_conformance::replay::traces::of_specification;
 use katakv_core::NodeId;
 use katakv_model_actors::Action;
 use katakv_model_ui::trace_source;
+use katakv_replay::harness::{Harness, replay};
+use katakv_replay::real::Mismatch;
+use katakv_replay::traces::of_specification;
 use katakv_simulation::data_dir::temporary_in_memory;
 use std::assert_matches;
 use std::path::Path;

@@ -1,12 +1,12 @@
 //! A divergence is shrunk to a short trace, which can be saved, replayed and drawn.
 
-use katakv_conformance::replay::divergence_page;
-use katakv_conformance::replay::harness::{Divergence, replay};
-use katakv_conformance::replay::real::Mismatch;
-use katakv_conformance::replay::shrink::shrink;
-use katakv_conformance::replay::traces::{load, save};
 use katakv_model_trace::Trace;
 use katakv_model_ui::trace_source;
+use katakv_replay::divergence_page;
+use katakv_replay::harness::{Divergence, replay};
+use katakv_replay::real::Mismatch;
+use katakv_replay::shrink::shrink;
+use katakv_replay::traces::{load, save};
 use katakv_simulation::data_dir::temporary_in_memory;
 use std::path::Path;
 use std::slice;

@@ -1,8 +1,8 @@
 //! The traces that each release has generated.
 
 use crate::programs::run_in;
-use katakv_conformance::replay::traces;
 use katakv_model_trace::Trace;
+use katakv_replay::traces;
 use katakv_testkit::samples::{RELEASES, Samples, files};
 use std::fs;
 

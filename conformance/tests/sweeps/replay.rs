@@ -1,13 +1,13 @@
 //! The replay of whole scopes, and of every mutant.
 
-use katakv_conformance::replay::harness::{Harness, replay};
-use katakv_conformance::replay::traces::{Suite, load};
 use katakv_core::Sound;
 use katakv_model_actors::{Action, Scope, System, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_mutants::Killer;
 use katakv_model_trace::Trace;
 use katakv_model_ui::{golden, trace_source};
+use katakv_replay::harness::{Harness, replay};
+use katakv_replay::traces::{Suite, load};
 use katakv_simulation::data_dir::temporary_in_memory;
 use std::collections::{BTreeMap, HashSet};
 use std::iter::zip;

@@ -187,7 +187,7 @@ PARTS = (
             "cargo test --workspace --locked --test checks generated:: -- --ignored",
         ),
         needs=("build",),
-        paths=r"model/\w+/src/|specs/(traces|pictures)/|conformance/(src/)?generated/",
+        paths=r"model/\w+/src/|specs/(traces|pictures)/|conformance/(replay/src/)?generated/",
         seconds=400,
     ),
     Part(
@@ -272,7 +272,7 @@ PARTS = (
             for name in ("replication", "failover", "read-your-writes")
         ),
         needs=("release",),
-        paths=rf"{PROTOCOL}|model/actors/src/|impl/(codec|storage|driver)/src/|conformance/src/replay/",
+        paths=rf"{PROTOCOL}|model/actors/src/|impl/(codec|storage|driver)/src/|conformance/replay/",
         seconds=3000,
     ),
     Part(
@@ -286,7 +286,7 @@ PARTS = (
         ),
         needs=("install", "release"),
         paths=rf"{STORE}|impl/redis/|model/(proof|actors|mutants|search)/src/"
-        r"|conformance/(validate/|machines/|simulation/)?src/",
+        r"|conformance/(validate/|machines/|simulation/|replay/)?src/",
         seconds=570,
     ),
 )

@@ -1,8 +1,8 @@
 //! Groups of flags, with their defaults and the parsers of their values.
 
-use crate::replay::traces::Shard;
 use katakv_model_actors::Scope;
 use katakv_model_actors::scopes::{self, Guarantee, ScopeError};
+use katakv_replay::traces::Shard;
 use katakv_simulation::plan::{Part, Seed};
 use katakv_validate::excerpt::Place;
 use std::path::PathBuf;

@@ -4,7 +4,6 @@ mod groups;
 
 pub use groups::{COMPARED, Excerpt, JobFlags, Output, REPLAYED, SeedSelection, TraceSelection};
 
-use crate::replay::traces::Shard;
 use crate::seeded_bugs::layers::Layer;
 use clap::builder::ArgPredicate;
 use clap::{Parser, Subcommand};
@@ -12,6 +11,7 @@ use clap_complete::Shell;
 use groups::scope;
 use katakv_model_actors::Scope;
 use katakv_model_actors::scopes::{self, Guarantee, ScopeError};
+use katakv_replay::traces::Shard;
 use std::path::PathBuf;
 
 /// The headings in `--help`, each with its commands.

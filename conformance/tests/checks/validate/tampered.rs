@@ -2,9 +2,9 @@
 
 use super::event_logs::EventLogs;
 use katakv::node::event_log::{Checksum, Event, EventLogError};
-use katakv_conformance::replay::traces::Suite;
 use katakv_core::{Epoch, Input, Log, Message, NodeId, Op, RequestBody, Timer};
 use katakv_model_actors::Action;
+use katakv_replay::traces::Suite;
 use katakv_validate::{EventError, ValidateError, validate};
 use std::assert_matches;
 use std::fs;

@@ -6,8 +6,8 @@ use super::tampered::{
     rejects_change,
 };
 use katakv::node::event_log::Event;
-use katakv_conformance::replay::traces::Suite;
 use katakv_core::{EntryId, Epoch, HardState, Input, MemLog, MemStore, Message, NodeId, Record, Recovery};
+use katakv_replay::traces::Suite;
 use katakv_validate::{EventError, KnownFaults, validate_with};
 use std::assert_matches;
 

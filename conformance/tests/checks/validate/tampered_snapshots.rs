@@ -7,11 +7,11 @@ use super::tampered::{
     rejects_removal, unexpected,
 };
 use katakv::node::event_log::Event;
-use katakv_conformance::replay::traces::Suite;
 use katakv_core::{
     EntryId, Index, Input, Log, MemStore, Membership, Message, Partition, RequestBody, RequestId,
     SnapshotData, Store,
 };
+use katakv_replay::traces::Suite;
 use katakv_validate::{EventError, validate};
 use std::sync::OnceLock;
 

@@ -33,8 +33,8 @@ mod snapshots;
 
 pub(super) use background::stepped;
 pub use cluster::RealCluster;
-pub(crate) use cluster::server_steps::{Moment, ServerStep};
+pub use cluster::server_steps::{Moment, ServerStep};
 pub(super) use cluster::{fork, is_at_client};
 pub use mismatch::Mismatch;
-pub(crate) use mistake::answer_as;
-pub(crate) use program::Process;
+pub use mistake::answer_as;
+pub use program::Process;

@@ -1,6 +1,6 @@
 //! Traces that cover every edge of a scope, files of traces, and parts of them.
 
-use crate::replay::shrink;
+use crate::shrink;
 use anyhow::{Context, anyhow, ensure};
 use katakv_core::Sound;
 use katakv_model_actors::{Scope, ScopeSet, System, scopes};
@@ -112,7 +112,7 @@ pub fn load(file: &Path) -> anyhow::Result<Vec<Trace>> {
 }
 
 /// The same, each with what it is meant to show.
-pub(crate) fn load_with_claims(file: &Path, visit: &mut Visitor<'_>) -> anyhow::Result<Vec<Claimed>> {
+pub fn load_with_claims(file: &Path, visit: &mut Visitor<'_>) -> anyhow::Result<Vec<Claimed>> {
     let traces = read_visiting(file, visit).map_err(|error| match error {
         ReadError::Io(..) => {
             anyhow!("{error}; `katakv-conformance generate` and `katakv-model find` write traces")
@@ -128,7 +128,7 @@ pub(crate) fn load_with_claims(file: &Path, visit: &mut Visitor<'_>) -> anyhow::
 }
 
 /// The seed of all that a replay adds to `trace`.
-pub(crate) fn checksum(trace: &Trace) -> u32 {
+pub fn checksum(trace: &Trace) -> u32 {
     crc32c::crc32c(&serde_json::to_vec(trace).expect("a trace is JSON"))
 }
 

@@ -1,9 +1,9 @@
 //! Removes server steps and model steps from a schedule for as long as it still diverges.
 
 use super::{Schedule, replay};
-use crate::replay::harness::Divergence;
-use crate::replay::real::Mismatch;
-use crate::replay::shrink::{ShrunkTrace, possible};
+use crate::harness::Divergence;
+use crate::real::Mismatch;
+use crate::shrink::{ShrunkTrace, possible};
 use katakv_model_actors::process::terminal::ParallelProgress;
 use katakv_model_search::shrink::fewer_steps;
 use std::path::{Path, PathBuf};

@@ -3,8 +3,8 @@
 //! Steps are left out for as long as the rest is a path of the model and still diverges. A step that is no longer possible
 //! without an earlier one goes as well. Replays are deterministic, so the result is, too.
 
-use crate::replay::divergence_page;
-use crate::replay::harness::{Divergence, replay_on};
+use crate::divergence_page;
+use crate::harness::{Divergence, replay_on};
 use anyhow::Context;
 use katakv_model_search::shrink::fewer_steps;
 use katakv_model_trace::Trace;

@@ -146,7 +146,7 @@ fn a_divergence_is_shrunk_and_saved_with_its_server_steps() {
     let file = dir.path().join("divergence.json");
     let expected = shortest.divergence.to_string();
     assert!(shortest.save_with_page(&file).unwrap().unwrap().exists());
-    let (_, saved) = crate::replay::saved::read(dir.path()).unwrap();
+    let (_, saved) = crate::saved::read(dir.path()).unwrap();
     let saved = &saved.schedules[0];
     assert_eq!(replay(0, saved, &nodes).unwrap_err().to_string(), expected);
     assert_eq!(

@@ -1,6 +1,6 @@
 //! Turns a mutant's counterexample into a trace of the correct protocol, with a step in which the mutant does something else.
 
-use crate::replay::real::answer_as;
+use crate::real::answer_as;
 use anyhow::ensure;
 use katakv_core::{Log, Sound, fate};
 use katakv_model_actors::{Action, Msg, State, System, Transition, scopes};

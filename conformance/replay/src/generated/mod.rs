@@ -20,11 +20,11 @@ mod select;
 mod tests;
 mod walked;
 
-pub(crate) use select::select;
+pub use select::select;
 
-use crate::replay::harness::{self, Coverage};
-use crate::replay::interleaved::{self, Schedule};
-use crate::replay::servers::ServerTrace;
+use crate::harness::{self, Coverage};
+use crate::interleaved::{self, Schedule};
+use crate::servers::ServerTrace;
 use anyhow::{Context, anyhow, bail};
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_policy::connection::traces::Selection;
@@ -35,9 +35,9 @@ use std::slice;
 
 /// What `generate --guarantee` has written, in the order of [`GUARANTEES`].
 const FILES: [&str; 3] = [
-    include_str!("../../generated/replication.trace"),
-    include_str!("../../generated/failover.trace"),
-    include_str!("../../generated/read-your-writes.trace"),
+    include_str!("../../../generated/replication.trace"),
+    include_str!("../../../generated/failover.trace"),
+    include_str!("../../../generated/read-your-writes.trace"),
 ];
 
 /// Begins each test in such a file. The test's name follows.
@@ -46,10 +46,10 @@ const HEADING: &str = "Test ";
 pub struct Test {
     /// Such as `failover::leader_crashes_during_flush`.
     pub name: String,
-    pub(crate) case: Case,
+    pub case: Case,
 }
 
-pub(crate) enum Case {
+pub enum Case {
     /// A trace on `Lockstep`, first plain and then with server steps. If it has an obstacle, no test takes it on whole servers.
     Lockstep(Trace, Option<Obstacle>),
     ServerSteps(Schedule),

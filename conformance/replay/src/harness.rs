@@ -24,9 +24,9 @@
 //!   take those steps side by side, each in its own partition of the same nodes. One restart then serves all
 //!   of them: see `real/cluster/fork.rs`.
 
-use crate::replay::client;
-use crate::replay::model_run::ModelRun;
-use crate::replay::real::{Mismatch, RealCluster, fork, is_at_client};
+use crate::client;
+use crate::model_run::ModelRun;
+use crate::real::{Mismatch, RealCluster, fork, is_at_client};
 use katakv_model_actors::Action;
 use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_search::edge_class::EdgeClass;
@@ -44,7 +44,7 @@ pub struct Coverage {
     pub traces: usize,
     pub steps: usize,
     /// How many requests of the real client were compared with the model's.
-    pub(crate) client_requests: usize,
+    pub client_requests: usize,
     /// For each trace, its number of steps and the time that its replay took.
     times: Vec<(usize, Duration)>,
     /// The distinct edges of the state graph that were replayed, each with its kind for the coverage report.
@@ -93,7 +93,7 @@ impl Coverage {
         }
     }
 
-    pub(crate) fn merge(mut self, other: Coverage) -> Coverage {
+    pub fn merge(mut self, other: Coverage) -> Coverage {
         self.traces += other.traces;
         self.steps += other.steps;
         self.client_requests += other.client_requests;

@@ -5,7 +5,7 @@ use std::{env, fs};
 
 const FILE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
-    "/../model/ui/src/explore/generated.tsv"
+    "/../../model/ui/src/explore/generated.tsv"
 );
 
 const UPDATE: &str = "UPDATE_GOLDENFILES=1 cargo test --workspace --lib explorer_list";

@@ -2,7 +2,7 @@
 
 use super::transport::{self, Attempt};
 use super::{ClientStep, Event};
-use crate::replay::real::Mismatch;
+use crate::real::Mismatch;
 use katakv_client::client::{Client, Error, Session, any_key_in};
 use katakv_core::session::Token;
 use katakv_core::{Bytes, EntryId, LostRange, NodeId, Op, Outcome, Partition, Refusal, Reply, RequestBody};

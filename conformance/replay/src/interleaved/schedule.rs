@@ -1,7 +1,7 @@
 //! A trace with server steps between its own steps, and how a seed chooses them.
 
-use crate::replay::real::{ServerStep, is_at_client};
-use crate::replay::traces::checksum;
+use crate::real::{ServerStep, is_at_client};
+use crate::traces::checksum;
 use katakv_codec as codec;
 use katakv_core::{Log, NodeId, PARTITIONS};
 use katakv_model_actors::{Action, MemNode, State, StoreAfterCrash};
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 /// As JSON, a schedule is a trace with three more keys. So every command that reads traces opens it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Schedule {
-    #[serde(flatten, deserialize_with = "crate::replay::saved::flattened")]
+    #[serde(flatten, deserialize_with = "crate::saved::flattened")]
     pub trace: Trace,
     pub partition: u8,
     pub segment_bytes: u64,

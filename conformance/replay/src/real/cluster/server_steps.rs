@@ -1,10 +1,10 @@
 //! Steps that a server takes and the model does not have. None of them may change the replica's state.
 
 use super::{RealCluster, compare, queries};
-use crate::replay::real::background::WORKERS;
-use crate::replay::real::mismatch::Mismatch;
-use crate::replay::real::node::{NodeError, place};
-use crate::replay::real::program::{Host, Program};
+use crate::real::background::WORKERS;
+use crate::real::mismatch::Mismatch;
+use crate::real::node::{NodeError, place};
+use crate::real::program::{Host, Program};
 use anyhow::ensure;
 use katakv_core::{Bytes, EntryId, Index, NodeId, Partition, RequestBody, Scan, SnapshotData, Store};
 use katakv_model_actors::{MemNode, Replica, State, System};
@@ -84,7 +84,7 @@ impl Moment<'_> {
 
 impl RealCluster {
     /// Starts nodes that can take server steps, for one trace in `partition`.
-    pub(crate) fn with_background(
+    pub fn with_background(
         data_dir: &Path,
         system: &System,
         partition: Partition,
@@ -101,7 +101,7 @@ impl RealCluster {
 
     /// Takes `step`. `compactable` is how far the driver has offered to compact this node's log since the
     /// model's last step: a checkpoint raises it, and a power failure checks it.
-    pub(crate) fn server_step(
+    pub fn server_step(
         &mut self,
         step: ServerStep,
         now: &Moment<'_>,
@@ -143,7 +143,7 @@ impl RealCluster {
 
     /// Compares the node's state. If the last step `has_touched_store`, also compares scans, and the versions that
     /// conditions would see. None of these fills the read cache, which would hide the memtable from later gets.
-    pub(crate) fn compare_node(&mut self, now: &Moment<'_>, has_touched_store: bool) -> Result<(), Mismatch> {
+    pub fn compare_node(&mut self, now: &Moment<'_>, has_touched_store: bool) -> Result<(), Mismatch> {
         let real = &mut self.nodes[place(now.node)];
         if !has_touched_store {
             return compare(real, self.partition, now.state(), now.node);
@@ -220,8 +220,8 @@ fn same<T: PartialEq + Debug>(what: impl fmt::Display, model: T, real: T) -> any
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replay::model_run::ModelRun;
-    use crate::replay::real::background::stepped;
+    use crate::model_run::ModelRun;
+    use crate::real::background::stepped;
     use katakv_model_ui::trace_source;
     use std::assert_matches;
 

@@ -33,7 +33,7 @@ const OUTAGES_OF_0_7_0: [(&str, &str); 16] = [
 /// As JSON, this is a trace with one more key. So every command that reads traces opens it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ServerTrace {
-    #[serde(flatten, deserialize_with = "crate::replay::saved::flattened")]
+    #[serde(flatten, deserialize_with = "crate::saved::flattened")]
     pub trace: Trace,
     pub servers: Setup,
 }
@@ -102,7 +102,7 @@ mod tests {
     /// Only the model runs the mutant, so the correct servers must differ from it.
     fn counterexample(mutant: &str) -> ServerTrace {
         let file = format!(
-            "{}/../specs/traces/mutants/{mutant}.trace",
+            "{}/../../specs/traces/mutants/{mutant}.trace",
             env!("CARGO_MANIFEST_DIR")
         );
         ServerTrace::of(Trace::read(Path::new(&file)).unwrap().remove(0))

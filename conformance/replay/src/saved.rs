@@ -46,7 +46,7 @@ mod tests {
 
     #[test]
     fn a_walk_whose_snapshot_has_a_client_table_is_read_as_it_was_saved() {
-        let mut walks = (0..100).map(crate::replay::interleaved::walk);
+        let mut walks = (0..100).map(crate::interleaved::walk);
         let has_table = |walk: &Trace| json!(walk).to_string().contains(r#""executed":{""#);
         let trace = walks.find(has_table).unwrap();
         let (schedule, on_servers) = (Schedule::of(trace.clone()).unwrap(), ServerTrace::of(trace));

@@ -1,7 +1,7 @@
 //! A divergence as a page: the trace, drawn, and at its last step the model's side and the node's.
 
-use crate::replay::real::Mismatch;
-use crate::replay::shrink::ShrunkTrace;
+use crate::real::Mismatch;
+use crate::shrink::ShrunkTrace;
 use katakv_model_trace::ReplayError;
 use katakv_model_trace::divergence::BETWEEN;
 use katakv_model_ui::diagram::{self, TraceSteps};

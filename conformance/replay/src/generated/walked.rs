@@ -1,10 +1,8 @@
 //! Tests from long walks through the model. A walk needs no search, so no file keeps them.
 
 use super::{Case, Test, name};
-use crate::replay::interleaved::{Inserted, Schedule, WALKS, WORKLOADS, may_flush, walk};
-use crate::replay::real::ServerStep::{
-    self, BrokenTransfer, Checkpoint, Log, Merge, PowerFailure, Read, Store,
-};
+use crate::interleaved::{Inserted, Schedule, WALKS, WORKLOADS, may_flush, walk};
+use crate::real::ServerStep::{self, BrokenTransfer, Checkpoint, Log, Merge, PowerFailure, Read, Store};
 use anyhow::Context;
 use katakv_core::Log as _;
 use katakv_model_actors::{Action, MemNode};

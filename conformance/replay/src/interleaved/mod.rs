@@ -20,9 +20,9 @@ pub use schedule::{Inserted, Schedule, may_flush};
 pub use shrink::shrink;
 pub use walks::{WORKLOADS, walk, walk_in};
 
-use crate::replay::harness::Divergence;
-use crate::replay::model_run::ModelRun;
-use crate::replay::real::{Mismatch, Moment, RealCluster, ServerStep, is_at_client, stepped};
+use crate::harness::Divergence;
+use crate::model_run::ModelRun;
+use crate::real::{Mismatch, Moment, RealCluster, ServerStep, is_at_client, stepped};
 use katakv_core::{PARTITIONS, Partition};
 use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::{Action, State};

@@ -1,8 +1,8 @@
 //! Selects the outages that are tests. `katakv_simulation::outage` has all combinations, and runs them.
 
 use super::{Case, Test, name};
-use crate::replay::interleaved::walk_in;
-use crate::replay::servers::ServerTrace;
+use crate::interleaved::walk_in;
+use crate::servers::ServerTrace;
 use katakv_model_actors::{Action, State};
 use katakv_model_trace::Trace;
 use katakv_simulation::outage::{Load, Outage, Work};

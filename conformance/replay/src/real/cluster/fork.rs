@@ -7,9 +7,9 @@
 //! found equal to the model's.
 
 use super::RealCluster;
-use crate::replay::real::enabled_steps::EnabledSteps;
-use crate::replay::real::network::SimulatedNetwork;
-use crate::replay::real::records::Records;
+use crate::real::enabled_steps::EnabledSteps;
+use crate::real::network::SimulatedNetwork;
+use crate::real::records::Records;
 use katakv_core::PARTITIONS;
 use katakv_model_actors::Action;
 use katakv_model_trace::Trace;
@@ -64,7 +64,7 @@ fn up_to_last_restart(trace: &Trace) -> &[Action] {
 impl RealCluster {
     /// Saves the point from which the sibling traces will resume, and stops copying inputs to their
     /// partitions. Called after the current trace's last restart, when it has taken `steps` steps.
-    pub(crate) fn fork(&mut self, steps: usize) {
+    pub fn fork(&mut self, steps: usize) {
         if self.siblings > 0 {
             self.nodes.iter_mut().for_each(|node| node.siblings = 0);
             self.fork = Some(Fork {
@@ -78,7 +78,7 @@ impl RealCluster {
 
     /// Switches to the partition of the next sibling trace, if one is waiting. Returns how many steps that
     /// partition has already taken.
-    pub(crate) fn resume(&mut self) -> Option<usize> {
+    pub fn resume(&mut self) -> Option<usize> {
         let fork = self.fork.as_ref().filter(|_| self.partition.0 < self.siblings)?;
         self.partition.0 += 1;
         self.network = fork.network.clone();
@@ -94,8 +94,8 @@ impl RealCluster {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replay::harness::replay;
-    use crate::replay::traces::Suite;
+    use crate::harness::replay;
+    use crate::traces::Suite;
 
     #[test]
     fn traces_that_share_a_crash_take_every_edge() {

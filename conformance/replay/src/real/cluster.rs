@@ -47,7 +47,7 @@ impl RealCluster {
     }
 
     /// Starts new nodes for the model `system`. With a `binary`, each node is a process of that program.
-    pub(crate) fn of(
+    pub fn of(
         binary: Option<&Path>,
         data_dir: &Path,
         system: &System,
@@ -132,7 +132,7 @@ impl RealCluster {
     }
 
     /// Compares the whole state of every node with the model's `state`, and the nodes' answers to queries.
-    pub(crate) fn compare_states(&mut self, system: &System, state: &State) -> Result<(), Mismatch> {
+    pub fn compare_states(&mut self, system: &System, state: &State) -> Result<(), Mismatch> {
         self.assume(system, state);
         for node in &mut self.nodes {
             compare(node, self.partition, state, node.replica().id())?;
@@ -145,7 +145,7 @@ impl RealCluster {
 
     /// Takes a step and compares only its effects. In an earlier trace with the same prefix,
     /// [`RealCluster::perform`] has already compared the state after this step.
-    pub(crate) fn repeat(
+    pub fn repeat(
         &mut self,
         system: &System,
         action: &Action,
@@ -237,7 +237,7 @@ impl RealCluster {
     }
 
     /// Takes from the model which faults may come in `state`.
-    pub(crate) fn assume(&mut self, system: &System, state: &State) {
+    pub fn assume(&mut self, system: &System, state: &State) {
         self.enabled_steps.assume(system, state);
     }
 

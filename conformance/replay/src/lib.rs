@@ -12,14 +12,20 @@
 //! | `saved` | reads the traces that those two have saved |
 //! | `shrink` | finds the shortest trace that still diverges |
 //! | `divergence_page` | draws it, with the states of model and node side by side |
+//! | `generated` | the named tests that are generated from the three guarantees |
+#![allow(
+    missing_docs,
+    reason = "only `katakv-conformance` and its tools depend on this crate"
+)]
 
 mod client;
 pub mod divergence_page;
+pub mod generated;
 pub mod harness;
-pub(crate) mod interleaved;
+pub mod interleaved;
 mod model_run;
 pub mod real;
-pub(crate) mod saved;
-pub(crate) mod servers;
+pub mod saved;
+pub mod servers;
 pub mod shrink;
 pub mod traces;

@@ -1,7 +1,7 @@
 use super::select::{branches_of, goals, mutants_of};
 use super::*;
-use crate::replay::real::{Mismatch, RealCluster};
-use crate::replay::shrink::possible;
+use crate::real::{Mismatch, RealCluster};
+use crate::shrink::possible;
 use katakv_core::{Branch, Sound};
 use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::{Action, DynRules};
