@@ -14,7 +14,7 @@
 //!
 //! ```sh
 //! cd impl && cargo +nightly fuzz run node       # until Ctrl-C; it begins with fuzz/corpus/node
-//! cargo test -p katakv --test client corpora    # the corpora alone, without a fuzzer
+//! cargo test -p katakv --test end_to_end corpora    # the corpora alone, without a fuzzer
 //! ```
 //! A finding becomes a file of the corpus.
 

@@ -2,13 +2,11 @@
 
 #![allow(clippy::unwrap_used)]
 
-/// These files stay where the releases have them, so that `conformance/releases/client-tests` can compare them.
-#[path = "../client/attacks/mod.rs"]
 mod attacks;
 mod damage;
 
 use katakv::client::ClientOptions;
-use katakv_testkit::{self as support, TEST_TIMEOUT};
+use katakv_testkit::TEST_TIMEOUT;
 use std::time::Duration;
 
 /// Long enough on any machine.

@@ -1,3 +1,0 @@
-//! Other tests need this, too.
-
-pub use katakv_testkit::nodes::*;
