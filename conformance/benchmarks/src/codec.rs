@@ -4,9 +4,9 @@
 //! for its own log. If the codec were slower than the disk, group commit would wait for it.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use katakv::codec;
-use katakv::wire::PeerFrame;
+use katakv_codec as codec;
 use katakv_core::{Bytes, Entry, EntryId, Epoch, Index, Message, Op, Partition, Payload};
+use katakv_wire::wire::PeerFrame;
 use std::hint::black_box;
 
 const ENTRIES: u64 = 64;

@@ -5,10 +5,10 @@
 //! before. The storage engine passes over these one by one until it has compacted its files.
 
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
-use katakv::store::{PartitionStore, ScanView, Stores};
-use katakv::wal::Identity;
 use katakv_core::limits::{SCAN_BYTES_MAX, SCAN_KEYS_MAX};
 use katakv_core::{Change, EntryId, Epoch, Partition, Scan, Store};
+use katakv_storage::store::{PartitionStore, ScanView, Stores};
+use katakv_storage::wal::Identity;
 use std::hint::black_box;
 
 const VALUE: [u8; 200] = [b'v'; 200];

@@ -7,7 +7,7 @@
 //! memory, where a sync does nothing. The result includes the rotation of segments.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use katakv::wal::{Identity, Wal, WalConfig};
+use katakv_storage::wal::{Identity, Wal, WalConfig};
 use std::hint::black_box;
 
 const RECORD: [u8; 300] = [b'r'; 300];

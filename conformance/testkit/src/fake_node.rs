@@ -1,14 +1,13 @@
 //! A node that speaks the wire protocol, and gives the replies that a test wants.
 
 use katakv::client::{Client, ClientOptions};
-use katakv::wire::{
-    ClientFrame, ClientReply, ClientRequest, ClusterId, DiskUsage, Elections, Hello, PartitionStatus,
-    QuarantinePage, Response, ServerFrame, Status,
-};
-use katakv::wire::{Wait, frame};
 use katakv_core::{
     Entry, EntryId, Epoch, EpochHistory, Index, LostRange, Membership, NodeId, Outcome, Partition, Refusal,
     Reply, RequestBody,
+};
+use katakv_wire::wire::{
+    ClientFrame, ClientReply, ClientRequest, ClusterId, DiskUsage, Elections, Hello, PartitionStatus,
+    QuarantinePage, Response, ServerFrame, Status, Wait, frame,
 };
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};

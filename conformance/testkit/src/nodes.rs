@@ -3,12 +3,12 @@
 use crate::cli::{Cli, katakv, words};
 use katakv::Address;
 use katakv::client::{Client, ClientOptions, WriteResponse};
-use katakv::loopback::unused_addresses;
 use katakv::placement::{self, Placement};
 use katakv::session::Session;
-use katakv::wire::PartitionStatus;
 use katakv_core::{AckLevel, NodeId, Partition};
+use katakv_platform::loopback::unused_addresses;
 use katakv_server::child::Child;
+use katakv_wire::wire::PartitionStatus;
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::path::PathBuf;

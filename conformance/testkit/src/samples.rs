@@ -1,10 +1,11 @@
 //! The samples of a release, unpacked, and a cluster that serves data directories.
 
 use katakv::client::{Client, ClientOptions, ClusterId, NodeId, Partition, Session};
-use katakv::config::ConfigFile;
-use katakv::loopback::unused_addresses;
-use katakv::node::driver::Driver;
-use katakv::server::{self, ServerConfig};
+use katakv_node::driver::Driver;
+use katakv_platform::loopback::unused_addresses;
+use katakv_server::config::ConfigFile;
+use katakv_server::server;
+use katakv_server::server::ServerConfig;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Write;

@@ -1,7 +1,6 @@
 //! What the documents name exists: commands with their options, scopes, mutants, files, and names in the code. Each
 //! property is in the specification, and figures that the code decides are right.
 
-use katakv::server::{CHECKPOINT_BYTES, DISK_RESERVE_BYTES, TTL_KEYS_MAX, Timing};
 use katakv_core::{Limits, Message, Rules, Sound, WRITES_IN_FLIGHT_MAX};
 use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::scopes::Guarantee;
@@ -9,6 +8,7 @@ use katakv_model_actors::{ScopeSet, properties, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::mix::{FEATURES, Features};
 use katakv_model_search::scenarios::{self, Scenario};
+use katakv_server::server::{CHECKPOINT_BYTES, DISK_RESERVE_BYTES, TTL_KEYS_MAX, Timing};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;

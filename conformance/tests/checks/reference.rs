@@ -46,7 +46,7 @@ fn the_limits_are_those_of_the_code() {
 #[test]
 fn the_keys_and_defaults_are_those_of_the_example() {
     let mut keys = BTreeMap::new();
-    for (name, value) in katakv::config::EXAMPLE.parse::<toml::Table>().unwrap() {
+    for (name, value) in katakv_server::config::EXAMPLE.parse::<toml::Table>().unwrap() {
         match value {
             toml::Value::Table(section) => {
                 keys.extend(

@@ -1,9 +1,9 @@
 //! Files of the log: as a damaged disk or another program has left them.
 
 use super::node::config;
-use katakv::node::driver::Driver;
-use katakv::store::Stores;
-use katakv::wal::{Wal, WalError};
+use katakv_node::driver::Driver;
+use katakv_storage::store::Stores;
+use katakv_storage::wal::{Wal, WalError};
 use std::path::Path;
 
 /// The input is records: partition, length in two bytes, little-endian, and content. Their checksums are right,

@@ -10,14 +10,14 @@
 //! | 3 | a partition, in one byte: its timer fires |
 //! | 4 | the time in seconds, in four bytes, little-endian |
 
-use katakv::node::driver::{Driver, DriverConfig, HandleError, OpenError, Output};
 use katakv::placement::Placement;
-use katakv::wal::{Wal, WalConfig, WalError};
-use katakv::wire::{ClientFrame, ClientRequest, ClusterId, NodeFrame, SnapshotPart, frame};
 use katakv_core::{
     Epoch, EpochHistory, Input, Limits, Message, NodeId, PARTITIONS, Partition, Request, RequestId, Snapshot,
     SnapshotData, Timer,
 };
+use katakv_node::driver::{Driver, DriverConfig, HandleError, OpenError, Output};
+use katakv_storage::wal::{Wal, WalConfig, WalError};
+use katakv_wire::wire::{ClientFrame, ClientRequest, ClusterId, NodeFrame, SnapshotPart, frame};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::pin::pin;

@@ -2,8 +2,8 @@
 
 use katakv::Address;
 use katakv::client::ClientOptions;
-use katakv::router::{ConnectionBounds, Router, RouterConfig};
 use katakv::security::SecuritySettings;
+use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
 use std::future::pending;
 use std::net::SocketAddr;
 use std::time::Duration;

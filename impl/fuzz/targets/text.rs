@@ -1,10 +1,10 @@
 //! What is only decoded: frames, tokens, configurations.
 
-use katakv::codec;
-use katakv::config::ConfigFile;
 use katakv::session::Session;
-use katakv::wire::{ClientFrame, Hello, NodeFrame, ServerFrame};
+use katakv_codec as codec;
 use katakv_core::NodeId;
+use katakv_server::config::ConfigFile;
+use katakv_wire::wire::{ClientFrame, Hello, NodeFrame, ServerFrame};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;

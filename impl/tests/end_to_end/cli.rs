@@ -1,14 +1,14 @@
 //! The command line: what it prints, and its exit codes.
 
 use crate::{TEST_TIMEOUT, id, k, unused_address};
-use katakv::codec;
-use katakv::node::driver::Driver;
-use katakv::server::ServerConfig;
 use katakv::session::{self, Session};
-use katakv::wire::ClusterId;
+use katakv_codec as codec;
 use katakv_core::{AckLevel, NodeId, Outcome, Record, Refusal, Reply};
+use katakv_node::driver::Driver;
+use katakv_server::server::ServerConfig;
 use katakv_testkit::cli::{Cli, full_file, katakv, words};
 use katakv_testkit::fake_node::{FakeNode, Reaction, lost, value, written};
+use katakv_wire::wire::ClusterId;
 use std::net::Shutdown;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;

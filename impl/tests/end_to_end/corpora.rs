@@ -3,13 +3,13 @@
 
 use crate::targets::{self, disk, node};
 use katakv::client::{AckLevel, Session};
-use katakv::codec;
-use katakv::wire::{
-    ClientFrame, ClientReply, ClientRequest, ClusterId, Hello, NodeFrame, PeerFrame, ServerFrame,
-    SnapshotFrame, SnapshotPart, frame,
-};
+use katakv_codec as codec;
 use katakv_core::{
     Entry, EntryId, Epoch, Index, Log, Message, NodeId, Op, Partition, Payload, RequestBody, Scan,
+};
+use katakv_wire::wire::{
+    ClientFrame, ClientReply, ClientRequest, ClusterId, Hello, NodeFrame, PeerFrame, ServerFrame,
+    SnapshotFrame, SnapshotPart, frame,
 };
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

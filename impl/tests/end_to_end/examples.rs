@@ -2,7 +2,7 @@
 
 use crate::long_timeout;
 use katakv::client::Client;
-use katakv::loopback::unused_addresses;
+use katakv_platform::loopback::unused_addresses;
 use katakv_testkit::nodes::{Nodes, put};
 
 #[expect(dead_code, reason = "its `main` is not called here")]

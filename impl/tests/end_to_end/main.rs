@@ -74,6 +74,6 @@ fn client(nodes: [&FakeNode; 3], options: ClientOptions) -> Client {
 
 /// An address at which nobody listens.
 fn unused_address() -> SocketAddr {
-    let [address] = katakv::loopback::unused_addresses().unwrap();
+    let [address] = katakv_platform::loopback::unused_addresses().unwrap();
     address
 }

@@ -2,10 +2,10 @@
 
 use crate::{TEST_TIMEOUT, long_timeout};
 use katakv::client::{Client, Error};
-use katakv::loopback::unused_addresses;
 use katakv::security::Credentials;
 use katakv::session::Session;
 use katakv_core::{AckLevel, NodeId};
+use katakv_platform::loopback::unused_addresses;
 use katakv_testkit::cli::Cli;
 use katakv_testkit::nodes::{Nodes, put};
 use katakv_testkit::redis_client::RedisClient;

@@ -3,13 +3,14 @@
 use super::samples::{CLUSTER, Nodes, Samples};
 use super::{RELEASES, run_in};
 use katakv::client::{AckLevel, ClusterId, Error, Partition, Session};
-use katakv::config::ConfigFile;
-use katakv::node::driver::{Driver, inspect};
 use katakv::security::Credentials;
-use katakv::store::Stores;
-use katakv::{session, wal::Wal};
+use katakv::session;
 use katakv_core::{NodeId, Store};
+use katakv_node::driver::{Driver, inspect};
 use katakv_replay::traces;
+use katakv_server::config::ConfigFile;
+use katakv_storage::store::Stores;
+use katakv_storage::wal::Wal;
 use katakv_validate::validate;
 use std::assert_matches;
 use std::fs;

@@ -2,11 +2,11 @@
 
 use super::event_logs::{EventLogs, QUESTIONS};
 use super::tampered::event_logs;
-use katakv::node::event_log::{End, Event};
 use katakv_core::{Base, Effect, Message, Record};
 use katakv_model_actors::{Action, Msg, Scope};
 use katakv_model_trace::Trace;
 use katakv_model_ui::trace_source;
+use katakv_node::event_log::{End, Event};
 use katakv_replay::traces::{Suite, of_specification, sample};
 use katakv_validate::{Report, validate};
 use std::path::Path;

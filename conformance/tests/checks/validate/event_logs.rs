@@ -1,9 +1,7 @@
 //! Event logs of nodes that follow a trace of the model: as `katakv serve --record` would leave them, but
 //! without a network or a clock. So a test knows each event.
 
-use katakv::codec;
-use katakv::node::event_log::{Checksum, End, Event, EventLogWriter};
-use katakv::wire::ClusterId;
+use katakv_codec as codec;
 use katakv_core::{
     AckLevel, Base, Effect, EntryId, Input, Log, MemLog, MemStore, Membership, Message, Node, NodeId,
     Partition, REPLICAS, Request, RequestBody, RequestId, SnapshotData, Timer, rebuild, recover, stored,
@@ -11,6 +9,8 @@ use katakv_core::{
 use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::{Action, Disks, Replica, State, StoreAfterCrash, System, Transition};
 use katakv_model_trace::Trace;
+use katakv_node::event_log::{Checksum, End, Event, EventLogWriter};
+use katakv_wire::wire::ClusterId;
 use std::path::Path;
 
 /// The events of three nodes, by node and start.

@@ -2,13 +2,13 @@
 
 use katakv::Address;
 use katakv::client::{Client, ClientOptions};
-use katakv::node::event_log::EventLogConfig;
 use katakv::placement::{Nodes, Placement};
-use katakv::server::{ServeError, ServerConfig, serve_on};
 use katakv::session::Session;
-use katakv::wire::ClusterId;
 use katakv_core::{AckLevel, NodeId, Partition};
+use katakv_node::event_log::EventLogConfig;
+use katakv_server::server::{ServeError, ServerConfig, serve_on};
 use katakv_validate::validate;
+use katakv_wire::wire::ClusterId;
 use std::path::Path;
 use std::time::Duration;
 use tokio::net::TcpListener;

@@ -2,11 +2,11 @@
 
 use super::event_logs::{EventLogs, QUESTIONS};
 use super::tampered::is_message;
-use katakv::node::event_log::Event;
 use katakv_core::{Effect, EntryId, Fate, Input, LostRange, Message, Outcome, Refusal, Reply, Role, Timer};
 use katakv_model_actors::{DynRules, MemNode, Protocol, System};
 use katakv_model_mutants as mutants;
 use katakv_model_ui::trace_source;
+use katakv_node::event_log::Event;
 use katakv_replay::traces::{Suite, sample};
 use katakv_validate::{EventError, KnownFaults, ValidateError, validate_with};
 

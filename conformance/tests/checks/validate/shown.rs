@@ -2,7 +2,7 @@
 
 use super::event_logs::EventLogs;
 use super::tampered::{event_logs, events, find};
-use katakv::node::event_log::Event;
+use katakv_node::event_log::Event;
 use std::process::Command;
 
 /// Runs a command on the recording. Returns whether it succeeds, what it prints, and the page that it has drawn.

@@ -1,9 +1,9 @@
 //! Tampered recordings: each is rejected at the very event that was changed.
 
 use super::event_logs::EventLogs;
-use katakv::node::event_log::{Checksum, Event, EventLogError};
 use katakv_core::{Epoch, Input, Log, Message, NodeId, Op, RequestBody, Timer};
 use katakv_model_actors::Action;
+use katakv_node::event_log::{Checksum, Event, EventLogError};
 use katakv_replay::traces::Suite;
 use katakv_validate::{EventError, ValidateError, validate};
 use std::assert_matches;

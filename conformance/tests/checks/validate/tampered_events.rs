@@ -2,8 +2,8 @@
 
 use super::event_logs::{EventLogs, PARTITION};
 use super::tampered::{EventPosition, event_logs, events, find, is_message, next, rejected};
-use katakv::node::event_log::{Checksum, Event};
 use katakv_core::{EntryId, Epoch, Input, Message, NodeId, Partition, Refusal, Reply, RequestId, Timer};
+use katakv_node::event_log::{Checksum, Event};
 use katakv_replay::traces::Suite;
 use katakv_validate::validate;
 

@@ -5,8 +5,8 @@ use super::tampered::{
     event_logs, events, find, is_input, is_message, is_restarted_voter, never_sent, next, rejected,
     rejects_change,
 };
-use katakv::node::event_log::Event;
 use katakv_core::{EntryId, Epoch, HardState, Input, MemLog, MemStore, Message, NodeId, Record, Recovery};
+use katakv_node::event_log::Event;
 use katakv_replay::traces::Suite;
 use katakv_validate::{EventError, KnownFaults, validate_with};
 use std::assert_matches;

@@ -6,11 +6,11 @@ use super::tampered::{
     EventPosition, change_sender, events, find, is_input, is_message, next, other, rejected, rejects_change,
     rejects_removal, unexpected,
 };
-use katakv::node::event_log::Event;
 use katakv_core::{
     EntryId, Index, Input, Log, MemStore, Membership, Message, Partition, RequestBody, RequestId,
     SnapshotData, Store,
 };
+use katakv_node::event_log::Event;
 use katakv_replay::traces::Suite;
 use katakv_validate::{EventError, validate};
 use std::sync::OnceLock;

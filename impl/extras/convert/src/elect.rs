@@ -3,14 +3,14 @@
 
 use crate::old_node::OldNode;
 use anyhow::{Context, bail, ensure};
-use katakv::ops::backup::BackupError;
-use katakv::placement::Placement;
-use katakv::store::{PartitionStore, StoreSnapshot, Stores, row_of_format_3};
-use katakv::wire::Items;
 use katakv_core::{
     Bytes, Entry, EntryId, Epoch, Log, NodeId, Partition, REPLICAS, Snapshot, SnapshotData, Store, Survivor,
     salvage,
 };
+use katakv_server::ops::backup::BackupError;
+use katakv_storage::store::{PartitionStore, StoreSnapshot, Stores, row_of_format_3};
+use katakv_wire::placement::Placement;
+use katakv_wire::wire::Items;
 use std::collections::BTreeMap;
 use std::{iter, mem};
 

@@ -3,18 +3,18 @@
 //! Records and entries have the bytes of today. So have the keys in the store:
 //! ```text
 //!   [partition, 0]                  the last applied entry, and the generation of the data
-//!   [partition, 1] generation item  see `katakv::store::row_of_format_3`
+//!   [partition, 1] generation item  see `katakv_storage::store::row_of_format_3`
 //!   [partition, 2] id               the payload of an entry in quarantine
 //!   [255]                           the format, and the identity of the node
 //! ```
 
 use anyhow::{Context, bail, ensure};
 use fjall::{Database, Keyspace, KeyspaceCreateOptions};
-use katakv::codec;
-use katakv::placement::Placement;
-use katakv::wal::{Identity, Lsn, ReplayError, Wal, WalError};
-use katakv::wire::ClusterId;
+use katakv_codec as codec;
 use katakv_core::{Bytes, Entry, EntryId, Epoch, Index, MemLog, NodeId, Partition, Record, Recovery};
+use katakv_storage::wal::{Identity, Lsn, ReplayError, Wal, WalError};
+use katakv_wire::placement::Placement;
+use katakv_wire::wire::ClusterId;
 use std::any::Any;
 use std::fs;
 use std::path::{Path, PathBuf};

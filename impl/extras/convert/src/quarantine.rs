@@ -1,9 +1,9 @@
 //! Carries over the operations that failovers have rolled back. They keep their ids, which are older than the new
 //! history. So `katakv quarantine apply` still skips those whose keys were written later.
 
-use katakv::node::driver::DriverConfig;
-use katakv::store::Stores;
 use katakv_core::{Entry, EntryId, Partition, Payload, Store};
+use katakv_node::driver::DriverConfig;
+use katakv_storage::store::Stores;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;

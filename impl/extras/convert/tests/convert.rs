@@ -3,11 +3,11 @@
 #![allow(clippy::unwrap_used)]
 
 use katakv::client::{AckLevel, Session};
-use katakv::node::driver::{Driver, inspect};
-use katakv::wal::Wal;
-use katakv::wire::ClusterId;
 use katakv_core::Epoch;
+use katakv_node::driver::{Driver, inspect};
+use katakv_storage::wal::Wal;
 use katakv_testkit::samples::{CLUSTER, Nodes, Samples, files};
+use katakv_wire::wire::ClusterId;
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::os::unix::fs::PermissionsExt;

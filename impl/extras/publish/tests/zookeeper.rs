@@ -2,8 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
-use katakv::loopback::unused_addresses;
 use katakv_core::{NodeId, Partition};
+use katakv_platform::loopback::unused_addresses;
 use katakv_testkit::samples::{CLUSTER, Nodes, Samples};
 use serde_json::{Value, json};
 use std::fs;

@@ -2,7 +2,7 @@
 //!
 //! ```
 //! # use katakv_server as katakv;
-//! use katakv::config::{ConfigFile, EXAMPLE};
+//! use katakv_server::config::{ConfigFile, EXAMPLE};
 //! use katakv_core::NodeId;
 //!
 //! let file: ConfigFile = EXAMPLE.parse()?;
@@ -12,7 +12,7 @@
 //! let misspelt = EXAMPLE.replace("heartbeat_ms", "hartbeat_ms");
 //! let error = misspelt.parse::<ConfigFile>().unwrap_err();
 //! assert_eq!(error.to_string(), "unknown key `timing.hartbeat_ms`: did you mean `timing.heartbeat_ms`?");
-//! # Ok::<(), katakv::config::ConfigError>(())
+//! # Ok::<(), katakv_server::config::ConfigError>(())
 //! ```
 //!
 //! [`EXAMPLE`] explains every key; `katakv config` prints it.

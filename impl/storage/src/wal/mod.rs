@@ -87,7 +87,7 @@
 //! # Example
 //! ```
 //! # use katakv_storage as katakv;
-//! use katakv::wal::{Identity, Lsn, Wal, WalConfig};
+//! use katakv_storage::wal::{Identity, Lsn, Wal, WalConfig};
 //!
 //! let data_dir = tempfile::tempdir()?;
 //! let dir = data_dir.path().join("wal");

@@ -32,7 +32,7 @@ async fn a_node_gets_another_address_by_a_command_and_all_get_one_by_the_file() 
     drop(moved);
     let (mut file, all_new) = (
         fs::read_to_string(nodes.file()).unwrap(),
-        katakv::loopback::unused_addresses::<3>().unwrap(),
+        katakv_platform::loopback::unused_addresses::<3>().unwrap(),
     );
     for (node, new) in FOUNDERS.into_iter().zip(all_new) {
         nodes.kill(node);
@@ -56,7 +56,7 @@ async fn a_node_gets_another_address_by_a_command_and_all_get_one_by_the_file() 
 async fn join_leads_to_the_cluster_that_the_file_names_and_to_no_other() {
     let (nodes, dir) = (settled().await, tempfile::tempdir().unwrap());
     nodes.put("k", "first").await;
-    let [router, gone @ ..] = katakv::loopback::unused_addresses::<4>().unwrap();
+    let [router, gone @ ..] = katakv_platform::loopback::unused_addresses::<4>().unwrap();
     let (file, running) = (dir.path().join("old.toml"), nodes.address(NodeId(1)));
     fs::write(
         &file,

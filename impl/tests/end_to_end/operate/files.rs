@@ -1,9 +1,9 @@
 //! Damaged files of a node, and the files of a backup that does not end.
 
 use crate::support::cluster::until;
-use katakv::node::driver::{Driver, layout_file};
 use katakv::placement::Layout;
 use katakv_core::NodeId;
+use katakv_node::driver::{Driver, layout_file};
 use katakv_testkit::cli::{Cli, katakv, words};
 use katakv_testkit::nodes::{Nodes, signal};
 use std::fs;

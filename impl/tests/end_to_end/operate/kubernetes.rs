@@ -1,7 +1,7 @@
 //! The manifest and the script `roll`, without Kubernetes. `conformance/operators/run` has them on a real API server.
 
-use katakv::config::ConfigFile;
 use katakv_core::NodeId;
+use katakv_server::config::ConfigFile;
 use std::process::Command;
 
 const MANIFEST: &str = include_str!("../../../deploy/kubernetes.yaml");

@@ -2,11 +2,11 @@
 
 use crate::support::cluster::{FOUNDERS, key_in, settled, status, until};
 use crate::unused_address;
-use katakv::node::driver::{origin, version_file};
-use katakv::wire::PartitionStatus;
 use katakv_core::{Index, NodeId};
+use katakv_node::driver::{origin, version_file};
 use katakv_testkit::cli::{Cli, katakv, words};
 use katakv_testkit::nodes::{Nodes, Process};
+use katakv_wire::wire::PartitionStatus;
 use serde_json::json;
 use std::process::Stdio;
 use tokio::io::{AsyncReadExt, copy};
@@ -299,7 +299,7 @@ async fn status_says_what_an_upgrade_waits_for_until_it_is_finished() {
     let mut nodes = stopped_at_first_version().await;
     nodes.restart(NodeId(0));
     let cli = nodes.cli_with("");
-    let newest = json!(katakv::wire::greeting::SPOKEN.newest);
+    let newest = json!(katakv_wire::wire::greeting::SPOKEN.newest);
     let upgrade = async |nodes: &Nodes| status(nodes).await["upgrade"].clone();
     until("n0 answers", async || cli.output("status").await.code == Some(0)).await;
     assert_eq!(
@@ -311,7 +311,11 @@ async fn status_says_what_an_upgrade_waits_for_until_it_is_finished() {
         .prints("A node can still go back to a program that has run");
     cli.run("upgrade finish", 5).await.notes("n1");
     let promised = version_file::read(&nodes.data(NodeId(0))).unwrap().promised;
-    assert_eq!(promised, katakv::wire::greeting::FIRST, "nothing was changed");
+    assert_eq!(
+        promised,
+        katakv_wire::wire::greeting::FIRST,
+        "nothing was changed"
+    );
 
     start_founders(&mut nodes, &FOUNDERS[1..]).await;
     for _ in 0..2 {

@@ -2,8 +2,8 @@
 
 use crate::TEST_TIMEOUT;
 use katakv::client::Connection;
-use katakv::loopback::unused_addresses;
 use katakv_core::NodeId;
+use katakv_platform::loopback::unused_addresses;
 use katakv_testkit::nodes::{Nodes, Process};
 use std::fs::{self, File};
 use std::time::Duration;

@@ -3,7 +3,6 @@
 use crate::{id, k, key_elsewhere, long_timeout, short_timeout};
 use katakv::client::{Client, Reapplied, Reapply};
 use katakv::session::Session;
-use katakv::wire::ClusterId;
 use katakv_core::{
     AckLevel, Bytes, Condition, Entry, EntryId, Epoch, Index, NodeId, Op, Outcome, Partition, Payload, Reply,
     RequestBody, Transaction,
@@ -11,6 +10,7 @@ use katakv_core::{
 use katakv_testkit::cli::{Cli, full_file};
 use katakv_testkit::fake_node::{FakeNode, Reaction, value, written};
 use katakv_testkit::nodes::{Nodes, put, read};
+use katakv_wire::wire::ClusterId;
 use std::assert_matches;
 use std::time::Duration;
 

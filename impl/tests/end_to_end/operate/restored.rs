@@ -2,13 +2,13 @@
 
 use crate::long_timeout;
 use katakv::client::Error;
-use katakv::config::ConfigFile;
-use katakv::node::driver::Driver;
-use katakv::wire::{ClientReply, ClusterId, PartitionStatus};
 use katakv_core::NodeId;
+use katakv_node::driver::Driver;
+use katakv_server::config::ConfigFile;
 use katakv_testkit::cli::Cli;
 use katakv_testkit::fake_node::{FakeNode, Reaction, value};
 use katakv_testkit::nodes::{Nodes, read};
+use katakv_wire::wire::{ClientReply, ClusterId, PartitionStatus};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

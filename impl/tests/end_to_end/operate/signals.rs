@@ -2,12 +2,12 @@
 
 use crate::support::cluster::{key_in, settled, until};
 use crate::unused_address;
-use katakv::wire::PartitionStatus;
 use katakv_core::{Membership, NodeId};
 use katakv_server::child::Child;
 use katakv_testkit::cli::{Cli, katakv, words};
 use katakv_testkit::nodes::{Nodes, signal};
 use katakv_testkit::redis_client::RedisClient;
+use katakv_wire::wire::PartitionStatus;
 use std::fs;
 use std::process::Command;
 

@@ -2,11 +2,11 @@
 
 use crate::{k, long_timeout};
 use katakv::client::{Client, Error};
-use katakv::loopback::unused_addresses;
-use katakv::wire::{ClientFrame, ClientReply, ClusterStatus, Hello, ServerFrame, frame};
 use katakv_core::NodeId;
+use katakv_platform::loopback::unused_addresses;
 use katakv_testkit::cli::Cli;
 use katakv_testkit::nodes::Nodes;
+use katakv_wire::wire::{ClientFrame, ClientReply, ClusterStatus, Hello, ServerFrame, frame};
 use serde_json::Value;
 use std::assert_matches;
 use tokio::io::AsyncWriteExt;

@@ -2,13 +2,13 @@
 
 use crate::{id, long_timeout, reading_from, short_timeout};
 use katakv::client::{Cursor, Error};
-use katakv::loopback::unused_addresses;
 use katakv::session::Session;
-use katakv::wire::ClusterId;
 use katakv_core::{EntryId, Partition, Reply, ScanPage, Versioned};
+use katakv_platform::loopback::unused_addresses;
 use katakv_testkit::cli::Cli;
 use katakv_testkit::fake_node::{CLUSTER, FakeNode, Reaction, lost};
 use katakv_testkit::nodes::Nodes;
+use katakv_wire::wire::ClusterId;
 use std::assert_matches;
 use std::collections::BTreeMap;
 

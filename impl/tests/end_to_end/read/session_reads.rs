@@ -3,9 +3,9 @@
 use crate::{client, id, k, long_timeout, reading_from, short_timeout, unused_address};
 use katakv::client::{Client, Error};
 use katakv::session::Session;
-use katakv::wire::ClusterId;
 use katakv_core::{AckLevel, NodeId, Refusal, Reply, RequestBody};
 use katakv_testkit::fake_node::{FakeNode, Reaction, lost, not_leader, value, written};
+use katakv_wire::wire::ClusterId;
 use std::assert_matches;
 
 fn behind() -> Reply {

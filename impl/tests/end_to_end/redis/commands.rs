@@ -2,8 +2,8 @@
 
 use super::start;
 use crate::key_elsewhere;
-use katakv::loopback::unused_addresses;
 use katakv_core::NodeId;
+use katakv_platform::loopback::unused_addresses;
 use katakv_testkit::nodes::Nodes;
 use katakv_testkit::redis_client::RedisClient;
 use std::net::SocketAddr;

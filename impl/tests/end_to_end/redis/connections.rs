@@ -1,10 +1,10 @@
 //! What a connection remembers, what it may take, and how it ends.
 
 use crate::route::router::route_for_redis;
-use katakv::wire::{ClientReply, Error};
 use katakv_core::RequestBody;
 use katakv_testkit::fake_node::{FakeNode, Reaction, value, written};
 use katakv_testkit::redis_client::RedisClient;
+use katakv_wire::wire::{ClientReply, Error};
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

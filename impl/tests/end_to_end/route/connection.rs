@@ -4,10 +4,11 @@ use crate::support::proxy::proxy;
 use crate::{TEST_TIMEOUT, id, k, long_timeout, short_timeout};
 use katakv::Address;
 use katakv::client::{CallError, Cluster, Connection, IN_FLIGHT_MAX};
-use katakv::wire::{ClientFrame, ClientReply, ClientRequest, Error, Hello, Response, ServerFrame};
-use katakv::wire::{Wait, frame};
 use katakv_core::{NodeId, Reply, RequestBody};
 use katakv_testkit::fake_node::{CLUSTER, FakeNode, Reaction};
+use katakv_wire::wire::{
+    ClientFrame, ClientReply, ClientRequest, Error, Hello, Response, ServerFrame, Wait, frame,
+};
 use std::assert_matches;
 use std::future::pending;
 use std::sync::Arc;

@@ -2,12 +2,12 @@
 
 use crate::long_timeout;
 use katakv::client::{Client, Cluster};
-use katakv::loopback::unused_addresses;
 use katakv::session::Session;
-use katakv::wire::{ClientReply, ClientRequest, Response};
 use katakv_core::{AckLevel, EntryId, NodeId, Partition, Refusal, Reply, RequestBody};
+use katakv_platform::loopback::unused_addresses;
 use katakv_testkit::cli::Cli;
 use katakv_testkit::nodes::Nodes;
+use katakv_wire::wire::{ClientReply, ClientRequest, Response};
 use std::fs;
 
 /// A key of each partition.

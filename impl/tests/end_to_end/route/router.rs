@@ -3,13 +3,12 @@
 use crate::{TEST_TIMEOUT, id, k, long_timeout, short_timeout, unused_address};
 use katakv::Address;
 use katakv::client::{CallError, Client, ClientOptions, Connection, Error};
-use katakv::router::{ConnectionBounds, Router, RouterConfig};
 use katakv::security::SecuritySettings;
 use katakv::session::Session;
-use katakv::wire::{ClientReply, ClientRequest, ClusterId, Hello, Role};
-use katakv::wire::{Wait, frame};
 use katakv_core::{AckLevel::Quorum, NodeId, Op, Partition, Refusal, Reply, RequestBody};
+use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
 use katakv_testkit::fake_node::{CLUSTER, FakeNode, Reaction, lost, not_leader, value, written};
+use katakv_wire::wire::{ClientReply, ClientRequest, ClusterId, Hello, Role, Wait, frame};
 use std::assert_matches;
 use std::net::SocketAddr;
 use std::time::Duration;

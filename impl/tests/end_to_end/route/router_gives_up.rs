@@ -3,9 +3,9 @@
 use crate::{id, long_timeout};
 use katakv::client::{Client, ClientOptions, Error};
 use katakv::session::Session;
-use katakv::wire::ClientReply;
 use katakv_core::{AckLevel, EntryId};
 use katakv_testkit::fake_node::{CLUSTER, FakeNode, Reaction, written};
+use katakv_wire::wire::ClientReply;
 use std::assert_matches;
 use std::time::Duration;
 

@@ -3,13 +3,13 @@
 use crate::route::router::route;
 use crate::{TEST_TIMEOUT, k, long_timeout, short_timeout};
 use katakv::client::{Client, Connection, Error};
-use katakv::loopback::unused_addresses;
 use katakv::session::Session;
-use katakv::wire::{ClientReply, ClientRequest, Elections};
 use katakv_core::{AckLevel, Epoch, NodeId};
+use katakv_platform::loopback::unused_addresses;
 use katakv_testkit::cli::Cli;
 use katakv_testkit::fake_node::{FakeNode, Reaction, written};
 use katakv_testkit::nodes::{Nodes, put, read};
+use katakv_wire::wire::{ClientReply, ClientRequest, Elections};
 use std::assert_matches;
 use std::time::Duration;
 

@@ -2,8 +2,8 @@
 //! the write.
 
 use crate::support::proxy::proxy;
-use katakv::wire::{ClientReply, Response, ServerFrame, frame};
 use katakv_core::Reply;
+use katakv_wire::wire::{ClientReply, Response, ServerFrame, frame};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};

@@ -3,12 +3,12 @@
 use crate::{TEST_TIMEOUT, client, id, k, long_timeout, short_timeout, unused_address};
 use katakv::client::{Client, Cluster, Error};
 use katakv::session::Session;
-use katakv::wire::{ClientReply, ClusterId};
 use katakv_core::{
     AckLevel, AckLevel::Quorum, NodeId, Op, Outcome, Refusal, Reply, RequestBody, WRITES_IN_FLIGHT_MAX,
     WriteId,
 };
 use katakv_testkit::fake_node::{CLIENT_ID, CLUSTER, FakeNode, Reaction, lost, not_leader, value, written};
+use katakv_wire::wire::{ClientReply, ClusterId};
 use std::assert_matches;
 use std::time::Duration;
 use tokio::time::timeout;

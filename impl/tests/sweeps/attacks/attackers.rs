@@ -1,7 +1,7 @@
 //! What attackers do. Each function returns their connections; dropping them ends the attack.
 
-use katakv::wire::{ClientFrame, ClientRequest, Hello, frame};
 use katakv_core::RequestBody;
+use katakv_wire::wire::{ClientFrame, ClientRequest, Hello, frame};
 use std::net::SocketAddr;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};

@@ -2,11 +2,11 @@
 
 use super::follower::{Follower, Keys};
 use katakv::client::ClusterId;
-use katakv::node::driver::{Driver, DriverConfig, layout_file};
-use katakv::ops::backup;
 use katakv::placement::{Layout, Nodes, Placement};
-use katakv::wal::WalConfig;
 use katakv_core::{Limits, NodeId, Partition};
+use katakv_node::driver::{Driver, DriverConfig, layout_file};
+use katakv_server::ops::backup;
+use katakv_storage::wal::WalConfig;
 use katakv_testkit::samples::{CLUSTER, RELEASES, Samples};
 use std::fs;
 use std::net::SocketAddr;

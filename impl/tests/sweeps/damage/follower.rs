@@ -1,13 +1,13 @@
 //! A follower with a real driver, log and store. The test acts as the leader, so the contents of the files do
 //! not depend on timing.
 
-use katakv::node::driver::{Driver, DriverConfig, OpenError, Output};
-use katakv::store::Stores;
-use katakv::wal::{Identity, Wal};
 use katakv_core::{
     Bytes, Change, Entry, EntryId, Epoch, Index, Input, Log, Members, Membership, Message, NodeId, Op,
     Partition, Payload, Snapshot, SnapshotData, StartFact, Store,
 };
+use katakv_node::driver::{Driver, DriverConfig, OpenError, Output};
+use katakv_storage::store::Stores;
+use katakv_storage::wal::{Identity, Wal};
 use std::collections::BTreeMap;
 use std::path::Path;
 

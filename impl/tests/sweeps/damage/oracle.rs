@@ -5,9 +5,10 @@
 use super::directories::Directory;
 use super::follower::{Follower, Keys};
 use super::harm::{Damage, Harm};
-use katakv::node::driver::{Driver, OpenError, inspect};
-use katakv::ops::backup::{self, Manifest};
 use katakv_core::{Entry, EntryId, Epoch, Log, NodeId, Partition, Payload, Store, StoreData};
+use katakv_node::driver::{Driver, OpenError, inspect};
+use katakv_server::ops::backup;
+use katakv_server::ops::backup::Manifest;
 use katakv_testkit::samples::files;
 use std::collections::BTreeMap;
 

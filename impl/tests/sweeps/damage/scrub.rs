@@ -5,7 +5,7 @@ use super::follower::Follower;
 use super::harm::{self, Damage, Harm};
 use super::oracle::passes_check_data;
 use super::{Tally, Verdict, is_long};
-use katakv::node::driver::scrub::State;
+use katakv_node::driver::scrub::State;
 use katakv_storage::immutable;
 use rand::SeedableRng;
 use rand::rngs::StdRng;

@@ -3,8 +3,9 @@
 use super::directories::{self, Directory, Kind};
 use super::follower::Follower;
 use super::harm::{Damage, Harm};
-use katakv::ops::backup::{self, Manifest, RecoverError};
 use katakv_core::{Op, Partition, Payload};
+use katakv_server::ops::backup;
+use katakv_server::ops::backup::{Manifest, RecoverError};
 use katakv_testkit::cli::Cli;
 use katakv_testkit::samples::files;
 use std::fs;

@@ -1,8 +1,8 @@
 //! Replicas that differ. With the samples, no test sees which one is taken.
 
 use super::*;
-use katakv::wal::Identity;
 use katakv_core::{Base, EpochHistory, HardState, Index, Op, Payload, Record, Tail};
+use katakv_storage::wal::Identity;
 
 /// The first byte of an item that has a value.
 const VALUE: u8 = 0;

@@ -2,9 +2,9 @@
 
 use super::*;
 use katakv::session::Session;
-use katakv::wire::{ClientReply, ClusterId, Error};
 use katakv_core::{Outcome, Partition};
 use katakv_testkit::fake_node::lost;
+use katakv_wire::wire::{ClientReply, ClusterId, Error};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -3,12 +3,12 @@
 
 use super::*;
 use katakv::session::Session;
-use katakv::wire::Error;
 use katakv_core::limits::{
     EXTENDED_BYTES_MAX, KEY_BYTES_MAX, SCAN_BYTES_MAX, SCAN_KEYS_MAX, TRANSACTION_BYTES_MAX,
     TRANSACTION_PARTS_MAX, TTL_MS_MAX, VALUE_BYTES_MAX,
 };
 use katakv_core::{AckLevel, Op};
+use katakv_wire::wire::Error;
 use std::assert_matches;
 
 /// A key of so many bytes. All are in one partition.
