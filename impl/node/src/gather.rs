@@ -4,7 +4,7 @@
 //! So there is only an answer if all workers run. Each part is the state of its worker at another moment.
 
 use katakv_core::NodeId;
-use katakv_core::takeover::Obstacle;
+use katakv_policy::takeover::Obstacle;
 use katakv_wire::wire::PartitionStatus;
 use parking_lot::Mutex;
 use std::mem;

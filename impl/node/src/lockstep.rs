@@ -21,11 +21,11 @@
 
 use crate::driver::{Driver, DriverConfig, HandleError, OpenError, OutgoingSnapshot, Output, Replica};
 use katakv_codec::{self as codec, DecodeError};
-use katakv_core::data_dir::Survey;
 use katakv_core::{
     Bytes, Effect, Entry, EntryId, Input, Limits, MemLog, MemStore, Message, Node, NodeId, Partition, Reply,
     RequestId, Snapshot, SnapshotData, Sound, Store, StoreData, Timer, step,
 };
+use katakv_policy::data_dir::Survey;
 use katakv_storage::store::StoreError;
 use katakv_storage::wal::{Appended, Lsn, Wal, WalConfig, WalError};
 use katakv_wire::placement::Placement;

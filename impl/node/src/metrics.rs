@@ -5,8 +5,9 @@
 
 use super::standing::Standing;
 use super::worker_progress::WorkerProgress;
-use katakv_core::{Ailment, Partition};
+use katakv_core::Partition;
 use katakv_listener::capacity::counters::{BoundCounters, metrics_text};
+use katakv_policy::health::Ailment;
 use katakv_wire::security::Credentials;
 use katakv_wire::wire::{PartitionStatus, ScrubReport};
 use prometheus_client::encoding::EncodeLabelSet;

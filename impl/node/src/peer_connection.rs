@@ -5,7 +5,8 @@
 
 use super::bounds;
 use super::peer_link::{Link, UNANSWERED_MAX};
-use katakv_core::{Ailment, Entry, Message, NodeId};
+use katakv_core::{Entry, Message, NodeId};
+use katakv_policy::health::Ailment;
 use katakv_wire::placement::{Layout, WholeLayout};
 use katakv_wire::wire::greeting::{BOOTSTRAPS, UPGRADES};
 use katakv_wire::wire::health::{HealthAnswer, HealthQuestion};
@@ -275,7 +276,7 @@ impl PeerConnection {
         let answer = HealthAnswer {
             question: HealthQuestion { asked_ms: 0 },
             unix_ms: 0,
-            vitals: katakv_core::Vitals {
+            vitals: katakv_policy::health::Vitals {
                 disk_is_low: has_low_disk,
                 ..Default::default()
             },

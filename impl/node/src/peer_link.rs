@@ -1,6 +1,6 @@
 //! What a node knows of the two connections with a peer: whether its own one is dead, and whether messages wait behind others.
 
-use katakv_core::takeover::RoundTrips;
+use katakv_policy::takeover::RoundTrips;
 use std::time::Duration;
 use tokio::time::Instant;
 

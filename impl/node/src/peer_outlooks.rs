@@ -6,8 +6,8 @@
 use crate::peers::Peers;
 use katakv_client::client::Cluster;
 use katakv_core::NodeId;
-use katakv_core::takeover::Obstacle;
 use katakv_policy::replica::Files;
+use katakv_policy::takeover::Obstacle;
 use katakv_wire::wire::Outlook;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;

@@ -5,9 +5,9 @@
 use super::dir_lock::DirWriter;
 use super::driver::version_file;
 use katakv_client::client::Cluster;
-use katakv_core::{UpgradeState, WireVersion};
 use katakv_listener::error::ConnectionError;
 use katakv_platform::Watched;
+use katakv_policy::upgrade::{UpgradeState, WireVersion};
 use katakv_storage::wal::Identity;
 use katakv_wire::wire::greeting::{Greeting, SPOKEN};
 use std::io;

@@ -1,6 +1,6 @@
 //! How long the writes of a log or a store take. Another thread can see that one does not return.
 
-use katakv_core::WriteTimes;
+use katakv_policy::health::WriteTimes;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::time::Duration;

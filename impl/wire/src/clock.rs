@@ -1,7 +1,8 @@
 //! The clock of a node or a router: its own, unless the clocks of the nodes outvote it. See [`AgreedTime`].
 
-use katakv_core::{AgreedTime, ClockReading, NodeId};
+use katakv_core::NodeId;
 use katakv_platform::unix_ms;
+use katakv_policy::clocks::{AgreedTime, ClockReading};
 use parking_lot::RwLock;
 use tokio::time::Instant;
 

@@ -44,7 +44,7 @@
 //! | `requests.rs` | client requests: which are answered at once, which become entries |
 //! | `validate.rs` | which messages no well-behaved peer sends |
 //! | `vocabulary/` | ids, entries, messages, records, requests, effects, limits |
-//! | `election/` | pre-vote, votes, leadership transfer, adaptive timeouts, publishing the result |
+//! | `election/` | pre-vote, votes, leadership transfer, publishing the result |
 //! | `replication/` | the leader's and the follower's side, commitment, snapshots |
 //! | `life/` | whether a replica may count: after a restart, a lost disk, a move, and at the bootstrap |
 //! | `moves/` | replacing one replica by another |
@@ -53,9 +53,6 @@
 //! | `state_machine/` | applying entries, idempotent writes, TTLs, the store |
 //! | `reads/` | session reads, linearizable reads, stale reads, the fate of a write |
 //! | [`session`] | the client's half of a session: its token, and the requests of one read |
-//! | `takeover/` | whether the other replicas can do without one of them |
-//! | `health.rs`, `clocks.rs` | when a node is too sick to lead, and which time counts if clocks disagree |
-//! | `node_list/`, `upgrade.rs` | which nodes a cluster has, and which version they use |
 //! | [`stored`] | the layouts of replicas, inputs and messages in files and on the wire |
 //! | `rules.rs` | the decisions that a mutant of the checker can break |
 //! | `coverage.rs` | the branches that the checker counts |
@@ -90,15 +87,12 @@
 //! assert_eq!(effects.iter().filter(|effect| matches!(effect, Effect::Send { .. })).count(), 2);
 //! ```
 
-mod clocks;
 mod coverage;
 mod durability;
 mod election;
-mod health;
 mod life;
 mod moves;
 mod node;
-pub mod node_list;
 mod reads;
 mod replication;
 mod requests;
@@ -109,27 +103,17 @@ mod state_machine;
 mod step;
 pub mod stored;
 mod sync_queue;
-pub mod takeover;
-mod upgrade;
 mod validate;
 mod vocabulary;
 
-pub use crate::clocks::{AgreedTime, ClockReading};
 pub use crate::coverage::{Branch, Coverage};
 pub use crate::durability::recover::{Recovery, recover};
 pub use crate::durability::recover_error::RecoverError;
 pub use crate::durability::salvage::{Salvage, Survivor, salvage};
-pub use crate::election::delays::Delays;
 pub use crate::election::directory::{Directory, Elected};
 pub use crate::election::transfer::Transfer;
-pub use crate::health::Ailment;
-pub use crate::health::{Diagnosis, Vitals, WriteTimes};
-pub use crate::life::data_dir;
-pub use crate::life::faults::{Mishap, survives};
-pub use crate::life::founding::{Arrival, Bootstrap, Founders, Founding, Logs, Origin, Pending, Proposal};
-pub use crate::life::incarnation::{Envelope, Incarnation, Incarnations};
 pub use crate::life::promotion::rebuild;
-pub use crate::life::startup::{Joined, StartFact, Startup};
+pub use crate::life::startup::{Arrival, Joined, StartFact, Startup};
 pub use crate::moves::stages::MembershipChange;
 pub use crate::node::Node;
 pub use crate::reads::fate::{Fate, fate};
@@ -153,7 +137,6 @@ pub use crate::state_machine::mem_log::{MemLog, bounded};
 pub use crate::state_machine::mem_store::MemStore;
 pub use crate::state_machine::store::Store;
 pub use crate::step::step;
-pub use crate::upgrade::{UpgradeState, WireVersion, WireVersions};
 pub use crate::validate::Violation;
 pub use crate::vocabulary::bytes::Bytes;
 pub use crate::vocabulary::config::{Config, Limits};
@@ -164,7 +147,7 @@ pub use crate::vocabulary::ids::{
 };
 pub use crate::vocabulary::limits::{self, InvalidRequest};
 pub use crate::vocabulary::list::bounded_list;
-pub use crate::vocabulary::members::{Group, Members, Move};
+pub use crate::vocabulary::members::{Group, Members, Move, QUORUM};
 pub use crate::vocabulary::message::Message;
 pub use crate::vocabulary::message::MessageClass;
 pub use crate::vocabulary::promise::Promise;

@@ -1,10 +1,33 @@
-//! The rules that decide who serves, and what a connection may see.
+//! The rules that a server follows around the protocol.
 //!
 //! Like `katakv-core`, this crate is pure: the server gathers facts, calls these functions, and executes their answers.
-//! `katakv-model-policy` checks the same functions exhaustively. Each set of rules is a trait whose default methods are
-//! the correct rules, so that a mutant overrides one method. [`katakv_core::Sound`] overrides none.
+//! `katakv_core::step` reaches none of them.
 //!
-//! No path of this crate is stable.
+//! | module | what it decides |
+//! |---|---|
+//! | [`replica`] | whether a replica with a fault may serve, and when it hands its leadership over |
+//! | [`connection`] | what a Redis connection may read |
+//! | [`health`], [`clocks`] | when a node is too sick to lead, and which time counts if clocks disagree |
+//! | [`delays`] | how long the timeouts are while disks or links are slow |
+//! | [`takeover`] | whether the other replicas can do without one of them |
+//! | [`founding`] | how new nodes agree on one bootstrap |
+//! | [`data_dir`] | whether a node may start from its directory |
+//! | [`incarnation`] | which late messages of a node's earlier start are dropped |
+//! | [`faults`] | which faults a partition survives |
+//! | [`node_list`], [`upgrade`] | which nodes a cluster has, and which wire version they use |
+//!
+//! `katakv-model-policy` checks the first two exhaustively. Each of them is a trait whose default methods are the correct
+//! rules, so that a mutant overrides one method. [`katakv_core::Sound`] overrides none.
 
+pub mod clocks;
 pub mod connection;
+pub mod data_dir;
+pub mod delays;
+pub mod faults;
+pub mod founding;
+pub mod health;
+pub mod incarnation;
+pub mod node_list;
 pub mod replica;
+pub mod takeover;
+pub mod upgrade;

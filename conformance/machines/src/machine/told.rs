@@ -5,9 +5,10 @@
 
 use crate::machine::current;
 use katakv_codec::decode;
-use katakv_core::{Origin, WireVersion};
 use katakv_node::driver::{founding_file, version_file};
 use katakv_platform::tcp::WriteHalf;
+use katakv_policy::founding::Origin;
+use katakv_policy::upgrade::WireVersion;
 use katakv_wire::wire::greeting::{BOOTSTRAPS, FIRST, Greeting, UPGRADES};
 use katakv_wire::wire::{Hello, Introduction, PeerNews, frame};
 use std::io;

@@ -1,7 +1,8 @@
 //! The bytes in flight between three real nodes.
 
-use katakv_core::{Incarnation, Incarnations, Message, NodeId, Partition, Rules};
+use katakv_core::{Message, NodeId, Partition, Rules};
 use katakv_model_actors::NetworkKind;
+use katakv_policy::incarnation::{Incarnation, Incarnations};
 use katakv_wire::wire::NodeFrame;
 use katakv_wire::wire::frame::{self, FrameError};
 use std::collections::BTreeMap;
@@ -27,7 +28,7 @@ pub struct Envelope {
     pub message: Message,
     /// The frames of a snapshot, which takes several.
     pub frames: Vec<NodeFrame>,
-    starts: katakv_core::Envelope,
+    starts: katakv_policy::incarnation::Envelope,
 }
 
 impl Envelope {
@@ -80,7 +81,7 @@ impl SimulatedNetwork {
             _ => (partition, message),
         };
         let sender = self.starts_of(from);
-        let starts = katakv_core::Envelope {
+        let starts = katakv_policy::incarnation::Envelope {
             connection: sender.own().0,
             from: Some(sender.own()),
             to: sender.addressee(to).filter(|_| message.is_answer()),

@@ -2,9 +2,9 @@
 
 use super::process::Main;
 use crate::plan::{Fault, FaultKind};
-use katakv_core::Origin;
 use katakv_machines::{DATA, Disk, DiskConditions, Machine, Power, Process};
 use katakv_node::driver::{Driver, Inspection, OpenError, founding_file, inspect};
+use katakv_policy::founding::Origin;
 use katakv_server::server::{DISK_RESERVE_BYTES, ServeError, ServerConfig};
 use katakv_storage::disk::{Mode, disk};
 use std::path::Path;

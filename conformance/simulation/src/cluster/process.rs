@@ -6,10 +6,11 @@ use crate::workload::{
     Habits, REDIS_CLIENTS, read_final_state, run_client, run_redis_client, run_web_application,
 };
 use katakv_client::client::{Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
-use katakv_core::{Message, Origin};
+use katakv_core::Message;
 use katakv_machines::{DATA, Machine, STEP, TcpStream};
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
+use katakv_policy::founding::Origin;
 use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
 use katakv_server::server::{RedisSettings, ServeError, ServerConfig, WORKERS_MAX, serve_with};
 use katakv_wire::placement::{Layout, Nodes, Placement};

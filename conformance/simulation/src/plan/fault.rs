@@ -1,8 +1,9 @@
 //! What can go wrong.
 
 use clap::ValueEnum;
-use katakv_core::{Mishap, NodeId, survives};
+use katakv_core::NodeId;
 use katakv_platform::{DiskWork, Mechanism};
+use katakv_policy::faults::{Mishap, survives};
 use std::fmt;
 use std::ops::Range;
 use std::time::Duration;

@@ -12,9 +12,10 @@ use anyhow::Context as _;
 use katakv_codec::decode;
 use katakv_core::{
     AckLevel, Bytes, Entry, EntryId, Message, NodeId, Op, Partition, Reply, RequestBody, Snapshot,
-    SnapshotData, WireVersion,
+    SnapshotData,
 };
 use katakv_platform::tcp::WriteHalf;
+use katakv_policy::upgrade::WireVersion;
 use katakv_wire::wire::greeting::{BOOTSTRAPS, FIRST};
 use katakv_wire::wire::{
     ClientFrame, ClientReply, ClientRequest, Hello, NodeFrame, PeerFrame, PeerNews, Response, ServerFrame,

@@ -4,8 +4,8 @@
 //! `origin` decides instead whether a node may serve from it: that file goes first, and comes last.
 
 use super::{OpenError, founding_file, origin, survey, version_file};
-use katakv_core::Origin;
-use katakv_core::data_dir::{Condition, Part};
+use katakv_policy::data_dir::{Condition, Part};
+use katakv_policy::founding::Origin;
 use katakv_storage::disk::{directory, disk};
 use katakv_storage::wal::{Wal, WalError};
 use std::io::{self, ErrorKind};

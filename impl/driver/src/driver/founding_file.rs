@@ -2,7 +2,8 @@
 
 use super::{Driver, OpenError};
 use katakv_codec as codec;
-use katakv_core::{EntryId, HardState, Log, Logs, Origin, Pending};
+use katakv_core::{EntryId, HardState, Log};
+use katakv_policy::founding::{Logs, Origin, Pending};
 use katakv_storage::disk::small_file;
 use katakv_storage::wal::WalError;
 use rand::RngExt;
@@ -73,7 +74,8 @@ pub fn write(dir: &Path, origin: &Origin) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{Bootstrap, Founding, NodeId};
+    use katakv_core::NodeId;
+    use katakv_policy::founding::{Bootstrap, Founding};
     use std::assert_matches;
 
     /// The origins of n0 after it has proposed a founding, and after it has committed that.

@@ -11,8 +11,9 @@ use super::{
     version_file,
 };
 use katakv_codec as codec;
-use katakv_core::data_dir::{Condition, Flaw, Part};
-use katakv_core::{Origin, rebuild};
+use katakv_core::rebuild;
+use katakv_policy::data_dir::{Condition, Flaw, Part};
+use katakv_policy::founding::Origin;
 use katakv_storage::disk::{directory, disk};
 use katakv_storage::store::Stores;
 use katakv_storage::wal::Wal;

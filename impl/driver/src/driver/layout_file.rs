@@ -2,7 +2,7 @@
 //! changed, or if it has joined a running cluster. With it, the node finds its peers without any that the configuration names.
 
 use super::OpenError;
-use katakv_core::node_list::Remarks;
+use katakv_policy::node_list::Remarks;
 use katakv_storage::disk::small_file;
 use katakv_wire::Address;
 use katakv_wire::placement::{Layout, Placement};

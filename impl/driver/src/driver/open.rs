@@ -4,8 +4,8 @@
 //! Only then does it repair or delete anything, so a directory that fails validation keeps all its data.
 
 use super::{Driver, OpenError, Output, Replicas, StoppedNode, survey, version_file};
-use katakv_core::data_dir::Survey;
 use katakv_core::{Config, HardState, Limits, NodeId, Partition, REPLICAS};
+use katakv_policy::data_dir::Survey;
 use katakv_storage::disk::directory;
 use katakv_storage::wal::{Identity, Wal, WalConfig, WalError};
 use katakv_wire::placement::Placement;

@@ -14,7 +14,7 @@
 //! The file also lists the directory's other small files, so that the loss of one is noticed.
 
 use super::survey::{self, LISTED};
-use katakv_core::data_dir::Part;
+use katakv_policy::data_dir::Part;
 use katakv_storage::disk::{File, Metadata, Mode, directory, disk, small_file};
 use rand::RngExt;
 use serde::{Deserialize, Serialize};

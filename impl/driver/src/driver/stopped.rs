@@ -13,8 +13,8 @@
 use super::log_replay::LogReplay;
 use super::replica_log::ReplicaLog;
 use super::{DriverConfig, OpenError, layout_file, survey};
-use katakv_core::data_dir::{Condition, Survey};
 use katakv_core::{EntryId, Limits, Log, NodeId, Partition, REPLICAS, RecoverError, Recovery, Store};
+use katakv_policy::data_dir::{Condition, Survey};
 use katakv_storage::disk::disk;
 use katakv_storage::store::{Expected, PartitionStore, Stores};
 use katakv_storage::wal::{Identity, ScannedLog, Wal, WalConfig};

@@ -6,7 +6,7 @@
 //! directory is vacant, is complete, or must be rebuilt from the node's peers.
 
 use super::{OpenError, data_dir, founding_file, layout_file, origin, version_file};
-use katakv_core::data_dir::{Condition, Flaw, Part, Survey};
+use katakv_policy::data_dir::{Condition, Flaw, Part, Survey};
 use katakv_storage::disk::{Depth, directory, disk};
 use katakv_storage::store::Stores;
 use katakv_storage::wal::{Wal, WalError};

@@ -4,7 +4,7 @@
 //! finished its upgrade, or has not met a peer yet. A directory without the file has version 12. The node raises the version
 //! before it talks to a peer.
 
-use katakv_core::{UpgradeState, WireVersion};
+use katakv_policy::upgrade::{UpgradeState, WireVersion};
 use katakv_storage::disk::{directory, small_file};
 use katakv_storage::wal::{Identity, Wal, WalError};
 use katakv_wire::wire::greeting::{FIRST, SPOKEN};

@@ -1,7 +1,8 @@
 //! Measures how long a replica's timers must run on slow disks and links.
 
 use super::Health;
-use katakv_core::{Delays, Node, Timer};
+use katakv_core::{Node, Timer};
+use katakv_policy::delays::Delays;
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -1,5 +1,6 @@
 use super::*;
-use katakv_core::{Entries, Entry, EntryId, Epoch, Incarnation, Index, Message, Op, Partition, Payload};
+use katakv_core::{Entries, Entry, EntryId, Epoch, Index, Message, Op, Partition, Payload};
+use katakv_policy::incarnation::Incarnation;
 use katakv_wire::wire::greeting::FIRST;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};

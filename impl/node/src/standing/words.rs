@@ -1,7 +1,8 @@
 //! What keeps a node from its work, for the log, `/readyz` and `katakv status`. The subject of each sentence is the node.
 
 use super::Standing;
-use katakv_core::{Founding, NodeId, Origin, Partition};
+use katakv_core::{NodeId, Partition};
+use katakv_policy::founding::{Founding, Origin};
 use katakv_wire::wire::Hindrances;
 use std::collections::BTreeSet;
 use std::fmt::Display;

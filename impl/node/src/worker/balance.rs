@@ -8,10 +8,10 @@
 
 use super::Worker;
 use crate::error::ServeError;
-use katakv_core::takeover::{Obstacle, has_worse_link};
 use katakv_core::{NodeId, Partition, Sound};
 use katakv_platform::Mechanism;
 use katakv_policy::replica::{Reason, ReplicaRules};
+use katakv_policy::takeover::{Obstacle, has_worse_link};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;

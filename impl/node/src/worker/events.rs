@@ -13,11 +13,11 @@ use crate::reply_slot::ReplySlot;
 use crate::snapshots::PageRequest;
 use crate::worker::deferred::DeferredRequest;
 use katakv_core::{
-    Bytes, EntryId, Envelope, Input, Log, Message, NodeId, Partition, Refusal, RequestBody, SnapshotData,
-    Violation,
+    Bytes, EntryId, Input, Log, Message, NodeId, Partition, Refusal, RequestBody, SnapshotData, Violation,
 };
 use katakv_listener::handle::{CloseReason, ConnectionHandle};
 use katakv_platform::Mechanism;
+use katakv_policy::incarnation::Envelope;
 use katakv_policy::replica::Data;
 use katakv_storage::wal::WalError;
 use katakv_wire::wire::{ClientReply, ClientRequest, PartitionStatus, PeerFrame, Wait};

@@ -11,8 +11,8 @@
 
 use super::Worker;
 use crate::driver::Output;
-use katakv_core::takeover::MISSED_HEARTBEATS_MAX;
 use katakv_core::{Message, NodeId, Partition, Role};
+use katakv_policy::takeover::MISSED_HEARTBEATS_MAX;
 use std::time::Duration;
 
 /// For how long a leader's heartbeats may be unanswered before it stops sending. With the default timeouts, it has

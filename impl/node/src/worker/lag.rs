@@ -5,9 +5,9 @@ use super::Worker;
 use crate::bounds;
 use crate::driver::committed_bytes_after;
 use crate::health::PeerHealth;
-use katakv_core::takeover::{Follower, Lag, Obstacle};
 use katakv_core::{Epoch, Index, Log, Message, NodeId, Partition, Timer};
 use katakv_listener::handle::ConnectionHandle;
+use katakv_policy::takeover::{Follower, Lag, Obstacle};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

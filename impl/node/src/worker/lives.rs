@@ -4,9 +4,8 @@
 use super::Worker;
 use crate::driver::Driver;
 use crate::error::ServeError;
-use katakv_core::{
-    Envelope, Incarnation, Incarnations, Input, Joined, Message, NodeId, Partition, Sound, Startup, Timer,
-};
+use katakv_core::{Input, Joined, Message, NodeId, Partition, Sound, Startup, Timer};
+use katakv_policy::incarnation::{Envelope, Incarnation, Incarnations};
 use katakv_wire::wire::Starts;
 use rand::RngExt;
 

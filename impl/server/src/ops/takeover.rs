@@ -1,8 +1,8 @@
 //! Whether the cluster can do without a node: the core's judgement, applied to what the nodes report.
 
 use super::status::{PartitionView, partitions};
-use katakv_core::takeover::{Awaited, Obstacle, awaited};
 use katakv_core::{Members, NodeId, Partition};
+use katakv_policy::takeover::{Awaited, Obstacle, awaited};
 use katakv_wire::placement::Layout;
 use katakv_wire::wire::{ClusterStatus, Outlook};
 use serde_json::{Value, json};
@@ -176,7 +176,8 @@ fn find<K: PartialEq, V: Clone>(pairs: &[(K, V)], wanted: K) -> Option<V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{Ailment, Epoch, Membership};
+    use katakv_core::{Epoch, Membership};
+    use katakv_policy::health::Ailment;
     use katakv_wire::wire::{ClusterId, PartitionStatus, Status};
 
     /// n0 leads everything.

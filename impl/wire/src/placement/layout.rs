@@ -9,8 +9,9 @@ pub use known::KnownLayout;
 
 use super::{Nodes, Placement};
 use crate::Address;
-use katakv_core::node_list::{self, ListedNode, NodeList, Noted, Remarks};
 use katakv_core::{Index, Members, Move, NodeId, PARTITIONS, Partition, REPLICAS};
+use katakv_policy::node_list;
+use katakv_policy::node_list::{ListedNode, NodeList, Noted, Remarks};
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, SocketAddr};
 

@@ -46,7 +46,7 @@ use std::fmt;
 use std::net::SocketAddr;
 
 /// The largest number of nodes. With more, some would hold nothing.
-pub const NODES_MAX: usize = katakv_core::node_list::NODES_MAX;
+pub const NODES_MAX: usize = katakv_policy::node_list::NODES_MAX;
 
 /// Which three nodes hold each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

@@ -3,8 +3,8 @@
 
 use crate::Address;
 use katakv_codec::{decode, decode_prefix, encode, encode_into};
-use katakv_core::node_list::{Marks, NodeList, Remarks};
 use katakv_core::{Group, MembershipChange, Partition};
+use katakv_policy::node_list::{Marks, NodeList, Remarks};
 
 /// The partition that keeps the list of nodes.
 pub const LISTING: Partition = Partition(0);

@@ -5,7 +5,7 @@
 
 use super::greeting::{FIRST, Release, SPOKEN};
 use katakv_codec::{self as codec, DecodeError};
-use katakv_core::WireVersion;
+use katakv_policy::upgrade::WireVersion;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};

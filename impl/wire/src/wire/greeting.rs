@@ -7,7 +7,7 @@
 //! how to decode its frame, and nothing about the sender.
 
 use super::frame::{self, FrameError};
-use katakv_core::{WireVersion, WireVersions};
+use katakv_policy::upgrade::{WireVersion, WireVersions};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};

@@ -3,7 +3,7 @@
 //! The question goes with the messages to a peer. The answer comes back on the same connection, after the byte
 //! [`ANSWER_FOLLOWS`].
 
-use katakv_core::{Ailment, Vitals};
+use katakv_policy::health::{Ailment, Vitals};
 use serde::{Deserialize, Serialize};
 
 /// See the module. The other bytes on the way back say whether the peer's disk is nearly full.

@@ -2,7 +2,9 @@
 
 use super::Items;
 use crate::span::{PARENTS_MAX, ParentSpan};
-use katakv_core::{Epoch, EpochHistory, Incarnation, Message, Origin, Partition, bounded_list};
+use katakv_core::{Epoch, EpochHistory, Message, Partition, bounded_list};
+use katakv_policy::founding::Origin;
+use katakv_policy::incarnation::Incarnation;
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// A protocol message of one partition.

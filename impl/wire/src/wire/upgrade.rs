@@ -4,8 +4,10 @@
 use super::greeting::Greeting;
 use super::{AccessToken, ClusterId, Error, LayoutChange};
 use crate::placement::{Layout, WholeLayout};
-use katakv_core::takeover::Obstacle;
-use katakv_core::{Ailment, NodeId, PARTITIONS, Partition, Refusal, UpgradeState, WireVersion};
+use katakv_core::{NodeId, PARTITIONS, Partition, Refusal};
+use katakv_policy::health::Ailment;
+use katakv_policy::takeover::Obstacle;
+use katakv_policy::upgrade::{UpgradeState, WireVersion};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -258,7 +260,7 @@ impl ClusterVersions {
 mod tests {
     use super::*;
     use crate::wire::greeting::{FIRST, Release, SPOKEN};
-    use katakv_core::WireVersions;
+    use katakv_policy::upgrade::WireVersions;
 
     #[test]
     fn the_bytes_of_an_outlook_never_change() {

@@ -9,7 +9,8 @@ use crate::world::nodes::NEWCOMER;
 use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::state::State;
-use katakv_core::{EntryId, Epoch, HardState, Index, Log, MemStore, Mishap, NodeId, Timer, survives};
+use katakv_core::{EntryId, Epoch, HardState, Index, Log, MemStore, NodeId, Timer};
+use katakv_policy::faults::{Mishap, survives};
 
 const ONE_DISK: &str =
     "no disk is lost or goes back until the replica that lost the last one is a voter again";

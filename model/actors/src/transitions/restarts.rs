@@ -7,7 +7,8 @@ use crate::system::System;
 use crate::system::action::Action;
 use crate::world::late::Late;
 use crate::world::network::{Envelope, Msg, Network, NetworkKind};
-use katakv_core::{Incarnations, Message, NodeId};
+use katakv_core::{Message, NodeId};
+use katakv_policy::incarnation::Incarnations;
 use std::sync::Arc;
 
 impl System {

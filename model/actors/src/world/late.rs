@@ -3,7 +3,7 @@
 //! A server names each start by a random number. The model counts back from the present starts instead, so that two states
 //! are equal if they differ only in how often a node has restarted.
 
-use katakv_core::{Envelope, Incarnation};
+use katakv_policy::incarnation::{Envelope, Incarnation};
 
 /// The default is a message between two starts that still run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

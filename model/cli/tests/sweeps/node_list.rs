@@ -1,8 +1,8 @@
 //! Every order in which operators remove a node, change their minds, and move replicas to it and away again. Each leader may know
 //! any earlier state of the other logs. The decisions are those of [`NodeList`] and [`Marks`].
 
-use katakv_core::node_list::{ListedNode, Marks, NodeList, Noted};
 use katakv_core::{Members, NodeId};
+use katakv_policy::node_list::{ListedNode, Marks, NodeList, Noted};
 use stateright::{Checker, Model, Property};
 
 const NODE: NodeId = NodeId(3);

@@ -1,7 +1,7 @@
 //! Every order of the steps of an upgrade: three nodes change their programs and lose their disks, while an operator
 //! finishes the upgrade, and nodes ask each other. The decisions are those of [`UpgradeState`].
 
-use katakv_core::{UpgradeState, WireVersion, WireVersions};
+use katakv_policy::upgrade::{UpgradeState, WireVersion, WireVersions};
 use stateright::{Checker, Model, Property};
 
 const OLD: WireVersion = WireVersion(1);

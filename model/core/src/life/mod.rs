@@ -17,17 +17,13 @@
 //!
 //! - this file: the rule ([`Step::may_promise`]), and the one way into the next life ([`Step::begin_life`])
 //! - `recall.rs`: a replica that starts asks the members what it had promised, and so notices a disk rollback
-//! - `incarnation.rs`: late messages of an earlier start cannot falsify the answers
 //! - `promotion.rs`: how a learner becomes a voter
-//! - `founding/`: the first life. New nodes agree on one founding, and every other directory begins as a learner
-//! - `data_dir.rs`: whether a node may start from its directory
 //! - `startup.rs`: what a node tells a replica that starts
-//! - `faults.rs`: the faults that all of this survives
+//! - `empty_disk.rs`: how empty replicas begin in a cluster that a program before wire version 15 has founded
+//!
+//! `katakv_policy` has the rules of the node around the replica: its bootstrap, its data directory, and its late messages.
 
-pub mod data_dir;
-pub(crate) mod faults;
-pub(crate) mod founding;
-pub(crate) mod incarnation;
+mod empty_disk;
 pub(crate) mod promotion;
 pub(crate) mod recall;
 pub(crate) mod startup;

@@ -1,7 +1,7 @@
 //! How a replica starts: what its node tells it before any message. The server and the model both ask [`Startup::inputs`].
 
 use crate::step::Step;
-use crate::{Arrival, EntryId, HardState, Log, Membership, Node, Rules, Store};
+use crate::{EntryId, HardState, Log, Membership, Node, Rules, Store};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -61,6 +61,17 @@ pub enum Joined {
     Later,
     /// A program before version 15 has founded the cluster.
     Former(Arrival),
+}
+
+/// When a directory has come to a cluster that a program before wire version 15 has founded. That decides what its empty replicas do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Arrival {
+    /// At the founding. The replicas may begin with a quorum.
+    Founder,
+    /// Later, perhaps for the first time. The replicas begin only if all their peers are empty, too.
+    Late,
+    /// After the cluster had begun without this directory. The replicas are learners.
+    Successor,
 }
 
 /// What a node knows about one of its replicas.

@@ -240,7 +240,7 @@ impl Progress {
     }
 
     /// Whether the follower has lost its disk and is not known to be a voter again.
-    pub(crate) fn is_learner(&self) -> bool {
+    pub fn is_learner(&self) -> bool {
         self.matched < self.promoted_at
     }
 }

@@ -16,7 +16,7 @@
 //!
 //! **Time does not go back along a log.** A leader counts from its clock or from the latest time in its log,
 //! whichever is later. So a slow clock does not let a key expire early. A *later* leader whose clock is fast
-//! does, by as much as it is fast. So a node uses the time of the cluster (`clocks.rs`), not that of its machine.
+//! does, by as much as it is fast. So a node uses the time of the cluster (`katakv_policy::clocks`), not that of its machine.
 //!
 //! **A time far in the future is ignored.** If the log is more than [`LOG_TIME_AHEAD_MAX_MS`] ahead of the
 //! clock, the clock alone counts. Otherwise a clock that was once a day ahead would make every TTL a day

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// How many of a group's replicas elect a leader, confirm it, and commit an entry.
-pub(crate) const QUORUM: usize = REPLICAS / 2 + 1;
+pub const QUORUM: usize = REPLICAS / 2 + 1;
 
 /// The three replicas of a partition, and the node that is about to replace one of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

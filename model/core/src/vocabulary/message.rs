@@ -194,6 +194,16 @@ impl Message {
         }
     }
 
+    /// Whether a restarted replica asks by this message what it had promised.
+    pub fn is_question(&self) -> bool {
+        self.class() == MessageClass::Question
+    }
+
+    /// Whether this message answers such a question.
+    pub fn is_answer(&self) -> bool {
+        self.class() == MessageClass::Answer
+    }
+
     /// The epoch in which it was sent.
     pub fn epoch(&self) -> Epoch {
         match self {

@@ -3,8 +3,8 @@
 use super::{ABLE_REPLICA_LEADS, HALT_ENDS, NO_SUSPECT_SNAPSHOT, NO_SUSPECT_VALUE};
 use crate::Mutant;
 use katakv_core::Sound;
-use katakv_core::takeover::Obstacle;
 use katakv_policy::replica::{Condition, Data, Decision, Files, Leader, Peer, Reason, Replica, ReplicaRules};
+use katakv_policy::takeover::Obstacle;
 use std::time::Duration;
 
 /// All mutants of [`ReplicaRules`].

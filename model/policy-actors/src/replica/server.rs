@@ -3,14 +3,15 @@
 
 use super::store::FallibleStore;
 use super::world::{Event, Fault, REPLICAS};
-use katakv_core::takeover::{Follower, Obstacle};
 use katakv_core::{
-    AckLevel, Ailment, Config, Effect, Epoch, Index, Input, Limits, MemLog, Message, Node, NodeId, Op,
-    Record, Reply, Request, RequestBody, RequestId, Role, Sound, Store, Timer,
+    AckLevel, Config, Effect, Epoch, Index, Input, Limits, MemLog, Message, Node, NodeId, Op, Record, Reply,
+    Request, RequestBody, RequestId, Role, Sound, Store, Timer,
 };
+use katakv_policy::health::Ailment;
 use katakv_policy::replica::{
     Attempt, Condition, Data, Decision, Files, Halt, Leader, Peer, Reason, Replica, ReplicaRules, Sickness,
 };
+use katakv_policy::takeover::{Follower, Obstacle};
 use std::fmt;
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! What the caller tells the rules about a replica and its peers.
 
 use super::{Condition, Files};
+use crate::takeover::Obstacle;
 use core::time::Duration;
-use katakv_core::takeover::Obstacle;
 use katakv_core::{Index, NodeId};
 
 /// A replica in any role.

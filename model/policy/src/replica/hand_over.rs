@@ -3,9 +3,9 @@
 //! A leader accepts no writes during a transfer. So the more a leader can still serve, the more it demands of a successor.
 
 use super::{Condition, Files, Leader, Peer, Sickness};
+use crate::takeover::Obstacle;
 use core::cmp::Reverse;
 use core::time::Duration;
-use katakv_core::takeover::Obstacle;
 use katakv_core::{Index, NodeId};
 
 /// While transfers to a peer fail again and again, writes pause for at most one in so many parts of the time.

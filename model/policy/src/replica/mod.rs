@@ -14,7 +14,7 @@ pub use condition::{Condition, Files, Halt, Sickness};
 pub use facts::{Attempt, Leader, Peer, Replica};
 pub use hand_over::{Decision, Reason};
 
-use katakv_core::takeover::Obstacle;
+use crate::takeover::Obstacle;
 use katakv_core::{NodeId, Sound};
 
 /// What a request or a peer wants from a replica's store.

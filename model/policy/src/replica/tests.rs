@@ -1,8 +1,9 @@
 //! The cases that the model leaves out: stops, operators, bad links and the lengths of pauses.
 
 use super::*;
+use crate::health::Ailment;
 use core::time::Duration;
-use katakv_core::{Ailment, Index, NodeId};
+use katakv_core::{Index, NodeId};
 
 const SICK: Obstacle = Obstacle::Sick(Ailment::LogIsSlow);
 const BEHIND: Obstacle = Obstacle::Behind { bytes: 0 };

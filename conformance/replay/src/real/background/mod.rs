@@ -25,11 +25,11 @@ pub use platform::stepped;
 
 use anyhow::{Context, bail, ensure};
 use disk::NodeDisk;
-use katakv_core::data_dir::Part;
 use katakv_core::{Index, Partition};
 use katakv_model_actors::MemNode;
 use katakv_node::driver::{Compaction, Driver, DriverConfig, survey};
 use katakv_node::lockstep::{Done, Lockstep};
+use katakv_policy::data_dir::Part;
 use katakv_storage::disk::directory;
 use katakv_storage::wal::{GroupResult, Synced, WalHandle};
 use std::collections::VecDeque;

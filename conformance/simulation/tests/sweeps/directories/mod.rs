@@ -10,8 +10,9 @@
 mod node;
 mod steps;
 
-use katakv_core::{NodeId, Origin};
+use katakv_core::NodeId;
 use katakv_machines::branching::BirthTimes;
+use katakv_policy::founding::Origin;
 use node::{ADDED, FOUNDER};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::Write;

@@ -2,11 +2,13 @@
 //! they remember no promise, and nothing but the directory can keep the node from voting.
 
 use katakv_core::{
-    Bootstrap, Bytes, Entry, EntryId, Epoch, Founding, Index, Input, Log, Membership, Message, NodeId, Op,
-    Origin, Partition, Payload, Pending, Promise, Startup, UpgradeState,
+    Bytes, Entry, EntryId, Epoch, Index, Input, Log, Membership, Message, NodeId, Op, Partition, Payload,
+    Promise, Startup,
 };
 use katakv_machines::DATA;
 use katakv_node::driver::{Driver, DriverConfig, Output, founding_file, version_file};
+use katakv_policy::founding::{Bootstrap, Founding, Origin, Pending};
+use katakv_policy::upgrade::UpgradeState;
 use katakv_server::server::{ServeError, ServerConfig};
 use katakv_simulation::CLUSTER;
 use katakv_storage::wal::Wal;

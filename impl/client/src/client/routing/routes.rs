@@ -106,8 +106,8 @@ impl Routes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::node_list::NodeList;
     use katakv_core::{Group, Index, MembershipChange};
+    use katakv_policy::node_list::NodeList;
     use katakv_wire::placement::{LISTING, Nodes, notes};
 
     const NODE: NodeId = NodeId(1);

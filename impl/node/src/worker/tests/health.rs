@@ -1,8 +1,8 @@
 //! What a sick node leaves to others, and what it keeps.
 
 use super::*;
-use katakv_core::Ailment;
-use katakv_core::Incarnation;
+use katakv_policy::health::Ailment;
+use katakv_policy::incarnation::Incarnation;
 use katakv_wire::wire::Starts;
 use katakv_wire::wire::Wait;
 use std::assert_matches;
@@ -247,7 +247,8 @@ async fn a_replica_gets_nothing_from_or_for_an_earlier_start() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_another_founding() {
-    use katakv_core::{Bootstrap, Founding, Joined, Origin, Pending};
+    use katakv_core::Joined;
+    use katakv_policy::founding::{Bootstrap, Founding, Origin, Pending};
     let single = SingleWorker::leading().await;
     let (standing, [one, other]) = (&single.worker.health.standing, FOLLOWERS);
     // The followers found a cluster without this node. The id of the founding is `id`.

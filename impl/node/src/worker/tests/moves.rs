@@ -134,7 +134,7 @@ async fn no_move_begins_to_a_node_that_is_sick_or_that_the_log_marks_as_leaving(
             .collect();
         single.worker.health = Arc::new(Health::new(peers, Arc::default()));
         let nodes = [NEWCOMER].into_iter().filter(|_| !is_sick).collect();
-        let marks = katakv_core::node_list::Marks { version: 1, nodes };
+        let marks = katakv_policy::node_list::Marks { version: 1, nodes };
         single.input(
             P,
             Input::ChangeMembers(katakv_wire::placement::notes::keep_marks(&marks)),

@@ -1,7 +1,7 @@
 //! To whom a leader transfers its leadership, and for how long its writes pause.
 
 use super::*;
-use katakv_core::takeover::{MISSED_HEARTBEATS_MAX, Obstacle};
+use katakv_policy::takeover::{MISSED_HEARTBEATS_MAX, Obstacle};
 use katakv_wire::wire::Outlook;
 
 const TO: NodeId = FOLLOWERS[1];

@@ -2,9 +2,9 @@
 //! an election may be that of the empty one. So `recover` takes no mixture.
 
 use super::RecoverError;
-use katakv_core::data_dir::{Condition, Flaw, Part};
-use katakv_core::{Logs, Origin};
 use katakv_node::driver::{OpenError, StoppedNode, survey};
+use katakv_policy::data_dir::{Condition, Flaw, Part};
+use katakv_policy::founding::{Logs, Origin};
 use std::path::Path;
 
 /// A directory that has entries.

@@ -1,11 +1,11 @@
 //! What a node answers.
 
-use katakv_core::takeover::Obstacle;
 use katakv_core::{NodeId, Partition};
 use katakv_node::bounds;
 use katakv_node::health::Health;
 use katakv_node::inbox::{Inbox, Report};
 use katakv_node::metrics::Metrics;
+use katakv_policy::takeover::Obstacle;
 use katakv_wire::placement::Layout;
 use std::sync::Arc;
 use tokio::time::{Instant, sleep_until};

@@ -2,7 +2,8 @@
 
 use super::command::Failure::{self, Refused};
 use crate::ops::takeover::Reports;
-use katakv_core::{Ailment, Move, NodeId, Partition};
+use katakv_core::{Move, NodeId, Partition};
+use katakv_policy::health::Ailment;
 use katakv_wire::placement::{Layout, Plan, PlannedMove};
 use katakv_wire::wire::{ClusterStatus, ClusterVersions, Outlook, Status};
 

@@ -3,8 +3,8 @@
 use super::{CLUSTER, Cluster, P, closed, connect, framed, guarded};
 use crate::server::{ConnectionBounds, ConnectionError, ServerConfig};
 use katakv_core::{
-    AckLevel, Entry, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Origin, Partition, Payload,
-    Snapshot, SnapshotData,
+    AckLevel, Entry, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Partition, Payload, Snapshot,
+    SnapshotData,
 };
 use katakv_listener::admission::Admission;
 use katakv_listener::capacity::Capacity;
@@ -17,6 +17,7 @@ use katakv_node::service::connection::{self, Shared};
 use katakv_node::service::peer::InboundPeers;
 use katakv_node::snapshots;
 use katakv_node::upgrade::Upgrade;
+use katakv_policy::founding::Origin;
 use katakv_wire::stream::Socket;
 use katakv_wire::wire::frame::FrameError;
 use katakv_wire::wire::greeting::{BOOTSTRAPS, Greeting, SPOKEN, UPGRADES};

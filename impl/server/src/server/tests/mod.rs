@@ -22,9 +22,10 @@ mod workers;
 
 use super::{ServeError, ServerConfig, serve_on};
 use client::{Client, closed, connect, delete, framed, protocol, put, read, value, write, written};
-use katakv_core::{AckLevel, EntryId, NodeId, Origin, Partition, Reply};
+use katakv_core::{AckLevel, EntryId, NodeId, Partition, Reply};
 use katakv_node::driver::{Driver, founding_file};
 use katakv_platform::loopback::unused_addresses;
+use katakv_policy::founding::Origin;
 use katakv_wire::options::ClientOptions;
 use katakv_wire::wire::ClusterId;
 use std::io::Sink;

@@ -3,8 +3,9 @@
 use super::{CLUSTER, Cluster, P, client_options, connect, framed, guarded};
 use crate::ops::layout::{self, Command, Options};
 use katakv_client::client::Client;
-use katakv_core::{AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId, Origin};
+use katakv_core::{AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId};
 use katakv_node::driver::founding_file;
+use katakv_policy::founding::Origin;
 use katakv_wire::placement::{Layout, WholeLayout};
 use katakv_wire::wire::greeting::{BOOTSTRAPS, Greeting, OPENING_BYTES_MAX, UPGRADES};
 use katakv_wire::wire::health::{ANSWER_FOLLOWS, HealthQuestion};

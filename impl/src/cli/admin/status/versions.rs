@@ -1,6 +1,6 @@
 //! The versions in a cluster, its sick nodes, and what an upgrade waits for: as text, and as JSON.
 
-use katakv_core::Ailment;
+use katakv_policy::health::Ailment;
 use katakv_wire::wire::greeting::Greeting;
 use katakv_wire::wire::{ClusterVersions, NodeVersions, UpgradeStep};
 use serde_json::{Value, json};
@@ -81,7 +81,8 @@ pub(super) fn add_json(status: &mut Value, versions: Option<&ClusterVersions>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{NodeId, UpgradeState};
+    use katakv_core::NodeId;
+    use katakv_policy::upgrade::UpgradeState;
     use katakv_wire::wire::ClusterId;
     use katakv_wire::wire::greeting::{FIRST, SPOKEN};
 

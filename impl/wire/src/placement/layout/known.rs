@@ -3,9 +3,9 @@
 use super::{Held, Layout};
 use crate::Address;
 use crate::placement::{LISTING, Nodes, notes};
-use katakv_core::node_list::NodeList;
 use katakv_core::{Group, Index, Members, PARTITIONS, Partition};
 use katakv_platform::Watched;
+use katakv_policy::node_list::NodeList;
 use parking_lot::{Mutex, RecursiveRwLockReadGuard};
 use std::sync::Arc;
 

@@ -1,7 +1,9 @@
 //! A model of the bootstrap. Nodes hear each other, time out, restart and lose their disks, in any order and at any time. The
 //! decisions are those of [`Founding`]. A replica is reduced to the history that it has, if any.
 
-use katakv_core::{Bootstrap, Founding, Joined, Mishap, NodeId, Origin, Partition, Pending, survives};
+use katakv_core::{Joined, NodeId, Partition};
+use katakv_policy::faults::{Mishap, survives};
+use katakv_policy::founding::{Bootstrap, Founding, Origin, Pending};
 use stateright::{Model, Property};
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
 use super::*;
-use katakv_core::{Group, Index, Members, UpgradeState};
+use katakv_core::{Group, Index, Members};
+use katakv_policy::upgrade::UpgradeState;
 use katakv_wire::clock::Clock;
 use katakv_wire::placement::{KnownLayout, Nodes, Placement};
 use katakv_wire::wire::greeting::{FIRST, Greeting, SPOKEN, UPGRADES};

@@ -1,5 +1,7 @@
 use super::*;
-use katakv_core::{Ailment, Epoch, UpgradeState};
+use katakv_core::Epoch;
+use katakv_policy::health::Ailment;
+use katakv_policy::upgrade::UpgradeState;
 use katakv_wire::wire::{ClusterId, ClusterStatus, NodeVersions, PartitionStatus};
 use std::assert_matches;
 use std::net::SocketAddr;
@@ -105,7 +107,7 @@ async fn a_change_that_no_leader_makes_fails_in_the_end() {
 
 #[test]
 fn a_replica_does_not_leave_two_that_cannot_hear_each_other() {
-    use katakv_core::takeover::Obstacle::{Lossy, Silent};
+    use katakv_policy::takeover::Obstacle::{Lossy, Silent};
     for (states, obstacle, is_needed) in [
         ("++-+", Silent, true),
         ("++-+", Lossy, false),

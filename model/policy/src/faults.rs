@@ -1,7 +1,7 @@
 //! Which faults the model and the simulation explore together. The fault model has lost disks. Rollbacks are beyond it, and are
 //! explored as far as the safety net against them reaches.
 
-use crate::NodeId;
+use katakv_core::NodeId;
 
 /// A fault of one replica. The caller knows how long each lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 use super::Obstacle::*;
 use super::*;
-use crate::{Index, Move};
+use katakv_core::{Index, Move};
 
 #[test]
 fn a_follower_can_take_over_if_it_is_a_voter_that_answers_and_has_caught_up() {

@@ -19,7 +19,8 @@ mod tests;
 pub use lag::Lag;
 pub use link::RoundTrips;
 
-use crate::{Ailment, Members, NodeId, Progress};
+use crate::health::Ailment;
+use katakv_core::{Members, NodeId, Progress};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -1,5 +1,5 @@
 use super::*;
-use crate::Move;
+use katakv_core::Move;
 
 type List = NodeList<u16>;
 

@@ -6,7 +6,8 @@
 //!
 //! Safety depends on none of this: a timer may fire at any moment, or never.
 
-use crate::{Members, Node, NodeId, Role, WriteTimes};
+use crate::health::WriteTimes;
+use katakv_core::{Members, NodeId};
 use std::cmp::Reverse;
 
 /// A longer sync or round trip counts as this long, so that no timeout is endless.
@@ -52,7 +53,7 @@ impl Delays {
     }
 
     /// The shortest election timeout of a replica. `own_sync` is the duration of its latest sync if it
-    /// [awaits votes](Node::awaits_votes), and otherwise `None`. An election takes up to four syncs: the
+    /// [awaits votes](katakv_core::Node::awaits_votes), and otherwise `None`. An election takes up to four syncs: the
     /// candidate syncs its vote, then the voter does, and each may first wait for a sync that is already
     /// running.
     ///
@@ -65,23 +66,9 @@ impl Delays {
     }
 }
 
-impl<L, S> Node<L, S> {
-    /// Whether an election may be under way in this replica's epoch. The replica's next election timeout
-    /// would then cut that election short.
-    pub fn awaits_votes(&self) -> bool {
-        match self.role {
-            Role::Candidate { .. } => true,
-            // A follower that has voted for itself is a former leader or candidate, so its election is over.
-            Role::Follower { leader: None } => !self.is_recalling() && self.hard.vote != Some(self.id()),
-            _ => false,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Config, Limits, MemLog, MemStore, recover};
 
     const MS: u64 = 1000;
 
@@ -133,30 +120,6 @@ mod tests {
                 typical_us,
             };
             assert_eq!(Delays::of_peer(log, MS, MS * own).sync, MS * expected);
-        }
-    }
-
-    #[test]
-    fn only_candidates_and_their_voters_wait_for_disks() {
-        let follower = |leader| Role::Follower { leader };
-        for (role, vote, limits, waits) in [
-            (Role::Candidate { votes: Vec::new() }, 0, Limits::default(), true),
-            (follower(None), 1, Limits::default(), true),
-            (follower(None), 0, Limits::default(), false),
-            (follower(None), 1, Limits::of_server(), false),
-            (follower(Some(NodeId(1))), 1, Limits::default(), false),
-        ] {
-            let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId), limits);
-            let mut node = recover(
-                config,
-                [],
-                MemLog::default(),
-                MemStore::default(),
-                &mut Vec::new(),
-            )
-            .unwrap();
-            (node.role, node.hard.vote) = (role, Some(NodeId(vote)));
-            assert_eq!(node.awaits_votes(), waits, "{:?}", node.role);
         }
     }
 }

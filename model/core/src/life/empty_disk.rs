@@ -10,7 +10,7 @@
 //! - Without such a sign, the replica has acknowledged nothing that counts. It may have voted, but in no later epoch than its
 //!   peers are in, because a candidate syncs its epoch before it asks. So it enters the latest of these, with its vote spent.
 //! - To go on without an answer is wrong if two disks are lost. So the replica gets no election timeouts unless its node
-//!   allows that ([`Founding::lets_new_replicas_go_on`](crate::Founding::lets_new_replicas_go_on)).
+//!   allows that (`Founding::lets_new_replicas_go_on` in `katakv_policy`).
 
 use crate::life::recall::Phase;
 use crate::step::Step;

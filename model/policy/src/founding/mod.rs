@@ -15,11 +15,11 @@ mod bootstrap;
 mod former;
 
 pub use bootstrap::{Bootstrap, Pending, Proposal};
-pub use former::{Arrival, Founders, Logs};
+pub use former::{Founders, Logs};
 
-use crate::vocabulary::members::QUORUM;
-use crate::{Joined, NodeId, Partition};
 use bootstrap::TIMEOUT_MS;
+use katakv_core::Arrival;
+use katakv_core::{Joined, NodeId, Partition, QUORUM};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -82,7 +82,7 @@ pub struct Founding {
     origin: Origin,
     /// The origin that each peer has named last.
     heard: BTreeMap<NodeId, Origin>,
-    /// The connection on which each peer has spoken last, numbered as in [`Envelope`](crate::Envelope).
+    /// The connection on which each peer has spoken last, numbered as in [`Envelope`](crate::incarnation::Envelope).
     connections: BTreeMap<NodeId, u64>,
     /// The peers at whose address something has accepted the last connection of this node.
     listening: BTreeSet<NodeId>,
@@ -227,4 +227,4 @@ impl Founding {
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+pub(crate) mod tests;

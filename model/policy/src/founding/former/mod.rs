@@ -10,11 +10,10 @@
 //! A directory that joins such a cluster begins as a learner, unless the list names it. An empty directory that has such a founding
 //! already may be a lost one, so its replicas ask their peers (`empty_disk.rs`).
 
-mod empty_disk;
-
 use super::bootstrap::TIMEOUT_MS;
 use super::{Founding, Origin, Pending};
-use crate::NodeId;
+use katakv_core::Arrival;
+use katakv_core::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -52,18 +51,6 @@ impl Founders {
             self.directories.extend(&other.directories);
         }
     }
-}
-
-/// When a directory has come to such a cluster. That decides what its empty replicas do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum Arrival {
-    /// At the founding. The replicas may begin with a quorum.
-    Founder,
-    /// Later, perhaps for the first time. The replicas begin only if all their peers are empty, too.
-    Late,
-    /// After the cluster had begun without this directory. The replicas are learners.
-    Successor,
 }
 
 /// What the logs of a directory show.

@@ -11,7 +11,7 @@
 //! entry or a later one, it never becomes one. An operator may take a mark back. So a partition's note counts
 //! only for the version of the marks that it has copied.
 
-use crate::{Members, NodeId, PARTITIONS, Partition, REPLICAS, bounded_list};
+use katakv_core::{Members, NodeId, PARTITIONS, Partition, REPLICAS, bounded_list};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeSet;
 

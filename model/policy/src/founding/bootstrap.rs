@@ -17,8 +17,7 @@
 //! become voters, and an empty directory beside them takes part as a rebuilt one.
 
 use super::{Founding, Origin};
-use crate::vocabulary::members::QUORUM;
-use crate::{NodeId, REPLICAS};
+use katakv_core::{NodeId, QUORUM, REPLICAS};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -22,7 +22,7 @@
 //! peer's starts, however long the network delays any byte: a sender waits for the receiver's greeting, so it still ran when its
 //! connection got its number, and its next start could only connect after that.
 
-use crate::{Message, MessageClass, NodeId, Rules};
+use katakv_core::{Message, NodeId, Rules};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -92,22 +92,10 @@ impl Incarnations {
     }
 }
 
-impl Message {
-    /// Whether a restarted replica asks by this message what it had promised.
-    pub fn is_question(&self) -> bool {
-        self.class() == MessageClass::Question
-    }
-
-    /// Whether this message answers such a question.
-    pub fn is_answer(&self) -> bool {
-        self.class() == MessageClass::Answer
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{EntryId, Epoch, Promise, Sound};
+    use katakv_core::{EntryId, Epoch, Promise, Sound};
 
     const PEER: NodeId = NodeId(1);
     const OWN: Incarnation = Incarnation(70);

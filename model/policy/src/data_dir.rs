@@ -15,7 +15,7 @@
 //! - `founding` (`Part::Founding`) records the node's part in the *founding*: the cluster's bootstrap.
 //!   Despite its name, the type `Origin` is the content of this file.
 
-use crate::Origin;
+use crate::founding::Origin;
 use std::collections::BTreeSet;
 
 /// A file or subdirectory of a data directory. If several are missing, the first in this order is reported.
@@ -31,7 +31,7 @@ pub enum Part {
     Founding,
     /// The file with the node's copy of the layout: the cluster's nodes, and the partitions that each holds.
     Layout,
-    /// The file with the node's [`UpgradeState`](crate::UpgradeState).
+    /// The file with the node's [`UpgradeState`](crate::upgrade::UpgradeState).
     Version,
     /// The marker file that makes the bootstrap wait for all nodes, with no timeout for unreachable ones.
     WaitsForAll,
@@ -169,8 +169,9 @@ impl Survey {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::life::founding::tests::{committed, half_accepted};
-    use crate::{Pending, life::data_dir::Condition::*};
+    use crate::data_dir::Condition::*;
+    use crate::founding::Pending;
+    use crate::founding::tests::{committed, half_accepted};
 
     const ALL: [Part; 8] = [
         Part::Log,

@@ -73,7 +73,7 @@ fn founded(mut one: Founding, mut other: Founding) -> Founding {
     one
 }
 
-pub(in crate::life) fn committed() -> Origin {
+pub(crate) fn committed() -> Origin {
     founded(new(0, 10), new(1, 11)).origin
 }
 
@@ -82,7 +82,7 @@ fn is_bound(node: &Founding) -> bool {
 }
 
 /// n0 has proposed all three, and n1 has accepted.
-pub(in crate::life) fn half_accepted() -> [Founding; 3] {
+pub(crate) fn half_accepted() -> [Founding; 3] {
     let [mut n0, mut n1, n2] = [new(0, 10), new(1, 11), new(2, 12)];
     tell(&n1, &mut n0);
     tell(&n2, &mut n0);

@@ -3,7 +3,7 @@
 //! A busy follower is always a little behind, and how many bytes that is depends on the load. So this measures
 //! how *long* the follower takes to reach a commit index.
 
-use crate::Index;
+use katakv_core::Index;
 
 /// The lag of one replica, as the replica or its leader sees it. Times are milliseconds of a steady clock.
 #[derive(Clone, Copy, Debug, Default)]
