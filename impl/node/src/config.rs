@@ -120,7 +120,6 @@ impl ServerConfig {
     }
 
     /// Checks everything except the credentials, before the node touches its disk.
-    #[doc(hidden)]
     pub fn check(&self) -> Result<(), ServeError> {
         let name = self.id.to_string();
         let own = self.listen()?.iter().map(|address| (name.as_str(), address));
@@ -175,7 +174,6 @@ impl ServerConfig {
     ///
     /// # Errors
     /// The file `layout` cannot be read.
-    #[doc(hidden)]
     pub fn read_layout(&mut self) -> Result<Layout, ServeError> {
         let Some(Saved {
             initialized_under,
@@ -201,7 +199,6 @@ impl ServerConfig {
 
     /// Each quarter of the reserve has room for what the node may write before it looks at the disk again:
     /// all that waits for the store, once as new tables and once when they are merged, and a segment of the log.
-    #[doc(hidden)]
     pub fn disk_reserve_bytes_min(&self) -> u64 {
         let store_bytes = 2 * MEMTABLE_BYTES_MAX as u64;
         let quarter = self.wal.segment_bytes.saturating_add(store_bytes);
@@ -209,19 +206,16 @@ impl ServerConfig {
     }
 
     /// The node's credentials. `None` if it may go without.
-    #[doc(hidden)]
     pub fn credentials(&self) -> Result<Option<Credentials>, ServeError> {
         Ok(self.security.open(Holder::Node(self.id), self.own_addresses()?)?)
     }
 
     /// Everywhere it listens.
-    #[doc(hidden)]
     pub fn own_addresses(&self) -> Result<impl Iterator<Item = &Address>, ServeError> {
         Ok(self.listen()?.iter().chain(&self.http).chain(&self.redis))
     }
 
     /// Where it listens for peers and clients.
-    #[doc(hidden)]
     pub fn listen(&self) -> Result<&[Address], ServeError> {
         let own = self.nodes.addresses.get(usize::from(self.id.0));
         let own = own.ok_or(ServeError::NoSuchNode(self.id))?;
@@ -232,13 +226,11 @@ impl ServerConfig {
     }
 
     /// Whether this node held `partition` when it was initialized.
-    #[doc(hidden)]
     pub fn holds(&self, partition: Partition) -> bool {
         self.nodes.placement.holds(self.id, partition)
     }
 
     /// The other nodes that hold a partition of this one.
-    #[doc(hidden)]
     pub fn peers(&self) -> impl Iterator<Item = (NodeId, &Address)> {
         let peers = self.nodes.placement.peers_of(self.id);
         peers.filter_map(|peer| Some((peer, self.nodes.addresses.get(usize::from(peer.0))?)))

@@ -51,7 +51,6 @@ impl Address {
     }
 
     /// Whether the system chooses the port, so that any number of servers may have this address.
-    #[doc(hidden)]
     pub fn is_any_port(&self) -> bool {
         match self {
             Address::Ip(address) => address.port() == 0,

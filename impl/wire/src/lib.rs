@@ -15,7 +15,6 @@ mod address;
 pub mod clock;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
 pub mod connection;
-#[doc(hidden)]
 pub mod find;
 pub mod options;
 pub mod placement;

@@ -30,7 +30,6 @@ pub struct NoSuchNode(pub NodeId);
 
 impl ReadPreference {
     /// Checks that the preferred node exists.
-    #[doc(hidden)]
     pub fn check(self, placement: &Placement) -> Result<(), NoSuchNode> {
         match self {
             ReadPreference::Node(node) if placement.nodes().all(|other| other != node) => {

@@ -65,7 +65,5 @@ pub use katakv_wire::wire::{
     ClusterId, ClusterStatus, ClusterVersions, Error, LayoutChange, NodeVersions, UpgradeStep,
 };
 pub use operations::Client;
-#[doc(hidden)]
 pub use operations::keys::any_key_in;
-#[doc(hidden)]
 pub use routing::never_written::NEVER_WRITTEN;

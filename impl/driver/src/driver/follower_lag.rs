@@ -26,7 +26,6 @@ pub(super) fn unreplicated(node: &Replica) -> u64 {
 }
 
 /// About how many bytes the committed entries after `after` take that the log still holds.
-#[doc(hidden)]
 pub fn committed_bytes_after(node: &Replica, after: Index) -> u64 {
     bytes_between(node.log(), after, node.commit())
 }

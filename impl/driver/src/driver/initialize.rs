@@ -48,7 +48,6 @@ impl Driver {
     /// Opens the node in `dir` for a server. Like [`Driver::open`], but also fails if a metadata file is
     /// lost, and adds the files `founding` and `version` to a directory of an older release. The returned
     /// `Origin` is the content of `founding`: what the node knows about its cluster's bootstrap.
-    #[doc(hidden)]
     pub fn start(
         dir: &Path,
         config: DriverConfig,
@@ -86,13 +85,12 @@ impl Driver {
         Driver::init_with(dir, config, true, None)
     }
 
-    #[doc(hidden)]
+    /// Whether the bootstrap of the node in `dir` waits for every node, without a timeout.
     pub fn waits_for_all(dir: &Path) -> bool {
         directory::exists(&dir.join(survey::name(Part::WaitsForAll)))
     }
 
     /// Switches the bootstrap timeout off, in a directory that is being made.
-    #[doc(hidden)]
     pub fn wait_for_all(dir: &Path) -> Result<(), OpenError> {
         let mark = dir.join(survey::name(Part::WaitsForAll));
         let marked = disk()
@@ -103,7 +101,6 @@ impl Driver {
 
     /// Like [`Driver::init`]. Pass the cluster's `layout` for an added node that the configuration file does
     /// not list. Such a node needs the layout to start, so it is saved before `dir` is marked as finished.
-    #[doc(hidden)]
     pub fn init_with(
         dir: &Path,
         config: DriverConfig,
@@ -138,7 +135,6 @@ impl Driver {
     }
 
     /// As [`Driver::rebuild`], with a `layout` as in [`Driver::init_with`].
-    #[doc(hidden)]
     pub fn rebuild_with(
         dir: &Path,
         config: DriverConfig,

@@ -57,36 +57,28 @@
 //! ```
 
 pub(crate) mod checkpoint;
-#[doc(hidden)]
 pub mod data_dir;
 pub(crate) mod error;
 pub(crate) mod follower_lag;
-#[doc(hidden)]
 pub mod founding_file;
 pub(crate) mod initialize;
 pub(crate) mod inspect;
-#[doc(hidden)]
 pub mod layout_file;
 mod log_replay;
 pub(crate) mod open;
-#[doc(hidden)]
 pub mod origin;
 pub(crate) mod output;
 pub mod replica_log;
 mod replicas;
-#[doc(hidden)]
 pub mod scrub;
 mod stopped;
-#[doc(hidden)]
 pub mod survey;
 #[cfg(test)]
 pub(crate) mod tests;
-#[doc(hidden)]
 pub mod version_file;
 
 pub use checkpoint::Compaction;
 pub use error::{HandleError, OpenError, RecordError};
-#[doc(hidden)]
 pub use follower_lag::committed_bytes_after;
 pub use inspect::{Inspection, PartitionInspection, inspect};
 pub use open::{DriverConfig, owner_of};
@@ -145,7 +137,6 @@ impl Driver {
     }
 
     /// As [`Driver::handle`], with another function in place of the protocol. The conformance suite builds a mistake in so.
-    #[doc(hidden)]
     pub fn handle_by(
         &mut self,
         partition: Partition,
@@ -212,7 +203,6 @@ impl Driver {
 
     /// Ends the halt of a replica's store. The replica's next input must be no request, because its client table is
     /// outdated until a step has applied the entries that wait.
-    #[doc(hidden)]
     pub fn resume(&mut self, partition: Partition) {
         self.nodes.get_mut(partition).expect(OWN).store_mut().resume();
     }

@@ -32,7 +32,6 @@ pub struct DriverConfig {
 
 impl DriverConfig {
     /// Checks that the placement includes this node, and that the limits are valid.
-    #[doc(hidden)]
     pub fn check(&self) -> Result<(), OpenError> {
         if self.placement.nodes().all(|node| node != self.id) {
             return Err(OpenError::NoSuchNode(self.id));
@@ -90,7 +89,6 @@ impl Driver {
 
     /// Like [`Driver::open`], for a caller that already has a `survey` of the files in `dir`. Passing
     /// `Survey::default()` treats `dir` as new: a missing log or store is created, and not reported as lost.
-    #[doc(hidden)]
     pub fn open_surveyed(
         dir: &Path,
         survey: &Survey,

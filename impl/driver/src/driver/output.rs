@@ -55,7 +55,6 @@ pub enum Output {
 
 impl Output {
     /// The size of the keys and values of a reply; 0 for anything else.
-    #[doc(hidden)]
     pub fn reply_bytes(&self) -> usize {
         match self {
             Output::Reply { reply, .. } => reply.bytes(),

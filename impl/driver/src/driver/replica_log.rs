@@ -40,7 +40,6 @@ impl ReplicaLog {
     }
 
     /// The index that lies about `bytes` of entries before `index`, as far as the log reaches back.
-    #[doc(hidden)]
     pub fn bytes_back_from(&self, index: Index, bytes: usize) -> Index {
         let mut left = bytes;
         let before = self.entries.iter().take(self.offset(index).unwrap_or(0));

@@ -126,7 +126,6 @@ impl StoppedNode {
     }
 
     /// Opens the node's store, or a copy of it, in `folder`.
-    #[doc(hidden)]
     pub fn open_store(&self, folder: &Path) -> Result<(Stores, Vec<PartitionStore>), OpenError> {
         Ok(Stores::open_expecting(
             folder,
@@ -136,14 +135,16 @@ impl StoppedNode {
     }
 
     /// Checks that the log and the store agree on each partition that the node holds.
-    #[doc(hidden)]
-    pub fn check_replicas(&self, stores: &Stores, partitions: &[PartitionStore]) -> Result<(), OpenError> {
+    pub(crate) fn check_replicas(
+        &self,
+        stores: &Stores,
+        partitions: &[PartitionStore],
+    ) -> Result<(), OpenError> {
         let mut replicas = Partition::all().zip(partitions);
         replicas.try_for_each(|(partition, store)| self.check_replica(stores, partition, store))
     }
 
     /// Checks that the log and the store agree on `partition`, if the node holds it.
-    #[doc(hidden)]
     pub fn check_replica(
         &self,
         stores: &Stores,
@@ -183,20 +184,17 @@ impl StoppedNode {
     /// Whether the two nodes' initial placements differ, which shows that they belong to different clusters.
     /// Always `false` if either node has seen the cluster's layout change, because a node that is added later
     /// rightly starts with a different placement.
-    #[doc(hidden)]
     pub fn has_other_placement_than(&self, other: &StoppedNode) -> bool {
         !self.has_changed && !other.has_changed && self.placement_checksum() != other.placement_checksum()
     }
 
     /// The last entry of each partition that has one.
-    #[doc(hidden)]
     pub fn last_entries(&self) -> Vec<EntryId> {
         let ends = self.log.recoveries.iter().map(|log| log.state().1.last());
         ends.filter(|last| *last != EntryId::ZERO).collect()
     }
 
     /// The checksum of the placement under which the directory was made.
-    #[doc(hidden)]
     pub fn placement_checksum(&self) -> u32 {
         (u128::from_be_bytes(self.identity.0) >> 32) as u32
     }

@@ -216,7 +216,6 @@ impl Drop for Share {
 }
 
 /// Who has an IPv6 address usually has the whole network of its first 64 bits.
-#[doc(hidden)]
 pub fn network_of(addr: SocketAddr) -> IpAddr {
     match addr.ip().to_canonical() {
         IpAddr::V6(addr) => Ipv6Addr::from_bits(addr.to_bits() >> 64 << 64).into(),

@@ -49,7 +49,6 @@ pub struct BoundTooSmall {
 
 impl ConnectionBounds {
     /// Whether there is room for some connections, and for some of the largest requests and replies.
-    #[doc(hidden)]
     pub fn check(&self) -> Result<(), BoundTooSmall> {
         const MEMORY_MIN: usize = 8 * bounds::CLIENT_FRAME_BYTES_MAX;
         for (key, value, min) in [
@@ -75,7 +74,6 @@ impl ConnectionBounds {
 
     /// With fewer clients, if the process may open only few files. It has `outgoing` connections to nodes on
     /// their behalf.
-    #[doc(hidden)]
     pub fn within_open_files(self, outgoing: usize) -> ConnectionBounds {
         ConnectionBounds {
             max: open_files::connections_max(self.max, outgoing),

@@ -17,7 +17,6 @@
 //!
 //! [`EXAMPLE`] explains every key; `katakv config` prints it.
 
-#[doc(hidden)]
 pub mod typed;
 mod unknown_keys;
 mod values;
@@ -73,8 +72,8 @@ pub enum ConfigError {
 /// A configuration file. What it leaves out has a default value.
 #[derive(Clone, Debug, Deserialize)]
 pub struct ConfigFile {
+    /// The cluster's id.
     #[serde(deserialize_with = "from_text")]
-    #[doc(hidden)]
     pub cluster: ClusterId,
     nodes: Option<Vec<Address>>,
     /// Nodes of a running cluster, to ask for the others.
@@ -83,8 +82,8 @@ pub struct ConfigFile {
     placement: Option<Vec<Vec<u8>>>,
     #[serde(default)]
     redis_nodes: Vec<Address>,
+    /// The settings of the node that reads this file.
     #[serde(default)]
-    #[doc(hidden)]
     pub node: NodeSection,
     #[serde(default)]
     timing: TimingSection,
@@ -94,32 +93,32 @@ pub struct ConfigFile {
     wal: WalSection,
     #[serde(default)]
     disk: DiskSection,
+    /// How each node scrubs its files.
     #[serde(default)]
-    #[doc(hidden)]
     pub scrub: ScrubSettings,
     /// The bounds on the connections of each node and each router.
     #[serde(default)]
-    #[doc(hidden)]
     pub connections: ConnectionBounds,
+    /// The settings of a router.
     #[serde(default)]
-    #[doc(hidden)]
     pub router: RouterSection,
     /// How nodes and routers serve clients of Redis.
     #[serde(default)]
     pub redis: RedisSettings,
+    /// The credentials, and who needs them.
     #[serde(default)]
-    #[doc(hidden)]
     pub security: SecuritySettings,
     /// The keys from before 0.1.0 that the file has, each with its name of today.
     #[serde(skip)]
-    #[doc(hidden)]
     pub former_keys: Vec<(&'static str, &'static str)>,
 }
 
+/// The table `[node]`.
 #[derive(Clone, Debug, Default, Deserialize)]
-#[doc(hidden)]
 pub struct NodeSection {
+    /// The node's id.
     pub id: Option<u8>,
+    /// The node's data directory.
     pub data: Option<PathBuf>,
     #[serde(default, deserialize_with = "one_or_more")]
     listen: Vec<Address>,
@@ -162,18 +161,23 @@ struct DiskSection {
     reserve_bytes: Option<u64>,
 }
 
+/// The table `[router]`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct RouterSection {
+    /// The addresses of the router's own protocol.
     #[serde(deserialize_with = "one_or_more")]
     pub listen: Vec<Address>,
+    /// The address of the Redis port.
     #[serde(deserialize_with = "unless_empty")]
     pub redis: Option<Address>,
+    /// The address of the status port.
     #[serde(deserialize_with = "unless_empty")]
     pub http: Option<Address>,
+    /// How long the router tries a request.
     #[serde(alias = "deadline_ms")]
     pub timeout_ms: Option<NonZeroU32>,
+    /// Which replica the router asks first for reads.
     #[serde(deserialize_with = "from_text")]
     pub prefer: ReadPreference,
 }

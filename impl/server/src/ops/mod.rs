@@ -4,11 +4,8 @@
 
 pub mod backup;
 pub(crate) mod http;
-#[doc(hidden)]
 pub mod layout;
-#[doc(hidden)]
 pub mod status;
-#[doc(hidden)]
 pub mod takeover;
 
 use std::ffi::OsStr;

@@ -8,10 +8,13 @@ use serde_json::{Value, json};
 
 /// What the nodes report about one partition.
 pub struct PartitionView<'a> {
+    /// The partition.
     pub partition: Partition,
     /// By node; `None` if the node is down or does not hold the partition.
     pub replicas: Vec<Option<&'a PartitionStatus>>,
+    /// The highest epoch that a replica reports.
     pub epoch: Epoch,
+    /// The leader, if there is one.
     pub leader: Option<NodeId>,
     /// The leader's status: it knows how far its followers are behind.
     pub led: Option<&'a PartitionStatus>,

@@ -15,6 +15,7 @@ pub struct Reports<'a> {
 }
 
 impl<'a> Reports<'a> {
+    /// The reports of the nodes that have answered.
     pub fn new(status: &'a ClusterStatus, outlooks: &'a [Outlook]) -> Reports<'a> {
         Reports { status, outlooks }
     }

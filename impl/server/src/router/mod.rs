@@ -63,7 +63,6 @@ pub struct RouterConfig {
 
 impl RouterConfig {
     /// Checks everything except the credentials.
-    #[doc(hidden)]
     pub fn check(&self) -> Result<(), RouterError> {
         if self.listen.is_empty() {
             return Err(RouterError::NoAddress);

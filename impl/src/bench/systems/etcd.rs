@@ -65,7 +65,6 @@ impl Etcd {
     }
 
     /// Whether the member at the other end says that it is the leader.
-    #[doc(hidden)]
     pub async fn leads(&mut self) -> Result<bool, String> {
         let status: StatusResponse = self
             .call("/etcdserverpb.Maintenance/Status", StatusRequest {})

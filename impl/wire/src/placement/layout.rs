@@ -30,10 +30,10 @@ pub struct Layout {
 
 /// A [`Layout`] as it is sent. The layout's own encoding leaves out the remarks of its list of nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct WholeLayout(Layout, Remarks<Address>, [u64; PARTITIONS as usize]);
 
 impl WholeLayout {
+    /// `layout`, for a frame.
     pub fn of(layout: &Layout) -> Box<WholeLayout> {
         Box::new(WholeLayout(
             layout.clone(),
@@ -42,6 +42,7 @@ impl WholeLayout {
         ))
     }
 
+    /// The layout that the frame has carried.
     pub fn into_layout(self) -> Layout {
         let WholeLayout(mut layout, remarks, noted) = self;
         (layout.list.remarks, layout.noted) = (remarks, noted);
@@ -145,13 +146,11 @@ impl Layout {
     }
 
     /// The list of this copy, as for a plan. The cluster knows nothing of a change.
-    #[doc(hidden)]
     pub fn imagine(&mut self) -> &mut NodeList<Address> {
         &mut self.list
     }
 
     /// Lets this copy say that the members of `partition` are from the entry `at`, as damage could.
-    #[doc(hidden)]
     pub fn imagine_changed_at(&mut self, partition: Partition, at: Index) {
         self.partitions[usize::from(partition.0)].at = at;
     }
@@ -167,7 +166,6 @@ impl Layout {
     }
 
     /// What the removal of a node has to know of `partition`.
-    #[doc(hidden)]
     pub fn noted(&self, partition: Partition) -> Noted {
         (self.members(partition), self.noted[usize::from(partition.0)])
     }
@@ -178,7 +176,6 @@ impl Layout {
     }
 
     /// The replicas of `partition` in the order of the placement, and then a newcomer.
-    #[doc(hidden)]
     pub fn holders(&self, partition: Partition) -> Vec<NodeId> {
         let Held { replicas, moving, .. } = self.partitions[usize::from(partition.0)];
         replicas
@@ -198,13 +195,11 @@ impl Layout {
     }
 
     /// Whether the members of `partition` are still those of the configuration.
-    #[doc(hidden)]
     pub fn is_as_founded(&self, partition: Partition) -> bool {
         self.changed_at(partition) == Index::ZERO
     }
 
     /// The index of the entry that has the members of `partition`.
-    #[doc(hidden)]
     pub fn changed_at(&self, partition: Partition) -> Index {
         self.partitions[usize::from(partition.0)].at
     }
@@ -223,7 +218,7 @@ impl Layout {
         Placement { nodes, replicas }
     }
 
-    #[doc(hidden)]
+    /// The list of nodes.
     pub fn list(&self) -> &NodeList<Address> {
         &self.list
     }

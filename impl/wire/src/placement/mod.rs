@@ -28,14 +28,11 @@
 //! it would change with the number of nodes.
 
 mod layout;
-#[doc(hidden)]
 pub mod notes;
 mod plan;
 
 pub use layout::{IDS_MAX, Layout};
-#[doc(hidden)]
 pub use layout::{KnownLayout, WholeLayout};
-#[doc(hidden)]
 pub use notes::LISTING;
 pub use plan::{Plan, PlannedMove};
 
@@ -190,7 +187,6 @@ impl Placement {
     }
 
     /// All partitions on these three nodes, in a cluster that may have others.
-    #[doc(hidden)]
     pub fn all_on(replicas: [NodeId; REPLICAS]) -> Placement {
         Placement {
             nodes: replicas
@@ -275,7 +271,6 @@ impl From<[SocketAddr; REPLICAS]> for Nodes {
 impl Nodes {
     /// Checks that no two nodes have the same address, and that none has that of one of `listeners`: those of
     /// this process, with their names. If this process is a node, it is `own`.
-    #[doc(hidden)]
     pub fn check_addresses<'a>(
         &'a self,
         own: Option<NodeId>,

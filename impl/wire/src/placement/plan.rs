@@ -128,7 +128,6 @@ impl PlannedMove {
     ///
     /// # Errors
     /// Why it is not possible.
-    #[doc(hidden)]
     pub fn is_left_to_do(self, layout: &Layout, members: Members) -> Result<bool, String> {
         let PlannedMove { partition, from, to } = self;
         if layout.address(to).is_none() {

@@ -72,6 +72,7 @@ impl Default for Wanted {
 
 /// Why credentials cannot be made.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each message explains its fields")]
 pub enum AuthorityError {
     #[error("cannot write {}: {why}", file.display())]
     Write { file: PathBuf, why: io::Error },

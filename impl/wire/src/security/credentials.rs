@@ -82,19 +82,16 @@ impl Credentials {
     }
 
     /// This process's own access token, if it has one.
-    #[doc(hidden)]
     pub fn token(&self) -> Option<AccessToken> {
         self.0.files().token
     }
 
     /// When the certificate that this process shows ends, in seconds since the Unix epoch.
-    #[doc(hidden)]
     pub fn expiry_seconds(&self) -> Option<u64> {
         self.0.files().expiry().map(|end| end.as_secs())
     }
 
     /// The role that an access token gives here, if any.
-    #[doc(hidden)]
     pub fn role(&self, token: &AccessToken) -> Option<Role> {
         self.0.tokens.lock().role(token)
     }

@@ -39,7 +39,6 @@ impl Holder {
 
     /// What the certificate itself allows a client to do. Nodes and routers have no role: a stolen key of a
     /// router gives no access to data.
-    #[doc(hidden)]
     pub fn role(self) -> Option<Role> {
         match self {
             Holder::Client(role) => Some(role),

@@ -14,7 +14,6 @@
 //! [`ClientRequest::role_needed`](crate::wire::ClientRequest::role_needed).
 
 #[cfg(any(test, feature = "authority"))]
-#[doc(hidden)]
 pub mod authority;
 mod credentials;
 mod files;
@@ -25,6 +24,5 @@ mod tokens;
 pub use credentials::Credentials;
 pub use files::CredentialsError;
 pub use holder::Holder;
-#[doc(hidden)]
 pub use settings::warn_if_open;
 pub use settings::{SecurityError, SecuritySettings};

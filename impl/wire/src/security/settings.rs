@@ -47,7 +47,6 @@ impl SecuritySettings {
     ///
     /// # Errors
     /// [`SecurityError`]
-    #[doc(hidden)]
     pub fn open<'a>(
         &self,
         own: Holder,
@@ -71,7 +70,6 @@ impl SecuritySettings {
 }
 
 /// Logs for ever that `address` is open to everybody, if it is.
-#[doc(hidden)]
 pub async fn warn_if_open(address: Address, credentials: Option<Credentials>) {
     while credentials.is_none() && !address.is_local() {
         tracing::warn!("INSECURE: anyone who reaches {address} can read and delete everything");

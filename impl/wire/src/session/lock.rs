@@ -31,7 +31,6 @@ impl Drop for Lock {
 
 /// Waits at most `timeout` for the exclusive lock of the session file `path`. If `path` is a symbolic link to a missing
 /// file, that file is created empty, so that both names have one lock.
-#[doc(hidden)]
 pub async fn lock(path: &Path, timeout: Duration) -> Result<Lock, SessionFileError> {
     if path.is_symlink() && !path.exists() {
         // If this fails, `store` replaces the link.

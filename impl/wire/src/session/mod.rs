@@ -80,14 +80,12 @@ impl Session {
 
     /// Every position that it holds, of all partitions. Together they cover each write that it saw
     /// acknowledged.
-    #[doc(hidden)]
     pub fn positions(&self) -> impl Iterator<Item = (Partition, EntryId)> {
         Partition::all()
             .flat_map(|partition| self.token(partition).positions().map(move |at| (partition, at)))
     }
 
     /// Takes over what `other`, which began as a copy of this one, has seen of a partition since then.
-    #[doc(hidden)]
     pub fn take_over(&mut self, partition: Partition, other: &Session) {
         self.cluster = self.cluster.or(other.cluster);
         *self.token_mut(partition) = other.token(partition);
@@ -117,12 +115,12 @@ impl Session {
         self.token_mut(partition).forget(lost);
     }
 
-    #[doc(hidden)]
+    /// What the session has seen of `partition`.
     pub fn token(&self, partition: Partition) -> Token {
         self.seen[usize::from(partition.0)]
     }
 
-    #[doc(hidden)]
+    /// As [`Session::token`], to advance it.
     pub fn token_mut(&mut self, partition: Partition) -> &mut Token {
         &mut self.seen[usize::from(partition.0)]
     }

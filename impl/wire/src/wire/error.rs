@@ -160,7 +160,6 @@ impl Error {
     }
 
     /// As [`Error::OutcomeUnknown`] if the request may have been executed, else as [`Error::Unavailable`].
-    #[doc(hidden)]
     pub fn unanswered(attempts: impl ToString, maybe_applied: bool) -> Error {
         let attempts = attempts.to_string();
         match maybe_applied {

@@ -66,7 +66,6 @@ pub fn encode<T: Serialize>(buffer: &mut Vec<u8>, value: &T) {
 }
 
 /// As [`encode`], for a value that `version` has introduced.
-#[doc(hidden)]
 pub fn encode_as<T: Serialize>(version: WireVersion, buffer: &mut Vec<u8>, value: &T) {
     // The length is filled in when the value is encoded.
     let begin = buffer.len();
@@ -80,7 +79,6 @@ pub fn encode_as<T: Serialize>(version: WireVersion, buffer: &mut Vec<u8>, value
 
 /// Empties a buffer whose frames are written. It gives back what large ones have taken: there may be many idle
 /// connections.
-#[doc(hidden)]
 pub fn clear(buffer: &mut Vec<u8>) {
     buffer.clear();
     buffer.shrink_to(BUFFER_KEPT_BYTES);
@@ -103,8 +101,8 @@ pub async fn read_bounded<T: DeserializeOwned>(
 }
 
 /// A frame of any version.
-#[doc(hidden)]
 pub struct AnyFrame {
+    /// The version that the frame names.
     pub version: WireVersion,
     value: Vec<u8>,
 }
@@ -122,7 +120,6 @@ impl AnyFrame {
 }
 
 /// As [`read_bounded`], where frames of several versions may come.
-#[doc(hidden)]
 pub async fn read_any(
     from: &mut (impl AsyncRead + Unpin),
     bytes_max: usize,
@@ -141,8 +138,7 @@ async fn read_value(from: &mut (impl AsyncRead + Unpin), length: usize) -> Resul
 }
 
 /// As [`read`], through a buffer. It mostly has the whole frame, which is decoded there.
-#[doc(hidden)]
-pub async fn read_buffered<T: DeserializeOwned>(
+pub(crate) async fn read_buffered<T: DeserializeOwned>(
     from: &mut BufReader<impl AsyncRead + Unpin>,
 ) -> Result<Option<T>, FrameError> {
     from.fill_buf().await?;
@@ -154,7 +150,6 @@ pub async fn read_buffered<T: DeserializeOwned>(
 
 /// Decodes the next frame in the buffer. `None` if a part of it is missing, or if its length or version is wrong: then
 /// [`read`] says why.
-#[doc(hidden)]
 pub fn decode_buffered<T: DeserializeOwned>(
     from: &mut BufReader<impl AsyncRead + Unpin>,
     bytes_max: usize,
@@ -173,7 +168,6 @@ pub fn decode_buffered<T: DeserializeOwned>(
 
 /// The first half of [`read_bounded`]: reads what comes before the value, and returns the length of the value.
 /// For a reader that reserves memory before it reads the value.
-#[doc(hidden)]
 pub async fn read_length(
     from: &mut (impl AsyncRead + Unpin),
     bytes_max: usize,
@@ -223,7 +217,6 @@ fn is_tls(length: usize) -> bool {
 
 /// Reads the next `bytes` bytes of a value. `value` grows with the bytes that arrive, so that a length alone
 /// takes no memory.
-#[doc(hidden)]
 pub async fn read_part(
     from: &mut (impl AsyncRead + Unpin),
     value: &mut Vec<u8>,

@@ -19,18 +19,15 @@ pub const FIRST: WireVersion = WireVersion(frame::VERSION);
 pub const UPGRADES: WireVersion = WireVersion(13);
 
 /// The tag of a node's introduction, and of the names of its starts.
-#[doc(hidden)]
 pub const BOOTSTRAPS: WireVersion = WireVersion(15);
 
 /// What this program speaks. A new message, entry or file format gets a new version: see `specs/running/upgrades.md`.
 pub const SPOKEN: WireVersions = WireVersions::only(BOOTSTRAPS);
 
 /// How long a greeting may be, or a hello.
-#[doc(hidden)]
 pub const OPENING_BYTES_MAX: usize = 64;
 
 /// How long the frame after a greeting may be. An operator's request has up to two addresses.
-#[doc(hidden)]
 pub const REQUEST_BYTES_MAX: usize = 1024;
 
 /// A release of KataKV: major, minor and patch number.
@@ -82,7 +79,6 @@ impl Greeting {
     };
 
     /// The highest version that both ends speak.
-    #[doc(hidden)]
     pub fn agree(self, other: Greeting) -> Result<WireVersion, VersionMismatch> {
         let version = self.speaks.agree(other.speaks);
         version
@@ -90,7 +86,7 @@ impl Greeting {
             .ok_or(VersionMismatch { own: self, other })
     }
 
-    #[doc(hidden)]
+    /// Writes the greeting as a frame.
     pub async fn send(self, to: &mut (impl AsyncWrite + Unpin)) -> std::io::Result<()> {
         let mut bytes = Vec::new();
         frame::encode_as(UPGRADES, &mut bytes, &self);
@@ -98,7 +94,6 @@ impl Greeting {
     }
 
     /// Greets the other end of a new connection, and returns its greeting.
-    #[doc(hidden)]
     pub async fn exchange(
         self,
         from: &mut (impl AsyncRead + Unpin),

@@ -12,17 +12,22 @@ pub const ANSWER_FOLLOWS: u8 = 2;
 /// How long either frame may be.
 pub const BYTES_MAX: usize = 256;
 
+/// A node asks a peer for its health and its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthQuestion {
     /// By the steady clock of the node that asks.
     pub asked_ms: u64,
 }
 
+/// The peer's answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthAnswer {
+    /// The question, repeated.
     pub question: HealthQuestion,
     /// What the machine's clock shows.
     pub unix_ms: u64,
+    /// How the peer's disk is doing.
     pub vitals: Vitals,
+    /// Why the peer counts as sick, if it does.
     pub ailment: Option<Ailment>,
 }

@@ -10,18 +10,17 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 /// How long a node waits for news of the layout, before it answers without.
-#[doc(hidden)]
 pub const LAYOUT_WAIT: Duration = Duration::from_secs(10);
 
 /// On the way back of a peer's connection: the layout follows, because that peer is removed.
-#[doc(hidden)]
 pub const LAYOUT_FOLLOWS: u8 = 3;
 
 /// A frame among the messages to a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum PeerNote {
+    /// The sender asks how the receiver is doing.
     Health(HealthQuestion),
+    /// No process sends this.
     Unused(Unused),
     /// Sent when a connection begins and whenever the layout changes, unless it has never changed.
     Layout(Box<WholeLayout>),
@@ -70,13 +69,11 @@ pub enum LayoutChange {
         redis: Option<Address>,
     },
     /// A replica of the list's partition has found these nodes at the addresses of its configuration.
-    #[doc(hidden)]
     Correct(Vec<(NodeId, Address)>),
 }
 
 impl LayoutChange {
     /// The partition whose leader makes it.
-    #[doc(hidden)]
     pub fn partition(&self) -> Result<Partition, Error> {
         match *self {
             LayoutChange::Add { .. }

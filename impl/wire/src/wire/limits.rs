@@ -14,7 +14,6 @@ use crate::wire;
 use katakv_core::{Entry, Limits, Message, Op, SnapshotData, limits};
 
 /// Converts bytes to KiB, the unit of memory budgets, and rounds up.
-#[doc(hidden)]
 pub fn kib(bytes: usize) -> u32 {
     u32::try_from(bytes / 1024 + 1).unwrap_or(u32::MAX)
 }
@@ -138,7 +137,6 @@ pub fn check_message(message: &Message) -> Result<(), LimitError> {
 }
 
 /// Whether a configuration keeps to these bounds.
-#[doc(hidden)]
 pub fn check_limits(limits: &Limits) -> Result<(), LimitError> {
     match limits.append_bytes_max {
         bytes if bytes as usize > APPEND_BYTES_MAX => Err(LimitError::AppendLimit { bytes }),

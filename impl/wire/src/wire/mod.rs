@@ -17,13 +17,11 @@ mod cluster_id;
 mod error;
 pub mod frame;
 pub mod greeting;
-#[doc(hidden)]
 pub mod health;
 mod hello;
 mod layout;
 pub mod limits;
 mod peer;
-#[doc(hidden)]
 pub mod progress;
 mod reply;
 mod request;
@@ -39,9 +37,7 @@ pub use hello::Hello;
 #[doc(inline)]
 pub use katakv_codec::Items;
 pub use layout::LayoutChange;
-#[doc(hidden)]
 pub use layout::{LAYOUT_FOLLOWS, LAYOUT_WAIT, PeerNote};
-#[doc(hidden)]
 pub use peer::{Introduction, PeerNews, Starts};
 pub use peer::{NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
 pub use reply::{ClientReply, Elections, QuarantinePage, Response, ServerFrame};
@@ -49,6 +45,5 @@ pub use request::{ClientFrame, ClientRequest};
 pub use role::{InvalidRole, Role};
 pub use status::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 pub use upgrade::{ClusterVersions, NodeVersions, UpgradeStep};
-#[doc(hidden)]
 pub use upgrade::{Hindrances, Outlook, ScrubReport, UpgradeFrame, UpgradeReply, UpgradeRequest};
 pub use wait::Wait;

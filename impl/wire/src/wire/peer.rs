@@ -36,8 +36,8 @@ impl PeerFrame {
 
 /// The first frame after the hello. It comes again when it changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Introduction {
+    /// What the sender's directory knows about the bootstrap.
     pub origin: Origin,
     /// Whether nodes or placement have ever changed.
     pub has_changed: bool,
@@ -45,7 +45,6 @@ pub struct Introduction {
 
 /// The starts between which the following messages of a connection travel. A connection begins with the default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Starts {
     /// The start of the sender.
     pub from: Option<Incarnation>,
@@ -55,9 +54,10 @@ pub struct Starts {
 
 /// A frame of version 15, from one node to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum PeerNews {
+    /// Which bootstrap the sender belongs to.
     Introduction(Introduction),
+    /// Which starts of the two nodes the next messages belong to.
     Starts(Starts),
 }
 

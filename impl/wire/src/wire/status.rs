@@ -88,7 +88,6 @@ impl PartitionStatus {
 
     /// A follower that knows no leader.
     #[cfg(any(test, feature = "test-support"))]
-    #[doc(hidden)]
     pub fn example(partition: Partition, epoch: katakv_core::Epoch) -> PartitionStatus {
         use katakv_core::Index;
         PartitionStatus {

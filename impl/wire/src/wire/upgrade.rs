@@ -10,17 +10,19 @@ use katakv_policy::takeover::Obstacle;
 use katakv_policy::upgrade::{UpgradeState, WireVersion};
 use serde::{Deserialize, Serialize};
 
+/// An operator's request, which follows a greeting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct UpgradeFrame {
     /// The cluster that the request is for, if the client knows.
     pub cluster: Option<ClusterId>,
+    /// The operator's access token, if the cluster needs one.
     pub token: Option<AccessToken>,
+    /// The request.
     pub request: UpgradeRequest,
 }
 
+/// What an operator asks about versions, the layout and health.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum UpgradeRequest {
     /// A node answers for itself, a router for all nodes.
     Versions,
@@ -32,8 +34,11 @@ pub enum UpgradeRequest {
     FinishWithout(NodeId),
     /// Use a version that every node has promised, except one that is about to leave. Nodes only; it needs the role `admin`.
     Use(WireVersion),
-    /// The layout. A node waits until its version is later than this one, but not for long.
-    Layout { later_than: Option<u64> },
+    /// The layout.
+    Layout {
+        /// A node waits until the layout's version is later than this one, but not for long.
+        later_than: Option<u64>,
+    },
     /// To the leader that makes the change, or to a router. It needs the role `admin`.
     Change(LayoutChange),
     /// What keeps replicas from counting. A node answers for itself, a router for all nodes.
@@ -47,20 +52,28 @@ pub enum UpgradeRequest {
     SuspectsOldValues,
 }
 
+/// The answer to an [`UpgradeRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum UpgradeReply {
+    /// The versions of one node.
     Node(NodeVersions),
+    /// The versions of all nodes, from a router.
     Cluster(ClusterVersions),
+    /// The request has failed.
     Failed(Error),
+    /// The layout of this cluster.
     Layout(ClusterId, Box<Layout>),
     /// Ask another node.
     Refused(Refusal),
+    /// The answer to `Hindrances`, by node.
     Hindrances(Vec<Hindrances>),
     /// How a `Layout` is sent.
     WholeLayout(ClusterId, Box<WholeLayout>),
+    /// The answer to `Outlooks`, by node.
     Outlooks(Vec<Outlook>),
+    /// The answer to `OutlooksWithScrubs`, by node.
     OutlooksWithScrubs(Vec<(Outlook, Option<ScrubReport>)>),
+    /// The answer to `SuspectsOldValues`.
     SuspectsOldValues(bool),
 }
 
@@ -87,7 +100,6 @@ impl UpgradeReply {
 
 /// What the background verification of a node's files has found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ScrubReport {
     /// How long ago the last complete pass ended, if there was one.
     pub pass_age_ms: Option<u64>,
@@ -97,8 +109,8 @@ pub struct ScrubReport {
 
 /// Who cannot take over, as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Outlook {
+    /// The node that reports.
     pub node: NodeId,
     /// The peers that are sick or silent, or to which the link is bad.
     pub peers: Vec<(NodeId, Obstacle)>,
@@ -128,8 +140,8 @@ impl Outlook {
 
 /// What keeps the replicas of a node from counting. Each text names the other nodes, and says what the operator can do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Hindrances {
+    /// The node that reports.
     pub node: NodeId,
     /// They wait for an answer.
     pub waits: Option<String>,
@@ -159,7 +171,6 @@ pub struct NodeVersions {
 
 impl NodeVersions {
     /// Those of a node that runs this program.
-    #[doc(hidden)]
     pub fn own(
         cluster: ClusterId,
         node: NodeId,
@@ -206,7 +217,6 @@ pub enum UpgradeStep {
 
 impl ClusterVersions {
     /// What the nodes themselves have answered.
-    #[doc(hidden)]
     pub fn of(nodes: Vec<Result<NodeVersions, String>>, removed: Vec<NodeId>) -> ClusterVersions {
         ClusterVersions {
             router: None,
@@ -216,7 +226,6 @@ impl ClusterVersions {
     }
 
     /// The nodes that are not removed, each with its answer.
-    #[doc(hidden)]
     pub fn asked(&self) -> impl Iterator<Item = (NodeId, &Result<NodeVersions, String>)> {
         let nodes = (0..u8::MAX).map(NodeId).zip(&self.nodes);
         nodes.filter(|(id, _)| !self.removed.contains(id))
@@ -241,7 +250,6 @@ impl ClusterVersions {
     }
 
     /// `n1, which runs 0.9.0 (version 12 to 15), and for n2, which does not answer`.
-    #[doc(hidden)]
     pub fn describe(&self, nodes: &[NodeId]) -> String {
         let one = |id: &NodeId| match &self.nodes[usize::from(id.0)] {
             Ok(NodeVersions { program, .. }) => {

@@ -11,7 +11,6 @@ use katakv_wire::wire::{Error, LayoutChange, UpgradeReply, UpgradeRequest};
 
 impl Cluster {
     /// Asks the leader once for `change`, and returns the layout that is known then.
-    #[doc(hidden)]
     pub async fn change_layout(&self, change: LayoutChange) -> Result<Layout, Error> {
         let partition = change.partition()?;
         let (mut backoff, mut attempts) = (Backoff::new(self.options.timeout), Attempts::default());

@@ -61,7 +61,6 @@ impl Cluster {
 impl Client {
     /// Some items of the leader's store that follow the item `after`, and the last entry that the store had applied. There are
     /// no items only at the end. It needs the role `admin`.
-    #[doc(hidden)]
     pub async fn snapshot_page(&self, partition: Partition, after: Bytes) -> Result<(Items, EntryId), Error> {
         let request = ClientRequest::SnapshotPage {
             partition,

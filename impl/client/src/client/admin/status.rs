@@ -37,14 +37,12 @@ impl Cluster {
     }
 
     /// Who cannot take over, as each node sees it.
-    #[doc(hidden)]
     pub async fn outlooks(&self) -> Vec<Outlook> {
         let answers = self.ask_each(Cluster::outlook_of).await.into_iter();
         answers.filter_map(|(_, own)| own).flatten().collect()
     }
 
     /// Whether `node` says that it has damage which no read notices. `None` if it does not answer.
-    #[doc(hidden)]
     pub async fn suspects_old_values(&self, node: NodeId) -> Option<bool> {
         match self.answer_of(node, UpgradeRequest::SuspectsOldValues).await {
             Ok(UpgradeReply::SuspectsOldValues(suspects)) => Some(suspects),
@@ -61,7 +59,6 @@ impl Cluster {
 
 impl Client {
     /// What keeps replicas from counting. Empty if the router does not answer.
-    #[doc(hidden)]
     pub async fn hindrances(&self) -> Vec<Hindrances> {
         match self.ask_operators_question(UpgradeRequest::Hindrances).await {
             Ok(UpgradeReply::Hindrances(all)) => all,
@@ -70,7 +67,6 @@ impl Client {
     }
 
     /// Who cannot take over. Empty if the router does not answer.
-    #[doc(hidden)]
     pub async fn outlooks(&self) -> Vec<Outlook> {
         let answer = self
             .ask_operators_question(UpgradeRequest::OutlooksWithScrubs)

@@ -17,7 +17,6 @@ const CLOCK_READ_AGAIN: Duration = Duration::from_secs(1);
 
 impl Cluster {
     /// Answers a client's request about upgrades or the layout.
-    #[doc(hidden)]
     pub async fn answer_upgrade(&self, request: UpgradeRequest) -> Result<UpgradeReply, Error> {
         let layout = match request {
             UpgradeRequest::Versions => return Ok(UpgradeReply::Cluster(self.versions().await)),
@@ -42,7 +41,6 @@ impl Cluster {
     }
 
     /// What each node says of its versions.
-    #[doc(hidden)]
     pub async fn versions(&self) -> ClusterVersions {
         let is_answered = |versions: &ClusterVersions| versions.nodes.iter().any(Result::is_ok);
         // The greeting takes a round trip of its own.
@@ -70,7 +68,6 @@ impl Cluster {
     }
 
     /// Tells `clock` what the clock of `node` shows, for ever.
-    #[doc(hidden)]
     pub async fn watch_clock(&self, node: NodeId, clock: &Clock) {
         let _vote = clock.vote_of(node);
         loop {

@@ -5,7 +5,6 @@ use katakv_wire::wire::Error;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A key in `partition`, whichever.
-#[doc(hidden)]
 pub fn any_key_in(partition: Partition) -> Bytes {
     let mut keys = (0_u32..).map(|number| Bytes::from(number.to_string()));
     let key = keys.find(|key| Partition::of_key(key) == partition);

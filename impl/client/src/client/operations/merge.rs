@@ -45,7 +45,6 @@ impl Client {
     }
 
     /// Fails if `session` is of another cluster. That takes a request unless the client knows its cluster's id.
-    #[doc(hidden)]
     pub async fn check_cluster(&self, session: &Session) -> Result<(), Error> {
         let cluster = session.cluster();
         match &self.route {

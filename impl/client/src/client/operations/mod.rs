@@ -117,7 +117,6 @@ impl Client {
 
     /// A client that sends the requests of others: each [`Client::with_token`] has its own access token, and all
     /// share their connections and write ids.
-    #[doc(hidden)]
     pub fn for_others(cluster: Cluster) -> Client {
         let options = cluster.options;
         Client::new(Route::Nodes(Arc::new(cluster.for_client(None))), options)
@@ -125,7 +124,6 @@ impl Client {
 
     /// The same client with an access token.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_token(&self, token: AccessToken) -> Client {
         let mut client = self.clone();
         if let Route::Nodes(nodes) = &self.route {
@@ -136,7 +134,6 @@ impl Client {
 
     /// The same client with another deadline for each operation.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_timeout(&self, timeout: Duration) -> Client {
         let mut client = self.clone();
         client.options.timeout = timeout;
@@ -151,7 +148,6 @@ impl Client {
 
     /// Returns a clone of this client that waits at most `wait` for a lagging replica, and then asks the next one.
     #[must_use]
-    #[doc(hidden)]
     pub fn waiting_at_most(&self, wait: Duration) -> Client {
         let mut client = self.clone();
         client.options.catch_up_timeout = client.options.catch_up_timeout.min(wait);
@@ -160,7 +156,6 @@ impl Client {
 
     /// Until the next call, the reads of this client and of its later clones go to one replica of each
     /// partition, unless that fails. It has no effect on a client of a router.
-    #[doc(hidden)]
     pub fn pin_reads(&mut self) {
         self.pins = Some(Arc::default());
     }
@@ -168,7 +163,6 @@ impl Client {
     /// The same client, except that a read under a position which the cluster has never had fails early, and not at its
     /// timeout. [`Client::await_level`] calls such a position lost. This has no effect on a client of a router.
     #[must_use]
-    #[doc(hidden)]
     pub fn checking_positions(&self) -> Client {
         Client {
             checks_positions: true,
@@ -190,7 +184,6 @@ impl Client {
     }
 
     /// How long an operation may take.
-    #[doc(hidden)]
     pub fn timeout(&self) -> Duration {
         self.options.timeout
     }

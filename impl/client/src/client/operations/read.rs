@@ -87,7 +87,6 @@ impl Client {
     }
 
     /// As [`Client::get_linearizable`], but usually with one request: see [`Read::leader_first`].
-    #[doc(hidden)]
     pub async fn get_newest(&self, session: &mut Session, key: Bytes) -> Result<GetResponse, Error> {
         self.read_key(session, key, Read::leader_first()).await
     }

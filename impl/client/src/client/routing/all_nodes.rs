@@ -10,7 +10,6 @@ use tokio::time::Instant;
 
 impl Cluster {
     /// The status of every node that answers. If a leader has a follower that is not known, the layout has changed.
-    #[doc(hidden)]
     pub async fn cluster_status(&self) -> ClusterStatus {
         let status = self.status_of_known().await;
         let led = status.nodes.iter().flatten().flat_map(|node| &node.partitions);

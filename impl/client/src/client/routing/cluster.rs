@@ -39,11 +39,11 @@ pub struct Cluster {
     /// Set by the first reply.
     is_heard: Arc<OnceLock<()>>,
     placement: Placement,
-    #[doc(hidden)]
+    /// The nodes and the placement, as far as this client knows them.
     pub known: KnownLayout,
     /// When a reply has last made it ask for the layout.
     pub(super) last_look: Arc<Mutex<Option<Instant>>>,
-    #[doc(hidden)]
+    /// The leader of each partition, as far as this client knows it.
     pub leaders: Arc<LeaderCache>,
     id: Arc<OnceLock<ClusterId>>,
     pub(crate) options: ClientOptions,
@@ -122,7 +122,6 @@ impl Cluster {
 
     /// Says that this process is the node `own`. Connections to that node then bypass the network, and arrive
     /// at the returned acceptor. Call it once, after `with_credentials` and before the first request.
-    #[doc(hidden)]
     pub fn connect_in_process(&self, own: NodeId) -> in_process::Acceptor {
         let (connector, acceptor) = in_process::pair();
         self.routes.own_node.get_or_init(|| (own, connector));
@@ -131,7 +130,6 @@ impl Cluster {
 
     /// The same cluster, for the requests of a router's client. They have the client's access token, and
     /// never the router's.
-    #[doc(hidden)]
     pub fn for_client(&self, token: Option<AccessToken>) -> Cluster {
         let caller = Caller::Client(token);
         Cluster {
@@ -149,7 +147,6 @@ impl Cluster {
     }
 
     /// How many connections it opens at most, to the nodes that it knows by now. One to each node is for news of elections, and one for those of the layout.
-    #[doc(hidden)]
     pub fn connections_max(&self) -> usize {
         self.nodes().len() * (CONNECTIONS_MAX + 1) + 1
     }
@@ -160,25 +157,21 @@ impl Cluster {
     }
 
     /// Its id, if it was given, or a node has reported it.
-    #[doc(hidden)]
     pub fn id(&self) -> Option<ClusterId> {
         self.id.get().copied()
     }
 
     /// The nodes that are not removed, as far as it knows.
-    #[doc(hidden)]
     pub fn nodes(&self) -> Vec<NodeId> {
         self.known.now().nodes().collect()
     }
 
     /// How long an operation may take.
-    #[doc(hidden)]
     pub fn timeout(&self) -> Duration {
         self.options.timeout
     }
 
     /// Whether any node has answered.
-    #[doc(hidden)]
     pub fn is_heard(&self) -> bool {
         self.is_heard.get().is_some()
     }
@@ -205,13 +198,11 @@ impl Cluster {
     }
 
     /// Everywhere this process may reach `node`, the most likely address first.
-    #[doc(hidden)]
     pub fn addresses_of(&self, node: NodeId) -> Vec<Address> {
         self.routes.addresses(node)
     }
 
     /// Where this process reaches `node`.
-    #[doc(hidden)]
     pub fn address_of(&self, node: NodeId) -> Option<Address> {
         Some(self.endpoint(node).ok()?.address().clone())
     }
@@ -282,7 +273,6 @@ impl Cluster {
     }
 
     /// Fails unless this is the cluster that a request is for, if it names one.
-    #[doc(hidden)]
     pub async fn expect(&self, expected: Option<ClusterId>) -> Result<(), Error> {
         let Some(own) = expected else { return Ok(()) };
         let other = match self.id() {
@@ -323,7 +313,6 @@ impl Cluster {
     }
 
     /// Unless it was given, the first reply says which cluster this is. Nodes of another one are ignored.
-    #[doc(hidden)]
     pub fn check_cluster(&self, cluster: ClusterId) -> Result<(), AttemptError> {
         match *self.id.get_or_init(|| cluster) == cluster {
             true => {

@@ -62,7 +62,6 @@ impl Cluster {
     }
 
     /// Asks at each address of `join` which node is there, and what it knows. Returns whether any has answered.
-    #[doc(hidden)]
     pub async fn ask_join(&self) -> bool {
         self.ask_join_within(self.look_timeout()).await
     }
@@ -97,7 +96,6 @@ impl Cluster {
     }
 
     /// The node of this cluster that answers at `address`.
-    #[doc(hidden)]
     pub async fn node_at(&self, address: &Address) -> Option<NodeId> {
         match self
             .ask_at(address, UpgradeRequest::Versions, self.short_timeout())
@@ -199,7 +197,6 @@ impl Cluster {
     }
 
     /// Waits for news of the layout, at one node after the other. Never returns.
-    #[doc(hidden)]
     pub async fn follow_layout(&self) {
         for turn in (0..usize::MAX).cycle() {
             let (nodes, version) = (self.nodes(), self.known.now().version());
@@ -221,7 +218,6 @@ impl Cluster {
     }
 
     /// Runs `task` for each node from when it is known until it is removed. Never returns.
-    #[doc(hidden)]
     pub async fn for_each_node<F>(&self, task: impl Fn(Cluster, NodeId) -> F)
     where
         F: Future<Output = ()> + Send + 'static,

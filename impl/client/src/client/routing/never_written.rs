@@ -12,7 +12,6 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// The text of the [`Error::Invalid`] for such a position.
-#[doc(hidden)]
 pub const NEVER_WRITTEN: &str = "it names an entry that this cluster has never written";
 
 /// Most reads are answered sooner, and cost the leader nothing.

@@ -43,7 +43,6 @@ impl Cluster {
     }
 
     /// As [`Cluster::call`], with another timeout.
-    #[doc(hidden)]
     pub async fn call_within(
         &self,
         node: NodeId,

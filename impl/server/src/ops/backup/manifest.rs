@@ -131,7 +131,6 @@ impl Manifest {
     }
 
     /// The same, also of a partial backup, with the partitions that it lacks.
-    #[doc(hidden)]
     pub fn load_partial(dir: &Path) -> Result<(Manifest, Vec<Partition>), BackupError> {
         Stored::load(dir).map(|stored| (stored.manifest, stored.missing))
     }

@@ -29,10 +29,8 @@ mod survivors;
 pub use create::create;
 pub use error::BackupError;
 pub use manifest::{Manifest, PartitionManifest};
-#[doc(hidden)]
 pub use recover::recover_with;
 pub use recover::{Missing, RecoverError, Recovered, Source, recover};
 pub use repartition::repartition;
 pub use restore::{restore, verify};
-#[doc(hidden)]
 pub use restore::{restore_with, verify_against};

@@ -19,7 +19,6 @@ pub fn verify(backup: &Path) -> Result<Manifest, BackupError> {
 }
 
 /// As [`verify`], with the `manifest` that the caller has loaded.
-#[doc(hidden)]
 pub fn verify_against(backup: &Path, manifest: Manifest) -> Result<Manifest, BackupError> {
     for expected in &manifest.partitions {
         files::read(backup, expected, |_| Ok(()))?;
@@ -44,7 +43,6 @@ pub fn restore(backup: &Path, data: &Path, config: DriverConfig) -> Result<Manif
 }
 
 /// As [`restore`], also from a partial backup. With `waits_for_all`, the node founds its cluster only together with all other nodes.
-#[doc(hidden)]
 pub fn restore_with(
     backup: &Path,
     data: &Path,

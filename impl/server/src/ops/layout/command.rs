@@ -7,6 +7,7 @@ use katakv_wire::wire::Error;
 
 /// `katakv node`, `katakv move` and `katakv balance`. Their help says what they do.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "the help of each command describes it")]
 pub enum Command {
     Add {
         address: Address,
@@ -29,8 +30,10 @@ pub enum Command {
     Balance,
 }
 
+/// How a [`Command`] runs.
 #[derive(Clone, Copy)]
 pub struct Options<'a> {
+    /// Whether the command only prints its plan.
     pub dry_run: bool,
     /// 0 is no limit.
     pub rate_mib: u32,
@@ -42,6 +45,7 @@ pub struct Options<'a> {
 
 /// Why a command has not come to its end. It may be run again.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant is an exit code of the commands")]
 pub enum Failure {
     #[error("refused: {0}")]
     Refused(String),

@@ -11,7 +11,6 @@ use std::sync::Arc;
 
 /// The latest layout of which a process knows. Clones share it.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct KnownLayout {
     layout: Arc<Watched<Layout>>,
     disputed: Arc<Mutex<Disputed>>,
@@ -19,7 +18,6 @@ pub struct KnownLayout {
 
 /// The latest versions of which two copies have said different things. One of the two is damaged.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Disputed {
     pub list: Option<u64>,
     pub partitions: [Option<Index>; PARTITIONS as usize],
@@ -37,6 +35,7 @@ impl Disputed {
 }
 
 impl KnownLayout {
+    /// Begins with the nodes of a configuration.
     pub fn new(nodes: &Nodes) -> KnownLayout {
         KnownLayout {
             layout: Arc::new(Watched::new(Layout::of(nodes))),
@@ -44,6 +43,7 @@ impl KnownLayout {
         }
     }
 
+    /// The versions on which two copies of the layout have disagreed.
     pub fn disputed(&self) -> Disputed {
         *self.disputed.lock()
     }
@@ -58,6 +58,7 @@ impl KnownLayout {
         self.layout.until(holds).await;
     }
 
+    /// Takes over whatever is newer in `other`.
     pub fn merge(&self, other: &Layout) {
         self.layout.change(|own| {
             let mut disputed = self.disputed.lock();
