@@ -38,7 +38,6 @@ impl Worker {
             has_reconnected,
             obstacles: self.obstacles(partition, id),
             matched: progress.map_or(Index::ZERO, |progress| progress.matched),
-            hurries: true,
         }
     }
 

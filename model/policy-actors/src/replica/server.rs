@@ -306,7 +306,6 @@ impl Server {
                 has_reconnected,
                 obstacles: follower.obstacles().chain(of_node).collect(),
                 matched: progress.map_or(Index::ZERO, |progress| progress.matched),
-                hurries: true,
             }
         };
         Replica {

@@ -31,8 +31,6 @@ pub struct Peer {
     pub obstacles: Vec<Obstacle>,
     /// How much of the leader's log the peer has.
     pub matched: Index,
-    /// Whether the peer shortens its election timeout while its leader is sick. Releases before 0.9.0 do not.
-    pub hurries: bool,
 }
 
 /// A replica that leads.

@@ -96,7 +96,7 @@ fn decide_if_sick(leader: &Leader, sickness: Sickness) -> Option<Decision> {
     let steps_down = match sickness {
         Sickness::Slow => false,
         // After a failed transfer the followers have heard of the sickness, so they will not wait a whole election timeout.
-        Sickness::ReadsCrawl => has_failed && leader.replica.peers.iter().all(|peer| peer.hurries),
+        Sickness::ReadsCrawl => has_failed,
         Sickness::LogHangs(time) => time >= leader.election_min,
     };
     match readiest(leader, Reason::Sickness) {

@@ -16,7 +16,6 @@ fn leader(condition: Condition, obstacles: [&[Obstacle]; 2]) -> Leader {
         has_reconnected: false,
         obstacles: obstacles.to_vec(),
         matched: Index(1),
-        hurries: true,
     };
     Leader {
         replica: Replica {
