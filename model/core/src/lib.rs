@@ -53,7 +53,7 @@
 //! | `state_machine/` | applying entries, idempotent writes, TTLs, the store |
 //! | `reads/` | session reads, linearizable reads, stale reads, the fate of a write |
 //! | [`session`] | the client's half of a session: its token, and the requests of one read |
-//! | [`stored`] | the layouts of replicas, inputs and messages in files and on the wire |
+//! | [`stored`] | the layouts of replicas, inputs, messages and refusals in files and on the wire |
 //! | `rules.rs` | the decisions that a mutant of the checker can break |
 //! | `coverage.rs` | the branches that the checker counts |
 //!

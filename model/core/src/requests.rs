@@ -20,7 +20,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             // The client table of a halted store is outdated, so its leader could execute a retried write twice.
             // A follower still sends clients to its leader.
             if self.node.store.has_halted() && (self.node.leads() || !body.needs_leader()) {
-                self.reply(id, Refusal::Busy);
+                self.reply(id, Refusal::Damaged);
                 continue;
             }
             match body {

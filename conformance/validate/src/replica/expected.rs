@@ -67,17 +67,17 @@ impl ExpectedEffects {
     /// A client was answered. Without a checksum, the request was deferred: it is an input again later.
     pub fn replied(&mut self, id: RequestId, sum: Option<Checksum>) -> Result<Reply, EventError> {
         // The replayed store never fails, but a real one may have a damaged table. Its node then refuses the read.
-        let busy = Reply::from(Refusal::Busy);
+        let damaged = Reply::from(Refusal::Damaged);
         let is_read = |effect: &Effect| {
             matches!(effect, Effect::Reply {
                 request,
                 reply: Reply::Value { .. } | Reply::StaleValue { .. } | Reply::Page { .. } | Reply::Fate { .. },
             } if *request == id)
         };
-        if sum == Some(Checksum::of(&busy, &mut self.scratch))
+        if sum == Some(Checksum::of(&damaged, &mut self.scratch))
             && self.take(is_read, None, String::new).is_ok()
         {
-            return Ok(busy);
+            return Ok(damaged);
         }
         let is_reply = |effect: &Effect| match effect {
             Effect::Reply { request, reply } => {

@@ -73,7 +73,7 @@ impl ClientSnapshots {
             }
             Err(error) => {
                 tracing::error!(%error, "cannot read a snapshot");
-                reply_slot.reply(Refusal::Busy);
+                reply_slot.reply(Refusal::Damaged);
             }
         }
     }

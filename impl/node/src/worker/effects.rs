@@ -39,7 +39,7 @@ impl Worker {
                     snapshots.push(outgoing);
                 }
                 Output::Reply { request, reply } if self.may_lack_lost_write(request, &reply) => {
-                    self.reply(request, Refusal::Busy.into());
+                    self.reply(request, Refusal::Damaged.into());
                 }
                 Output::Reply { request, reply } => self.reply(request, reply),
                 Output::Page { request, at, view } => self.scans.read(request, at, view),

@@ -203,7 +203,7 @@ impl Worker {
                 if self.may_serve(partition, Data::LostWrites) {
                     reply_slot.send(ClientReply::Quarantine(page));
                 } else {
-                    reply_slot.reply(Refusal::Busy);
+                    reply_slot.reply(Refusal::Damaged);
                 }
             }
             ClientRequest::SnapshotPage {
@@ -256,7 +256,7 @@ impl Worker {
             && body.reads_keys()
             && (!body.needs_leader() || self.driver.node(partition).leader() == Some(self.driver.id()))
         {
-            return reply_slot.reply(Refusal::Busy);
+            return reply_slot.reply(Refusal::Damaged);
         }
         if kind == Kind::Write {
             self.log_spans.push(partition, reply_slot.span.as_parent());
@@ -289,7 +289,7 @@ impl Worker {
         reply_slot: ReplySlot,
     ) {
         if !self.may_serve(partition, Data::Values) {
-            return reply_slot.reply(Refusal::Busy);
+            return reply_slot.reply(Refusal::Damaged);
         }
         let page = match snapshot {
             Some(snapshot) => PageRequest::Next { snapshot, after },

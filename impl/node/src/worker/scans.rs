@@ -75,7 +75,7 @@ pub(super) async fn read(mut pages: UnboundedReceiver<Page>, inbox: Inbox) {
     }) = pages.recv().await
     {
         let page = blocking(move || view.read()).await;
-        let reply = page.map_or(Refusal::Busy.into(), |page| Reply::Page { page, at });
+        let reply = page.map_or(Refusal::Damaged.into(), |page| Reply::Page { page, at });
         inbox.push_scan_page(worker, request, reply);
     }
 }

@@ -1,4 +1,4 @@
-//! The layouts in which replicas, inputs and messages are stored and sent.
+//! The layouts in which replicas, inputs, messages and refusals are stored and sent.
 //!
 //! Event logs, traces and peers of earlier releases depend on these layouts: bincode writes a variant's position, and
 //! JSON its name. So a type here only ever gets a new last variant, with a new version of its format. The protocol's own
@@ -21,6 +21,7 @@ macro_rules! stored_as {
         }
 
         impl<'de> Deserialize<'de> for $live {
+            #[allow(unreachable_patterns, reason = "two values may share a stored form")]
             fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<$live, D::Error> {
                 Ok(match Stored::deserialize(from)? {
                     $($($of_stored)+ => $($of_live)+,)+
@@ -33,3 +34,4 @@ macro_rules! stored_as {
 mod input;
 mod message;
 pub mod node;
+mod refusal;

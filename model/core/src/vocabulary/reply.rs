@@ -81,9 +81,9 @@ pub enum Reply {
     Refused(Refusal),
 }
 
-/// Why a request was not executed. The last three reasons come from the server around the protocol, and the
+/// Why a request was not executed. The last four reasons come from the server around the protocol, and the
 /// others from the protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Refusal {
     /// Only the leader can answer. Ask it.
     NotLeader {
@@ -107,6 +107,9 @@ pub enum Refusal {
     /// The client has [`WRITES_IN_FLIGHT_MAX`](crate::WRITES_IN_FLIGHT_MAX) writes that it is not done with.
     /// Wait for their replies.
     TooManyInFlight,
+    /// The replica cannot read its data, or cannot trust it. Ask another one. A client gets this as `Busy`, because wire
+    /// version 15 has no such refusal.
+    Damaged,
     /// The node's disk is nearly full. It accepts no writes until there is room.
     DiskFull,
     /// The partition has as many keys with a TTL as the node allows. There is room again when some have
@@ -188,6 +191,7 @@ impl fmt::Display for Refusal {
             Refusal::Busy => f.write_str("busy"),
             Refusal::TransferringLeadership { to } => write!(f, "transferring its leadership to {to}"),
             Refusal::TooManyInFlight => f.write_str("too many writes of this client are in flight"),
+            Refusal::Damaged => f.write_str("damaged"),
             Refusal::DiskFull => {
                 f.write_str("its disk is nearly full, it accepts no writes until there is room")
             }

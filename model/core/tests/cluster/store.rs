@@ -36,7 +36,7 @@ impl Store for FallibleStore {
 
     fn try_get(&self, key: &Bytes) -> Result<Option<Versioned>, Refusal> {
         match self.is_damaged.get() {
-            true => Err(Refusal::Busy),
+            true => Err(Refusal::Damaged),
             false => self.intact.try_get(key),
         }
     }

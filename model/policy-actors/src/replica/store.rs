@@ -30,7 +30,7 @@ impl Store for FallibleStore {
 
     fn try_get(&self, key: &Bytes) -> Result<Option<Versioned>, Refusal> {
         match self.is_unreadable {
-            true => Err(Refusal::Busy),
+            true => Err(Refusal::Damaged),
             false => self.data.try_get(key),
         }
     }

@@ -91,7 +91,7 @@ fn a_failed_read_is_refused_and_an_entry_that_needs_it_is_not_answered() {
     single.lead();
     single.outputs.clear();
     store::test_support::damage(single.driver.stores(), P, "k");
-    assert_eq!(single.read("k", EntryId::ZERO), Refusal::Busy.into());
+    assert_eq!(single.read("k", EntryId::ZERO), Refusal::Damaged.into());
 
     let (op, level) = (
         Op::Increment {

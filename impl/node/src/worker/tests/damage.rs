@@ -55,7 +55,7 @@ async fn a_read_that_meets_damage_is_refused_and_moves_the_partition_even_to_a_d
         let mut single = SingleWorker::leading().await;
         single.write(put(P, 10)).await;
         single.damage_tables();
-        assert!(single.is_read_refused(P, Wait::NONE));
+        assert!(single.is_read_refused(P, Wait::NONE, Refusal::Damaged));
         assert_eq!(single.worker.health.scrub.files(), Files::Faulty);
         single.hear_of_damage_at(damaged);
         assert_eq!(single.successor_for_damage().await, Some(successor));
@@ -68,7 +68,10 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     let mut scrub = State::default();
     scrub.add_table(0);
     single.worker.health.scrub.publish(&mut scrub);
-    assert!(!single.is_read_refused(P, Wait::NONE) && !single.is_read_refused(Partition(4), Wait::NONE));
+    assert!(
+        !single.is_read_refused(P, Wait::NONE, Refusal::Damaged)
+            && !single.is_read_refused(Partition(4), Wait::NONE, Refusal::Damaged)
+    );
 
     scrub.findings[0].can_spread = true;
     single.worker.health.scrub.publish(&mut scrub);
@@ -86,13 +89,16 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
         }),
     ] {
         single.iterate([event]);
-        assert_eq!(reply(&mut answer), Some(Refusal::Busy.into()));
+        assert_eq!(reply(&mut answer), Some(Refusal::Damaged.into()));
     }
     single.write(put(P, 1)).await;
 
     outlooks.note_suspicion(FOLLOWERS[1], ready(Some(true))).await;
     single.hear_of_damage_at(&FOLLOWERS);
-    assert!(!single.is_read_refused(P, Wait::NONE) && single.is_read_refused(Partition(4), Wait::NONE));
+    assert!(
+        !single.is_read_refused(P, Wait::NONE, Refusal::Damaged)
+            && single.is_read_refused(Partition(4), Wait::NONE, Refusal::Damaged)
+    );
     assert_eq!(single.successor_for_damage().await, None);
 
     // The second follower may have been rebuilt.
@@ -101,7 +107,7 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
         |single: &SingleWorker| FOLLOWERS.map(|to| single.worker.may_serve(P, Data::Snapshot(to)));
     outlooks.note_suspicion(FOLLOWERS[1], ready(None)).await;
     assert_eq!(gets_snapshot(&single), [true, false]);
-    assert!(!single.is_read_refused(P, Wait::NONE));
+    assert!(!single.is_read_refused(P, Wait::NONE, Refusal::Damaged));
     outlooks.note_suspicion(FOLLOWERS[1], ready(Some(true))).await;
     assert_eq!(gets_snapshot(&single), [true, true]);
 }
@@ -115,7 +121,10 @@ async fn a_follower_with_an_invalid_block_leaves_reads_to_an_intact_leader() {
     single.worker.health.scrub.publish(&mut scrub);
     for (damaged, is_refused) in [(FOLLOWERS[0], false), (FOLLOWERS[1], true)] {
         single.hear_of_damage_at(&[damaged]);
-        assert_eq!(single.is_read_refused(followed, Wait::NONE), is_refused);
+        assert_eq!(
+            single.is_read_refused(followed, Wait::NONE, Refusal::Damaged),
+            is_refused
+        );
     }
 }
 
@@ -133,7 +142,7 @@ async fn a_leader_that_cannot_apply_an_entry_invents_no_outcome_and_hands_over()
 
     let (event, mut written) = request(P, write(put(P, 1)));
     single.iterate([event]);
-    assert_eq!(reply(&mut written), Some(Refusal::Busy.into()));
+    assert_eq!(reply(&mut written), Some(Refusal::Damaged.into()));
 
     single.hear_of_damage_at(&FOLLOWERS);
     assert_eq!(single.successor_for_damage().await, Some(FOLLOWERS[0]));
@@ -147,7 +156,7 @@ async fn a_halted_follower_logs_every_entry_and_applies_none() {
     let mut single = SingleWorker::leading_with(|config| config.checkpoint_bytes = 10_000).await;
     let halted = Partition(4);
     single.halt_follower(halted).await;
-    assert!(single.is_read_refused(halted, Wait::NONE));
+    assert!(single.is_read_refused(halted, Wait::NONE, Refusal::Damaged));
 
     // The leader has a healthy majority without this replica, but a write at level `all` still needs it.
     single.worker.health.peer_outlooks.set(vec![Outlook {

@@ -15,7 +15,7 @@ impl SingleWorker {
         assert_eq!(self.worker.health.ailment(), Some(Ailment::DiskIsFull));
     }
 
-    pub(super) fn is_read_refused(&mut self, partition: Partition, wait: Wait) -> bool {
+    pub(super) fn is_read_refused(&mut self, partition: Partition, wait: Wait, why: Refusal) -> bool {
         let body = read(partition, EntryId::ZERO);
         let (event, mut answer) = client(ClientRequest::Partition {
             partition,
@@ -23,7 +23,11 @@ impl SingleWorker {
             wait,
         });
         self.iterate([event]);
-        reply(&mut answer).expect("it is answered at once") == Refusal::Busy.into()
+        let reply = reply(&mut answer).expect("it is answered at once");
+        for other in [Refusal::Busy, Refusal::Damaged] {
+            assert!(other == why || reply != other.into(), "{reply:?}");
+        }
+        reply == why.into()
     }
 }
 
@@ -39,7 +43,10 @@ async fn a_sick_leader_hands_over_to_a_fit_follower_and_otherwise_stays() {
             single.worker.peer_connections.all()[*follower].disconnected();
         }
         single.fill_disk();
-        assert_eq!(single.is_read_refused(P, Wait::IfCurrent(0)), target.is_some());
+        assert_eq!(
+            single.is_read_refused(P, Wait::IfCurrent(0), Refusal::Busy),
+            target.is_some()
+        );
         assert_eq!(single.worker.driver.node(P).transfer_target(), target);
     }
 }
@@ -48,16 +55,19 @@ async fn a_sick_leader_hands_over_to_a_fit_follower_and_otherwise_stays() {
 async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
     let mut single = SingleWorker::leading().await;
     assert!(
-        single.is_read_refused(Partition(4), Wait::IfCurrent(0)),
+        single.is_read_refused(Partition(4), Wait::IfCurrent(0), Refusal::Busy),
         "it has just started"
     );
     single.input(P, Input::StepDown);
     assert!(
-        !single.is_read_refused(P, Wait::IfCurrent(0)),
+        !single.is_read_refused(P, Wait::IfCurrent(0), Refusal::Busy),
         "an election is short"
     );
     advance(bounds::CURRENT_FOR).await;
-    assert!(single.is_read_refused(P, Wait::IfCurrent(200)) && !single.is_read_refused(P, Wait::UpTo(200)));
+    assert!(
+        single.is_read_refused(P, Wait::IfCurrent(200), Refusal::Busy)
+            && !single.is_read_refused(P, Wait::UpTo(200), Refusal::Busy)
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -26,7 +26,7 @@ fn damaged(data_dir: &TempDir) -> (Stores, PartitionStore) {
 #[test]
 fn reads_and_background_work_note_damage_and_the_store_goes_on() {
     let works: [fn(&Stores, &mut PartitionStore); 6] = [
-        |_, store| assert_eq!(store.try_get(&"k".into()), Err(Refusal::Busy)),
+        |_, store| assert_eq!(store.try_get(&"k".into()), Err(Refusal::Damaged)),
         |_, store| assert_eq!(store.quarantined(EntryId::ZERO, 1, 1), []),
         |stores, store| {
             store.scan(&Scan {
@@ -182,7 +182,7 @@ fn a_read_after_a_failed_one_opens_the_table_anew() {
         fs::copy(&aside, &table).unwrap();
         fs::write(&aside, "").unwrap();
     }
-    assert_eq!(store.try_get(&"k".into()), Err(Refusal::Busy));
+    assert_eq!(store.try_get(&"k".into()), Err(Refusal::Damaged));
     assert_eq!(store.try_get(&"k".into()).unwrap().unwrap().value, "v".into());
 }
 
@@ -200,7 +200,7 @@ fn a_failed_read_keeps_the_descriptor_of_a_table_that_cannot_be_opened() {
     let tables = fs::read_dir(&aside).unwrap().map(|table| table.unwrap().path());
     let tables = Vec::from_iter(tables.map(|table| (fs::read(&table).unwrap(), table)));
     tables.iter().for_each(|(_, table)| fs::write(table, "").unwrap());
-    assert_eq!(store.try_get(&"k".into()), Err(Refusal::Busy));
+    assert_eq!(store.try_get(&"k".into()), Err(Refusal::Damaged));
     tables
         .iter()
         .for_each(|(bytes, table)| fs::write(table, bytes).unwrap());

@@ -120,6 +120,12 @@ fn replies_of_a_replica() {
 }
 
 #[test]
+fn a_damaged_replica_is_busy_to_its_clients() {
+    let bytes = katakv_codec::encode(&Refusal::Damaged);
+    assert_eq!(katakv_codec::decode::<Refusal>(&bytes).unwrap(), Refusal::Busy);
+}
+
+#[test]
 fn errors() {
     let (at, partition) = (id(2, 5), Partition(3));
     let range = LostRange {
