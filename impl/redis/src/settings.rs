@@ -7,7 +7,6 @@ use serde::{Deserialize, Deserializer};
 /// How a node or a router serves clients of Redis. It is the section `[redis]` of the configuration file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct RedisSettings {
     /// What the reads of a new connection include.
     pub reads: Reads,
@@ -25,7 +24,6 @@ pub struct RedisSettings {
 /// What a read includes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Reads {
     /// Every write that was acknowledged to anybody at level `quorum`. The leader answers.
     Leader,

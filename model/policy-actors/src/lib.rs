@@ -1,6 +1,4 @@
 //! Two plain Stateright actor models of the rules in `katakv-policy`. `katakv-model serving` and the main job search them.
-//!
-//! No path of this crate is stable.
 
 pub mod connection;
 pub mod replica;

@@ -5,7 +5,6 @@ use katakv_core::NodeId;
 
 /// A fault of one replica. The caller knows how long each lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Mishap {
     /// The replica restarts, and so forgets what its peers have promised to it.
     Restart,

@@ -13,7 +13,6 @@ use std::fmt;
 
 /// What keeps a node from leading. The worst comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Ailment {
     /// A write or sync of its log does not return.
     LogHangs,

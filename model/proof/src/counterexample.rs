@@ -16,7 +16,6 @@ const ENTRIES_FOR_PROMISES: usize = 3;
 
 /// See the module.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Counterexample {
     /// What is wrong with the protocol.
     pub about: String,

@@ -18,7 +18,6 @@ const POSSIBLE: &str = "it is possible";
 
 /// The result for one action, for the first state, or for the promises.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Obligations {
     /// Whether its text has changing quorums. The one text has.
     pub has_moves: bool,
@@ -38,7 +37,6 @@ pub struct Obligations {
 
 /// What z3 has shown.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Proof {
     /// For the first state, for each action, and for the promises.
     pub obligations: Vec<Obligations>,
@@ -141,7 +139,6 @@ impl fmt::Display for Proof {
 
 /// The protocol without one condition of one action.
 #[derive(Clone, Copy, Debug, Serialize)]
-#[non_exhaustive]
 pub struct WrongProtocol {
     /// Its name.
     pub name: &'static str,

@@ -12,7 +12,6 @@ const WITHOUT_PATTERNS: &str = "smt.ematching=false";
 
 /// Why there is no result.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ProofError {
     /// It is not in `PATH`.
     #[error("z3 is not installed. `apt install z3`, `brew install z3` or `pip install z3-solver` has it")]

@@ -199,7 +199,6 @@ pub(crate) fn shortest_again(
 
 /// How far a search is, counted as by Stateright's checker.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Tally {
     /// The visited states, repetitions included.
     pub states: usize,

@@ -80,7 +80,6 @@ pub fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] 
 
 /// One bound of a scope, and how much of it a search has used.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Budget {
     /// The key of the bound.
     pub key: &'static str,
@@ -94,7 +93,6 @@ pub struct Budget {
 
 /// The most that a search has seen of each thing. Different paths may have reached them.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Reached {
     /// The scope that was searched.
     pub scope: Scope,

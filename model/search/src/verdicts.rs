@@ -6,7 +6,6 @@ use std::fmt;
 
 /// What is known of one property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PropertyVerdict {
     /// It is violated in this scope.
     Violated(&'static str),

@@ -12,7 +12,6 @@ use katakv_model_actors::{Action, State, System};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What happens in a step, and what comes of it.
-#[non_exhaustive]
 pub struct Description {
     /// What happens, such as a delivery. A trace is read back from this text.
     pub event: String,

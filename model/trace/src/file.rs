@@ -20,7 +20,6 @@ fn bytes_max(file: Beginning) -> u64 {
 
 /// Why a file gives no traces.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReadError {
     /// It cannot be read, is no text, or is too long.
     #[error("cannot read {}: {}", .0.display(), .1)]

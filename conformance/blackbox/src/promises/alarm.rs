@@ -8,7 +8,6 @@ use std::sync::Arc;
 /// is what a replica must remember.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Guarantee {
     /// An epoch has one leader
     OneLeader,

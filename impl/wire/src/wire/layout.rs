@@ -32,7 +32,6 @@ pub enum Unused {}
 
 /// What an operator wants. To ask twice is the same as to ask once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum LayoutChange {
     /// A node with the next id, which holds nothing yet. If there is one at this address, that one gets `redis`, and is no longer
     /// leaving.

@@ -29,7 +29,10 @@ pub struct Process(pub(super) Arc<System>);
 
 /// The state of an actor.
 #[derive(Clone, Debug, PartialEq, Hash)]
-#[allow(clippy::large_enum_variant, reason = "a released variant cannot be boxed")]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "a box would cost an allocation in each state"
+)]
 pub enum ProcessState {
     /// A replica after its last step, including its disk. Stateright's own `Storage` is not used: it is saved
     /// atomically with the messages of the same step, which would hide a missing sync.

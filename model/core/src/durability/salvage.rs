@@ -13,7 +13,6 @@ use crate::{AckLevel, EntryId, HardState, Index, Log, Members, NodeId};
 
 /// What is on the disk of a stopped replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Survivor {
     /// Whose disk it is.
     pub node: NodeId,
@@ -32,7 +31,6 @@ pub struct Survivor {
 
 /// The log to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Salvage {
     /// The node that has the log.
     pub node: NodeId,

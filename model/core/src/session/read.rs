@@ -24,7 +24,6 @@ pub struct Read {
 
 /// What the caller does after a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Next {
     /// Send the read's next request.
     Request,

@@ -16,7 +16,6 @@ use crate::{EntryId, Index, LostRange};
 ///   Then `e2:6` includes `e1:5`, and the token drops the older position.
 /// - With LOST: the client reports the loss to the application.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Token {
     /// The newest position that the session has written or read.
     pub newest: EntryId,

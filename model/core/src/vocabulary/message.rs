@@ -157,7 +157,6 @@ pub enum Message {
 /// What a message means for safety. The protocol and the properties ask for the class, not for variants, so
 /// that they also cover a new message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum MessageClass {
     /// The sender has voted for itself, and asks for the receiver's vote.
     VoteRequest,

@@ -25,7 +25,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What a data directory knows about the beginning of its cluster. A node syncs this before it tells anybody.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Origin {
     /// [`Origin::Pending`] after `katakv init`, as the file `founding` has it.
     New {

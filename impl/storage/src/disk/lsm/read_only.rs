@@ -63,7 +63,6 @@ pub(crate) struct DamagedTree {
 
 /// How sure it is that rows are those that were written, from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Trust {
     /// Their tables are intact.
     Verified,
