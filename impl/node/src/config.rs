@@ -6,7 +6,6 @@ use super::driver::layout_file::{self, Saved};
 use super::error::ServeError;
 use super::event_log::EventLogConfig;
 pub use super::timing::Timing;
-use crate::scrub::ScrubSettings;
 use katakv_core::{Limits, NodeId, Partition, REPLICAS};
 use katakv_listener::capacity::ConnectionBounds;
 use katakv_platform as platform;
@@ -16,6 +15,7 @@ use katakv_wire::Address;
 use katakv_wire::placement::{Layout, Nodes};
 use katakv_wire::security::{Credentials, Holder, SecuritySettings};
 use katakv_wire::wire::ClusterId;
+use serde::Deserialize;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::slice;
@@ -244,6 +244,25 @@ impl ServerConfig {
             placement: self.nodes.placement,
             limits: self.timing.fit(self.limits),
             wal: self.wal,
+        }
+    }
+}
+
+/// The section `[scrub]` of the configuration file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct ScrubSettings {
+    /// How many bytes the scrub reads in a second, on average. 0 switches it off.
+    pub rate_bytes: u64,
+    /// The shortest time from the start of one pass to the start of the next.
+    pub interval_ms: u32,
+}
+
+impl Default for ScrubSettings {
+    fn default() -> ScrubSettings {
+        ScrubSettings {
+            rate_bytes: 4 << 20,
+            interval_ms: 60_000,
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The settings in which the servers of one run differ from those of another.
 
 use super::Seed;
+use katakv_node::config::ScrubSettings;
 use katakv_node::config::Timing;
-use katakv_node::scrub::ScrubSettings;
 use katakv_server::server::RedisSettings;
 use std::time::Duration;
 

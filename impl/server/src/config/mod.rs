@@ -24,7 +24,7 @@ mod values;
 use crate::server::{ConnectionBounds, RedisSettings, ServerConfig};
 use katakv_client::client::ReadPreference;
 use katakv_core::NodeId;
-use katakv_node::scrub::ScrubSettings;
+use katakv_node::config::ScrubSettings;
 use katakv_wire::placement::{Nodes, Placement, PlacementError};
 use katakv_wire::security::SecuritySettings;
 use katakv_wire::wire::ClusterId;

@@ -33,12 +33,12 @@
 pub(crate) mod tests;
 
 pub use katakv_listener::error::ConnectionError;
+pub use katakv_node::config::ScrubSettings;
 pub use katakv_node::config::{
     BALANCE_AFTER, CHECKPOINT_BYTES, DISK_RESERVE_BYTES, ServerConfig, TTL_KEYS_MAX, Timing, WORKERS_MAX,
     workers_by_cores,
 };
 pub use katakv_node::error::ServeError;
-pub use katakv_node::scrub::ScrubSettings;
 
 use crate::ops::http::{self, HttpState, NodeProbe};
 use crate::ops::report_ready;
