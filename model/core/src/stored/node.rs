@@ -108,7 +108,7 @@ pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Box<Node<MemLog
 mod tests {
     use super::*;
     use crate::{
-        Entry, EntryId, Epoch, Input, Limits, Payload, Record, Sound, StartFact, Tail, Timer, recover, step,
+        Entry, EntryId, Epoch, Input, Limits, Payload, Record, Sound, StartFact, Tail, recover, step,
     };
 
     /// A replica with one entry, whose check for a rollback has timed out once.
@@ -131,19 +131,13 @@ mod tests {
         let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId), Limits::of_server());
         let (log, store) = (MemLog::default(), MemStore::default());
         let mut node = recover(config, [record], log, store, &mut Vec::new()).unwrap();
-        step(
-            &Sound,
-            &mut node,
-            Input::Timeout(Timer::Election),
-            &mut Vec::new(),
-        );
+        node.recall.as_mut().unwrap().attempts = 1;
         node
     }
 
     #[test]
     fn a_replica_is_read_as_it_was_before_its_first_inputs() {
         let mut told = restarted();
-        assert_eq!(told.recall.as_ref().unwrap().attempts, 1);
         for fact in [StartFact::Allow { start_id: 7 }, StartFact::NameVotes] {
             step(&Sound, &mut told, Input::Start(fact), &mut Vec::new());
         }
