@@ -5,6 +5,7 @@ use super::health::HealthQuestion;
 use crate::Address;
 use crate::placement::{LISTING, WholeLayout};
 use katakv_core::{InvalidRequest, NodeId, PARTITIONS, Partition};
+use katakv_policy::upgrade::WireVersion;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
 use std::time::Duration;
@@ -72,6 +73,16 @@ pub enum LayoutChange {
 }
 
 impl LayoutChange {
+    /// The first wire version that has this change.
+    pub fn since(&self) -> WireVersion {
+        match self {
+            LayoutChange::Leave(_) | LayoutChange::Readdress { .. } | LayoutChange::Correct(_) => {
+                WireVersion(14)
+            }
+            _ => WireVersion(13),
+        }
+    }
+
     /// The partition whose leader makes it.
     pub fn partition(&self) -> Result<Partition, Error> {
         match *self {

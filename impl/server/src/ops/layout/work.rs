@@ -10,7 +10,6 @@ use katakv_policy::node_list::NodeList;
 use katakv_wire::Address;
 use katakv_wire::placement::{Layout, Plan, PlannedMove};
 use katakv_wire::wire::Status;
-use katakv_wire::wire::greeting::SPOKEN;
 use std::num::NonZeroU64;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -37,8 +36,8 @@ pub(super) struct Work<'a> {
     pub(super) seen: Seen,
     /// The node that need not answer.
     absent: Option<NodeId>,
-    /// Whether it has seen to it that the nodes use a version which can change the layout.
-    may_change: bool,
+    /// Whether this command has finished the nodes' upgrade.
+    has_upgraded: bool,
 }
 
 impl<'a> Work<'a> {
@@ -60,7 +59,7 @@ impl<'a> Work<'a> {
             client,
             seen: Seen::new(layout),
             absent,
-            may_change: false,
+            has_upgraded: false,
         };
         work.look().await?;
         Ok(work)
@@ -130,7 +129,6 @@ impl<'a> Work<'a> {
             (self.options.result)(format!("would list {node} at {address}"));
             return Ok(());
         }
-        self.allow_changes().await?;
         let change = LayoutChange::Readdress {
             node,
             address: address.clone(),
@@ -166,7 +164,6 @@ impl<'a> Work<'a> {
             self.wait_until_spared(planned).await?;
         }
         if !self.options.dry_run {
-            self.allow_changes().await?;
             let is_noted = |layout: &Layout| {
                 let marks = &layout.list().remarks.marks;
                 marks.nodes.contains(&node)
@@ -342,7 +339,7 @@ impl<'a> Work<'a> {
     ) -> Result<bool, Failure> {
         let (began, mut pause) = (Instant::now(), PAUSE_MIN);
         while !is_done(&self.seen.layout) && began.elapsed() < time {
-            self.allow_changes().await?;
+            self.allow(change).await?;
             sleep(pause).await;
             pause = (2 * pause).min(PAUSE_MAX);
             match self.client.change_layout(change.clone()).await {
@@ -355,8 +352,8 @@ impl<'a> Work<'a> {
         Ok(is_done(&self.seen.layout))
     }
 
-    /// Finishes the upgrade of nodes of 0.9.0 that still use an earlier version than this program speaks.
-    async fn allow_changes(&mut self) -> Result<(), Failure> {
+    /// Finishes the upgrade of nodes of 0.9.0 that still use a version without `change`.
+    async fn allow(&mut self, change: &LayoutChange) -> Result<(), Failure> {
         // The others adopt a version that one node uses.
         let used = self
             .seen
@@ -366,9 +363,10 @@ impl<'a> Work<'a> {
             .flatten()
             .map(|node| node.state.active)
             .max();
-        if std::mem::replace(&mut self.may_change, true) || used.is_none_or(|used| used >= SPOKEN.oldest) {
+        if self.has_upgraded || used.is_none_or(|used| used >= change.since()) {
             return Ok(());
         }
+        self.has_upgraded = true;
         self.client
             .allow_layout_changes(self.absent)
             .await
@@ -376,7 +374,7 @@ impl<'a> Work<'a> {
                 // The usual advice is about keys.
                 Error::OutcomeUnknown { attempts, .. } => Failure::OutcomeUnknown(attempts),
                 Error::Unavailable { attempts } => Failure::Unavailable(format!(
-                        "{attempts}.\nThe first change needs all nodes, except one that leaves. If one is gone for good, begin with \
+                        "{attempts}.\nThis change needs all nodes, except one that leaves. If one is gone for good, begin with \
                          `katakv node replace`."
                     ),
                 ),

@@ -1,7 +1,8 @@
 use super::*;
 use katakv_core::Epoch;
 use katakv_policy::health::Ailment;
-use katakv_policy::upgrade::UpgradeState;
+use katakv_policy::upgrade::{UpgradeState, WireVersion};
+use katakv_wire::wire::greeting::SPOKEN;
 use katakv_wire::wire::{ClusterId, ClusterStatus, NodeVersions, PartitionStatus};
 use std::assert_matches;
 use std::net::SocketAddr;
@@ -53,7 +54,28 @@ fn work(dry_run: bool, states: &str) -> Work<'static> {
         client: Client::with_nodes(nobody, Default::default()),
         seen,
         absent: None,
-        may_change: true,
+        has_upgraded: false,
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_waits_for_all_nodes_only_if_their_version_lacks_it() {
+    let (undo, leave) = (LayoutChange::Undo(MOVE.partition), LayoutChange::Leave(MOVE.from));
+    for (used, change, waits) in [
+        (12, &undo, true),
+        (13, &undo, false),
+        (13, &leave, true),
+        (14, &leave, false),
+    ] {
+        let mut work = work(false, "+++-");
+        for node in work.seen.versions.nodes.iter_mut().flatten() {
+            node.state = UpgradeState::at(WireVersion(used));
+        }
+        assert_eq!(
+            work.allow(change).await.is_err(),
+            waits,
+            "{change:?} in version {used}"
+        );
     }
 }
 
