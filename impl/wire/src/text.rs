@@ -91,7 +91,9 @@ impl<R: Read> Lines<R> {
                 Rest::Nothing => break,
                 Rest::Malformed => {
                     let encoding = self.decoder.encoding().name();
-                    return Err(self.wrong(format_args!("is not {encoding}: save the file as UTF-8")));
+                    return Err(self.wrong(format_args!(
+                        "is not {encoding}, or is cut off: save the whole file as UTF-8"
+                    )));
                 }
             }
         }
