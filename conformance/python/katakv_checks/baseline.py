@@ -1,4 +1,4 @@
-"""Records what a refactoring must leave as it is: state counts, the mutants' verdicts and the simulation's checksums.
+"""Records what a refactoring must leave as it is: state counts, the mutants' verdicts, and the runs that seeds stand for.
 
 Usage: run -m katakv_checks.baseline PROGRAMS, where PROGRAMS is a folder with the programs, such as target/debug.
 It rewrites conformance/baseline.txt, so `git diff` shows what has changed. It takes about six minutes on two cores.
@@ -34,6 +34,12 @@ def mutants(programs: Path) -> Iterator[str]:
         yield f"mutant {row['mutant']}: {verdict}, {row['length']} steps to {row['killed_by']}, then {row['also']}"
 
 
+def walks(programs: Path) -> Iterator[str]:
+    for seed in SEEDS[:10]:
+        bounds = ("--scopes", 30, "--shard", "1/100", "--seconds", 600)
+        yield f"mix {seed}: {report(programs / 'katakv-model', 'mix', '--seed', seed, *bounds)['steps']} steps"
+
+
 def simulations(programs: Path) -> Iterator[str]:
     def simulate(seed: int) -> str:
         run = report(programs / "katakv-conformance", "simulate", "--seed", seed)
@@ -46,7 +52,7 @@ def simulations(programs: Path) -> Iterator[str]:
 
 def main(programs: Path) -> None:
     lines: list[str] = []
-    for section in scopes, mutants, simulations:
+    for section in scopes, mutants, walks, simulations:
         print(f"Recording the {section.__name__}", file=sys.stderr)
         lines += section(programs)
     FILE.write_text("".join(f"{line}\n" for line in lines))
