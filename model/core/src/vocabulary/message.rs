@@ -323,3 +323,29 @@ impl fmt::Display for Message {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_messages_after_a_restart_are_questions_and_answers() {
+        let epoch = Epoch(1);
+        let answer = Message::Promised {
+            epoch,
+            promise: Promise::default(),
+            last: EntryId::ZERO,
+        };
+        for (message, expected) in [
+            (Message::Restarted { epoch }, (true, false)),
+            (answer, (false, true)),
+            (Message::Vote { epoch }, (false, false)),
+        ] {
+            assert_eq!(
+                (message.is_question(), message.is_answer()),
+                expected,
+                "{message}"
+            );
+        }
+    }
+}
