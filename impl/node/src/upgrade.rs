@@ -1,6 +1,6 @@
 //! The version that this node uses. [`UpgradeState`] decides; this makes it durable, and asks the other nodes.
 //!
-//! A directory may have an earlier version than this program speaks. [`Upgrade::agree`] migrates it.
+//! A directory may have an earlier version than this program speaks. `Upgrade::agree` migrates it.
 
 use super::dir_lock::DirWriter;
 use super::driver::version_file;
