@@ -1,14 +1,13 @@
 //! A divergence as a page: the trace, drawn, and at its last step the model's side and the node's.
 
+use crate::harness::Divergence;
 use crate::real::Mismatch;
-use crate::shrink::ShrunkTrace;
-use katakv_model_trace::ReplayError;
 use katakv_model_trace::divergence::BETWEEN;
+use katakv_model_trace::{ReplayError, Trace};
 use katakv_model_ui::diagram::{self, TraceSteps};
 
-pub fn page(shortest: &ShrunkTrace) -> Result<String, ReplayError> {
-    let mut steps = TraceSteps::of(&shortest.trace)?;
-    let divergence = shortest.divergence.as_ref();
+pub fn page(trace: &Trace, divergence: Option<&Divergence>) -> Result<String, ReplayError> {
+    let mut steps = TraceSteps::of(trace)?;
     steps.divergence = divergence.map(|divergence| sides(&divergence.mismatch));
     Ok(diagram::page(&steps))
 }

@@ -20,6 +20,7 @@
 
 mod client;
 pub mod divergence_page;
+mod flattened;
 pub mod generated;
 pub mod harness;
 pub mod interleaved;

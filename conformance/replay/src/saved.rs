@@ -4,7 +4,7 @@ use super::interleaved::Schedule;
 use super::servers::ServerTrace;
 use super::traces::load_with_claims;
 use katakv_model_trace::Claimed;
-use serde::de::{Deserialize, DeserializeOwned, Deserializer, Error};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::path::Path;
 
@@ -24,11 +24,6 @@ pub fn read(path: &Path) -> anyhow::Result<(Vec<Claimed>, Saved)> {
         Ok(())
     })?;
     Ok((traces, saved))
-}
-
-/// Reads a flattened field by way of JSON. Serde alone cannot read numbers as map keys there, which snapshots have.
-pub(super) fn flattened<'de, D: Deserializer<'de>, T: DeserializeOwned>(fields: D) -> Result<T, D::Error> {
-    T::deserialize(Value::deserialize(fields)?).map_err(D::Error::custom)
 }
 
 fn with_key<T: DeserializeOwned>(json: &Value, key: &str) -> Result<Option<T>, String> {

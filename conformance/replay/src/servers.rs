@@ -33,7 +33,7 @@ const OUTAGES_OF_0_7_0: [(&str, &str); 16] = [
 /// As JSON, this is a trace with one more key. So every command that reads traces opens it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ServerTrace {
-    #[serde(flatten, deserialize_with = "crate::saved::flattened")]
+    #[serde(flatten, deserialize_with = "crate::flattened::deserialize")]
     pub trace: Trace,
     pub servers: Setup,
 }

@@ -66,7 +66,7 @@ impl ShrunkTrace {
             saved["failure"] = json!(divergence.mismatch.to_string());
         }
         fs::write(file, format!("{saved}\n")).with_context(|| format!("cannot write {}", file.display()))?;
-        let Ok(drawn) = divergence_page::page(self) else {
+        let Ok(drawn) = divergence_page::page(&self.trace, self.divergence.as_deref()) else {
             return Ok(None);
         };
         let page = file.with_extension("html");

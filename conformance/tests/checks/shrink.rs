@@ -69,7 +69,7 @@ fn no_step_of_a_shrunk_trace_can_be_left_out() {
         *trace
     );
 
-    let page = divergence_page::page(&shortest).unwrap();
+    let page = divergence_page::page(&shortest.trace, shortest.divergence.as_deref()).unwrap();
     let difference = divergence.mismatch.to_string();
     assert!(
         page.contains(difference.lines().next().unwrap()),

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 /// As JSON, a schedule is a trace with three more keys. So every command that reads traces opens it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Schedule {
-    #[serde(flatten, deserialize_with = "crate::saved::flattened")]
+    #[serde(flatten, deserialize_with = "crate::flattened::deserialize")]
     pub trace: Trace,
     pub partition: u8,
     pub segment_bytes: u64,
