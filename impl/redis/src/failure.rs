@@ -84,7 +84,7 @@ impl Failure {
         Failure { code, text }
     }
 
-    /// The same failure, with `more` at the end of its text.
+    /// Adds `more` to the end of the failure's text.
     pub(super) fn followed_by(mut self, more: &str) -> Failure {
         self.text += more;
         self
