@@ -74,7 +74,7 @@ pub async fn layout(
     found.unwrap_or_else(|failures| Err(Error::unanswered(failures.join("; "), false)))
 }
 
-/// Asks a node whose id is not known. With TLS the first attempt shows whose certificate it has, and the second one checks that.
+/// Asks a node whose id is not known.
 pub async fn ask_stranger(
     address: &Address,
     cluster: Option<ClusterId>,
@@ -82,24 +82,10 @@ pub async fn ask_stranger(
     request: UpgradeRequest,
     within: Timeout,
 ) -> Result<UpgradeReply, String> {
-    let ask = |node| {
-        let security = credentials.map(|credentials| (credentials.clone(), Holder::Node(node)));
-        let (endpoint, request) = (Endpoint::new(address.clone(), security), request.clone());
-        async move {
-            let answer = endpoint
-                .ask_about_upgrades((cluster, None), request, within)
-                .await;
-            answer.map_err(|error| error.to_string())
-        }
-    };
-    match ask(ANY).await {
-        Err(why) => match (1..u8::MAX)
-            .map(NodeId)
-            .find(|node| why.contains(&Holder::Node(*node).to_string()))
-        {
-            Some(node) => ask(node).await,
-            None => Err(why),
-        },
-        answer => answer,
-    }
+    let security = credentials.map(|credentials| (credentials.clone(), Holder::AnyNode));
+    let endpoint = Endpoint::new(address.clone(), security);
+    let answer = endpoint
+        .ask_about_upgrades((cluster, None), request, within)
+        .await;
+    answer.map_err(|error| error.to_string())
 }

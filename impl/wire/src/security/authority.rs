@@ -270,7 +270,7 @@ fn certificate(holder: Holder, hosts: &[String], days: u32) -> Result<Certificat
     params.extended_key_usages = match holder {
         Holder::Client(_) => vec![ExtendedKeyUsagePurpose::ClientAuth],
         // They accept connections, and open some.
-        Holder::Node(_) | Holder::Router => {
+        Holder::Node(_) | Holder::Router | Holder::AnyNode => {
             vec![
                 ExtendedKeyUsagePurpose::ServerAuth,
                 ExtendedKeyUsagePurpose::ClientAuth,

@@ -7,11 +7,12 @@
 //! | `token` | a client's access token |
 //! | `tokens` | on a node: the access tokens that it accepts |
 
+use super::any_node;
 use super::holder::Holder;
 use super::tokens::{InvalidToken, Tokens};
 use crate::text;
 use crate::wire::AccessToken;
-use rustls::client::Resumption;
+use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::ring::kx_group::{SECP256R1, X25519};
 use rustls::pki_types::pem::PemObject;
@@ -122,11 +123,14 @@ impl Files {
             .with_no_client_auth()
             .with_single_cert(chain.clone(), key.clone_key())
             .map_err(unusable)?;
+        let of_servers = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build();
+        let of_servers = of_servers.map_err(|error| invalid(CA, &error.to_string()))?;
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
         let mut client = builder
             .with_protocol_versions(&[&TLS13])
             .map_err(unusable)?
-            .with_root_certificates(roots)
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(any_node::Verifier(of_servers)))
             .with_client_auth_cert(chain.clone(), key)
             .map_err(unusable)?;
         // Each connection shows its certificate: a resumed one could outlive it.

@@ -14,6 +14,8 @@ pub enum Holder {
     Router,
     /// `write.client.katakv`
     Client(Role),
+    /// Whichever node answers. No certificate has this holder: a caller expects it if it knows only an address.
+    AnyNode,
 }
 
 impl Holder {
@@ -42,7 +44,7 @@ impl Holder {
     pub fn role(self) -> Option<Role> {
         match self {
             Holder::Client(role) => Some(role),
-            Holder::Node(_) | Holder::Router => None,
+            Holder::Node(_) | Holder::Router | Holder::AnyNode => None,
         }
     }
 
@@ -57,6 +59,7 @@ impl fmt::Display for Holder {
         match self {
             Holder::Node(node) => write!(f, "node-{}.katakv", node.0),
             Holder::Router => f.write_str("router.katakv"),
+            Holder::AnyNode => f.write_str("any-node.katakv"),
             Holder::Client(role) => write!(f, "{role}.client.katakv"),
         }
     }

@@ -13,6 +13,7 @@
 //! `stream` encrypts connections with them. Which role a request needs is in
 //! [`ClientRequest::role_needed`](crate::wire::ClientRequest::role_needed).
 
+mod any_node;
 #[cfg(any(test, feature = "authority"))]
 pub mod authority;
 mod credentials;
