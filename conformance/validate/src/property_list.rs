@@ -54,7 +54,7 @@ properties! {
 }
 
 /// The model's other properties, and why a recording does not show whether they hold.
-pub const NOT_CHECKED: [(&str, &str); 13] = [
+pub const NOT_CHECKED: [(&str, &str); 14] = [
     (
         "the durable index is synced",
         "an event log has what the node was told of its disk, and not the disk",
@@ -72,6 +72,10 @@ pub const NOT_CHECKED: [(&str, &str); 13] = [
     (
         "no overdue key is served",
         "it depends on time, and an event log has no clock",
+    ),
+    (
+        "no absence hides a value",
+        "an event log has a request only after its absences were resolved",
     ),
     (
         "monotonic reads",

@@ -40,6 +40,8 @@ macro_rules! scripts {
 }
 
 scripts! {
+    absence
+    absence_and_compaction
     barrier
     batch
     busy

@@ -178,12 +178,12 @@ const EXEMPTIONS: &[Exemption] = &[
         mutants: "answered-before-applied conflicts-not-remembered increment-forgets-value \
                   partial-transaction queue-bound-off-by-one results-forgotten-early \
                   retries-before-barrier retry-reports-own-epoch unapplied-retries-missed \
-                  unknown-client-served version-is-index",
+                  unknown-client-served version-is-index absent-now-is-enough",
     },
     Exemption {
         reason: "only the expiry of a key shows the bug",
         mutants: "clock-rounded-up expires-early expiries-pile-up time-before-barrier ttl-from-log-time \
-                  ttl-from-own-clock backlog-is-served",
+                  ttl-from-own-clock backlog-is-served overdue-without-leader",
     },
     Exemption {
         reason: "only a merge of two sessions after two failovers shows the bug",

@@ -6,8 +6,8 @@ use crate::own::Outcome;
 use crate::scope_report::{ScopeReport, Verdict};
 use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{
-    AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, NodeId, Recovery,
-    Reply, RequestBody, Rules, SessionRead, Sound,
+    Absences, AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, NodeId,
+    Recovery, Reply, RequestBody, Rules, SessionRead, Sound,
 };
 use katakv_model_actors::{DynRules, MemNode, Protocol};
 use katakv_model_mutants::Mutant;
@@ -144,6 +144,10 @@ impl Protocol for Compared {
 
     fn removal_for(&self, node: &MemNode, waiting: &[RequestBody], now_ms: u64) -> Option<RequestBody> {
         self.0.answer(|rules| rules.removal_for(node, waiting, now_ms))
+    }
+
+    fn confirms(&self, node: &MemNode, absences: &Absences) -> bool {
+        self.0.answer(|rules| rules.confirms(node, absences))
     }
 
     fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {

@@ -37,6 +37,7 @@ cached! {
     lost_writes_quarantined,
     monotonic_reads,
     moving_loses_nothing,
+    no_absence_hides_a_value,
     no_overdue_key_served,
     no_silent_loss,
     no_valid_message_refused,

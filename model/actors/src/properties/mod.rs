@@ -38,6 +38,7 @@ mod log_time_monotonic;
 mod lost_writes_quarantined;
 mod monotonic_reads;
 mod moving_loses_nothing;
+mod no_absence_hides_a_value;
 mod no_early_expiry;
 mod no_false_duplicate;
 mod no_needless_rebuild;
@@ -149,6 +150,7 @@ pub const ALL: &[Property] = &[
     durable_index_synced::PROPERTY,
     tokens_always_merge::PROPERTY,
     no_overdue_key_served::PROPERTY,
+    no_absence_hides_a_value::PROPERTY,
 ];
 
 const _: () = assert!(

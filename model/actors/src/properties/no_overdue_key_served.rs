@@ -1,5 +1,5 @@
 //! A node asks `awaits_expiry` before it passes a request to `step`. That is a function of one replica's state
-//! and clock, so this property tries each kind of request at every leader, in every state.
+//! and clock, so this property tries each kind of request at every replica, in every state.
 
 use super::{Property, State, System};
 use crate::world::protocol::{MemNode, NO_REQUESTER};
@@ -10,21 +10,21 @@ use katakv_core::{
 
 pub(super) const PROPERTY: Property = Property {
     name: "no overdue key is served",
-    description: "Once a key's deadline has passed by a leader's clock, that leader lets no client read the key \
-        or extend it, however many other keys have to expire first.",
+    description: "Once a key's deadline has passed by a replica's clock, that replica lets no client read the \
+        key or extend it, however many other keys have to expire first, and whether or not it knows a leader. \
+        Only a stale read may find the key, at a replica that does not lead.",
     source: "Redis checks the deadline at each access, besides its background expiry",
     why,
 };
 
 fn why(system: &System, state: &State) -> Option<String> {
     system.scope.ttl?;
-    let mut leaders = state
-        .all()
-        .filter(|it| matches!(it.node().role(), Role::Leader(_)));
-    leaders.find_map(|replica| {
+    state.all().find_map(|replica| {
         let node = replica.node();
         let now_ms = replica.clock_ms();
+        let leads = matches!(node.role(), Role::Leader(_));
         let served = requests_on_overdue_keys(node, now_ms)
+            .filter(|request| leads || !matches!(request, RequestBody::StaleRead { .. }))
             .find(|request| !system.rules.awaits_expiry(node, request, now_ms) && !refuses(node, request))?;
         Some(format!(
             "{} would serve “{served}” at the time {now_ms} of its clock, when the key's deadline has passed",

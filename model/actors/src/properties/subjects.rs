@@ -232,6 +232,11 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
             witness("an expiry leaves a backlog"),
         ),
         subject(
+            &["no absence hides a value"],
+            |scope| scope.transactions > 0,
+            witness("a transaction is applied"),
+        ),
+        subject(
             &["tokens always merge"],
             |scope| scope.handovers > 0,
             witness("tokens of three epochs are merged"),

@@ -6,8 +6,9 @@
 
 use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{
-    AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, MemStore, Node,
-    NodeId, Recovery, Refusal, Reply, RequestBody, RequestId, Rules, SessionRead, SnapshotData, Sound, step,
+    Absences, AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, MemStore,
+    Node, NodeId, Recovery, Refusal, Reply, RequestBody, RequestId, Rules, SessionRead, SnapshotData, Sound,
+    step,
 };
 
 /// The id of a request that must change nothing. Its reply goes to no actor.
@@ -103,6 +104,11 @@ pub trait Protocol: Send + Sync {
     /// As `Node::removal_for`.
     fn removal_for(&self, node: &MemNode, waiting: &[RequestBody], now_ms: u64) -> Option<RequestBody> {
         node.removal_for(waiting, now_ms)
+    }
+
+    /// As [`Node::confirms`].
+    fn confirms(&self, node: &MemNode, absences: &Absences) -> bool {
+        node.confirms(absences)
     }
 
     /// Begins to merge two session tokens. Only a mutant refuses.

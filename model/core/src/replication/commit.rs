@@ -6,8 +6,8 @@
 use crate::step::Step;
 use crate::vocabulary::members::QUORUM;
 use crate::{
-    AckLevel, Branch, Effect, EntryId, Index, Log, Members, Node, Outcome, PendingWrite, REPLICAS, Reply,
-    Role, Rules, Store,
+    AckLevel, Branch, Effect, EntryId, Index, Log, Members, Node, NodeId, Outcome, PendingWrite, Progress,
+    REPLICAS, Reply, Role, Rules, Store,
 };
 
 /// What a leader knows about the copies of its entries.
@@ -80,6 +80,15 @@ impl<L: Log, S: Store> Node<L, S> {
             _ if member == self.id() => self.durable(),
             follower => follower.map_or(Index::ZERO, |(progress, _)| progress.matched),
         })
+    }
+
+    /// The copies of the entry at `index` that a leader can vouch for now: its own, and those of the followers that are
+    /// `in_touch`. Any other follower may have lost its disk since it acknowledged the entry.
+    pub fn copies_in_touch(&self, index: Index, in_touch: impl Fn(NodeId) -> bool) -> u8 {
+        let has_entry = |(node, progress): &(NodeId, &Progress)| {
+            progress.matched >= index && self.members().contains(*node) && in_touch(*node)
+        };
+        1 + self.followers().filter(has_entry).count() as u8
     }
 
     /// Up to which entry `level` is reached, as far as it knows; `None` if it does not lead. A caller that

@@ -1,6 +1,6 @@
 //! Decides whether a reply ends a request, or the client must send the request to the next replica.
 
-use crate::{EntryId, Fate, Reply, RequestBody};
+use crate::{Absence, EntryId, Fate, Reply, RequestBody};
 
 /// Whether `reply` is the final answer to `body`. If not, the caller falls back: it sends the same request to
 /// the next replica. The caller does the same if a replica stays silent.
@@ -24,7 +24,9 @@ pub fn is_final(body: &RequestBody, reply: &Reply) -> bool {
 pub fn answers(body: &RequestBody, reply: &Reply) -> bool {
     match (body, reply) {
         (_, Reply::Refused(_)) => true,
-        (RequestBody::Read { seen, .. }, Reply::Value { at, .. }) => may_include(*at, *seen),
+        (RequestBody::Read { seen, .. }, Reply::Value { at, .. }) => {
+            may_include(*at, Absence::of(*seen).map_or(*seen, |absence| absence.since))
+        }
         (RequestBody::Scan { scan, seen }, Reply::Page { page, at }) => {
             may_include(*at, *seen) && page.items.len() <= scan.keys_max as usize
         }

@@ -28,12 +28,41 @@
 //!
 //! The caller owns the clock. [`Node::next_expiry`] says when to read it.
 
+use crate::limits::TTL_MS_MAX;
 use crate::step::Step;
-use crate::{Branch, Entry, Log, Node, Payload, Rules, Store};
+use crate::{Branch, Bytes, Entry, Log, Node, Op, Payload, Rules, Store};
 use serde::{Deserialize, Serialize};
 
 /// How far the time in a log may be ahead of the cluster's, in milliseconds. Beyond that it came from a wrong clock.
 pub const LOG_TIME_AHEAD_MAX_MS: u64 = 2000;
+
+/// The highest byte of a request's `since_ms`, if the other bytes are the key's deadline. No time is that late.
+const DEADLINE_MARK: u8 = 0x44;
+
+impl Op {
+    /// Sets a key until a fixed time, which does not move however late the request arrives. `now_ms` is earlier.
+    pub fn put_until(key: Bytes, value: Bytes, deadline_ms: u64, now_ms: u64) -> Op {
+        Op::PutWithTtl {
+            key,
+            value,
+            ttl_ms: deadline_ms - now_ms,
+            since_ms: u64::from(DEADLINE_MARK) << 56 | deadline_ms,
+        }
+    }
+
+    /// Starts the TTL of a request that a node has received at `now_ms`.
+    pub fn start_ttl(&mut self, now_ms: impl FnOnce() -> u64) {
+        let Op::PutWithTtl { ttl_ms, since_ms, .. } = self else {
+            return;
+        };
+        let now_ms = now_ms();
+        if since_ms.to_be_bytes()[0] == DEADLINE_MARK {
+            let deadline_ms = *since_ms & (u64::MAX >> 8);
+            *ttl_ms = deadline_ms.saturating_sub(now_ms).clamp(1, TTL_MS_MAX);
+        }
+        *since_ms = now_ms;
+    }
+}
 
 /// The times that a leader has put into its log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

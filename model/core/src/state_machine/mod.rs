@@ -1,11 +1,13 @@
 //! What committed entries do to the store.
 //!
 //! - `apply.rs`: applying entries, and answering the clients that wait for an outcome
+//! - `absence.rs`: whether a key has been absent all the time since it was read
 //! - `client_table.rs`, `deduplication.rs`: idempotent writes: a write that is sent again is applied once
 //! - `expiry.rs`, `deadlines.rs`: keys with a TTL; `overdue.rs`: requests for a key that is due
 //! - `store.rs`: what the protocol needs of a store
 //! - `mem_log.rs`, `mem_store.rs`: log and store in memory, for the checker and the tests
 
+pub(crate) mod absence;
 pub(crate) mod apply;
 pub(crate) mod client_table;
 pub(crate) mod deadlines;

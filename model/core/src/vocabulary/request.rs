@@ -2,7 +2,7 @@
 //! and back comes a [`Reply`](crate::Reply).
 
 use crate::vocabulary::limits;
-use crate::{Bytes, EntryId, IdempotentWrite, Op, RequestId, Scan, Transaction};
+use crate::{Absence, Bytes, EntryId, IdempotentWrite, Op, RequestId, Scan, Transaction};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::slice;
@@ -20,6 +20,17 @@ pub enum AckLevel {
     Quorum,
     /// Durable on all three replicas.
     All,
+}
+
+impl AckLevel {
+    /// How many disks have a write that has reached this level.
+    pub fn copies(self) -> u8 {
+        match self {
+            AckLevel::Leader => 1,
+            AckLevel::Quorum => 2,
+            AckLevel::All => 3,
+        }
+    }
 }
 
 /// One request, as a replica gets it.
@@ -132,6 +143,14 @@ impl RequestBody {
         match self {
             RequestBody::Transact { transaction, .. } => Some(transaction),
             RequestBody::Idempotent { write, .. } => Some(&write.transaction),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn transaction_mut(&mut self) -> Option<&mut Transaction> {
+        match self {
+            RequestBody::Transact { transaction, .. } => Some(transaction),
+            RequestBody::Idempotent { write, .. } => Some(&mut write.transaction),
             _ => None,
         }
     }
@@ -268,6 +287,7 @@ impl fmt::Display for SeenText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             EntryId::ZERO => Ok(()),
+            id if let Some(absence) = Absence::of(id) => write!(f, ", {absence}"),
             seen => write!(f, ", seen {seen}"),
         }
     }

@@ -11,7 +11,7 @@
 //! Sinfonia, Aguilera et al. 2007.)
 
 use crate::vocabulary::limits;
-use crate::{Bytes, EntryId, Op, bounded_list};
+use crate::{Absence, Bytes, EntryId, Op, bounded_list};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::fmt;
 
@@ -31,7 +31,8 @@ pub struct Versioned {
 pub struct Condition {
     /// The key.
     pub key: Bytes,
-    /// The version that it must have; `None` if the key must not exist.
+    /// The version that it must have; `None` if the key must not exist. With the id of an
+    /// [`Absence`](crate::Absence), the key must not have existed since it was read.
     pub version: Option<EntryId>,
 }
 
@@ -89,6 +90,7 @@ impl From<Op> for Transaction {
 impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.version {
+            Some(id) if let Some(absence) = Absence::of(id) => write!(f, "{} is {absence}", self.key),
             Some(version) => write!(f, "{} is {version}", self.key),
             None => write!(f, "{} is absent", self.key),
         }

@@ -99,10 +99,14 @@ impl FromStr for Asked {
             ["add", by, "to", key, level] => {
                 write(increment(by, key)?, after(level, "level=")?.parse::<Level>()?.0)
             }
-            ["transact", ref part @ ..] => RequestBody::Transact {
-                transaction: transaction([&part.join(" ").parse()?]),
-                level: AckLevel::default(),
-            },
+            ["transact", ref parts @ ..] => {
+                let parts = parts.split(|word| *word == "and");
+                let parts: Result<Vec<Part>, _> = parts.map(|part| part.join(" ").parse()).collect();
+                RequestBody::Transact {
+                    transaction: transaction(&parts?),
+                    level: AckLevel::default(),
+                }
+            }
             ["fate", at] => RequestBody::Fate {
                 at: at.parse::<Id>()?.0,
             },
@@ -136,6 +140,7 @@ impl FromStr for Asked {
             ["stale", key] => RequestBody::StaleRead { key: key.into() },
             ["read", key] => RequestBody::LinearizableRead { key: key.into() },
             ["get", key] => read(key, EntryId::ZERO),
+            ["get", key, "absent", "since", since] => read(key, absence(since)?),
             ["get", key, seen] => read(key, after(seen, "seen=")?.parse::<Id>()?.0),
             _ => return Err(format!("not a request: {text}")),
         };
@@ -167,6 +172,10 @@ impl FromStr for Part {
                 key: key.into(),
                 version: None,
             }),
+            [key, "is", "absent", "since", since] => Part::Condition(Condition {
+                key: key.into(),
+                version: Some(absence(since)?),
+            }),
             [key, "is", version] => Part::Condition(Condition {
                 key: key.into(),
                 version: Some(version.parse::<Id>()?.0),
@@ -186,6 +195,11 @@ pub fn number(text: &str) -> Result<u64, String> {
         "max" => Ok(u64::MAX),
         _ => text.parse().map_err(|_| format!("not a number: {text}")),
     }
+}
+
+fn absence(since: &str) -> Result<EntryId, String> {
+    let Id(since) = since.parse()?;
+    Ok(Absence { since }.id())
 }
 
 fn after<'a>(text: &'a str, prefix: &str) -> Result<&'a str, String> {

@@ -46,7 +46,12 @@ impl Runner {
             let id = RequestId(self.requests);
             requests.push(Request { id, body });
         }
-        self.act(at, Input::Requests(requests));
+        for RequestId(id) in self.cluster.replica(at).node.resolve_absences(&mut requests) {
+            self.print(&format!("  r{id}: the absence is not confirmed"));
+        }
+        if !requests.is_empty() {
+            self.act(at, Input::Requests(requests));
+        }
     }
 
     /// Delivers as a caller must: it validates the message first.

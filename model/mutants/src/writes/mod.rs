@@ -1,5 +1,6 @@
 //! Conditional writes, idempotent writes, and bounded queues.
 
+pub(super) mod absent_now_is_enough;
 pub(super) mod answered_before_applied;
 pub(super) mod conflicts_not_remembered;
 pub(super) mod increment_forgets_value;

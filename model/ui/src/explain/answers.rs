@@ -139,6 +139,20 @@ fn answers(system: &System, state: &State, node: &MemNode) -> Vec<Answer> {
             if waits { "yes" } else { "no" }.to_owned(),
         );
     }
+    if system.scope.transactions > 0 {
+        let (key, since) = (system.key(), node.applied());
+        let confirms = rules.confirms(node, &[(key.clone(), katakv_core::Absence { since })].into());
+        let question = format!(
+            "whether {key} has been absent since {since}, by its log up to {}",
+            node.log().last()
+        );
+        add(
+            "confirms",
+            question,
+            None,
+            if confirms { "yes" } else { "no" }.to_owned(),
+        );
+    }
     let stale = rules.stale_read(node, system.key()).to_string();
     add("stale_read", format!("for a stale read, {applied}"), None, stale);
     answers

@@ -1,8 +1,8 @@
 //! Transactions and their outcomes.
 
 use super::Witness;
-use crate::properties::queries::leaders;
-use katakv_core::{AckLevel, Outcome};
+use crate::properties::queries::{leaders, nodes};
+use katakv_core::{Absence, AckLevel, EntryId, Outcome, Store};
 
 pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state("a transaction is applied", "applied as specified", |_, state| {
@@ -27,6 +27,18 @@ pub(super) const WITNESSES: &[Witness] = &[
             leaders(state).any(|(node, leadership)| {
                 let mut pending = leadership.pending.iter().filter(|write| write.outcome.is_none());
                 pending.any(|write| write.level == AckLevel::Leader && write.index <= node.durable())
+            })
+        },
+    ),
+    Witness::in_state(
+        "an unapplied entry ends an absence",
+        "no absence hides a value",
+        |system, state| {
+            nodes(state).any(|node| {
+                let (key, since) = (system.key(), node.applied());
+                since != EntryId::ZERO
+                    && node.store().version(key).is_none()
+                    && !node.confirms(&[(key.clone(), Absence { since })].into())
             })
         },
     ),

@@ -1,0 +1,44 @@
+//! A node asks `confirms` before it passes a request with an absence to `step`. That is a function of one replica's
+//! state, so this property asks it about every state in which a client may have found the key absent.
+
+use super::oracle::Oracle;
+use super::queries::{entries, nodes};
+use super::{Property, State, System};
+use katakv_core::{Absence, Log};
+
+pub(super) const PROPERTY: Property = Property {
+    name: "no absence hides a value",
+    description: "A replica confirms that a key has been absent since a committed entry only if the key exists \
+        after none of the later entries in its log, whether they are committed or not.",
+    source: "the ABA problem; Redis's WATCH notices a key that is created and removed again",
+    why,
+};
+
+fn why(system: &System, state: &State) -> Option<String> {
+    if system.scope.transactions == 0 {
+        return None;
+    }
+    let key = system.key();
+    nodes(state).find_map(|node| {
+        let (mut oracle, mut absent_at) = (Oracle::default(), Vec::new());
+        for entry in entries(state, node.log(), node.log().last().index) {
+            oracle.apply(entry);
+            if !oracle.data.contains_key(key) {
+                absent_at.extend((entry.id.index <= node.commit()).then_some(entry.id));
+                continue;
+            }
+            let is_confirmed = |&since: &_| {
+                let absences = [(key.clone(), Absence { since })].into();
+                system.rules.confirms(node, &absences)
+            };
+            if let Some(since) = absent_at.drain(..).find(is_confirmed) {
+                return Some(format!(
+                    "{} would confirm that {key} has been absent since {since}, although its entry {} creates the key",
+                    node.id(),
+                    entry.id
+                ));
+            }
+        }
+        None
+    })
+}
