@@ -7,21 +7,22 @@
 //! |---|---|
 //! | less than the reserve | refuses its clients' writes that need room; deletes and expiry go on |
 //! | less than half of it | refuses such writes also as a follower |
-//! | less than a quarter of it | writes nothing new at all |
+//! | less than a quarter of it | only lets keys expire, because an overdue key cannot be read |
+//! | less than a sixteenth of it | writes nothing new at all |
 //!
 //! At the first step a node tells its peers. A leader whose followers have all reached it refuses such
 //! writes, too. Until then they take them. What is in flight, and what the store needs while it compacts its
 //! files, fits into the rest. The node still answers reads. It leads only if no other replica is fit: see `health.rs`.
 
 use super::bounds;
-use katakv_core::{Epoch, Message, Op, RequestBody, Transaction};
+use katakv_core::{Entry, Epoch, Message, Op, Payload, RequestBody, Transaction};
 use katakv_platform as platform;
 use katakv_storage::disk::disk;
 use katakv_wire::wire::DiskUsage;
 use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use tokio::time::Instant;
 
 /// The free space, as it was measured last.
@@ -32,6 +33,7 @@ pub struct DiskSpace {
     reserve_bytes: u64,
     /// How many quarters of the reserve are free, rounded down, and at most [`ALL_QUARTERS`].
     free_quarters: AtomicU8,
+    has_room_for_expiry: AtomicBool,
     disk_usage: Mutex<DiskUsage>,
     checked: Mutex<Option<Instant>>,
 }
@@ -44,6 +46,7 @@ impl Default for DiskSpace {
             data: PathBuf::new(),
             reserve_bytes: 0,
             free_quarters: AtomicU8::new(ALL_QUARTERS),
+            has_room_for_expiry: AtomicBool::new(true),
             disk_usage: Mutex::default(),
             checked: Mutex::default(),
         }
@@ -72,7 +75,11 @@ impl DiskSpace {
         self.free_quarters() < ALL_QUARTERS
     }
 
-    /// Whether the node writes nothing new.
+    pub(crate) fn has_room_for_expiry(&self) -> bool {
+        self.has_room_for_expiry.load(Ordering::Relaxed)
+    }
+
+    /// Whether the node writes nothing new, except for expiries.
     pub(crate) fn is_full(&self) -> bool {
         self.free_quarters() < 1
     }
@@ -110,9 +117,13 @@ impl DiskSpace {
             | Message::Restarted { .. } => true,
             _ => false,
         };
+        let is_expiry = |entry: &Entry| matches!(entry.payload, Payload::Expire { .. });
         match (self.free_quarters(), message) {
             // One small record, and the replica gives all its space back.
             (_, Message::Dismissed { .. }) => false,
+            (0, Message::Append { epoch, entries, .. }) if self.has_room_for_expiry() => {
+                *epoch > own || !entries.iter().all(is_expiry)
+            }
             (0, _) => !(makes_no_record && message.epoch() <= own),
             (1, Message::Append { entries, .. }) => entries
                 .iter()
@@ -152,6 +163,8 @@ impl DiskSpace {
 
     pub fn set_free(&self, free_bytes: u64, reserve_bytes: u64) {
         self.disk_usage.lock().free = Some(free_bytes);
+        self.has_room_for_expiry
+            .store(free_bytes >= reserve_bytes / 16, Ordering::Relaxed);
         // Once it is low, a little more must be free, or the node would change its mind all the time.
         let reserve_bytes = match self.is_low() {
             true => reserve_bytes.saturating_add(reserve_bytes / 16),
@@ -210,7 +223,7 @@ pub async fn watch_files(disk_space: Arc<DiskSpace>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{AckLevel, Bytes, Condition, Entries, Entry, EntryId, Index, Payload};
+    use katakv_core::{AckLevel, Bytes, Condition, Entries, EntryId, Index};
     use std::fs;
     use std::sync::mpsc;
     use std::time::Duration;
@@ -256,6 +269,15 @@ mod tests {
         for message in written {
             assert!(full.must_drop(&message, own), "{message}");
             assert!(!roomy.must_drop(&message, own), "{message}");
+        }
+        let (time_ms, keys_max) = (1, 1);
+        let expiry = vec![Entry {
+            id: EntryId::new(own, Index(1)),
+            payload: Payload::Expire { time_ms, keys_max },
+        }];
+        for (free_bytes, epoch, is_dropped) in [(100, own, false), (100, Epoch(3), true), (99, own, true)] {
+            full.set_free(free_bytes, 1600);
+            assert_eq!(full.must_drop(&append(epoch, expiry.clone()), own), is_dropped);
         }
         full.set_free(1, 0);
         assert!(!full.is_full());

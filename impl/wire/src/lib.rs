@@ -16,6 +16,7 @@ pub mod clock;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
 pub mod connection;
 pub mod find;
+pub mod local_leaders;
 pub mod options;
 pub mod placement;
 pub mod read_preference;

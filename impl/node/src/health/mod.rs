@@ -21,6 +21,7 @@ use katakv_policy::takeover::Obstacle;
 use katakv_storage::stopwatch::Stopwatch;
 use katakv_storage::store::SlowReads;
 use katakv_wire::clock::Clock;
+use katakv_wire::local_leaders::LocalLeaders;
 use katakv_wire::wire::health::{HealthAnswer, HealthQuestion};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -45,6 +46,7 @@ pub struct Health {
     peers: Peers,
     disk_space: Arc<DiskSpace>,
     pub clock: Arc<Clock>,
+    pub leaders: Arc<LocalLeaders>,
     /// Whether its replicas may do their duty at all.
     pub standing: Arc<Standing>,
     pub peer_outlooks: Arc<PeerOutlooks>,

@@ -4,6 +4,7 @@
 use super::Worker;
 use crate::driver::Output;
 use crate::error::ServeError;
+use crate::health::PeerHealth;
 use crate::metrics::Kind;
 use katakv_core::{NodeId, Refusal, Reply, RequestId};
 use katakv_policy::replica::Data;
@@ -83,7 +84,7 @@ impl Worker {
     }
 
     /// Replies to a client, or defers the request if it may wait for a better reply.
-    pub(super) fn reply(&mut self, id: RequestId, reply: Reply) {
+    pub(super) fn reply(&mut self, id: RequestId, mut reply: Reply) {
         if self.requests.take_own(id) {
             return self.recorder.replied(id, &reply);
         }
@@ -100,6 +101,15 @@ impl Worker {
             let share = &mut pending.reply_slot.permit;
             self.backpressure
                 .acknowledged(&self.driver, pending.partition, *at, share);
+        }
+        // The protocol counts every follower that has ever acknowledged the entry. It cannot know which of them are gone.
+        if let (Some(level), Reply::Written { at, copies, .. }) = (pending.awaited, &mut reply) {
+            let in_touch = |peer| self.health.of(peer) != PeerHealth::Silent;
+            let present = self
+                .driver
+                .node(pending.partition)
+                .copies_in_touch(at.index, in_touch);
+            *copies = present.min(*copies).max(level.copies());
         }
         pending.reply_slot.reply(reply);
     }

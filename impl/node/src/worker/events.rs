@@ -269,6 +269,10 @@ impl Worker {
             since,
             deadline: since + wait,
             was_deferred: false,
+            awaited: match body {
+                RequestBody::AwaitLevel { level, .. } => Some(level),
+                _ => None,
+            },
         };
         self.requests.add(pending, body);
     }

@@ -1,11 +1,12 @@
-//! Reports who leads: to the log and the metrics of this node, and to routers that watch for elections.
+//! Reports who leads: to the log, the metrics and the Redis port of this node, and to routers that watch for elections.
 
 use crate::bounds;
 use crate::driver::Driver;
 use crate::metrics::Metrics;
 use crate::reply_slot::ReplySlot;
 use crate::snapshots::SnapshotChannels;
-use katakv_core::{Epoch, NodeId, PARTITIONS, Partition};
+use katakv_core::{EntryId, Epoch, Log, NodeId, PARTITIONS, Partition};
+use katakv_wire::local_leaders::LocalLeaders;
 use katakv_wire::wire::{ClientReply, Elections};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -16,6 +17,7 @@ use tokio::time::Instant;
 /// Who leads the partitions of one worker, as it has reported it last.
 pub(super) struct Leaders {
     reported: [ReportedLeader; PARTITIONS as usize],
+    local: Arc<LocalLeaders>,
     watchers: Arc<Watchers>,
     /// The first worker also answers the watchers that have waited long enough.
     is_first: bool,
@@ -32,7 +34,7 @@ struct ReportedLeader {
 }
 
 impl Leaders {
-    pub(super) fn new(watchers: Arc<Watchers>, is_first: bool) -> Leaders {
+    pub(super) fn new(local: Arc<LocalLeaders>, watchers: Arc<Watchers>, is_first: bool) -> Leaders {
         let none = ReportedLeader {
             epoch: Epoch::ZERO,
             leader: None,
@@ -41,6 +43,7 @@ impl Leaders {
         };
         Leaders {
             reported: [none; PARTITIONS as usize],
+            local,
             watchers,
             is_first,
         }
@@ -79,6 +82,18 @@ impl Leaders {
             if reported.leader == Some(node.id()) {
                 snapshots.cancel(partition);
             }
+            let (own, now) = (Some(node.id()), Some(Instant::now()));
+            let has_restarted =
+                !reported.has_had_one && leader.is_none() && node.log().last() != EntryId::ZERO;
+            self.local.update(partition, |local| {
+                local.leader = leader;
+                if reported.leader == own || has_restarted {
+                    local.lost_at = now;
+                }
+                if leader == own && (reported.has_had_one || local.lost_at.is_some()) {
+                    local.gained_at = now;
+                }
+            });
             if reported.leader != leader {
                 reported.since = Instant::now();
             }

@@ -230,6 +230,8 @@ impl Worker {
         for partition in self.requests.in_turn(&self.driver) {
             while let Some(mut batch) = self.next_batch(partition) {
                 self.withhold_overdue_keys(partition, &mut batch)?;
+                self.requests
+                    .resolve_absences(&mut batch, self.driver.node(partition));
                 if !batch.is_empty() {
                     let (spans, first) = (self.log_spans.take_batch(partition), self.outputs.len());
                     self.handle(partition, Input::Requests(batch))?;

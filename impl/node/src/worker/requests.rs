@@ -6,7 +6,7 @@ use crate::bounds;
 use crate::driver::{Driver, Replica};
 use crate::metrics::Kind;
 use crate::reply_slot::ReplySlot;
-use katakv_core::{Partition, Refusal, Reply, Request, RequestBody, RequestId};
+use katakv_core::{AckLevel, Partition, Refusal, Reply, Request, RequestBody, RequestId};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
@@ -35,6 +35,8 @@ pub(super) struct PendingRequest {
     /// Until when the client lets the request wait.
     pub(super) deadline: Instant,
     pub(super) was_deferred: bool,
+    /// The level that an `AwaitLevel` asks about.
+    pub(super) awaited: Option<AckLevel>,
 }
 
 impl Requests {
@@ -162,6 +164,21 @@ impl Requests {
             false
         });
         withheld
+    }
+
+    /// Checks what the requests in `batch` claim about absent keys, and answers the reads whose claim does not hold.
+    pub(super) fn resolve_absences(&mut self, batch: &mut Vec<Request>, node: &Replica) {
+        for id in node.resolve_absences(batch) {
+            if let Some(pending) = self.pending.remove(&id) {
+                let at = node.applied();
+                pending.reply_slot.reply(Reply::Value {
+                    value: None,
+                    version: Some(at),
+                    expires_ms: None,
+                    at,
+                });
+            }
+        }
     }
 
     fn may_defer(&self) -> bool {

@@ -248,7 +248,7 @@ pub(super) fn open(
         timers: PacedTimers::new(timers),
         alarm: Box::pin(sleep_until(now)),
         log_spans: LogSpans::default(),
-        leaders: Leaders::new(Arc::clone(&watchers), index == 0),
+        leaders: Leaders::new(Arc::clone(&health.leaders), Arc::clone(&watchers), index == 0),
         lags: Default::default(),
         pauses: Default::default(),
         silent: Vec::new(),

@@ -15,12 +15,10 @@ use tokio::time::Instant;
 /// How often the clock is checked while a key has a deadline: it may have been set.
 const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The TTLs that a request gives begin now, whatever the client says.
+/// The TTLs that a request gives begin now, whatever the client's clock says.
 pub(super) fn stamp_ttls(body: &mut RequestBody, clock: &Clock) {
     for op in body.ops_mut() {
-        if let Some(since_ms) = op.since_ms_mut() {
-            *since_ms = clock.now().latest_ms;
-        }
+        op.start_ttl(|| clock.now().latest_ms);
     }
 }
 
@@ -56,20 +54,21 @@ impl Worker {
         }
     }
 
-    /// Keeps the requests in `batch` from reading or extending a key whose deadline has passed. A full disk takes no
-    /// expiry, so then they go on: an operator has to scan and delete keys to make room.
+    /// Keeps the requests in `batch` from reading or extending a key whose deadline has passed.
     pub(super) fn withhold_overdue_keys(
         &mut self,
         partition: Partition,
         batch: &mut Vec<Request>,
     ) -> Result<(), ServeError> {
         let node = self.driver.node(partition);
-        if node.store().deadlines().is_empty() || self.disk_space.is_full() {
+        if node.store().deadlines().is_empty() {
             return Ok(());
         }
         let now_ms = self.health.clock.now().earliest_ms;
         let withheld = self.requests.defer_until_expiry(batch, node, now_ms);
-        let Some(removal) = node.removal_for(&withheld, now_ms) else {
+        // Followers with a full disk would take neither the removal nor any expiry behind it.
+        let removal = node.removal_for(&withheld, now_ms);
+        let Some(removal) = removal.filter(|_| !self.disk_space.is_full()) else {
             return Ok(());
         };
         let removal = self.requests.add_own(removal);
@@ -78,7 +77,10 @@ impl Worker {
 
     /// Lets the keys expire that are due, unless the disk has no room for the entry.
     pub(super) fn expire_keys(&mut self) -> Result<(), ServeError> {
-        let Some((first_ms, now_ms)) = self.next_expiry().filter(|_| !self.disk_space.is_full()) else {
+        let Some((first_ms, now_ms)) = self
+            .next_expiry()
+            .filter(|_| self.disk_space.has_room_for_expiry())
+        else {
             return Ok(());
         };
         if first_ms > now_ms {
@@ -97,9 +99,10 @@ impl Worker {
     pub(super) fn next_clock_check(&self) -> Option<Instant> {
         let (first_ms, now_ms) = self.next_expiry()?;
         let left = Duration::from_millis(first_ms.saturating_sub(now_ms));
-        let left = match self.disk_space.is_full() {
-            true => CLOCK_CHECK_INTERVAL,
-            false => left.min(CLOCK_CHECK_INTERVAL),
+        let left = if self.disk_space.has_room_for_expiry() {
+            left.min(CLOCK_CHECK_INTERVAL)
+        } else {
+            CLOCK_CHECK_INTERVAL
         };
         Some(Instant::now() + left)
     }
@@ -125,6 +128,24 @@ mod tests {
     use super::*;
     use katakv_core::{AckLevel, Transaction};
     use katakv_platform::unix_ms;
+
+    #[test]
+    fn a_fixed_deadline_stays_however_late_its_request_arrives() {
+        for (arrived_ms, ttl_ms) in [(1000, 500), (1400, 100), (9000, 1)] {
+            let (key, value) = (katakv_core::Bytes::from("a"), katakv_core::Bytes::from("1"));
+            let mut op = Op::put_until(key.clone(), value.clone(), 1500, 1000);
+            op.start_ttl(|| arrived_ms);
+            assert_eq!(
+                op,
+                Op::PutWithTtl {
+                    key,
+                    value,
+                    ttl_ms,
+                    since_ms: arrived_ms
+                }
+            );
+        }
+    }
 
     #[test]
     fn a_ttl_begins_now_whatever_the_client_says() {

@@ -1,0 +1,32 @@
+//! Who leads each partition, as the replicas of this process see it. The workers write this, and the Redis port reads it.
+
+use katakv_core::{NodeId, PARTITIONS, Partition};
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// What one replica knows of its leader.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LocalLeader {
+    /// The leader of the replica's epoch, if the replica has heard of one.
+    pub leader: Option<NodeId>,
+    /// When the replica has last stopped leading. A replica that restarts may have led until then.
+    pub lost_at: Option<Instant>,
+    /// When the replica has last taken over from an earlier leader.
+    pub gained_at: Option<Instant>,
+}
+
+/// A [`LocalLeader`] for each partition.
+#[derive(Debug, Default)]
+pub struct LocalLeaders([Mutex<LocalLeader>; PARTITIONS as usize]);
+
+impl LocalLeaders {
+    /// The default if this process has never had a replica of `partition`.
+    pub fn of(&self, partition: Partition) -> LocalLeader {
+        *self.0[usize::from(partition.0)].lock()
+    }
+
+    /// Lets `change` update what is known of `partition`.
+    pub fn update(&self, partition: Partition, change: impl FnOnce(&mut LocalLeader)) {
+        change(&mut self.0[usize::from(partition.0)].lock());
+    }
+}
