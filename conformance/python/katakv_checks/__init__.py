@@ -2,6 +2,7 @@
 
 - `cluster`: three nodes and a router; `ward`: the same, with faults
 - `sick`, `power`, `moves`: sick nodes, power failures, and what a move costs
+- `defaults`: clients that use only defaults, and whether their history is linearizable
 - `soak`: an hour of load and faults on gigabytes of data
 - `speed`: this store against Redis and etcd
 - `cost`, with `upkeep`: what operations and background work cost

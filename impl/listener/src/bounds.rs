@@ -34,6 +34,8 @@ pub(crate) const GO_AWAY_TIMEOUT: Duration = Duration::from_secs(3);
 /// A server that stops, and has sent all answers to a client of Redis, waits for that client to close the
 /// connection only until it has been silent for so long.
 pub const LINGER_SILENCE: Duration = Duration::from_millis(200);
+/// How long a server that stops waits for a client to take its replies. Nobody else is served meanwhile.
+pub const STOP_PATIENCE: Duration = Duration::from_millis(500);
 
 /// How long a client's frame may be. It is more than any valid one, so that a value which is slightly too
 /// long gets an error and not a closed connection.

@@ -65,14 +65,14 @@ pub async fn serve<S: Service>(
             let leaving = capacity.places.leave();
             drop(share);
             if leaving.is_some() {
-                send_go_away(reader, writer).await?;
+                send_go_away(reader, writer, service).await?;
             }
             return Err(ConnectionError::TooManyConnections);
         }
     };
     let (permits, replies) = replies::queue(S::IN_FLIGHT_MAX, connection, &capacity.unread_replies);
     let mut tasks = JoinSet::new();
-    let writing = write(writer, replies);
+    let writing = write(writer, replies, service);
     tokio::pin!(writing);
     let mut leaving = None;
     let signs = permits.signs();
@@ -101,7 +101,7 @@ pub async fn serve<S: Service>(
         stalled = connection.stalled() => return Err(stalled),
     };
     let ended = match written {
-        Ok(Ok(writer)) if sends_go_away => send_go_away(reader, writer).await,
+        Ok(Ok(writer)) if sends_go_away => send_go_away(reader, writer, service).await,
         Ok(written) => written.map(drop),
         Err(_) => Ok(()),
     };
@@ -122,7 +122,11 @@ async fn send_signs(signs: Signs, connection: &ConnectionHandle, service: &impl 
 
 /// Sends `GoAway` once every request is answered. So the client knows that nothing else was executed, and
 /// asks another node, or connects again.
-async fn send_go_away(mut reader: Reader, mut writer: WriteHalf) -> Result<(), ConnectionError> {
+async fn send_go_away(
+    mut reader: Reader,
+    mut writer: WriteHalf,
+    service: &impl Service,
+) -> Result<(), ConnectionError> {
     let mut buffer = Vec::new();
     let reply = ClientReply::GoAway;
     frame::encode(&mut buffer, &ServerFrame { id: 0, reply });
@@ -132,9 +136,27 @@ async fn send_go_away(mut reader: Reader, mut writer: WriteHalf) -> Result<(), C
         writer.write_all(&buffer).await?;
         tokio::io::copy(&mut reader, &mut tokio::io::sink()).await
     };
-    match timeout(bounds::GO_AWAY_TIMEOUT, said).await {
-        Ok(said) => Ok(said.map(drop)?),
-        Err(_) => Ok(()),
+    match wait_for_client(bounds::GO_AWAY_TIMEOUT, service, said).await {
+        Some(said) => Ok(said.map(drop)?),
+        None => Ok(()),
+    }
+}
+
+/// Waits for something that only the client can hold up: for `most`, but not for long once the server stops.
+async fn wait_for_client<T>(
+    most: Duration,
+    service: &impl Service,
+    done: impl Future<Output = T>,
+) -> Option<T> {
+    let patience = async {
+        service.closing().await;
+        sleep(bounds::STOP_PATIENCE).await;
+    };
+    let done = pin!(done);
+    tokio::select! {
+        biased;
+        done = wait::timeout(most, done) => done.ok(),
+        () = patience => None,
     }
 }
 
@@ -246,7 +268,11 @@ async fn read_request(
 }
 
 /// Sends the replies. Returns the writer when every request has been answered, and no more can come.
-async fn write(mut writer: WriteHalf, mut replies: Replies) -> Result<WriteHalf, ConnectionError> {
+async fn write(
+    mut writer: WriteHalf,
+    mut replies: Replies,
+    service: &impl Service,
+) -> Result<WriteHalf, ConnectionError> {
     let (mut buffer, mut memory) = (Vec::new(), Vec::new());
     while let Some(first) = replies.next().await {
         // The replies that have come since go with it.
@@ -256,9 +282,9 @@ async fn write(mut writer: WriteHalf, mut replies: Replies) -> Result<WriteHalf,
             memory.extend(reply.memory);
             next = (buffer.len() < WRITE_BYTES).then(|| replies.try_next()).flatten();
         }
-        wait::timeout(bounds::WRITE_TIMEOUT, pin!(writer.write_all(&buffer)))
+        wait_for_client(bounds::WRITE_TIMEOUT, service, writer.write_all(&buffer))
             .await
-            .map_err(|_| ConnectionError::WriteTimeout)??;
+            .ok_or(ConnectionError::WriteTimeout)??;
         memory.iter().for_each(Share::progress);
         memory.clear();
         frame::clear(&mut buffer);

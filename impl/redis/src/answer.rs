@@ -13,6 +13,15 @@ pub(super) enum Protocol {
     Resp3,
 }
 
+impl Protocol {
+    pub(crate) fn version(self) -> i64 {
+        match self {
+            Protocol::Resp2 => 2,
+            Protocol::Resp3 => 3,
+        }
+    }
+}
+
 /// The answer to a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Answer {

@@ -17,7 +17,9 @@ use crate::commands::sessions::split_token;
 use crate::commands::state::Connection;
 use futures_util::FutureExt;
 use katakv_core::Bytes;
-use katakv_listener::bounds::{FRAME_PART_BYTES, HELLO_TIMEOUT, ROOM_CHECK_INTERVAL, WRITE_TIMEOUT};
+use katakv_listener::bounds::{
+    FRAME_PART_BYTES, HELLO_TIMEOUT, ROOM_CHECK_INTERVAL, STOP_PATIENCE, WRITE_TIMEOUT,
+};
 use katakv_listener::capacity::Place;
 use katakv_listener::capacity::budget::Share;
 use katakv_listener::error::ConnectionError;
@@ -30,7 +32,7 @@ use std::future::pending;
 use std::mem;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::io::{self, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
 use tokio::task::{unconstrained, yield_now};
@@ -92,6 +94,8 @@ pub(super) async fn serve(
         Arc::new(place),
     );
     connection.own_name = own_name;
+    let activity = Arc::clone(&connection.activity);
+    let mut patience = pin!(wait::seldom(until_only_client_is_left(&gateway, &activity)));
     let (outbox, writing) = outbox::open(writer);
     tokio::pin!(writing);
     let served = tokio::select! {
@@ -99,11 +103,26 @@ pub(super) async fn serve(
         written = &mut writing => return written,
         served = connection.run(reader, outbox) => served,
         closed = wait::seldom(handle.closing()) => return Err(closed),
+        () = &mut patience => return Ok(()),
     };
     tokio::select! {
         biased;
         written = writing => served.and(written),
         closed = handle.closing() => Err(closed),
+        () = patience => served,
+    }
+}
+
+/// Resolves when the server stops, and the connection has executed no command for a while. Its client then does not read
+/// its answers, or does not send the rest of a request.
+async fn until_only_client_is_left(gateway: &Gateway, activity: &AtomicU64) {
+    gateway.closing.begun().await;
+    loop {
+        let before = activity.load(Ordering::Relaxed);
+        sleep(STOP_PATIENCE).await;
+        if before.is_multiple_of(2) && activity.load(Ordering::Relaxed) == before {
+            return;
+        }
     }
 }
 
@@ -244,8 +263,10 @@ impl Connection {
             if self.gateway.is_grace_over() {
                 break;
             }
+            self.activity.fetch_add(1, Ordering::Relaxed);
             let answers = self.answer_and_watch(requests, reader).await;
             self.end_if_revoked(&answers).await;
+            self.activity.fetch_add(1, Ordering::Relaxed);
             if !counts_as_idle {
                 self.place.progress();
             }

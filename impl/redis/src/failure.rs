@@ -1,6 +1,6 @@
 //! Why a command failed, as clients of Redis read it: a code in capitals, then a text.
 
-use katakv_client::client::{Error, NEVER_WRITTEN};
+use katakv_client::client::Error;
 use katakv_wire::wire::Cause;
 use std::fmt::Display;
 
@@ -29,6 +29,7 @@ pub(super) enum Code {
     NoProto,
     NoScript,
     OutOfMemory,
+    ReadOnly,
     WrongPass,
 }
 
@@ -51,6 +52,7 @@ impl Code {
             Code::NoProto => "NOPROTO",
             Code::NoScript => "NOSCRIPT",
             Code::OutOfMemory => "OOM",
+            Code::ReadOnly => "READONLY",
             Code::WrongPass => "WRONGPASS",
         }
     }
@@ -146,6 +148,13 @@ impl Failure {
             "Keys in request don't hash to the same partition. Give them the same {hash tag}",
         )
     }
+
+    /// Adds the other way out for a transaction that does not fit into one entry.
+    pub(super) fn or_split(self) -> Failure {
+        self.followed_by(
+            ", or set `redis.split_transactions = true`: then each partition executes its part atomically",
+        )
+    }
 }
 
 impl From<Error> for Failure {
@@ -164,6 +173,9 @@ impl From<Error> for Failure {
                 "the partition has as many keys with a time to live as `limits.ttl_keys_max` allows. Nothing was \
                  changed. Raise that, or wait until some have expired",
             ),
+            Error::Unavailable { attempts } if attempts.cause == Some(Cause::NeverWritten) => {
+                Failure::bad_token(attempts)
+            }
             Error::Unavailable { .. } => Failure::new(Code::Unavailable, error),
             Error::PermissionDenied { needed } => Failure::new(
                 Code::Denied,
@@ -173,7 +185,6 @@ impl From<Error> for Failure {
             Error::Overflow { .. } => Failure::error("increment or decrement would overflow"),
             Error::Conflict { .. } => Failure::new(Code::TryAgain, error),
             Error::TooLong { .. } => Failure::error("string exceeds maximum allowed size"),
-            Error::Invalid(why) if why == NEVER_WRITTEN => Failure::bad_token(why),
             Error::Invalid(why) => Failure::new(Code::Refused, why),
             Error::NotYet { .. } | Error::WrongCluster(_) => Failure::error(error),
         }

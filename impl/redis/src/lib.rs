@@ -27,7 +27,6 @@ mod settings;
 pub use commands::topology::RedisNodes;
 pub use settings::{Reads, RedisSettings};
 
-use commands::followers::Statuses;
 use commands::info::Statistics;
 use commands::keyspace::Lanes;
 use commands::scripts::{Scripts, Threads};
@@ -60,7 +59,6 @@ pub struct Gateway {
     script_threads: Threads,
     lanes: Lanes,
     statistics: Statistics,
-    statuses: Statuses,
     clock: Arc<Clock>,
     started: Instant,
     /// Names this process to clients of Redis Cluster.
@@ -91,7 +89,6 @@ impl Gateway {
             script_threads: Threads::default(),
             lanes: Lanes::default(),
             statistics: Statistics::default(),
-            statuses: Statuses::default(),
             clock,
             started: Instant::now(),
             id: (0..5).map(|_| format!("{:08x}", rng.random::<u32>())).collect(),

@@ -175,8 +175,8 @@ PARTS = (
         "waiting",
         ("conformance/redis/run", "conformance/redis/programs"),
         needs=("install", "release"),
-        paths=rf"impl/redis/|impl/(listener|client)/src/|conformance/(python/tests/)?redis/|{PYTHON}",
-        seconds=300,
+        paths=rf"impl/redis/|impl/(listener|client)/src/|conformance/(python/tests/)?redis/|conformance/python/\w+/defaults/|{PYTHON}",
+        seconds=360,
     ),
     Part(
         "golden",

@@ -79,7 +79,7 @@ def blackout(ward: Watched, random: Random) -> bool:
 
     def is_written() -> bool:
         with suppress(redis.RedisError):
-            return bool(ward.redis().mset(written))
+            return all(ward.redis().set(name, value) for name, value in written.items())
         return False
 
     def is_read() -> bool:

@@ -27,7 +27,7 @@ def command(draw, keys, values=VALUES):
         ("GET", key), ("GET", key), ("STRLEN", key), ("TYPE", key), ("GETDEL", key),
         ("SET", key, value, *options), ("SETNX", key, value), ("GETSET", key, value), ("APPEND", key, value),
         ("INCR", key), ("DECRBY", key, number), ("GETRANGE", key, draw.randint(0, 3), number),
-        ("SETRANGE", key, number, value), ("MGET", key, one), ("MSET", key, value, one, number), ("DEL", key, one),
+        ("SETRANGE", key, number, value), ("MGET", key, one), ("MSET", other, value, one, number), ("DEL", key, one),
         ("EXISTS", key, one, key), ("MSETNX", one, value, other, number), ("RENAME", one, other),
         ("RENAMENX", one, other), ("COPY", one, other), ("EXPIRE", key, deadline % 10**8 + 1000, draw.choice(["NX", "XX"])),
         ("PERSIST", key), ("EXPIRE", key, 0), ("GETEX", key, "PERSIST"),
@@ -42,6 +42,21 @@ def alike(answer):
     if isinstance(answer, list):
         return [alike(item) for item in answer]
     return answer.split()[0] if isinstance(answer, str) else answer
+
+
+def test_floats_and_deadlines_are_those_of_redis(plain, processes):
+    draw, commands = random.Random(1), []
+    odd = ["inf", "-0", "1e5000", "1e-5000", "1e4000", ".5", "5.", " 1", "", "nan", "0.000000000000000005", "9" * 5200]
+    for _ in range(600):
+        digits = f"{draw.choice(['', '-'])}{draw.randrange(10 ** draw.randint(1, 22))}"
+        number = draw.choice([digits, f"{digits}.{draw.randrange(1000)}", f"{digits}e{draw.randint(-40, 40)}", draw.choice(odd)])
+        commands += [("DEL", "f")] * (draw.random() < 0.3) + [("INCRBYFLOAT", "f", number)]
+    for deadline in range(2_100_000_000_000, 2_100_000_001_000, 250):
+        commands += [("SET", "{t}a", 1, "PXAT", deadline), ("RENAME", "{t}a", "{t}b"), ("EXPIRETIME", "{t}b"), ("PEXPIRETIME", "{t}b")]
+    commands = [("DEL", "f"), ("DEL", "f"), *commands]
+    ours, theirs = (Connection(port).pipeline(commands)[1:] for port in (plain.port, processes.redis()))
+    for command, got, expected in zip(commands[1:], ours, theirs, strict=True):
+        assert got == expected, command
 
 
 @pytest.mark.parametrize("name", ["plain", "for_caches"])

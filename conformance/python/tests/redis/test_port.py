@@ -13,7 +13,7 @@ from test_as_redis import fields
 def test_a_read_sees_what_another_connection_has_written(plain):
     writer, reader = Connection(plain.port), Connection(plain.port)
     for number in range(300):
-        writer("MSET", "seen", number, f"new{number}", 1)
+        writer.pipeline([("SET", "seen", number), ("SET", f"new{number}", 1)])
         assert reader("GET", "seen") == str(number).encode()
         assert number % 10 or reader("KEYS", f"new{number}")
 
@@ -21,7 +21,7 @@ def test_a_read_sees_what_another_connection_has_written(plain):
 @pytest.mark.parametrize("keys, reads", [("{t}a {t}b", "leader"), ("{t}a {t}b", "session"), ("a b", "leader")])
 def test_a_pipeline_does_not_go_back_in_time(plain, keys, reads):
     (a, b), reader, writer = keys.split(), Connection(plain.port), Connection(plain.port)
-    writer("MSET", a, 0, b, 0)
+    writer.pipeline([("SET", a, 0), ("SET", b, 0)])
     assert reader("GET", a) == reader("GET", b) == b"0" and reader("KATAKV", "READS", reads) == "+OK"
     pipelines = [[("SET", a, number), ("SET", b, number)] for number in range(1, 800)]
     writing = threading.Thread(target=lambda: [writer.pipeline(pipeline) for pipeline in pipelines])

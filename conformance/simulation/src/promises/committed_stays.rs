@@ -3,7 +3,6 @@
 
 use super::evidence::Evidence;
 use crate::history::{Answer, Request};
-use katakv_client::client::AckLevel;
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     let mut violations = Vec::new();
@@ -28,7 +27,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     for operation in evidence.operations {
         if let Request::Write { level, .. } | Request::AwaitLevel { level, .. } = operation.request
             && let Some(Ok(Answer::Written(written))) = &operation.answer
-            && written.copies < copies(level)
+            && written.copies < level.copies()
         {
             violations.push(format!(
                 "{} copies are too few for level {level}:\n  {operation}",
@@ -37,12 +36,4 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
         }
     }
     violations
-}
-
-fn copies(level: AckLevel) -> u8 {
-    match level {
-        AckLevel::Leader => 1,
-        AckLevel::Quorum => 2,
-        AckLevel::All => 3,
-    }
 }

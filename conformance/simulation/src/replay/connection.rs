@@ -14,8 +14,9 @@ use crate::plan::Plan;
 use crate::watchdog;
 use crate::workload::SharedConnection;
 use anyhow::{Context, bail, ensure};
-use katakv_client::client::Session;
-use katakv_core::{REPLICAS, Refusal, RequestBody};
+use katakv_client::client::{Session, any_key_in};
+use katakv_core::session::Token;
+use katakv_core::{Bytes, EntryId, Epoch, Index, Outcome, Partition, REPLICAS, Refusal, Reply, RequestBody};
 use katakv_machines::STEP;
 use katakv_model_policy::connection::traces::Selection;
 use katakv_model_policy::connection::{Answer, Call, Command, Msg, Pipeline, Seen, Who};
@@ -28,6 +29,11 @@ use tokio::sync::oneshot;
 const ELECTIONS: Duration = Duration::from_secs(1);
 /// The longest time for which the port pauses to give other servers a turn.
 const PAUSE_MAX: Duration = Duration::from_millis(200);
+/// The only entry of each partition outside the model.
+const FIRST: EntryId = EntryId {
+    epoch: Epoch(1),
+    index: Index(1),
+};
 
 /// Replays each trace of `selection`.
 ///
@@ -118,7 +124,7 @@ impl<'a> Port<'a> {
             }
             Msg::Answers(answers, own) => {
                 let (calls, mut replies) = self.running.take().context("answers follow a pipeline")?;
-                // `WAIT` asks about all writes at once, and ends at the first loss.
+                // `WAIT` counts the copies of all writes at once, and ends at the first loss.
                 for Attempt { call, body, .. } in self.held.drain(..) {
                     ensure!(
                         matches!(body, RequestBody::AwaitLevel { .. }),
@@ -146,6 +152,10 @@ impl<'a> Port<'a> {
             Some(_) => {
                 (real.transaction(), real.write_level()) == (request.transaction(), request.write_level())
             }
+            // `WAIT` reads any key of the partition to learn how far it has committed.
+            None if *real == linearizable_read(any_key_in(super::partition())) => {
+                matches!(request, RequestBody::LinearizableRead { .. })
+            }
             None => real == request,
         };
         let end = self.cluster.now + PAUSE_MAX;
@@ -166,13 +176,47 @@ impl<'a> Port<'a> {
         self.cluster.run_only(&[machines.operator], Duration::ZERO)?;
         let new = std::mem::take(&mut self.gate.traffic().attempts);
         self.held.splice(..0, new);
-        let Some(place) = self.held.iter().position(|it| it.body == RequestBody::Register) else {
+        let mut unmodelled = self.held.iter().enumerate();
+        let Some((place, reply)) = unmodelled.find_map(|(place, it)| Some((place, reply_outside_model(it)?)))
+        else {
             return Ok(());
         };
         self.gate
-            .reply(&self.cluster, self.held.remove(place).call, REGISTERED);
+            .reply(&self.cluster, self.held.remove(place).call, reply);
         self.settle()
     }
+}
+
+/// A partition outside the model.
+fn elsewhere() -> Partition {
+    let mut others = Partition::all().filter(|it| *it != super::partition());
+    others.next().expect("there are several partitions")
+}
+
+fn linearizable_read(key: Bytes) -> RequestBody {
+    RequestBody::LinearizableRead { key }
+}
+
+/// The model has no registrations, and only one partition. Each of the others has one entry, which is on all disks.
+fn reply_outside_model(attempt: &Attempt) -> Option<Reply> {
+    let on_all_disks = Reply::Written {
+        at: FIRST,
+        copies: 3,
+        outcome: Outcome::Done,
+    };
+    Some(match attempt.body {
+        RequestBody::Register => REGISTERED,
+        _ if attempt.partition() == Some(super::partition()) => return None,
+        RequestBody::LinearizableRead { .. } => Reply::Value {
+            value: None,
+            version: None,
+            expires_ms: None,
+            at: FIRST,
+        },
+        RequestBody::AwaitLevel { at: FIRST, .. } | RequestBody::Idempotent { .. } => on_all_disks,
+        RequestBody::AwaitLevel { at, .. } => Reply::NotYet { at, copies: 0 },
+        _ => return None,
+    })
 }
 
 /// The pipeline's settings, its calls, and a question for the connection's own token.
@@ -193,6 +237,12 @@ fn commands(pipeline: &Pipeline, token: Seen) -> String {
         commands += &match call.command {
             Command::Get(_) => format!("{with}GET {key}; "),
             Command::Set(_) => format!("{with}SET {key} {value}; "),
+            // A session of its own keeps the other partition out of the connection's token.
+            Command::SetElsewhere => format!(
+                "KATAKV WITH {} SET {} 0; ",
+                Session::default(),
+                any_key_in(elsewhere())
+            ),
             Command::GetSet => format!("{with}GETSET {key} {value}; "),
             Command::Watch => format!("{with}WATCH {key}; "),
             Command::Exec => format!("MULTI; SET {key} {value}; {with}EXEC; "),
@@ -215,20 +265,27 @@ fn lines(calls: &[Call], answers: &[(Answer, Option<Seen>)], own: Seen) -> Vec<S
         lines.push(match (answer, call.command) {
             (Answer::Done(_, Some(value)), _) => value.to_string(),
             (Answer::Done(..), Command::Get(_) | Command::GetSet) => "$-1".to_owned(),
-            (Answer::Done(..) | Answer::Reset, _) => "+OK".to_owned(),
+            (Answer::Done(..) | Answer::Ok, _) => "+OK".to_owned(),
             (Answer::Aborted, _) => "*-1".to_owned(),
             (Answer::Followers(count), _) => format!(":{count}"),
             (Answer::Lost(range), _) => format!("-LOST a failover has truncated the entries {range} "),
         });
         lines.extend(token.map(text));
+        if call.command == Command::SetElsewhere {
+            lines.push(text_in(elsewhere(), Token::new(FIRST, None)));
+        }
     }
     lines.push(text(own));
     lines
 }
 
 fn text(seen: Seen) -> String {
+    text_in(super::partition(), seen.token())
+}
+
+fn text_in(partition: Partition, token: Token) -> String {
     let mut session = Session::default();
-    *session.token_mut(super::partition()) = seen.token();
+    *session.token_mut(partition) = token;
     if session != Session::default() {
         session
             .bind_cluster(CLUSTER)

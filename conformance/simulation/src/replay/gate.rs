@@ -64,6 +64,12 @@ pub(super) struct Attempt {
     frame: ClientFrame,
 }
 
+impl Attempt {
+    pub fn partition(&self) -> Option<Partition> {
+        self.frame.request.partition()
+    }
+}
+
 #[derive(Clone, Default)]
 pub(super) struct Gate(Arc<Mutex<Traffic>>);
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use tokio::io::{AsyncWriteExt, BufReader};
 
-/// A key in the last partition, which no oracle checks. It makes a command span two partitions.
+/// A key in the last partition, which no oracle checks. It makes a command or a pipeline span two partitions.
 const FILLER: &str = "a";
 
 pub(super) struct RedisSession {
@@ -42,12 +42,6 @@ impl RedisSession {
                 Answer::Failed("no follower has it".to_owned())
             }
             (Ok(_), _) => Answer::Done,
-            // Only the other part of the command has failed.
-            (Err(error), Operation::Put { .. })
-                if lost_in(&error) == Some(Partition::of_key(FILLER.as_bytes())) =>
-            {
-                Answer::Done
-            }
             (Err(error), _) if let Some(partition) = lost_in(&error) => Answer::Lost(partition),
             (Err(error), _) if error.starts_with("UNKNOWN") => Answer::Unknown(error),
             (Err(error), _) => Answer::Failed(error),
@@ -68,7 +62,7 @@ impl RedisSession {
                 let [key, value] = [key, value].map(|bytes| String::from_utf8_lossy(bytes));
                 match form {
                     0 => vec![command(&["SET", &key, &value])],
-                    1 => vec![command(&["MSET", &key, &value, FILLER, "1"])],
+                    1 => vec![command(&["SET", FILLER, "1"]), command(&["MSET", &key, &value])],
                     2 => vec![command(&["GETSET", &key, &value])],
                     _ => in_transaction(command(&["SET", &key, &value])),
                 }

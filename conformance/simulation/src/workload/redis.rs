@@ -200,7 +200,19 @@ impl Client {
             ]
         };
         let (requests, touches) = match (kind, &mut self.set) {
-            (0..2, _) => (vec![words(&["GET", &a])], vec![(a, Touch::Reads)]),
+            (0, _) => (vec![words(&["GET", &a])], vec![(a, Touch::Reads)]),
+            (1, _) => {
+                // Keys of one partition, or of both.
+                let keys = if a < b {
+                    [a, b]
+                } else {
+                    PARTITIONS.map(|it| key_in(it, "a"))
+                };
+                (
+                    vec![words(&["MGET", &keys[0], &keys[1]])],
+                    keys.map(|key| (key, Touch::Reads)).into(),
+                )
+            }
             (2..4, _) => (vec![words(&["GET", &register])], vec![(register, Touch::Reads)]),
             (4, Some(set)) => {
                 *set += 1;

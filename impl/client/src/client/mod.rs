@@ -39,6 +39,7 @@ mod operations;
 pub(crate) mod routing;
 
 pub use crate::client::admin::quarantine::{Reapplied, Reapply};
+pub use crate::client::operations::absence::Stayed;
 pub use crate::client::operations::cursor::{Cursor, InvalidCursor};
 pub use crate::client::operations::read::{FateReport, GetResponse, StaleGetResponse};
 pub use crate::client::operations::scan::ScanResponse;
@@ -66,4 +67,3 @@ pub use katakv_wire::wire::{
 };
 pub use operations::Client;
 pub use operations::keys::any_key_in;
-pub use routing::never_written::NEVER_WRITTEN;

@@ -76,14 +76,14 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "CLIENT",
         syntax: "ID | INFO | GETNAME | SETNAME name | SETINFO attribute value",
-        summary: "the number of the connection, its addresses, and its name",
+        summary: "the number of the connection, its addresses, its name, and that of its library",
         arity: -2,
         run: Run::Connection(describe),
         ..Command::BASE
     },
     Command {
         name: "RESET",
-        summary: "forgets everything about the connection, with its session. WAIT still covers the earlier writes",
+        summary: "forgets everything about the connection, with its session",
         access: Access::Anybody,
         is_never_queued: true,
         run: Run::Connection(|connection, _| {
@@ -140,11 +140,10 @@ async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, F
     }
     connection.protocol = protocol;
     connection.name = name.unwrap_or_else(|| connection.name.clone());
-    let version = if protocol == Protocol::Resp3 { 3 } else { 2 };
     Ok(Answer::map([
         ("server", Answer::text("katakv")),
         ("version", Answer::text(super::server::REDIS_VERSION)),
-        ("proto", Answer::Integer(version)),
+        ("proto", Answer::Integer(protocol.version())),
         ("id", Answer::Integer(connection.handle.id as i64)),
         ("mode", Answer::text(connection.mode())),
         ("role", Answer::text("master")),
@@ -243,11 +242,19 @@ fn describe(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Fail
     match (capitals(&words[1]).as_str(), &words[2..]) {
         ("ID", []) => Ok(Answer::Integer(connection.handle.id as i64)),
         ("INFO", []) => Ok(Answer::text(format!(
-            "id={} addr={} laddr={} name={} db=0\n",
+            "id={} addr={} laddr={} name={} age={} idle=0 flags={} db=0 sub=0 psub=0 ssub=0 multi=-1 watch={} \
+             qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0 cmd=client|info user=default redir=-1 \
+             resp={} lib-name={} lib-ver={}\n",
             connection.handle.id,
             connection.handle.addr,
             connection.own_address,
             String::from_utf8_lossy(&connection.name),
+            connection.listing.opened.elapsed().as_secs(),
+            if connection.reads_anywhere { "r" } else { "N" },
+            connection.watched.len(),
+            connection.protocol.version(),
+            String::from_utf8_lossy(&connection.library[0]),
+            String::from_utf8_lossy(&connection.library[1]),
         ))),
         ("GETNAME", []) if connection.name.is_empty() => Ok(Answer::Null),
         ("GETNAME", []) => Ok(Answer::Bytes(connection.name.clone())),
@@ -255,8 +262,14 @@ fn describe(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Fail
             connection.name = check_name(name)?;
             Ok(Answer::OK)
         }
-        // The name of a library and its version: nobody here asks for them.
-        ("SETINFO", [_, _]) => Ok(Answer::OK),
+        ("SETINFO", [attribute, value]) => {
+            let place = ["LIB-NAME", "LIB-VER"]
+                .iter()
+                .position(|it| *it == capitals(attribute));
+            let unknown = || Failure::error(format_args!("Unrecognized option '{}'", shown(attribute)));
+            connection.library[place.ok_or_else(unknown)?] = check_name(value)?;
+            Ok(Answer::OK)
+        }
         _ => Err(unknown_subcommand(words)),
     }
 }

@@ -73,7 +73,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "EXPIRETIME",
         summary: "when a key expires, in seconds since the Unix epoch; -1 and -2 as above",
-        run: Run::Keys(|view, words| show(view, words, |at, _| at / 1000)),
+        run: Run::Keys(|view, words| show(view, words, |at, _| at.saturating_add(500) / 1000)),
         ..SHOW
     },
     Command {
@@ -174,7 +174,7 @@ fn expire(view: &mut View<'_>, words: &[Bytes], unit: &str) -> Result<Answer, St
     });
     if may_change {
         let (bytes, expires_ms) = (value.bytes, Some(at));
-        view.put(&words[1], Value { bytes, expires_ms });
+        view.put_expiring(&words[1], Value { bytes, expires_ms }, unit);
     }
     Ok(Answer::flag(may_change))
 }

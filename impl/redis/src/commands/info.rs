@@ -91,10 +91,11 @@ fn sections(connection: &Connection) -> Vec<(&'static str, String)> {
     ]
     .map(|figure| figure.load(Ordering::Relaxed));
     let server = format!(
-        "redis_version:{REDIS_VERSION}\nserver_name:katakv\nkatakv_version:{}\nredis_mode:{}\nprocess_id:{}\n\
-         run_id:{}\ntcp_port:{}\nuptime_in_seconds:{}\n",
+        "redis_version:{REDIS_VERSION}\nserver_name:katakv\nkatakv_version:{}\nredis_mode:{}\narch_bits:{}\n\
+         process_id:{}\nrun_id:{}\ntcp_port:{}\nuptime_in_seconds:{}\n",
         env!("CARGO_PKG_VERSION"),
         connection.mode(),
+        usize::BITS,
         std::process::id(),
         gateway.id,
         connection.own_address.port(),
@@ -117,7 +118,10 @@ fn sections(connection: &Connection) -> Vec<(&'static str, String)> {
             format!("total_connections_received:{connections}\ntotal_commands_processed:{commands}\n"),
         ),
         ("Replication", "role:master\n".into()),
-        ("Cluster", "cluster_enabled:1\n".into()),
+        (
+            "Cluster",
+            format!("cluster_enabled:{}\n", u8::from(gateway.nodes.is_some())),
+        ),
     ]
 }
 

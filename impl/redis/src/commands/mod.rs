@@ -4,10 +4,11 @@
 mod cluster;
 mod connection;
 mod expiry;
-pub(crate) mod followers;
+mod float;
 pub(crate) mod info;
 mod keys;
 pub(crate) mod keyspace;
+mod listing;
 mod numbers;
 mod pattern;
 pub(crate) mod queue;

@@ -1,6 +1,6 @@
 //! Commands on numbers.
 
-use super::{Command, Run};
+use super::{Command, Run, float};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Stop, View};
 use crate::failure::Failure;
@@ -42,7 +42,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "INCRBYFLOAT",
         syntax: "key number",
-        summary: "adds a number that may have decimal places; returns the sum. About 15 digits are exact",
+        summary: "adds a number that may have decimal places; returns the sum",
         arity: 3,
         run: Run::Keys(add_float),
         ..Command::WRITES
@@ -60,30 +60,10 @@ fn subtract(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn add_float(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    let before = match view.get(&words[1])? {
-        Some(value) => float(&value.bytes)?,
-        None => 0.0,
-    };
-    let by = float(&words[2])?;
-    let sum = before + by;
-    if !sum.is_finite() {
-        return Err(Failure::error("increment would produce NaN or Infinity").into());
-    }
-    // Binary numbers are not exact. But the sum has no more decimal places than its parts: 0.1 and 0.2 are 0.3.
-    let places = decimal_places(before).max(decimal_places(by));
-    let sum = format!("{sum:.places$}").parse().unwrap_or(sum);
-    let sum = Bytes::from(sum.to_string());
+    let before = view
+        .get(&words[1])?
+        .map_or_else(|| "0".into(), |value| value.bytes);
+    let sum = Bytes::from(float::sum(&before, &words[2])?);
     view.replace(&words[1], sum.clone())?;
     Ok(Answer::Bytes(sum))
-}
-
-fn float(word: &Bytes) -> Result<f64, Failure> {
-    let number = String::from_utf8_lossy(word).parse::<f64>().ok();
-    let number = number.filter(|number| !number.is_nan());
-    number.ok_or_else(|| Failure::error("value is not a valid float"))
-}
-
-fn decimal_places(number: f64) -> usize {
-    let text = number.to_string();
-    text.split_once('.').map_or(0, |(_, places)| places.len())
 }

@@ -1,23 +1,25 @@
-//! Commands that wait for copies of what the connection has written.
+//! `WAIT` counts the followers that are in touch with their leader now, and have synced the connection's writes. If the
+//! connection has no writes, the end of each leader's log takes their place.
 
-use super::followers::{ANSWER_TIME, wait_for_connected};
 use super::{AnswerFuture, Command, Run};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::commands::user::User;
 use crate::failure::Failure;
-use katakv_client::client::{AckLevel, Error, Partition};
+use futures_util::future::try_join_all;
+use katakv_client::client::{AckLevel, EntryId, Error, Partition};
 use katakv_core::{Bytes, Sound, decimal};
 use katakv_policy::connection::{ConnectionRules, FOLLOWERS, Observation};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "WAIT",
         syntax: "replicas milliseconds",
         summary: "waits until the last writes of this connection are on the disks of so many followers; returns \
-                  how many have them. Without writes it counts the connected followers",
+                  how many connected ones have them. Without writes it waits for the end of each leader's log",
         arity: 3,
         run: Run::Cluster(|connection, user, words| {
             Box::pin(async move {
@@ -38,10 +40,15 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
+/// How long the leaders get to answer, however short the timeout is.
+const ANSWER_TIME: Duration = Duration::from_millis(300);
 /// How much longer `WAIT` waits for copies once the server has begun to stop.
 const STOP_TIME: Duration = Duration::from_millis(200);
-/// How long `WAIT 0` waits for the leaders to count the copies. It waits for no copy, and so for no election either.
+/// How long `WAIT 0` may take. It waits for no copy, and so for no election either.
 const COUNT_TIME: Duration = Duration::from_secs(1);
+/// The first pause before the leaders are asked again whether a follower is back. It doubles up to the second one.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 fn wait_for_logs<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
@@ -65,73 +72,152 @@ async fn wait(
     let wanted = number(followers)
         .ok_or_else(Failure::not_an_integer)?
         .min(FOLLOWERS.into()) as u8;
-    let level = match wanted {
-        0 => AckLevel::Leader,
-        1 => AckLevel::Quorum,
-        _ => AckLevel::All,
-    };
     // 0 is for ever in Redis. Here it ends when an idle connection would.
-    let timeout = match number(milliseconds).ok_or_else(Failure::not_an_integer)? {
-        0 => connection.gateway.capacity.idle_timeout,
-        ms => Duration::from_millis(ms)
-            .min(connection.gateway.capacity.idle_timeout)
-            .max(ANSWER_TIME),
+    let mut within = match number(milliseconds).ok_or_else(Failure::not_an_integer)? {
+        0 => Duration::MAX,
+        ms => Duration::from_millis(ms),
     };
-    let timeout = if wanted == 0 {
-        timeout.min(COUNT_TIME)
-    } else {
-        timeout
-    };
+    within = within.min(connection.gateway.capacity.idle_timeout);
+    if wanted == 0 {
+        within = within.min(COUNT_TIME);
+    }
     // The client may have gone. So this connection may have to make room, like one without requests.
     connection.place.progress();
     let _blocked = super::info::Member::of(&connection.gateway.statistics.waiting);
-    let awaited = |partition| Sound.awaited(&connection.positions(partition), &user.in_partition(partition));
-    if Partition::all().all(|partition| awaited(partition).is_empty()) {
-        return Ok(wait_for_connected(connection, wanted, timeout).await);
-    }
-    let (mut waiting, mut followers) = (JoinSet::new(), FOLLOWERS);
-    for partition in Partition::all() {
-        if let Some(known) = Sound.known_followers(&connection.positions(partition), wanted) {
-            followers = followers.min(known);
-            continue;
-        }
-        for at in awaited(partition) {
-            let client = connection.client.with_timeout(timeout).checking_positions();
-            let closing = connection.gateway.closing.clone();
-            waiting.spawn(async move {
-                let reached = tokio::select! {
-                    biased;
-                    reached = client.await_level(partition, at, level) => reached,
-                    () = closing.begun() => {
-                        let client = client.with_timeout(timeout.min(STOP_TIME));
-                        Box::pin(client.await_level(partition, at, level)).await
-                    }
-                };
-                (partition, reached)
-            });
-        }
-    }
-    while let Some(joined) = waiting.join_next().await {
-        let (partition, reached) = joined.expect("it does not panic");
-        let copies = match reached {
-            Ok(written) => Ok(written.copies),
-            Err(Error::NotYet { copies, .. }) => Ok(copies),
+    let of_partition = |partition| {
+        let writes = Sound.awaited(&connection.positions(partition), &user.in_partition(partition));
+        writes.into_iter().map(move |at| (partition, at))
+    };
+    let wait = Wait {
+        connection,
+        writes: Partition::all().flat_map(of_partition).collect(),
+        wanted,
+        end: Instant::now() + within,
+    };
+    let mut pause = PAUSE_MIN;
+    loop {
+        let followers = match wait.round().await {
+            Ok(followers) => followers,
             // Only its leader could say more.
-            Err(Error::Unavailable { .. }) => Ok(1),
-            Err(Error::Lost { range, .. }) => {
+            Err(Error::Unavailable { .. }) => 0,
+            // The end of a log is no write of this connection.
+            Err(Error::Lost { .. }) if wait.writes.is_empty() => 0,
+            Err(Error::Lost { partition, range }) => {
                 connection.observe(user, partition, Observation::AwaitedLost(range));
-                Err(range)
+                Sound
+                    .followers(Err(range))
+                    .map_err(|range| Error::Lost { partition, range })?
             }
             Err(error) => return Err(error.into()),
         };
-        let counted = Sound
-            .followers(copies)
-            .map_err(|range| Error::Lost { partition, range })?;
-        followers = followers.min(counted);
+        if followers > 0 {
+            Partition::all()
+                .for_each(|partition| connection.observe(user, partition, Observation::AwaitedCommitted));
+        }
+        if followers >= wanted || wait.is_over() {
+            return Ok(followers);
+        }
+        wait.until_over(wait.end, sleep(pause)).await;
+        pause = PAUSE_MAX.min(2 * pause);
     }
-    if (1..=followers).contains(&wanted) {
-        let committed = Observation::AwaitedCommitted(followers);
-        Partition::all().for_each(|partition| connection.observe(user, partition, committed));
+}
+
+/// An entry of a partition.
+type Awaited = (Partition, EntryId);
+
+/// One `WAIT`.
+struct Wait<'a> {
+    connection: &'a Connection,
+    writes: Vec<Awaited>,
+    wanted: u8,
+    end: Instant,
+}
+
+impl Wait<'_> {
+    /// Waits until the entries have been on enough disks, or the wait is over. Then counts the followers.
+    async fn round(&self) -> Result<u8, Error> {
+        let answered_by = self.end.max(Instant::now() + ANSWER_TIME);
+        let client = self.connection.client.with_timeout(answered_by - Instant::now());
+        let client = &client.checking_positions();
+        let mut awaited = self.writes.clone();
+        if awaited.is_empty() {
+            let ends =
+                Partition::all().map(|it| async move { Ok::<_, Error>((it, client.log_end(it).await?)) });
+            let Some(ends) = self.until_over(answered_by, try_join_all(ends)).await else {
+                return Ok(0);
+            };
+            awaited = ends?;
+        }
+        let level = match self.wanted {
+            0 => AckLevel::Leader,
+            1 => AckLevel::Quorum,
+            _ => AckLevel::All,
+        };
+        // One entry after the other, so that many clients which wait cost the leaders little.
+        let reach = async {
+            for &(partition, at) in &awaited {
+                client.await_level(partition, at, level).await?;
+            }
+            Ok(())
+        };
+        let end = if self.wanted == 0 { answered_by } else { self.end };
+        let is_committed = match self.until_over(end, reach).await {
+            Some(Ok(())) => level > AckLevel::Leader,
+            None | Some(Err(Error::NotYet { .. } | Error::Unavailable { .. })) => false,
+            Some(Err(error)) => return Err(error),
+        };
+        let counts = try_join_all(awaited.iter().map(|it| self.count(*it, is_committed))).await?;
+        Ok(counts.into_iter().fold(FOLLOWERS, u8::min))
     }
-    Ok(followers)
+
+    /// How many followers have an entry now. A copy of an entry that a failover can still remove does not count.
+    async fn count(&self, (partition, at): Awaited, is_committed: bool) -> Result<u8, Error> {
+        // A leader that has just answered may be far away. It gets more time, if there is some left.
+        let left = self.end.saturating_duration_since(Instant::now());
+        let within = if is_committed {
+            left.clamp(ANSWER_TIME, COUNT_TIME)
+        } else {
+            ANSWER_TIME
+        };
+        let client = self.connection.client.with_timeout(within).checking_positions();
+        let followers = async |level| match client.await_level(partition, at, level).await {
+            Ok(written) => Sound
+                .followers(Ok(written.copies))
+                .map_err(|range| Error::Lost { partition, range }),
+            Err(Error::NotYet { copies, .. }) if is_committed => Ok(copies.saturating_sub(1)),
+            Err(Error::NotYet { .. } | Error::Unavailable { .. }) => Ok(0),
+            Err(error) => Err(error),
+        };
+        // A leader counts at least the copies of the level that it is asked about, so only the lowest level shows all.
+        let present = followers(AckLevel::Leader).await?;
+        if present == 0 || is_committed {
+            return Ok(present);
+        }
+        Ok(present.min(followers(AckLevel::Quorum).await?))
+    }
+
+    fn is_over(&self) -> bool {
+        Instant::now() >= self.end || self.ends_early()
+    }
+
+    /// Whether the server stops, or a health check may have given up. Such a client must not keep its place.
+    fn ends_early(&self) -> bool {
+        self.connection.gateway.closing.elapsed() >= Some(STOP_TIME)
+            || self.writes.is_empty() && self.connection.may_have_left.load(Ordering::Relaxed)
+    }
+
+    /// The result of `work`, unless the wait ends early, or the time is `end`.
+    async fn until_over<T>(&self, end: Instant, work: impl Future<Output = T>) -> Option<T> {
+        let early = async {
+            while !self.ends_early() {
+                sleep(PAUSE_MIN).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            done = work => Some(done),
+            () = sleep_until(end) => None,
+            () = early => None,
+        }
+    }
 }

@@ -7,7 +7,7 @@ use crate::commands::keyspace::{Call, Combine};
 use crate::commands::state::Connection;
 use crate::commands::user::User;
 use crate::cursors::Position;
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use crate::settings::Reads;
 use katakv_client::client::{Cursor, EntryId, Partition};
 use katakv_core::limits::{KEY_BYTES_MAX, SCAN_KEYS_MAX};
@@ -21,7 +21,7 @@ const COUNT: u32 = 10;
 const FLUSH: Command = Command {
     name: "FLUSHDB",
     syntax: "[ASYNC | SYNC]",
-    summary: "removes all keys, page by page. Keys that others write at the same time may stay",
+    summary: "removes all keys of this server's slots, page by page. Keys that others write at the same time may stay",
     arity: -1,
     access: Access::Writes,
     run: Run::Cluster(remove_all),
@@ -62,7 +62,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
-async fn scan(connection: &Connection, user: &User, words: &[Bytes]) -> Result<Answer, Failure> {
+async fn scan(connection: &mut Connection, user: &User, words: &[Bytes]) -> Result<Answer, Failure> {
     let (mut pattern, mut count, mut has_type) = (Bytes::from("*"), COUNT, true);
     let (options, []) = words[2..].as_chunks::<2>() else {
         return Err(Failure::syntax());
@@ -79,14 +79,13 @@ async fn scan(connection: &Connection, user: &User, words: &[Bytes]) -> Result<A
             _ => return Err(Failure::syntax()),
         }
     }
-    let cursors = &connection.gateway.cursors;
     let invalid = || Failure::error("invalid cursor. Begin again with 0");
     let number = String::from_utf8_lossy(&words[1])
         .parse()
         .map_err(|_| invalid())?;
     let mut position = match number {
-        0 => beginning(connection.own_partitions().await?),
-        _ => cursors.get(number).ok_or_else(invalid)?,
+        0 => beginning(connection.scanned_partitions().await?),
+        _ => connection.gateway.cursors.get(number).ok_or_else(invalid)?,
     };
     check_pattern(&pattern)?;
     let keys = page(
@@ -104,7 +103,7 @@ async fn scan(connection: &Connection, user: &User, words: &[Bytes]) -> Result<A
         Vec::new()
     };
     Ok(Answer::List(vec![
-        Answer::text(cursors.advance(number, position).to_string()),
+        Answer::text(connection.gateway.cursors.advance(number, position).to_string()),
         Answer::List(keys.into_iter().map(Answer::Bytes).collect()),
     ]))
 }
@@ -180,7 +179,7 @@ fn list<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) 
     Box::pin(async move {
         let pattern = &words[1];
         check_pattern(pattern)?;
-        let (mut position, mut found) = (beginning(connection.own_partitions().await?), Vec::new());
+        let (mut position, mut found) = (beginning(connection.counted_partitions().await?), Vec::new());
         while !position.partitions.is_empty() {
             let keys = page(
                 connection,
@@ -201,7 +200,7 @@ fn list<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) 
 
 fn size<'a>(connection: &'a mut Connection, user: &'a User, _: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
-        let partitions = connection.own_partitions().await?;
+        let partitions = connection.counted_partitions().await?;
         Ok(Answer::Integer(count(connection, user, partitions).await? as i64))
     })
 }
@@ -235,20 +234,32 @@ fn remove_all<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [By
             [option] if ["ASYNC", "SYNC"].contains(&capitals(option).as_str()) => {}
             _ => return Err(Failure::syntax()),
         }
+        let partitions = connection.counted_partitions().await?;
+        if partitions.is_empty() {
+            return Err(Failure::new(
+                Code::ReadOnly,
+                "You can't write against a read only replica.",
+            ));
+        }
         // An error such as `LOST` says that nothing was done, which is true of its page only.
         let partly =
             |failure: Failure| failure.followed_by(". The keys of earlier pages may have been removed");
-        remove_pages(connection, user).await.map_err(partly)
+        remove_pages(connection, user, beginning(partitions))
+            .await
+            .map_err(partly)
     })
 }
 
-async fn remove_pages(connection: &mut Connection, user: &User) -> Result<Answer, Failure> {
+async fn remove_pages(
+    connection: &mut Connection,
+    user: &User,
+    mut position: Position,
+) -> Result<Answer, Failure> {
     /// The removal does not read the keys first, so its transaction has no conditions.
     const REMOVE: &Command = &Command {
         keys: Keys::ALL,
         ..FLUSH
     };
-    let mut position = beginning(Partition::all().collect());
     while !position.partitions.is_empty() {
         let keys = page(connection, user, b"", &mut position, SCAN_KEYS_MAX, Reads::Leader).await?;
         let call = Call {
@@ -260,7 +271,7 @@ async fn remove_pages(connection: &mut Connection, user: &User) -> Result<Answer
             words: std::iter::once(FLUSH.name.into()).chain(keys).collect(),
             user: user.clone(),
         };
-        if let Answer::Failed(failure) = connection.execute_split(call, Combine::Ok).await? {
+        if let Answer::Failed(failure) = connection.execute_split(call, Combine::Sum).await? {
             return Err(failure);
         }
     }

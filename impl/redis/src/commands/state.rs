@@ -1,5 +1,6 @@
 //! What a connection remembers for the next command. Commands read and change it.
 
+use super::listing::Listing;
 use super::queue::Queue;
 use super::timeouts::Timeouts;
 use super::user::User;
@@ -18,7 +19,7 @@ use parking_lot::Mutex;
 use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use tokio::time::Instant;
 
 /// What a connection's users have read and written in each partition. Its forks share that.
@@ -46,6 +47,8 @@ pub(crate) struct Connection {
     pub(crate) token_checked: Option<Instant>,
     pub(crate) protocol: Protocol,
     pub(crate) name: Bytes,
+    /// The name and the version of the client's library.
+    pub(crate) library: [Bytes; 2],
     /// When writes are acknowledged.
     pub(crate) level: AckLevel,
     pub(crate) reads: Reads,
@@ -77,6 +80,9 @@ pub(crate) struct Connection {
     pub(crate) has_unread: bool,
     /// Reads are answered here, even if another node leads the partition.
     pub(crate) reads_anywhere: bool,
+    pub(super) listing: Listing,
+    /// Counts the beginnings and the ends of commands. So it is odd while one is being executed.
+    pub(crate) activity: Arc<AtomicU64>,
     /// It ends when its answers are sent: the client has sent `QUIT`, or its access token has been revoked.
     pub(crate) quits: bool,
 }
@@ -130,12 +136,15 @@ impl Connection {
             token_checked: None,
             protocol: Protocol::default(),
             name: Bytes::default(),
+            library: Default::default(),
             watched: Vec::new(),
             has_missed_watch: false,
             queue: None,
             reply_memory: Vec::new(),
             has_unread: false,
             reads_anywhere: false,
+            listing: Listing::new(),
+            activity: Arc::default(),
             quits: false,
         }
     }
@@ -163,7 +172,7 @@ impl Connection {
         }
     }
 
-    /// Forgets everything that the client has said and seen. Only `WAIT` still covers its writes.
+    /// Forgets everything that the client has said and seen.
     pub(crate) fn reset(&mut self) {
         Partition::all().for_each(|partition| self.observe(&self.user, partition, Observation::Reset));
         *self = Connection {
@@ -171,6 +180,8 @@ impl Connection {
             reply_memory: mem::take(&mut self.reply_memory),
             own_name: self.own_name.take(),
             timeouts: self.timeouts.take(),
+            listing: self.listing,
+            activity: Arc::clone(&self.activity),
             ..self.fresh()
         };
     }

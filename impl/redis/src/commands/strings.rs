@@ -84,7 +84,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "MGET",
         syntax: "key [key ...]",
-        summary: "the values of keys, each as of its own moment",
+        summary: "the values of keys, all as of one moment",
         arity: -2,
         keys: Keys::ALL,
         run: Run::EachKey(get_all, Combine::List),
@@ -93,7 +93,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "MSET",
         syntax: "key value [key value ...]",
-        summary: "sets keys, those of each partition together",
+        summary: "sets keys of one partition, all at one moment",
         arity: -3,
         keys: Keys::PAIRS,
         run: Run::EachKey(set_all, Combine::Ok),
@@ -161,7 +161,8 @@ fn length(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 
 /// What SET does to the time to live.
 enum Expiry {
-    At(Option<u64>),
+    /// The deadline, and the unit in which the command has given it.
+    At(u64, String),
     Keep,
 }
 
@@ -178,15 +179,11 @@ fn set(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
                 compared = Some((test == "IFEQ", options.next().ok_or_else(Failure::syntax)?));
             }
             "GET" => returns_old = true,
-            "KEEPTTL" if !matches!(expiry, Some(Expiry::At(_))) => expiry = Some(Expiry::Keep),
+            "KEEPTTL" if !matches!(expiry, Some(Expiry::At(..))) => expiry = Some(Expiry::Keep),
             unit @ ("EX" | "PX" | "EXAT" | "PXAT") if expiry.is_none() => {
                 let amount = options.next().ok_or_else(Failure::syntax)?;
-                expiry = Some(Expiry::At(Some(expiry::deadline(
-                    unit,
-                    amount,
-                    view.now_ms,
-                    "set",
-                )?)));
+                let at = expiry::deadline(unit, amount, view.now_ms, "set")?;
+                expiry = Some(Expiry::At(at, unit.to_owned()));
             }
             _ => return Err(Failure::syntax().into()),
         }
@@ -203,9 +200,23 @@ fn set(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     };
     if may_set {
         let bytes = value.clone();
-        match expiry.unwrap_or(Expiry::At(None)) {
-            Expiry::At(expires_ms) => view.put(key, Value { bytes, expires_ms }),
-            Expiry::Keep => view.replace(key, bytes)?,
+        match expiry {
+            None => view.put(
+                key,
+                Value {
+                    bytes,
+                    expires_ms: None,
+                },
+            ),
+            Some(Expiry::At(at, unit)) => view.put_expiring(
+                key,
+                Value {
+                    bytes,
+                    expires_ms: Some(at),
+                },
+                &unit,
+            ),
+            Some(Expiry::Keep) => view.replace(key, bytes)?,
         }
     }
     Ok(match returns_old {
@@ -219,7 +230,7 @@ fn set_for(view: &mut View<'_>, words: &[Bytes], unit: &str) -> Result<Answer, S
     let name = capitals(&words[0]).to_lowercase();
     let expires_ms = Some(expiry::deadline(unit, &words[2], view.now_ms, &name)?);
     let bytes = words[3].clone();
-    view.put(&words[1], Value { bytes, expires_ms });
+    view.put_expiring(&words[1], Value { bytes, expires_ms }, unit);
     Ok(Answer::OK)
 }
 
@@ -268,7 +279,7 @@ fn get_and_expire(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> 
     let expires_ms = words.get(3).map(deadline).transpose()?;
     let bytes = value.bytes.clone();
     if value.expires_ms != expires_ms {
-        view.put(&words[1], Value { expires_ms, ..value });
+        view.put_expiring(&words[1], Value { expires_ms, ..value }, &option);
     }
     Ok(Answer::Bytes(bytes))
 }

@@ -11,9 +11,10 @@ use crate::settings::Reads;
 use katakv_client::client::Cluster;
 use katakv_core::{Bytes, NodeId, Partition, SLOTS, slot_of_key};
 use katakv_wire::Address;
+use katakv_wire::local_leaders::LocalLeaders;
 use katakv_wire::wire::Status;
-use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// The nodes, as clients of Redis reach them.
 #[derive(Clone, Debug)]
@@ -22,6 +23,8 @@ pub struct RedisNodes {
     pub own: NodeId,
     /// By node id.
     pub addresses: Vec<Address>,
+    /// What the replicas of this node know of their leaders.
+    pub leaders: Arc<LocalLeaders>,
 }
 
 /// A server that clients can ask.
@@ -45,15 +48,21 @@ pub(crate) struct Shard {
 
 impl RedisNodes {
     /// Where to send commands for `partition`, if another node leads it.
+    ///
+    /// A replica names only the leader that it follows, and never one that it merely expects. That leader is in the same
+    /// epoch or a later one, so it cannot send the client back.
     fn elsewhere(&self, cluster: &Cluster, partition: Partition) -> Option<Server> {
-        self.server(
-            cluster,
+        let layout = cluster.known.now();
+        let leader = if layout.holds(self.own, partition) {
+            self.leaders.of(partition).leader
+        } else {
             cluster
                 .leaders
                 .get(partition)
-                .filter(|leader| *leader != self.own)?,
-            None,
-        )
+                .filter(|it| layout.holds(*it, partition))
+        };
+        drop(layout);
+        self.server(cluster, leader.filter(|leader| *leader != self.own)?, None)
     }
 
     fn id(node: NodeId) -> String {
@@ -115,18 +124,6 @@ impl Connection {
         } else {
             "standalone"
         }
-    }
-
-    /// The partitions whose keys this server lists and counts. Clients of Redis Cluster add up what all masters say.
-    pub(crate) async fn own_partitions(&self) -> Result<VecDeque<Partition>, Failure> {
-        let Some(nodes) = &self.gateway.nodes else {
-            return Ok(Partition::all().collect());
-        };
-        let mut own = VecDeque::new();
-        for (partition, leader) in self.leaders(Partition::all().collect()).await {
-            own.extend((leader?.node == nodes.own).then_some(partition));
-        }
-        Ok(own)
     }
 
     /// How this server is called in Redis Cluster.

@@ -8,9 +8,9 @@ use crate::commands::state::Connection;
 use crate::commands::user::User;
 use crate::failure::{Code, Failure};
 use crate::settings::Reads;
-use katakv_client::client::{Condition, Partition};
-use katakv_core::Bytes;
+use katakv_client::client::{Condition, Partition, Stayed};
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
+use katakv_core::{Absence, Bytes};
 use std::collections::BTreeSet;
 use std::mem;
 
@@ -41,7 +41,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "WATCH",
         syntax: "key [key ...]",
-        summary: "the next transaction is executed only if these keys are as they are now",
+        summary: "the next transaction is executed only if these keys do not change until then",
         arity: -2,
         keys: Keys::ALL,
         is_never_queued: true,
@@ -116,9 +116,7 @@ fn execute<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes
                     .execute_by_partition(user, &queue.calls)
                     .await
                     .map(Answer::List),
-                (true, false) => Err(failure.followed_by(
-                    ", or set `redis.split_transactions = true`: then each partition executes its part atomically",
-                )),
+                (true, false) => Err(failure.or_split()),
                 (false, _) => Err(failure),
             };
         }
@@ -142,10 +140,19 @@ fn watch<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes])
         }
         let mut conditions = Vec::new();
         for key in new {
-            let version = connection
+            let found = connection
                 .get(user, Partition::of_key(&key), Some(&key), Reads::Leader)
-                .await?
-                .version;
+                .await?;
+            let mut version = found.version;
+            if version.is_none() {
+                // A leader of 0.9.0 would fail every condition that names an absence.
+                let absence = Absence { since: found.at };
+                let stayed = connection
+                    .client
+                    .check_absence(key.clone(), absence, found.node)
+                    .await?;
+                version = (stayed != Stayed::CannotTell).then(|| absence.id());
+            }
             conditions.push(Condition { key, version });
         }
         connection.watched.extend(conditions);

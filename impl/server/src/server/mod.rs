@@ -281,6 +281,7 @@ async fn run(
         let nodes = (!config.redis_nodes.is_empty()).then(|| RedisNodes {
             own: config.id,
             addresses: config.redis_nodes.clone(),
+            leaders: Arc::clone(&health.leaders),
         });
         if nodes.is_some() {
             let cluster = cluster.clone();

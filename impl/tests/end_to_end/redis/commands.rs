@@ -13,9 +13,9 @@ async fn a_scan_finds_each_key_once_and_only_those_that_match() {
     let (_nodes, _router, address) = start().await;
     let mut client = RedisClient::connect(address).await;
     for number in 0..40 {
-        client
-            .ask(&format!("MSET user:{number} 1 other:{number} 1"))
-            .await;
+        for prefix in ["user", "other"] {
+            client.ask(&format!("SET {prefix}:{number} 1")).await;
+        }
     }
     let (mut cursor, mut found) = ("0".to_owned(), Vec::new());
     loop {

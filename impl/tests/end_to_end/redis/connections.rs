@@ -1,6 +1,6 @@
 //! What a connection remembers, what it may take, and how it ends.
 
-use crate::route::router::route_for_redis;
+use crate::route::router::{route_and_split, route_for_redis};
 use katakv_core::RequestBody;
 use katakv_testkit::fake_node::{FakeNode, Reaction, value, written};
 use katakv_testkit::redis_client::RedisClient;
@@ -72,7 +72,7 @@ async fn a_connection_has_a_name_and_settings_until_it_is_reset() {
     let id = client.ask("CLIENT ID").await;
     assert!(described.starts_with(&format!("id={id} ")), "{id}: {described}");
     assert!(
-        described.ends_with(&format!(" laddr={address} name=shop db=0")),
+        described.contains(&format!(" laddr={address} name=shop age=")) && described.contains(" db=0 "),
         "{described}"
     );
     let commands: u32 = client.ask("COMMAND COUNT").await.parse().unwrap();
@@ -148,7 +148,7 @@ async fn a_command_fails_if_one_of_its_parts_does() {
         })
     })
     .await;
-    let (_router, address) = route_for_redis(node.as_all_nodes()).await;
+    let (_router, address) = route_and_split(node.as_all_nodes()).await;
     let mut client = RedisClient::connect(address).await;
     assert_eq!(client.ask("MSET a 1 c 3").await, "OK");
     assert_eq!(client.ask("MSET a 1 b 2 c 3").await, "ERR refused: it is refused");

@@ -1,7 +1,7 @@
 //! What holds for the writes of a connection when a failover loses some, or nobody knows what became of them.
 //! Fake nodes say so.
 
-use crate::route::router::route_for_redis;
+use crate::route::router::{route_and_split, route_for_redis};
 use crate::{id, key_elsewhere};
 use katakv_core::{AckLevel, EntryId, Reply, RequestBody};
 use katakv_testkit::fake_node::{FakeNode, Reaction, lost, value, written, written_on};
@@ -42,10 +42,11 @@ async fn of_commands_that_come_together_only_one_tells_of_a_loss() {
     assert_eq!(answers[1..], ["v", "v"]);
 }
 
-/// Without writes, `WAIT` counts the connected followers, and a fake node has none.
+/// Without writes, `WAIT` asks about the ends of the logs, and not about the write at `e1:5`.
 async fn assert_nothing_is_awaited(client: &mut RedisClient, node: &FakeNode) {
-    assert_eq!(client.ask("WAIT 0 60000").await, "0");
-    let is_wait = |request: &RequestBody| matches!(request, RequestBody::AwaitLevel { .. });
+    assert_eq!(client.ask("WAIT 0 100").await, "0");
+    let is_wait =
+        |request: &RequestBody| matches!(request, RequestBody::AwaitLevel { at, .. } if *at == id(1, 5));
     assert!(!node.requests().iter().any(is_wait));
 }
 
@@ -103,13 +104,13 @@ async fn what_decides_about_a_change_is_read_from_the_leader() {
 
 /// Of the reads that go together, a slow replica may answer one.
 #[tokio::test]
-async fn the_values_of_one_command_do_not_go_back_in_time() {
+async fn mget_reads_again_what_is_older_than_another_of_its_values() {
     let node = FakeNode::start(0, |request, _| {
         let RequestBody::Read { key, seen } = request else {
             return Reaction::Silence;
         };
         Reaction::Reply(match key.last() {
-            Some(b'a') => value(1, 5),
+            Some(b'a') if *seen < id(1, 9) => value(1, 5),
             Some(b'c') if *seen < id(1, 9) => value(1, 7),
             _ => value(1, 9),
         })
@@ -119,13 +120,13 @@ async fn the_values_of_one_command_do_not_go_back_in_time() {
     let mut client = RedisClient::connect(address).await;
     client.ask("READONLY").await;
     assert_eq!(client.ask("MGET {k}a {k}b {k}c").await, "[v v v]");
-    assert_eq!(node.requests().len(), 4);
+    assert_eq!(node.seen()[3..], [id(1, 9); 2]);
 }
 
 #[tokio::test]
 async fn a_level_holds_for_commands_on_several_partitions_at_once() {
     let node = FakeNode::replying(0, [written(1, 5)]).await;
-    let (_router, address) = route_for_redis(node.as_all_nodes()).await;
+    let (_router, address) = route_and_split(node.as_all_nodes()).await;
     let mut client = RedisClient::connect(address).await;
     client.ask("KATAKV LEVEL all").await;
     assert_eq!(client.ask("MSET a 1 b 2 c 3").await, "OK");
@@ -196,27 +197,40 @@ async fn waiting_includes_commands_on_several_partitions_at_once() {
         let (at, copies) = (id(1, 5), 2);
         Reaction::Reply(match request.write_level() {
             Some(_) => written(1, 5),
-            None => Reply::NotYet { at, copies },
+            None if matches!(
+                request,
+                RequestBody::AwaitLevel {
+                    level: AckLevel::All,
+                    ..
+                }
+            ) =>
+            {
+                Reply::NotYet { at, copies }
+            }
+            None => written_on(at, copies),
         })
     })
     .await;
     let (_router, address) = route_for_redis(node.as_all_nodes()).await;
     let mut client = RedisClient::connect(address).await;
-    assert_eq!(client.ask("MSET a 1 b 2 c 3").await, "OK");
+    for key in ["a", "b", "c"] {
+        assert_eq!(client.ask(&format!("SET {key} 1")).await, "OK");
+    }
     assert_eq!(client.ask("WAIT 2 100").await, "1");
 }
 
 #[tokio::test]
 async fn waiting_ends_as_soon_as_so_many_followers_have_the_writes() {
     for (followers, awaited) in [(0, AckLevel::Leader), (1, AckLevel::Quorum), (2, AckLevel::All)] {
-        let node = FakeNode::replying(0, [written(1, 5)]).await;
+        let node = FakeNode::replying(0, [written_on(id(1, 5), followers + 1)]).await;
         let (_router, address) = route_for_redis(node.as_all_nodes()).await;
         let mut client = RedisClient::connect(address).await;
         client.ask("SET k v").await;
         for command in ["WAIT", "WAITAOF 1"] {
+            let before = node.requests().len();
             client.ask(&format!("{command} {followers} 60000")).await;
-            let asked = node.requests().pop();
-            assert_matches!(asked, Some(RequestBody::AwaitLevel { level, .. }) if level == awaited, "{command}: {asked:?}");
+            let asked = &node.requests()[before];
+            assert_matches!(asked, RequestBody::AwaitLevel { level, .. } if *level == awaited, "{command}: {asked:?}");
         }
     }
 }

@@ -7,6 +7,7 @@ use katakv::security::SecuritySettings;
 use katakv::session::Session;
 use katakv_core::{AckLevel::Quorum, NodeId, Op, Partition, Refusal, Reply, RequestBody};
 use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
+use katakv_server::server::RedisSettings;
 use katakv_testkit::fake_node::{CLUSTER, FakeNode, Reaction, lost, not_leader, value, written};
 use katakv_wire::wire::{ClientReply, ClientRequest, ClusterId, Hello, Role, Wait, frame};
 use std::assert_matches;
@@ -52,21 +53,34 @@ async fn route_at(listen: SocketAddr, nodes: [SocketAddr; 3], options: ClientOpt
 
 /// Starts a router, and returns its address for clients of Redis.
 pub async fn route_for_redis(nodes: [SocketAddr; 3]) -> (Running, SocketAddr) {
+    route_with(nodes, RedisSettings::default()).await
+}
+
+/// The same, with the setting `split_transactions`.
+pub async fn route_and_split(nodes: [SocketAddr; 3]) -> (Running, SocketAddr) {
+    let settings = RedisSettings {
+        split_transactions: true,
+        ..RedisSettings::default()
+    };
+    route_with(nodes, settings).await
+}
+
+async fn route_with(nodes: [SocketAddr; 3], settings: RedisSettings) -> (Running, SocketAddr) {
     let any = "127.0.0.1:0".parse().unwrap();
-    let running = start(any, Some(any), nodes, long_timeout()).await;
+    let running = start(any, Some((any, settings)), nodes, long_timeout()).await;
     let redis = running.redis.unwrap();
     (running, redis)
 }
 
 async fn start(
     listen: SocketAddr,
-    redis: Option<SocketAddr>,
+    redis: Option<(SocketAddr, RedisSettings)>,
     nodes: [SocketAddr; 3],
     options: ClientOptions,
 ) -> Running {
     let config = RouterConfig {
         listen: vec![listen.into()],
-        redis: redis.map(Address::Ip),
+        redis: redis.map(|(address, _)| Address::Ip(address)),
         http: None,
         nodes: nodes.into(),
         options,
@@ -74,6 +88,7 @@ async fn start(
         connections: ConnectionBounds::default(),
     };
     let router = Router::bind(config).await.unwrap();
+    let router = router.with_redis_settings(redis.map(|(_, settings)| settings).unwrap_or_default());
     let address = ip_address(router.addresses().unwrap().remove(0));
     let redis = router.redis_address().unwrap().map(ip_address);
     let task = tokio::spawn(router.run(std::future::pending())).abort_handle();

@@ -119,6 +119,8 @@ pub struct Attempted {
 pub enum Cause {
     /// The partition has as many keys with a TTL as its leader allows.
     TooManyTtlKeys,
+    /// The session names an entry that this cluster has never written, so no replica will ever have it.
+    NeverWritten,
     /// A host name was not resolved.
     UnresolvedName,
 }
@@ -157,6 +159,14 @@ impl Error {
             attempts.cause = cause;
         }
         self
+    }
+
+    /// The cause of an [`Error::Unavailable`], if one is known.
+    pub fn known_cause(&self) -> Option<Cause> {
+        match self {
+            Error::Unavailable { attempts } => attempts.cause,
+            _ => None,
+        }
     }
 
     /// As [`Error::OutcomeUnknown`] if the request may have been executed, else as [`Error::Unavailable`].

@@ -1,7 +1,7 @@
 //! The application: which pipelines it sends, and what it has been told.
 
 use super::vocabulary::{A, Answer, B, Call, Command, Msg, Pipeline, Seen, Who};
-use Command::{Exec, Get, GetSet, Reset, Set, Wait, Watch};
+use Command::{Exec, Get, GetSet, Reset, Set, SetElsewhere, Wait, Watch};
 use katakv_core::AckLevel::{Leader, Quorum};
 use katakv_core::session::Token;
 use katakv_core::{EntryId, Epoch, Index};
@@ -12,7 +12,7 @@ use std::fmt;
 /// anywhere, and each pipeline reads at the leader or at any replica. `GETSET` comes only last, because the port
 /// here lacks the server's retries of commands that have failed together. No read follows `RESET`, which ends the
 /// promises about reads.
-pub(super) const SCRIPTS: [&[Command]; 16] = [
+pub(super) const SCRIPTS: [&[Command]; 17] = [
     &[Set(Leader), Get(A), Get(B)],
     &[Set(Leader), Get(B), Get(A)],
     &[Set(Quorum), Get(B), Get(A)],
@@ -21,6 +21,7 @@ pub(super) const SCRIPTS: [&[Command]; 16] = [
     &[Set(Leader), Set(Quorum), Get(A), Get(A)],
     &[Set(Leader), Set(Leader), Set(Leader), Wait],
     &[Set(Leader), Set(Leader), Wait, Wait],
+    &[SetElsewhere, Set(Leader), Set(Leader), Wait, Wait],
     &[Set(Leader), Set(Leader), Get(A), Wait],
     &[Set(Leader), Set(Leader), Reset, Wait],
     &[Set(Leader), Reset, Set(Leader), Wait],
@@ -67,7 +68,7 @@ impl Application {
         for rest in SCRIPTS.iter().filter_map(|script| script.strip_prefix(&done[..])) {
             let mut beginnings = vec![Vec::new()];
             for (number, &command) in (done.len() + 1..).zip(rest) {
-                let users = if matches!(command, Wait | Reset) {
+                let users = if matches!(command, SetElsewhere | Wait | Reset) {
                     &[Who::Bob][..]
                 } else {
                     &[Who::Ann, Who::Bob]

@@ -3,7 +3,7 @@
 use super::properties::*;
 use crate::Mutant;
 use katakv_core::{Bytes, EntryId, LostRange, Sound};
-use katakv_policy::connection::{ConnectionRules, FOLLOWERS, Identity, Observation, Positions, User};
+use katakv_policy::connection::{ConnectionRules, Identity, LogEnd, Observation, Positions, User};
 
 macro_rules! mutant {
     ($name:literal, $violates:expr, $description:literal, $rule:item) => {{
@@ -144,22 +144,24 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         }
     ),
     mutant!(
-        "reset-forgets-the-writes",
-        WAIT_COVERS,
-        "as in 0.8.0, WAIT covers no write from before RESET",
+        "reset-keeps-the-writes",
+        OWN_LOSS,
+        "as in 0.9.0, WAIT covers the writes from before RESET, so a pool's next user gets LOST for a stranger's write",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             match observation {
-                Observation::Reset => (*positions, *user) = Default::default(),
+                Observation::Reset => *user = User::default(),
                 _ => Sound.observe(positions, user, observation),
             }
         }
     ),
     mutant!(
-        "reset-trusts-the-last-write",
+        "log-ends-at-the-commit",
         WAIT_COVERS,
-        "after RESET, WAIT counts the copies of the last write, although a failover may have lost an earlier one",
-        fn known_followers(&self, positions: &Positions, _: u8) -> Option<u8> {
-            (positions.is_reset && positions.lagging_last < FOLLOWERS).then_some(1)
+        "WAIT without writes covers only committed entries, and so misses a write at level leader from before RESET",
+        fn log_end(&self, committed: EntryId) -> LogEnd {
+            let mut search = Sound.log_end(committed);
+            search.lacked = Some(committed.index.next());
+            search
         }
     ),
 ];

@@ -60,8 +60,11 @@ impl Partition {
         events.extend((self.committed < self.log.len()).then_some(Event::Commit));
         events.extend(self.deposed.is_none().then_some(Event::Failover));
         match *request {
-            RequestBody::Read { seen: at, .. } | RequestBody::AwaitLevel { at, .. }
-                if self.is_pending(at) => {}
+            RequestBody::Read { seen: at, .. }
+            | RequestBody::AwaitLevel {
+                at,
+                level: AckLevel::Quorum,
+            } if self.is_pending(at) => {}
             RequestBody::Read { seen, .. } if !self.is_lost(seen) => {
                 let applied = (seen.index.0 as usize).max(1)..self.committed;
                 events.extend(applied.map(Event::FollowerAnswersAt));
@@ -102,6 +105,9 @@ impl Partition {
     fn answer(&mut self, applied: usize) -> Option<Reply> {
         let request = self.request.take()?;
         Some(match &request {
+            RequestBody::AwaitLevel { at, .. } if at.epoch == self.last().epoch && *at > self.last() => {
+                Reply::NotYet { at: *at, copies: 0 }
+            }
             RequestBody::Read { seen: at, .. } | RequestBody::AwaitLevel { at, .. } if self.is_lost(*at) => {
                 let survivors = self.log.iter().filter(|(it, _)| it.epoch == at.epoch).count();
                 let first = Index(survivors as u64 + 1);
@@ -111,6 +117,7 @@ impl Partition {
                     last: at.index,
                 })
             }
+            RequestBody::AwaitLevel { at, .. } if self.is_pending(*at) => written(*at, 1, Outcome::Done),
             RequestBody::AwaitLevel { at, .. } => written(*at, 2, Outcome::Done),
             RequestBody::Transact { transaction, .. } => self.append(transaction, needs_commit(&request)),
             _ => {

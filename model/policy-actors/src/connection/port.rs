@@ -8,7 +8,7 @@ use katakv_core::session::{Next, Read, Token};
 use katakv_core::{
     AckLevel, Bytes, Condition, EntryId, LostRange, Op, Outcome, Reply, RequestBody, Transaction,
 };
-use katakv_policy::connection::{ConnectionRules, Identity, Name, Observation, Positions, User};
+use katakv_policy::connection::{ConnectionRules, FOLLOWERS, Identity, Name, Observation, Positions, User};
 use std::{fmt, slice};
 
 /// The port's state.
@@ -26,6 +26,7 @@ struct Connection {
     /// The user of the requests without a token.
     own: User,
     watched: Option<Condition>,
+    has_written_elsewhere: bool,
 }
 
 impl Port {
@@ -99,6 +100,10 @@ impl Run<'_> {
                 Command::Get(_) if gets > 1 => answers.extend(self.read_together(&rest[..gets])?),
                 Command::Get(_) => answers.push(value_of(self.read(first, self.pipeline.reads_at_leader)?)),
                 Command::Set(_) | Command::GetSet => answers.extend(self.write(rest)?),
+                Command::SetElsewhere => {
+                    self.connection.has_written_elsewhere = true;
+                    answers.push(Answer::Ok);
+                }
                 Command::Watch => answers.push(self.watch(first)?),
                 Command::Exec => answers.push(self.exec(first)?),
                 Command::Wait => answers.push(self.wait(first)?),
@@ -269,42 +274,60 @@ impl Run<'_> {
         }
     }
 
-    /// `WAIT` has no timeout here. Without writes it counts the two followers.
+    /// `WAIT` has no timeout here. It waits until each entry is committed, and then counts the copies.
     fn wait(&mut self, call: &Call) -> Waits<Answer> {
-        if let Some(known) = self.rules.known_followers(&self.connection.positions, 1) {
-            return Ok(Answer::Followers(known));
-        }
-        let mut followers = 2;
-        for at in self
+        let writes = self
             .rules
-            .awaited(&self.connection.positions, &self.connection.own)
-        {
-            let copies = match self.ask(RequestBody::AwaitLevel {
-                at,
-                level: AckLevel::Quorum,
-            })? {
-                Reply::Written { copies, .. } => Ok(copies),
-                Reply::Lost(range) => {
-                    self.observe(call, Observation::AwaitedLost(range));
-                    Err(range)
+            .awaited(&self.connection.positions, &self.connection.own);
+        let awaited = if writes.is_empty() && !self.connection.has_written_elsewhere {
+            vec![self.log_end()?]
+        } else {
+            writes.clone()
+        };
+        let mut followers = FOLLOWERS;
+        for level in [AckLevel::Quorum, AckLevel::Leader] {
+            for &at in &awaited {
+                let copies = match self.ask(RequestBody::AwaitLevel { at, level })? {
+                    Reply::Written { copies, .. } => Ok(copies),
+                    // The entry was no write of this connection.
+                    Reply::Lost(_) if writes.is_empty() => return self.wait(call),
+                    Reply::Lost(range) => {
+                        self.observe(call, Observation::AwaitedLost(range));
+                        Err(range)
+                    }
+                    _ => unreachable!("the partition answers once the write is decided"),
+                };
+                match self.rules.followers(copies) {
+                    Ok(count) => followers = followers.min(count),
+                    Err(range) => return Ok(Answer::Lost(range)),
                 }
-                _ => unreachable!("the partition answers once the write is decided"),
-            };
-            match self.rules.followers(copies) {
-                Ok(count) => followers = followers.min(count),
-                Err(range) => return Ok(Answer::Lost(range)),
             }
         }
         if followers > 0 {
-            self.observe(call, Observation::AwaitedCommitted(followers));
+            self.observe(call, Observation::AwaitedCommitted);
         }
         Ok(Answer::Followers(followers))
+    }
+
+    fn log_end(&mut self) -> Waits<EntryId> {
+        let Reply::Value { at, .. } = self.ask(RequestBody::LinearizableRead { key: A.into() })? else {
+            unreachable!("the partition refuses nothing")
+        };
+        let (mut search, level) = (self.rules.log_end(at), AckLevel::Leader);
+        while let Some(at) = search.question() {
+            match self.ask(RequestBody::AwaitLevel { at, level })? {
+                Reply::Lost(_) => return self.log_end(),
+                reply => search.answer(at, !matches!(reply, Reply::NotYet { copies: 0, .. })),
+            }
+        }
+        Ok(search.held)
     }
 
     fn reset(&mut self, call: &Call) -> Answer {
         self.observe(call, Observation::Reset);
         self.connection.watched = None;
-        Answer::Reset
+        self.connection.has_written_elsewhere = false;
+        Answer::Ok
     }
 
     /// What the client library does for a read: [`Read`] decides each step.
@@ -381,7 +404,7 @@ impl Run<'_> {
     fn observe_write(&mut self, call: &Call, at: EntryId, copies: u8) {
         match copies {
             1 => self.observe(call, Observation::Uncommitted(at, &[Name::of(A.as_bytes())])),
-            _ => self.observe(call, Observation::Committed(at, copies)),
+            _ => self.observe(call, Observation::Committed(at)),
         }
     }
 }
@@ -403,6 +426,7 @@ impl fmt::Debug for Port {
             positions,
             own,
             watched,
+            ..
         } = &self.connection;
         let floors = [A, B].map(|key| format!("{key} {}", positions.floor.of(None, &key.into())));
         let replies = self.running.iter().flat_map(|(.., replies)| replies);
@@ -414,9 +438,6 @@ impl fmt::Debug for Port {
                 "written_by_others",
                 &format_args!("{}", list(&positions.written_by_others)),
             )
-            .field("lagging", &positions.lagging)
-            .field("lagging_last", &positions.lagging_last)
-            .field("is_reset", &positions.is_reset)
             .field("is_watching", &watched.is_some())
             .field("replies_since", &format_args!("{}", list(replies)))
             .finish()

@@ -82,17 +82,29 @@ pub(super) const PROPERTIES: [(Expectation, &str, Condition); 15] = [
             last.written().is_none() || !has_crossed || !earlier().any(is_silently_lost)
         })
     }),
-    // `WAIT` speaks for the whole connection.
+    // `WAIT` speaks for the whole connection, back to the last `RESET`.
     (Always, OWN_LOSS, |_, state| {
         let mut failed = history(state)
             .iter()
             .filter(|it| matches!(it.answer, Answer::Lost(_)));
-        failed.all(|it| history(state).iter().any(|write| it.reports_loss_of(write)))
+        failed.all(|it| {
+            since_reset(state, it)
+                .iter()
+                .any(|write| it.reports_loss_of(write))
+        })
     }),
-    // `WAIT` counts a follower only if each write before it is committed, or was reported as lost.
+    // `WAIT` counts a follower only if each write before it is committed, or was reported as lost. A write from before
+    // `RESET` is another user's. It counts only if `WAIT` has no other write to cover, and only unless it is lost.
     (Always, WAIT_COVERS, |_, state| {
         let mut waits = pairs(state).filter(|(_, wait)| matches!(wait.answer, Answer::Followers(1..)));
-        waits.all(|(write, wait)| is_settled(state, write, wait))
+        waits.all(|(write, wait)| {
+            let own = since_reset(state, wait);
+            if own.contains(write) {
+                return is_settled(state, write, wait);
+            }
+            own.iter().any(|it| it.written().is_some())
+                || write.written().is_none_or(|at| !partition(state).is_pending(at))
+        })
     }),
     // The examples show that the properties do not hold merely because nothing happens.
     (Sometimes, "a lagging follower answers", |_, state| {
@@ -143,6 +155,13 @@ fn is_settled(state: &ModelState, write: &Finished, later: &Finished) -> bool {
     let is_committed = |at| !partition(state).is_pending(at) && !partition(state).is_lost(at);
     let mut between = history(state)[write.call.number..later.call.number].iter();
     write.written().is_none_or(is_committed) || between.any(|it| it.reports_loss_of(write))
+}
+
+/// The calls between the last `RESET` and `call`.
+fn since_reset<'a>(state: &'a ModelState, call: &Finished) -> &'a [Finished] {
+    let earlier = &history(state)[..call.call.number - 1];
+    let reset = earlier.iter().rposition(|it| it.call.command == Command::Reset);
+    &earlier[reset.map_or(0, |place| place + 1)..]
 }
 
 impl Finished {

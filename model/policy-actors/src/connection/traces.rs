@@ -82,7 +82,7 @@ fn walk(model: &ActorModel<Process>, mut guide: &[Action], script: &[Command], m
                 .iter()
                 .zip(script.iter().skip(pipeline.calls[0].number - 1));
             if commands.all(|(call, wanted)| call.command == *wanted) {
-                16 >> pipeline.calls.len()
+                32 >> pipeline.calls.len()
             } else {
                 0
             }

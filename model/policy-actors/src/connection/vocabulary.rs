@@ -25,6 +25,8 @@ pub enum Command {
     Get(&'static str),
     /// `SET`, acknowledged at this level.
     Set(AckLevel),
+    /// `SET` of a key in another partition, which commits at once. `WAIT` then has a write to cover.
+    SetElsewhere,
     /// `GETSET`, which stands for every command that reads before it writes.
     GetSet,
     /// `WATCH`.
@@ -70,8 +72,8 @@ pub enum Answer {
     Followers(u8),
     /// The error `LOST`.
     Lost(LostRange),
-    /// The reply to `RESET`.
-    Reset,
+    /// The command has succeeded, and has neither read nor written the partition.
+    Ok,
 }
 
 /// A message between two actors.
@@ -123,6 +125,7 @@ impl Debug for Command {
         match self {
             Command::Get(key) => write!(f, "GET {}", key.trim_start_matches("{k}")),
             Command::Set(level) => write!(f, "SET a at {level}"),
+            Command::SetElsewhere => write!(f, "SET in another partition"),
             Command::GetSet => write!(f, "GETSET a"),
             Command::Watch => write!(f, "WATCH a"),
             Command::Exec => write!(f, "EXEC"),
@@ -158,7 +161,7 @@ impl Debug for Answer {
             Answer::Aborted => write!(f, "aborted"),
             Answer::Followers(count) => write!(f, "followers: {count}"),
             Answer::Lost(range) => write!(f, "LOST {range}"),
-            Answer::Reset => write!(f, "reset"),
+            Answer::Ok => write!(f, "ok"),
         }
     }
 }

@@ -4,12 +4,16 @@
 //! is a [`User`]. A token alone is not enough, because it knows nothing of the requests before it in a pipeline. So
 //! the connection keeps [`Positions`], which all its users share.
 //!
+//! `WAIT` covers the connection's writes. Without any, it covers the [end of each leader's log](LogEnd).
+//!
 //! The server reports each reply of a node, and each `RESET`, to [`ConnectionRules::observe`]. Nothing else changes the
 //! positions.
 
 mod floor;
+mod log_end;
 
 pub use floor::{Floor, Name};
+pub use log_end::LogEnd;
 
 use katakv_core::session::Token;
 use katakv_core::{Bytes, EntryId, LostRange, REPLICAS, Sound};
@@ -45,15 +49,8 @@ pub struct Positions {
     pub floor: Floor,
     /// The last write without a token. If a deposed leader has acknowledged it, the newest write of each later epoch follows.
     pub written: Vec<EntryId>,
-    /// The newest write of other sessions in each epoch, oldest first. Those are the sessions of requests with tokens, and
-    /// the ones that `RESET` has ended. A write says nothing about those of other epochs.
+    /// The newest write with a token in each epoch, oldest first. A write says nothing about those of other epochs.
     pub written_by_others: Vec<EntryId>,
-    /// How many followers may lack one of the writes, by the replies so far.
-    pub lagging: u8,
-    /// How many followers may lack the last write, by its reply.
-    pub lagging_last: u8,
-    /// Whether the connection has sent `RESET`, and has not written to this partition since.
-    pub is_reset: bool,
 }
 
 /// An event that changes what the connection remembers. All but the last are replies of nodes.
@@ -61,8 +58,8 @@ pub struct Positions {
 pub enum Observation<'a> {
     /// A read, or a condition that failed, has seen this committed state.
     Read(EntryId),
-    /// A write was acknowledged at this position, which is committed and on so many disks.
-    Committed(EntryId, u8),
+    /// A write was acknowledged at this position, which is committed.
+    Committed(EntryId),
     /// A write of these keys was acknowledged at level `leader`. A failover may truncate it.
     Uncommitted(EntryId, &'a [Name]),
     /// The user is told that these entries are lost.
@@ -71,11 +68,11 @@ pub enum Observation<'a> {
     FloorLost(LostRange),
     /// `WAIT` has found these entries lost.
     AwaitedLost(LostRange),
-    /// `WAIT` has found all writes committed, and on so many followers.
-    AwaitedCommitted(u8),
+    /// `WAIT` has found all writes committed.
+    AwaitedCommitted,
     /// The cluster has never written the floor, so it was recreated while the connection stayed open.
     Recreated,
-    /// `RESET` ends the connection's own session. As in Redis, `WAIT` still covers the writes before it.
+    /// After `RESET` the connection is like a new one, because a pool may give it to another user.
     Reset,
 }
 
@@ -88,16 +85,16 @@ pub trait ConnectionRules {
                 user.seen.record_read(at);
                 positions.floor.raise(at);
             }
-            Observation::Committed(at, copies) => {
+            Observation::Committed(at) => {
                 // No earlier write has a later position, unless the cluster was recreated. `WAIT` must not wait for that one.
                 positions.written.retain(|written| *written <= at);
                 positions.written_by_others.retain(|written| *written <= at);
-                positions.record_write(user, at, copies);
+                positions.record_write(user, at);
                 positions.floor.raise(at);
             }
             // The write may never commit, so other users wait for it only if they read its keys.
             Observation::Uncommitted(at, keys) => {
-                positions.record_write(user, at, 1);
+                positions.record_write(user, at);
                 positions
                     .floor
                     .raise_for(keys.iter().copied().chain(user.token_name()), at);
@@ -115,15 +112,12 @@ pub trait ConnectionRules {
                 positions.written_by_others.retain(|at| !range.contains(*at));
                 self.observe(positions, user, Observation::Lost(range));
             }
-            Observation::AwaitedCommitted(followers) => {
-                positions.lagging = positions.lagging.min(FOLLOWERS - followers);
-                positions.keep_newest_if_committed();
+            // Among committed writes, the newest includes the others.
+            Observation::AwaitedCommitted => {
+                positions.written_by_others = Vec::from_iter(positions.written_by_others.pop());
             }
             Observation::Recreated => positions.floor = Floor::default(),
-            Observation::Reset => {
-                positions.reset(self.awaited(positions, user));
-                *user = User::default();
-            }
+            Observation::Reset => (*positions, *user) = Default::default(),
         }
     }
 
@@ -161,13 +155,10 @@ pub trait ConnectionRules {
         in_doubt.into_iter().chain(writes.copied()).collect()
     }
 
-    /// How many followers `WAIT` counts without asking the partition, if the writes before `RESET` are known to be on
-    /// enough of them. The next user of a pooled connection then does not depend on a partition that it has not used.
-    fn known_followers(&self, positions: &Positions, wanted: u8) -> Option<u8> {
-        let known = FOLLOWERS - positions.lagging;
-        // `WAIT 0` asks for the present count.
-        let is_enough = known == FOLLOWERS || (1..=known).contains(&wanted);
-        (positions.is_reset && is_enough).then_some(known)
+    /// Begins the search for the entry that `WAIT` covers if the connection has no writes. The leader has committed up to
+    /// `committed`. A later entry may be a write at level `leader` from before a silent reconnect, or before `RESET`.
+    fn log_end(&self, committed: EntryId) -> LogEnd {
+        LogEnd::after(committed)
     }
 
     /// How many followers `WAIT` counts for a write that is on so many disks. A loss is an error: after a count of 0,
@@ -191,43 +182,14 @@ impl User {
 
 impl Positions {
     /// A deposed leader may acknowledge a write after the new leader has, so `at` need not be the newest one.
-    fn record_write(&mut self, user: &mut User, at: EntryId, copies: u8) {
+    fn record_write(&mut self, user: &mut User, at: EntryId) {
         user.seen.record_write(at);
-        self.lagging_last = FOLLOWERS.saturating_sub(copies.saturating_sub(1));
-        self.lagging = self.lagging.max(self.lagging_last);
-        self.is_reset = false;
         if user.identity == Identity::Connection {
             // The session's position in doubt covers the earlier epochs.
             self.written.retain(|write| write.epoch >= at.epoch);
             set_for_epoch(&mut self.written, at);
         } else {
             set_for_epoch(&mut self.written_by_others, at);
-        }
-    }
-
-    /// Keeps only the `awaited` writes and what is known of their copies.
-    fn reset(&mut self, mut awaited: Vec<EntryId>) {
-        *self = Positions {
-            lagging: self.lagging,
-            lagging_last: self.lagging_last,
-            is_reset: true,
-            ..Positions::default()
-        };
-        awaited.sort();
-        for at in awaited {
-            set_for_epoch(&mut self.written_by_others, at);
-        }
-        self.keep_newest_if_committed();
-        // Whoever has the last write then has all of them.
-        if self.written_by_others.len() == 1 {
-            self.lagging = self.lagging.min(self.lagging_last);
-        }
-    }
-
-    /// Among committed writes, the newest includes the others.
-    fn keep_newest_if_committed(&mut self) {
-        if self.lagging < FOLLOWERS {
-            self.written_by_others = Vec::from_iter(self.written_by_others.pop());
         }
     }
 }
@@ -251,7 +213,7 @@ mod tests {
         let at = |epoch, index| EntryId::new(Epoch(epoch), Index(index));
         for identity in [Identity::Connection, Identity::New] {
             for (old, new) in [
-                (at(3, 90), Observation::Committed(at(1, 5), 2)),
+                (at(3, 90), Observation::Committed(at(1, 5))),
                 (at(1, 90), Observation::Uncommitted(at(1, 5), &[])),
             ] {
                 let mut positions = Positions::default();
@@ -259,47 +221,11 @@ mod tests {
                     identity,
                     ..User::default()
                 };
-                for observation in [Observation::Committed(old, 2), new] {
+                for observation in [Observation::Committed(old), new] {
                     Sound.observe(&mut positions, &mut user, observation);
                 }
                 assert_eq!(Sound.awaited(&positions, &User::default()), [at(1, 5)]);
             }
-        }
-    }
-
-    /// The model has one partition, which always answers, and only `WAIT 1`.
-    #[test]
-    fn wait_asks_about_the_writes_before_reset_only_if_too_few_copies_are_known() {
-        use Observation::{AwaitedCommitted, Committed, Reset, Uncommitted};
-        let at = |epoch| EntryId::new(Epoch(epoch), Index(5));
-        let [one, two, three] = [Uncommitted(at(1), &[]), Committed(at(2), 2), Committed(at(3), 3)];
-        // The known followers for `WAIT 0`, `WAIT 1` and `WAIT 2`, and how many writes are kept.
-        for (observations, known, kept) in [
-            (&[three][..], [None; 3], 1),
-            (&[Reset], [Some(2); 3], 0),
-            (&[one, Reset], [None; 3], 1),
-            (&[two, Reset], [None, Some(1), None], 1),
-            (&[three, Reset], [Some(2); 3], 1),
-            (&[one, Reset, three, Reset], [None; 3], 2),
-            (&[two, Reset, three, Reset], [Some(2); 3], 1),
-            (&[three, Committed(at(4), 2), Reset], [None, Some(1), None], 1),
-            (
-                &[one, Reset, Committed(at(1), 2), Reset],
-                [None, Some(1), None],
-                1,
-            ),
-            (&[one, AwaitedCommitted(1), Reset], [None, Some(1), None], 1),
-            (&[one, Reset, AwaitedCommitted(2)], [Some(2); 3], 1),
-            (&[three, Reset, AwaitedCommitted(1)], [Some(2); 3], 1),
-            (&[two, Reset, three], [None; 3], 2),
-        ] {
-            let (mut positions, mut user) = (Positions::default(), User::default());
-            for observation in observations {
-                Sound.observe(&mut positions, &mut user, *observation);
-            }
-            let counted = [0, 1, 2].map(|wanted| Sound.known_followers(&positions, wanted));
-            let awaited = Sound.awaited(&positions, &user);
-            assert_eq!((counted, awaited.len()), (known, kept), "{observations:?}");
         }
     }
 

@@ -1,5 +1,6 @@
 //! Faults happen. Without them every cluster would keep its promises, and nobody would notice.
 
+mod moments;
 mod shared_connection;
 mod tokens;
 mod wait;

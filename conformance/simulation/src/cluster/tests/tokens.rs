@@ -20,7 +20,7 @@ const FRAGMENTS: [&str; 16] = [
     "GETSET A #",
     "SET B # NX",
     "DEL A C; EXISTS A B C",
-    "MSET A # C #; MGET A B C",
+    "MSET A # B #; SET C #; MGET A B C",
     "DEL A; KEYS A; SET A #; KEYS A",
     "EVAL return(redis.call('incr',KEYS[1])) 1 A",
     "EVAL_RO return(redis.call('mget',KEYS[1],KEYS[2])) 2 A B",

@@ -35,6 +35,28 @@ fn wait_without_writes_counts_the_followers_that_are_connected() {
     }
 }
 
+#[test]
+fn wait_does_not_count_a_follower_that_has_gone_since_it_synced_the_write() {
+    for reset in ["PING", "RESET"] {
+        let client = async move |router| {
+            let connection = SharedConnection::open(router);
+            assert_eq!(ask(&connection, "SET a 1; WAIT 2 1000").await, "+OK :2");
+            ask(&connection, reset).await;
+            sleep(6 * SECOND).await;
+            assert_eq!(ask(&connection, "WAIT 2 500").await, ":1", "{reset}");
+        };
+        for node in 0..NODES {
+            run_beside(NODES, &[], client, |cluster| {
+                pass(cluster, 2);
+                cluster.add_fault(Fault {
+                    ends: 60 * SECOND,
+                    ..fault(FaultKind::Kill, node, Duration::ZERO)
+                });
+            });
+        }
+    }
+}
+
 /// n2 is dead when `WAIT` begins, and something changes two seconds later.
 #[test]
 fn wait_without_writes_follows_what_happens_while_it_waits() {

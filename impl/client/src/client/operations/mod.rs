@@ -2,12 +2,15 @@
 //!
 //! - `read.rs`: reads of one key, and questions about a write; `scan.rs` and `cursor.rs`: pages of many keys;
 //! - `confirm.rs`: finds out which writes of a session are lost; `merge.rs` combines two sessions;
+//! - `absence.rs`: whether a key has stayed absent; `log_end.rs`: how far a leader's log reaches;
 //! - `keys.rs`: puts keys into one partition, for transactions;
 //! - `write.rs`: writes; `write_ids.rs` numbers them, so that sending one again is harmless.
 
+pub(crate) mod absence;
 mod confirm;
 pub(crate) mod cursor;
 pub(crate) mod keys;
+mod log_end;
 mod merge;
 pub(crate) mod read;
 pub(crate) mod scan;

@@ -6,13 +6,10 @@
 use super::cluster::Cluster;
 use katakv_core::{AckLevel, Bytes, EntryId, NodeId, Partition, Reply, RequestBody};
 use katakv_wire::timeout::Timeout;
-use katakv_wire::wire::{Error, Wait};
+use katakv_wire::wire::{Cause, Error, Wait};
 use std::future::pending;
 use std::time::Duration;
 use tokio::time::sleep;
-
-/// The text of the [`Error::Invalid`] for such a position.
-pub const NEVER_WRITTEN: &str = "it names an entry that this cluster has never written";
 
 /// Most reads are answered sooner, and cost the leader nothing.
 const ASKED_AFTER: Duration = Duration::from_millis(50);
@@ -30,7 +27,8 @@ impl Cluster {
         if Box::pin(self.is_never_written(partition, seen, key(partition))).await != Some(true) {
             pending::<()>().await;
         }
-        Error::Invalid(NEVER_WRITTEN.to_owned())
+        Error::unanswered("it names an entry that this cluster has never written", false)
+            .caused_by(Some(Cause::NeverWritten))
     }
 
     /// `None` if the leader does not answer.

@@ -16,7 +16,7 @@
 
 use super::cluster::Cluster;
 use super::leader_cache::LeaderSearch;
-use katakv_core::{Partition, Refusal, Reply, RequestBody};
+use katakv_core::{AckLevel, Partition, Refusal, Reply, RequestBody};
 use katakv_wire::connection::attempts::{AttemptError, Attempts};
 use katakv_wire::connection::backoff::{Backoff, SILENCE};
 use katakv_wire::connection::calls::CallError;
@@ -56,6 +56,15 @@ impl Cluster {
         let mut out_of_reach = BTreeMap::new();
         // No node waits for a minute.
         let wait_ms = u16::try_from(wait_ms).unwrap_or(u16::MAX);
+        // A question about a leader's own log, which does not wait, is answered by the first leader.
+        let asks_one_leader = wait_ms == 0
+            && matches!(
+                body,
+                RequestBody::AwaitLevel {
+                    level: AckLevel::Leader,
+                    ..
+                }
+            );
         let mut attempts = Attempts::default();
         // What the attempts so far have left behind.
         let (mut maybe_applied, mut undecided) = (false, None::<Response>);
@@ -121,7 +130,7 @@ impl Cluster {
                 Err(error) => error,
                 Ok(response) => match response.reply {
                     // The leader may be deposed without knowing it: the others are asked, too.
-                    Reply::NotYet { .. } => {
+                    Reply::NotYet { .. } if !asks_one_leader => {
                         undecided = Some(response);
                         continue;
                     }

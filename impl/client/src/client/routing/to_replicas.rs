@@ -26,6 +26,15 @@ use tokio::time::Instant;
 #[derive(Debug, Default)]
 pub(crate) struct Pins([Mutex<Option<NodeId>>; PARTITIONS as usize]);
 
+impl Pins {
+    /// The reads of `partition` begin at `node`.
+    pub(crate) fn at(partition: Partition, node: NodeId) -> Pins {
+        let pins = Pins::default();
+        *pins.0[usize::from(partition.0)].lock() = Some(node);
+        pins
+    }
+}
+
 impl Cluster {
     /// Has any replica of `partition` answer.
     pub(super) async fn ask_replicas(

@@ -2,7 +2,7 @@
 //! that nothing has changed which they have seen.
 
 use super::jobs::{self, Job, Plan};
-use super::moment::{Found, Moment};
+use super::moment::Moment;
 use super::{Connection, Detail, Known, Stop, one_partition};
 use crate::answer::Answer;
 use crate::commands::user::User;
@@ -10,7 +10,7 @@ use crate::failure::{Code, Failure};
 use crate::settings::Reads;
 use katakv_client::client::{AckLevel, EntryId, Error, Partition};
 use katakv_core::limits::TRANSACTION_PARTS_MAX;
-use katakv_core::{Bytes, Condition, Transaction};
+use katakv_core::{Absence, Bytes, Condition, Transaction};
 use katakv_policy::connection::{Name, Observation};
 use std::collections::BTreeMap;
 use std::mem;
@@ -20,6 +20,10 @@ use tokio::time::Instant;
 /// How many keys are read for a script. It may see as many as a transaction, and looks ahead for some that it
 /// does not need.
 const SCRIPT_KEYS_MAX: usize = 2 * TRANSACTION_PARTS_MAX;
+
+/// After so many rounds of reads, a client that may write has an entry confirm what it has read. Others go on until
+/// their time is up.
+const ROUNDS_BEFORE_ENTRY: usize = 32;
 
 /// An attempt that has changed nothing so far.
 pub(super) struct Prepared {
@@ -56,8 +60,6 @@ impl Prepared {
 pub(super) struct Written {
     pub(super) partition: Partition,
     pub(super) at: EntryId,
-    /// How many disks are known to have it.
-    pub(super) copies: u8,
     /// Its keys, unless it is committed.
     pub(super) uncommitted: Option<Vec<Name>>,
 }
@@ -66,7 +68,7 @@ impl Written {
     pub(super) fn observation(&self) -> Observation<'_> {
         match &self.uncommitted {
             Some(keys) => Observation::Uncommitted(self.at, keys),
-            None => Observation::Committed(self.at, self.copies),
+            None => Observation::Committed(self.at),
         }
     }
 }
@@ -108,9 +110,9 @@ impl Connection {
         let scripts = calls().filter(|call| call.command.is_script());
         let keys = scripts.flat_map(|call| call.keys());
         let mut missing = Vec::from_iter(keys.map(|key| (key.clone(), Detail::Value)));
-        // Without changes or watched keys, reads can show that what a script has seen was true at one moment.
-        let mut moment =
-            (has_script && !may_write && watched.is_empty()).then(|| Moment::until(deadline, user));
+        // Without changes or watched keys, reads can show that what a command has seen was true at one moment.
+        let only_reads = (has_script || is_one_command) && !may_write && watched.is_empty();
+        let mut moment = only_reads.then(|| Moment::new(user, reads, deadline));
         let mut plan = loop {
             if !missing.is_empty() {
                 if has_script && (known.len() > SCRIPT_KEYS_MAX || Instant::now() >= deadline) {
@@ -134,10 +136,12 @@ impl Connection {
                 Ok(mut plan) => {
                     let Some(moment) = &mut moment else { break plan };
                     let seen = &mut plan.transaction.conditions;
-                    match Box::pin(moment.find(self, seen, reads, &mut known)).await? {
-                        Found::AsSeen => seen.clear(),
-                        Found::Changed => continue,
-                        Found::NeedsEntry => {}
+                    let keys = Vec::from_iter(seen.iter().map(|seen| seen.key.clone()));
+                    if Box::pin(self.find_moment(moment, &keys, &mut known)).await? {
+                        if seen.iter().any(|seen| known[&seen.key].version() != seen.version) {
+                            continue;
+                        }
+                        seen.clear();
                     }
                     break plan;
                 }
@@ -145,11 +149,9 @@ impl Connection {
                 Err(Stop::Failed(failure)) => return Err(failure),
             }
         };
-        // One command that only reads says of each key what it was at a moment of its own. Anything else must have been
-        // true at one moment.
+        // Several reads without changes need an entry, which shows that they were true at one moment.
         let Transaction { conditions, ops } = &mut plan.transaction;
-        let is_true = conditions.len() <= 1 || !may_write && is_one_command;
-        if ops.is_empty() && watched.is_empty() && is_true {
+        if ops.is_empty() && watched.is_empty() && conditions.len() <= 1 {
             conditions.clear();
         }
         if !add_watched(conditions, watched) {
@@ -160,6 +162,22 @@ impl Connection {
         }
         one_partition(plan.transaction.keys().chain(known.keys().take(1)))?;
         Ok(Prepared::new(plan, known))
+    }
+
+    /// Returns `false` if an entry has to confirm that `keys` were as they are known.
+    async fn find_moment(
+        &mut self,
+        moment: &mut Moment<'_>,
+        keys: &[Bytes],
+        known: &mut BTreeMap<Bytes, Known>,
+    ) -> Result<bool, Failure> {
+        if moment.find(self, keys, known, ROUNDS_BEFORE_ENTRY).await? {
+            return Ok(true);
+        }
+        match self.check_writer().await {
+            Err(Error::PermissionDenied { .. }) => moment.find(self, keys, known, usize::MAX).await,
+            checked => Ok(checked.map(|()| false)?),
+        }
     }
 
     /// Makes the changes that were prepared for these jobs.
@@ -196,7 +214,6 @@ impl Connection {
                 let written = Written {
                     partition,
                     at,
-                    copies: response.copies,
                     uncommitted,
                 };
                 Outcome::Answered(answers, Some(written))
@@ -233,7 +250,8 @@ impl Connection {
 /// Puts the watched keys before the other conditions, so that each key has one. `false` if one has been seen
 /// to have changed.
 fn add_watched(conditions: &mut Vec<Condition>, watched: &[Condition]) -> bool {
-    let versions = BTreeMap::from_iter(watched.iter().map(|watched| (&watched.key, watched.version)));
+    let version = |watched: &Condition| watched.version.filter(|id| Absence::of(*id).is_none());
+    let versions = BTreeMap::from_iter(watched.iter().map(|watched| (&watched.key, version(watched))));
     let is_unchanged = conditions
         .extract_if(.., |seen| versions.contains_key(&seen.key))
         .all(|seen| versions[&seen.key] == seen.version);

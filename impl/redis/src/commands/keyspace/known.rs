@@ -2,7 +2,7 @@
 //! them.
 
 use katakv_client::client::GetResponse;
-use katakv_core::{Bytes, EntryId};
+use katakv_core::{Bytes, EntryId, NodeId};
 use katakv_listener::capacity::budget::Share;
 use std::sync::Arc;
 
@@ -27,14 +27,18 @@ pub(crate) struct Outline {
     pub(crate) expires_ms: Option<u64>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct Known {
     /// Its outline and version, unless it does not exist.
     found: Option<(Outline, EntryId)>,
     /// Its bytes, with the memory that they take from the budget for replies.
     kept: Option<(Bytes, Option<Arc<Share>>)>,
-    /// The state that was read.
+    /// The last state that is known to have had the key like this.
     pub(super) at: EntryId,
+    /// The first such state: the key's version, or the state in which it was found absent.
+    pub(super) since: EntryId,
+    /// The replica that has answered.
+    pub(super) node: NodeId,
 }
 
 impl Value {
@@ -42,6 +46,19 @@ impl Value {
         Outline {
             length: self.bytes.len(),
             expires_ms: self.expires_ms,
+        }
+    }
+}
+
+/// A key that is absent.
+impl Default for Known {
+    fn default() -> Known {
+        Known {
+            found: None,
+            kept: None,
+            at: EntryId::ZERO,
+            since: EntryId::ZERO,
+            node: NodeId(0),
         }
     }
 }
@@ -56,6 +73,8 @@ impl Known {
             found: outline.zip(response.version),
             kept: response.value.map(|bytes| (bytes, memory.map(Arc::new))),
             at: response.at,
+            since: response.version.unwrap_or(response.at),
+            node: response.node,
         }
     }
 

@@ -4,7 +4,7 @@
 //! - `view.rs`: what a command sees; `reads.rs` gets that as `known.rs`, and `moment.rs` as of one moment
 //! - `jobs.rs`: what several commands do together; `attempt.rs` makes one entry of it, for as long as `deadline.rs` allows
 //! - `lanes.rs`: connections share entries; `turns.rs`: servers share a hot slot
-//! - `batches.rs`: pipelines; `split.rs`: commands whose keys are in several partitions
+//! - `batches.rs`: pipelines; `split.rs`: commands whose keys are in several partitions; `snapshot.rs`: `MGET`
 
 mod attempt;
 mod batches;
@@ -14,6 +14,7 @@ mod known;
 mod lanes;
 mod moment;
 mod reads;
+mod snapshot;
 mod split;
 mod turns;
 mod view;

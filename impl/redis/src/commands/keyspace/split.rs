@@ -1,5 +1,6 @@
 //! Commands with many keys, which may be in several partitions. Each partition gets its part of the command as
-//! one transaction, or several if there are many keys. There is no moment at which all of them are executed.
+//! one transaction, or several if there are many keys. There is no moment at which all of them are executed, so `MSET`
+//! is split only with the setting `split_transactions`.
 
 use super::batches::Whole;
 use super::{Batches, Call, one_partition};
@@ -20,11 +21,11 @@ use std::collections::BTreeMap;
 /// What the answers to the parts of a command are together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Combine {
-    /// Their sum.
+    /// Their sum. Such a command may go key by key.
     Sum,
-    /// `OK`.
+    /// `OK`. Such a command is atomic.
     Ok,
-    /// One list, in the order of the keys.
+    /// One list, in the order of the keys. Such a command reads one moment.
     List,
 }
 
@@ -41,10 +42,18 @@ impl Connection {
     /// Executes a command with many keys: its parts in different partitions at the same time.
     pub(crate) async fn execute_split(&mut self, call: Call, combine: Combine) -> Result<Answer, Failure> {
         check_lengths(&call)?;
-        let (mut batches, parts) = (
-            Batches::default(),
-            parts(&call.words, call.command.keys.step.into()),
-        );
+        if combine == Combine::List {
+            return self.read_at_one_moment(&call).await;
+        }
+        let parts = parts(&call.words, call.command.keys.step.into());
+        if combine == Combine::Ok && parts.len() > 1 && !self.gateway.settings.split_transactions {
+            one_partition(call.keys()).map_err(Failure::or_split)?;
+            return Err(Failure::error(
+                "refused: the command changes more than one transaction may. Split it",
+            )
+            .or_split());
+        }
+        let mut batches = Batches::default();
         for (place, (partition, part)) in parts.iter().enumerate() {
             batches.push(*partition, place, part.of(&call));
         }

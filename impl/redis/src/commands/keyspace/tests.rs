@@ -1,6 +1,6 @@
 use super::batches::first_jobs;
 use super::jobs::{self, Kind, Plan};
-use super::moment::are_of_one_moment;
+use super::moment::Moment;
 use super::*;
 use crate::commands::{self, Run};
 use crate::connection::tests::connect;
@@ -72,7 +72,7 @@ fn each_job_has_its_own_answer_and_each_key_one_change() {
             "SET a 70 KEEPTTL",
             1,
         ),
-        ("SET a 1;EXPIRE a 5;INCR a", "+OK :1 :2", "SET a 2 PXAT 6000", 0),
+        ("SET a 1;EXPIRE a 5;INCR a", "+OK :1 :2", "SET a 2 PX 5000", 0),
         ("DEL a;INCR a;SET a 2 NO", ":1 :1 -ERR syntax error", "SET a 1", 1),
         ("SETNX b 1;SETNX b 2;SETNX a 3", ":1 :0 :0", "SET b 1", 2),
         ("SET a 1 PXAT 1000;GET a", "+OK $-1", "DEL a", 0),
@@ -271,12 +271,11 @@ fn a_pipeline_shares_an_entry_up_to_another_partition_or_the_read_of_another_key
 fn reads_are_of_one_moment_if_one_state_had_all_their_values() {
     for (absent_at, is_one) in [(2, false), (3, true), (5, true), (6, false)] {
         let mut known = known(id(1, 5));
-        known.get_mut(&"b".into()).unwrap().at = id(1, absent_at);
-        assert_eq!(
-            are_of_one_moment(&Vec::from_iter(known.keys()), &known),
-            is_one,
-            "{absent_at}"
-        );
+        known.insert("b".into(), read(None, id(1, absent_at)));
+        let user = Default::default();
+        let moment = Moment::new(&user, crate::Reads::Leader, tokio::time::Instant::now());
+        let keys = Vec::from_iter(known.keys().cloned());
+        assert_eq!(moment.behind(&keys, &known).is_empty(), is_one, "{absent_at}");
     }
 }
 

@@ -4,6 +4,7 @@ use super::*;
 use crate::settings::Reads;
 use katakv_core::{AckLevel, Condition, LostRange};
 use katakv_policy::connection::{Observation, Positions};
+use katakv_wire::local_leaders::LocalLeaders;
 use katakv_wire::session::Session;
 use katakv_wire::wire::{ClusterId, PartitionStatus, Status};
 
@@ -31,13 +32,17 @@ fn connect_to_node() -> Connection {
         .map(|address| address.parse().unwrap())
         .into();
     let (gateway, own) = (Arc::get_mut(&mut connection.gateway).unwrap(), NodeId(0));
-    gateway.nodes = Some(RedisNodes { own, addresses });
+    let leaders = Arc::<LocalLeaders>::default();
     for partition in Partition::all() {
-        gateway
-            .cluster
-            .leaders
-            .set(partition, Some(NodeId(partition.0.min(1))));
+        let leader = Some(NodeId(partition.0.min(1)));
+        gateway.cluster.leaders.set(partition, leader);
+        leaders.update(partition, |local| local.leader = leader);
     }
+    gateway.nodes = Some(RedisNodes {
+        own,
+        addresses,
+        leaders,
+    });
     connection
 }
 
@@ -87,41 +92,15 @@ async fn watched_keys_are_something_to_lose_and_so_is_a_session_that_the_setting
 
 /// The model has no read after `RESET`.
 #[tokio::test]
-async fn a_reset_forgets_the_floor_of_each_partition_and_keeps_its_write() {
+async fn a_reset_forgets_the_floor_and_the_write_of_each_partition() {
     let (mut connection, _) = connect(None);
     let at = "e1:7".parse().unwrap();
     for partition in Partition::all() {
-        connection.observe(&connection.user, partition, Observation::Committed(at, 2));
+        connection.observe(&connection.user, partition, Observation::Committed(at));
     }
     connection.reset();
-    let expected = Positions {
-        written_by_others: vec![at],
-        lagging: 1,
-        lagging_last: 1,
-        is_reset: true,
-        ..Positions::default()
-    };
     for partition in Partition::all() {
-        assert_eq!(*connection.positions(partition), expected);
-    }
-}
-
-/// No node answers here, so no follower counts as connected.
-#[tokio::test(start_paused = true)]
-async fn wait_after_reset_needs_no_node_for_writes_with_enough_known_copies() {
-    let at = "e1:7".parse().unwrap();
-    for (copies, wait, followers) in [
-        (&[][..], "WAIT 1 100", 0),
-        (&[3], "WAIT 2 100", 2),
-        (&[2, 3], "WAIT 1 100", 1),
-        (&[3, 2], "WAIT 2 100", 0),
-    ] {
-        let (mut connection, _) = connect(None);
-        for (partition, copies) in Partition::all().zip(copies) {
-            connection.observe(&connection.user, partition, Observation::Committed(at, *copies));
-        }
-        connection.ask("RESET").await;
-        assert_eq!(connection.ask(wait).await, format!(":{followers}"), "{copies:?}");
+        assert_eq!(*connection.positions(partition), Positions::default());
     }
 }
 
@@ -184,6 +163,18 @@ async fn a_node_names_the_leader_and_lists_as_replicas_only_nodes_that_lead_noth
     let info = connection.ask("CLUSTER INFO").await;
     for part in ["state:fail", "slots_fail:16384 cluster_known_nodes:3"] {
         assert!(info.contains(part), "{info}");
+    }
+}
+
+/// The former leader has named n1 as its successor, which may still send clients back.
+#[tokio::test]
+async fn a_node_sends_no_client_to_a_leader_that_its_replica_does_not_follow() {
+    let connection = connect_to_node();
+    let get = ["GET", "foo"].map(Bytes::from);
+    for (leader, is_moved) in [(Some(NodeId(1)), true), (Some(NodeId(0)), false), (None, false)] {
+        let leaders = &connection.gateway.nodes.as_ref().unwrap().leaders;
+        leaders.update(Partition::of_key(b"foo"), |local| local.leader = leader);
+        assert_eq!(connection.find(&get).is_err(), is_moved, "{leader:?}");
     }
 }
 

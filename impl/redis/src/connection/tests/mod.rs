@@ -121,7 +121,7 @@ async fn only_a_client_at_work_keeps_its_place_from_others() {
     ] {
         let (mut connection, capacity) = connect(credentials);
         let written = EntryId::new(Epoch(1), Index(5));
-        connection.observe(&connection.user, Partition(0), Observation::Committed(written, 2));
+        connection.observe(&connection.user, Partition(0), Observation::Committed(written));
         let (mut client, requests) = io::duplex(1 << 10);
         let (outbox, _writing) = outbox::open(Box::new(io::sink()));
         let sending = async {
@@ -157,6 +157,7 @@ async fn only_the_replicas_of_a_partition_have_its_slots_the_leader_first() {
     let gateway = Arc::get_mut(&mut connection.gateway).unwrap();
     gateway.cluster = cluster;
     gateway.nodes = Some(RedisNodes {
+        leaders: Arc::default(),
         own: NodeId(0),
         addresses,
     });
@@ -272,7 +273,7 @@ async fn a_client_that_does_not_read_loses_the_memory_of_a_fork_too() {
 async fn what_a_fork_writes_counts_for_its_connection() {
     let (connection, _capacity) = connect(None);
     let (fork, at) = (connection.fork(), EntryId::new(Epoch(1), Index(5)));
-    fork.observe(&fork.user, Partition(0), Observation::Committed(at, 2));
+    fork.observe(&fork.user, Partition(0), Observation::Committed(at));
     assert_eq!(connection.positions(Partition(0)).written, [at]);
     assert_eq!(connection.user.session().seen(Partition(0)), at);
 }

@@ -3,6 +3,7 @@
 use super::*;
 use katakv_client::client::ClientOptions;
 use katakv_core::{EntryId, NodeId, Refusal, Reply, RequestBody};
+use katakv_listener::bounds::STOP_PATIENCE;
 use katakv_listener::capacity::ConnectionBounds;
 use katakv_listener::capacity::counters::BoundCounters;
 use katakv_wire::Address;
@@ -191,7 +192,7 @@ async fn a_backlog_ends_at_the_deadline_of_its_reads() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_router_that_stops_answers_what_it_has_begun_and_waits_for_the_client_to_close() {
+async fn a_router_that_stops_answers_what_it_has_begun_and_waits_briefly_for_the_client_to_close() {
     let (router, _) = router(2, 16);
     let mut client = send_reads(&router, 1, 2).await;
     sleep(READ_TAKES / 2).await;
@@ -199,7 +200,19 @@ async fn a_router_that_stops_answers_what_it_has_begun_and_waits_for_the_client_
     assert_values(&mut client, 2, 16).await;
     assert_eq!(next_reply(&mut client).await, ClientReply::GoAway);
     // On a slow link the replies are still on their way, however silent the client is.
-    let closed = frame::read::<ServerFrame>(&mut client);
-    let patience = katakv_node::bounds::DRAIN_TIMEOUT;
-    assert!(tokio::time::timeout(patience, closed).await.is_err());
+    let began = Instant::now();
+    assert_matches!(frame::read::<ServerFrame>(&mut client).await, Ok(None));
+    assert_eq!(began.elapsed(), STOP_PATIENCE);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_router_that_stops_does_not_wait_for_a_client_that_does_not_read() {
+    let (router, _) = router(4, LARGE - 100);
+    let _client = send_reads(&router, 1, 4).await;
+    sleep(2 * READ_TAKES).await;
+    let connections = || Arc::strong_count(&router) - 1;
+    assert_ne!(connections(), 0);
+    router.closing.begin();
+    sleep(STOP_PATIENCE + READ_TAKES).await;
+    assert_eq!(connections(), 0);
 }

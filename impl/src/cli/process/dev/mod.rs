@@ -57,7 +57,7 @@ pub(crate) struct Args {
     /// --data
     #[arg(long)]
     tls: bool,
-    /// Accept MULTI of Redis with keys of several partitions, as `redis.split_transactions` does. Caches need this
+    /// Accept MULTI and MSET of Redis with keys of several partitions, as `redis.split_transactions` does. Caches need this
     #[arg(long)]
     split_transactions: bool,
 }

@@ -195,7 +195,7 @@ async fn a_command_with_keys_in_all_partitions_is_refused_as_a_whole() {
 /// The Redis port goes beyond these by itself, so the native client meets them.
 #[tokio::test]
 async fn extensions_and_pages_have_limits_that_the_redis_port_does_not_show() {
-    let (nodes, _router, address) = start("").await;
+    let (nodes, _router, address) = start("redis.split_transactions = true").await;
     let mut client = RedisClient::connect(address).await;
     let native = nodes.client(ClientOptions {
         timeout: TEST_TIMEOUT,

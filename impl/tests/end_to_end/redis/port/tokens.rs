@@ -24,7 +24,7 @@ WITH T9 RESET; WITH T9 WITH T9 GET a; WITH T9 GET; WITH T9 | ERR*; ERR*; ERR wro
 WITH T49 KATAKV SESSION T3; WITH T13 KATAKV SESSION T9 | [OK T49]; [OK T19]
 KATAKV SESSION T13; KATAKV SESSION T29; GET a; GET a | OK; LOST*e2:7*; LOST*e1:7*; v
 KATAKV SESSION BOTH; MGET a b; MGET a b | OK; LOST*Also: LOST*; [v v]
-WITH T19 MSET a 1 b 2 | [LOST*executed for the other keys*
+WITH T19 DEL a b | [LOST*executed for the other keys*
 COMMAND GETKEYS WITH T9 MSET a 1 b 2 | [a b]";
 
 fn with_tokens(text: &str) -> Vec<String> {
@@ -84,7 +84,7 @@ async fn wait_reports_each_lost_write_once() {
         ("NEW SET a 1; WAIT 1 50; NEW SET a 2; WAIT 1 50", "LOST 2"),
         ("NEW SET a 1; PING; NEW SET a 2; WAIT 1 50; WAIT 1 50", "LOST 2"),
         ("SET a 1; PING; SET a 2; WAIT 1 50; WAIT 1 50", "LOST 2"),
-        ("NEW SET a 1; PING; WITH T1 GET a; WAIT 1 50; WAIT 1 50", "LOST 0"),
+        ("NEW SET a 1; PING; WITH T1 GET a; WAIT 1 50; WAIT 1 50", "LOST 2"),
     ] {
         let (first, index) = ("e1:7".parse().unwrap(), AtomicU64::new(7));
         let node = FakeNode::start(0, move |request, _| {

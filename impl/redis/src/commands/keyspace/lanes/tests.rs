@@ -55,7 +55,6 @@ fn committed(partition: Partition, at: EntryId) -> Option<Written> {
     Some(Written {
         partition,
         at,
-        copies: 2,
         uncommitted: None,
     })
 }

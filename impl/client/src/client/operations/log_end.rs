@@ -1,0 +1,39 @@
+//! Finds the last entry of a leader's log, with requests that any node forwards.
+
+use super::Client;
+use super::keys::any_key_in;
+use katakv_core::{AckLevel, EntryId, Partition, Reply, RequestBody, Sound};
+use katakv_policy::connection::ConnectionRules;
+use katakv_wire::session::Session;
+use katakv_wire::wire::Error;
+use std::time::Duration;
+use tokio::time::timeout;
+
+impl Client {
+    /// An entry of the leader's log that is no older than any write which this leader has acknowledged, at whichever level.
+    pub async fn log_end(&self, partition: Partition) -> Result<EntryId, Error> {
+        let found = timeout(self.timeout(), self.search_log_end(partition)).await;
+        found.unwrap_or_else(|_| Err(Error::unanswered("no leader has said where its log ends", false)))
+    }
+
+    async fn search_log_end(&self, partition: Partition) -> Result<EntryId, Error> {
+        let client = self.waiting_at_most(Duration::ZERO);
+        'leader: loop {
+            let committed = self
+                .get_newest(&mut Session::default(), any_key_in(partition))
+                .await?;
+            let mut search = Sound.log_end(committed.at);
+            while let Some(at) = search.question() {
+                let level = AckLevel::Leader;
+                let response = client
+                    .request(None, partition, &RequestBody::AwaitLevel { at, level })
+                    .await?;
+                if response.node != committed.node || matches!(response.reply, Reply::Lost(_)) {
+                    continue 'leader;
+                }
+                search.answer(at, !matches!(response.reply, Reply::NotYet { copies: 0, .. }));
+            }
+            return Ok(search.held);
+        }
+    }
+}

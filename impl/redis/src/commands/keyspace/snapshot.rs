@@ -1,0 +1,106 @@
+//! `MGET`: reads keys of any partitions as they all were at one moment.
+//!
+//! Partitions have no common order. So each is read, and then each leader is asked whether those keys are still the same.
+//! If they are, all of them were true between the two rounds. One partition needs no second round, if it is read between
+//! those of the others. So the keys of one partition may change all the time.
+
+use super::moment::{Moment, changing_too_fast};
+use super::{Call, Connection, Detail, Known, Stop, View};
+use crate::answer::Answer;
+use crate::commands::user::User;
+use crate::failure::Failure;
+use crate::settings::Reads;
+use futures_util::future::join_all;
+use katakv_core::{Bytes, Partition};
+use std::collections::{BTreeMap, BTreeSet};
+use tokio::time::Instant;
+
+/// After so many rounds, a search across partitions goes on only for a fifth of the request timeout.
+const ROUNDS_MIN: usize = 8;
+
+/// The keys of one partition.
+struct Part {
+    partition: Partition,
+    keys: Vec<Bytes>,
+    known: BTreeMap<Bytes, Known>,
+}
+
+impl Connection {
+    pub(super) async fn read_at_one_moment(&mut self, call: &Call) -> Result<Answer, Failure> {
+        let keys = BTreeSet::from_iter(call.keys().map(|key| (Partition::of_key(key), key)));
+        let keys = Vec::from_iter(keys);
+        let parts = keys.chunk_by(|one, next| one.0 == next.0).map(|keys| Part {
+            partition: keys[0].0,
+            keys: keys.iter().map(|(_, key)| (*key).clone()).collect(),
+            known: BTreeMap::new(),
+        });
+        let mut parts = Vec::from_iter(parts);
+        let began = Instant::now();
+        of_all(
+            join_all(
+                parts
+                    .iter_mut()
+                    .map(|part| self.read_part(&call.user, part, began)),
+            )
+            .await,
+        )?;
+        // Session reads follow no order in time, and split transactions have none to keep.
+        if parts.len() > 1 && self.reads == Reads::Leader && !self.gateway.settings.split_transactions {
+            self.align(&call.user, &mut parts, began).await?;
+        }
+        let known = BTreeMap::from_iter(parts.into_iter().flat_map(|part| part.known));
+        match (call.run)(&mut View::new(&known, false, self.gateway.now_ms()), &call.words) {
+            Ok(answer) => self.keep_answer(answer, known),
+            Err(Stop::Failed(failure)) => Err(failure),
+            Err(Stop::Missing(_)) => unreachable!("all its keys were read"),
+        }
+    }
+
+    async fn read_part(&self, user: &User, part: &mut Part, began: Instant) -> Result<(), Failure> {
+        let keys = part.keys.iter().map(|key| (key.clone(), Detail::Value));
+        self.load(user, keys.collect(), self.reads, &mut part.known)
+            .await?;
+        let mut moment = Moment::new(user, self.reads, began + self.client.timeout());
+        moment.find(self, &part.keys, &mut part.known, usize::MAX).await?;
+        Ok(())
+    }
+
+    /// Reads again until all `parts` were true at the same time.
+    async fn align(&self, user: &User, parts: &mut [Part], began: Instant) -> Result<(), Failure> {
+        let mut restless = None;
+        for round in 0.. {
+            if round >= ROUNDS_MIN && began.elapsed() >= self.client.timeout() / 5 {
+                break;
+            }
+            if let Some(part) = parts.iter_mut().find(|part| Some(part.partition) == restless) {
+                self.refresh(user, part, began).await?;
+            }
+            let others = parts.iter_mut().filter(|part| Some(part.partition) != restless);
+            let changed = of_all(join_all(others.map(|part| self.refresh(user, part, began))).await)?;
+            restless = changed.into_iter().flatten().next();
+            if restless.is_none() {
+                return Ok(());
+            }
+        }
+        Err(changing_too_fast())
+    }
+
+    /// Brings `part` up to its leader's present state. Returns its partition if one of its keys has changed.
+    async fn refresh(
+        &self,
+        user: &User,
+        part: &mut Part,
+        began: Instant,
+    ) -> Result<Option<Partition>, Failure> {
+        let mut moment = Moment::new(user, Reads::Leader, began + self.client.timeout());
+        moment.not_before = self.get(user, part.partition, None, Reads::Leader).await?.at;
+        moment.find(self, &part.keys, &mut part.known, usize::MAX).await?;
+        Ok(moment.has_changed.then_some(part.partition))
+    }
+}
+
+/// The results of all partitions, or one error with all their losses.
+fn of_all<T>(results: Vec<Result<T, Failure>>) -> Result<Vec<T>, Failure> {
+    let failures = results.iter().filter_map(|result| result.as_ref().err().cloned());
+    Failure::of_parts(failures.collect()).map_or_else(|| results.into_iter().collect(), Err)
+}
