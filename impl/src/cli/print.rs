@@ -13,6 +13,19 @@ pub(crate) fn result(text: impl Display) -> Result<Code, CliError> {
     bytes(printable(&text.to_string()).as_bytes())
 }
 
+/// Prints JSON. The control characters that JSON allows in a string are escaped too, so a parser gets them back.
+pub(crate) fn json(value: &serde_json::Value) -> Result<Code, CliError> {
+    let mut text = String::new();
+    for char in value.to_string().chars() {
+        if char.is_control() {
+            text += &format!("\\u{:04x}", u32::from(char));
+        } else {
+            text.push(char);
+        }
+    }
+    bytes(text.as_bytes())
+}
+
 /// Prints bytes as they are, and a newline.
 pub(crate) fn bytes(bytes: &[u8]) -> Result<Code, CliError> {
     let mut stdout = std::io::stdout().lock();

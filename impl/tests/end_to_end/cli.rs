@@ -145,7 +145,8 @@ async fn lost_is_4_until_it_is_forgotten() {
 async fn what_the_session_has_not_seen_cannot_be_forgotten() {
     let node = FakeNode::replying(0, [Reply::Lost(lost(1, 6, 7)), value(1, 5)]).await;
     let cli = Cli::with_nodes(node.as_all_nodes());
-    cli.run("get k --forget-lost", 4).await;
+    let empty = Session::default();
+    cli.run(&format!("get k --token {empty} --forget-lost"), 4).await;
     assert_eq!(node.requests().len(), 1);
 }
 

@@ -24,6 +24,11 @@ pub(crate) struct SessionArgs {
 }
 
 impl SessionArgs {
+    /// Whether the command names a session.
+    pub(crate) fn is_given(&self) -> bool {
+        self.session.is_some() || self.token.is_some()
+    }
+
     /// Runs `operation` under the session, stores the session, and prints the result.
     ///
     /// The session is stored first, so that whatever was printed is in it, even if the process is killed in

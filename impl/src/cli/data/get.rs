@@ -1,6 +1,6 @@
 //! `get`: a session read, a linearizable read or a stale read of one key.
 
-use super::ReadArgs;
+use super::{ReadArgs, needs_leader, set_bytes};
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::GetResponse;
@@ -12,9 +12,13 @@ use serde_json::{Value, json};
 ///
 /// Prints the value to stdout. Prints its version, the position that was read and the node that answered to
 /// stderr. Exit code 3 if the key has no value.
+///
+/// The read includes every write that any client saw acknowledged at level `quorum` or `all`. With a session, it includes
+/// what that session has seen, and any replica may answer. With --stale, it also prints how far the replica is behind.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
+  katakv get greeting
   katakv get greeting --session s.txt
   katakv get greeting --token kv1:...
   katakv get greeting --linearizable
@@ -24,14 +28,10 @@ Examples:
 pub(crate) struct Args {
     /// The key
     key: String,
-    /// See every write that any client saw acknowledged at level `quorum` or `all`, not only the session's
-    /// own. Only the leader can answer, after a follower has confirmed that it still leads
-    #[arg(long, conflicts_with = "prefer")]
+    /// Include the writes of all clients, as without a session. Only the leader can answer, after a follower has
+    /// confirmed that it still leads
+    #[arg(long, conflicts_with_all = ["prefer", "stale"])]
     linearizable: bool,
-    /// Take the value of the first replica that answers, however old it is, and print how far it is behind.
-    /// Works without a leader. The session is neither used nor changed
-    #[arg(long, conflicts_with_all = ["linearizable", "session", "token", "forget_lost"])]
-    stale: bool,
     #[command(flatten)]
     read: ReadArgs,
 }
@@ -39,7 +39,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let client = args.read.target.client(args.read.prefer)?;
     let key = args.key.as_str();
-    if args.stale {
+    if args.read.stale {
         let got = client.get_stale(key).await?;
         let entries = if got.lag == 1 { "entry" } else { "entries" };
         let role = match got.leader {
@@ -59,10 +59,17 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         return print(&args, found, age, json);
     }
     let get = async |session: &mut Session| {
-        Ok(match args.linearizable {
-            true => client.get_linearizable(session, key).await?,
-            false => client.get(session, key).await?,
-        })
+        if args.linearizable || args.read.is_linearizable() {
+            let newest = client
+                .get_linearizable(session, key)
+                .await
+                .map_err(needs_leader)?;
+            if args.read.prefer.is_none() {
+                return Ok(newest);
+            }
+            // The session now has the leader's position, which the preferred replica must reach.
+        }
+        Ok(client.get(session, key).await?)
     };
     let print = |found, session: &Session| {
         let token = session.to_string();
@@ -82,11 +89,14 @@ fn print(args: &Args, found: GetResponse, note: String, mut json: Value) -> Resu
     };
     if args.read.json {
         json["key"] = args.key.as_str().into();
-        json["value"] = found.value.map(|value| value.to_string()).into();
+        match &found.value {
+            Some(value) => set_bytes(&mut json, "value", value),
+            None => json["value"] = Value::Null,
+        }
         json["version"] = version.into();
         json["at"] = at.to_string().into();
         json["node"] = node.to_string().into();
-        return print::result(json).map(|_| code);
+        return print::json(&json).map(|_| code);
     }
     let partition = Partition::of_key(args.key.as_bytes());
     print::note(format_args!("{at} of {partition}, from {node}"));

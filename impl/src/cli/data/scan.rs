@@ -1,9 +1,10 @@
 //! `scan`: all keys with a prefix.
 
-use super::ReadArgs;
+use super::{ReadArgs, needs_leader, set_bytes};
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_client::client::Cursor;
+use katakv_client::client::{Cursor, any_key_in};
+use katakv_core::Partition;
 use katakv_core::limits::SCAN_KEYS_MAX;
 use katakv_wire::session::Session;
 use serde_json::json;
@@ -14,7 +15,10 @@ use serde_json::json;
 ///
 /// Keys are spread over the partitions by a hash: the output is sorted within a partition, not as a whole.
 /// Each partition is read in pages, and each page shows one state of the partition. A write during the scan
-/// may be missing. With a session, each page includes what the session has seen of its partition.
+/// may be missing.
+///
+/// The scan includes every write that was acknowledged at level `quorum` or `all` before it began. With a session, it
+/// includes what that session has seen.
 ///
 /// If there are more than --limit keys, a cursor for the next scan is printed to stderr.
 #[derive(Debug, clap::Args)]
@@ -23,6 +27,7 @@ Examples:
   katakv scan user.
   katakv scan user. --limit 100 --session s.txt
   katakv scan user. --limit 100 --cursor kvc1:...
+  katakv scan user. --stale
   katakv scan user. --json")]
 pub(crate) struct Args {
     /// What the keys begin with; "" for all keys
@@ -42,17 +47,28 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let client = args.read.target.client(args.read.prefer)?;
     let mut cursor = args.cursor;
     let mut left = args.limit.unwrap_or(u64::MAX);
+    let is_linearizable = args.read.is_linearizable();
     let scan = async |session: &mut Session| {
+        let mut caught_up = None;
         loop {
+            let partition = cursor.as_ref().map_or(Partition(0), |cursor| cursor.partition);
+            if is_linearizable && caught_up.replace(partition) != Some(partition) {
+                // The session learns how far the leader is. From then on any replica may answer.
+                let newest = client.get_linearizable(session, any_key_in(partition)).await;
+                newest.map_err(|error| after(needs_leader(error), cursor.as_ref()))?;
+            }
             let keys_max = left.min(SCAN_KEYS_MAX.into()) as u32;
             let page = client.scan(session, args.prefix.as_str(), cursor.as_ref(), keys_max);
             let page = page.await.map_err(|error| after(error.into(), cursor.as_ref()))?;
             for (key, found) in &page.items {
-                let (value, version) = (&found.value, found.version.to_string());
-                match *json {
-                    true => print::result(json!({ "key": key, "value": value, "version": version }))?,
-                    false => print::result(format_args!("{key}\t{value}"))?,
-                };
+                if *json {
+                    let mut line = json!({ "version": found.version.to_string() });
+                    set_bytes(&mut line, "key", key);
+                    set_bytes(&mut line, "value", &found.value);
+                    print::json(&line)?;
+                } else {
+                    print::result(format_args!("{key}\t{}", found.value))?;
+                }
             }
             left -= page.items.len() as u64;
             cursor = page.next;

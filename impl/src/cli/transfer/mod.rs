@@ -9,7 +9,7 @@
 mod deadlines;
 pub(crate) mod export;
 pub(crate) mod import;
-mod record;
+pub(crate) mod record;
 mod redis;
 mod survey;
 mod writer;

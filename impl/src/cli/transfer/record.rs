@@ -83,7 +83,7 @@ impl Record {
 }
 
 /// As text if it is that, or else as Base64.
-fn encode(bytes: &[u8]) -> (Option<String>, Option<String>) {
+pub(crate) fn encode(bytes: &[u8]) -> (Option<String>, Option<String>) {
     match str::from_utf8(bytes) {
         Ok(text) => (Some(text.to_owned()), None),
         Err(_) => (None, Some(BASE64_STANDARD.encode(bytes))),

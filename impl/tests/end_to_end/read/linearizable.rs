@@ -2,7 +2,7 @@
 
 use crate::{id, long_timeout, unused_address};
 use katakv::session::Session;
-use katakv_core::RequestBody;
+use katakv_core::{AckLevel, NodeId, RequestBody};
 use katakv_testkit::cli::Cli;
 use katakv_testkit::fake_node::{FakeNode, Reaction, value};
 use katakv_testkit::nodes::{Nodes, read};
@@ -23,8 +23,58 @@ async fn a_linearizable_read_includes_the_writes_of_a_later_leader() {
         .await;
     drop(paused);
     // The old leader may still think that it leads.
-    let got = nodes.cli().run("get k --linearizable", 0).await;
-    assert_eq!(got.stdout, "two\n");
+    for (command, printed) in [
+        ("get k", "two\n"),
+        ("get k --linearizable", "two\n"),
+        ("scan k", "k\ttwo\n"),
+    ] {
+        assert_eq!(nodes.cli().run(command, 0).await.stdout, printed);
+    }
+}
+
+#[tokio::test]
+async fn a_lone_node_answers_only_reads_that_ask_for_stale_data() {
+    let mut nodes = crate::support::cluster::settled().await;
+    nodes.put("k", "one").await;
+    nodes.cli().run("get k --prefer 2", 0).await.notes("from n2");
+    nodes.kill(NodeId(0));
+    nodes.kill(NodeId(1));
+    let cli = Cli::with_nodes(nodes.addresses);
+    for command in ["get k", "get k --prefer 2", "scan k"] {
+        let refused = cli.run(&format!("{command} --timeout-ms 300"), 5).await;
+        refused.notes("--stale");
+        cli.run(&format!("{command} --stale --timeout-ms 60000"), 0)
+            .await
+            .prints("one");
+    }
+}
+
+#[tokio::test]
+async fn a_json_parser_gets_the_stored_bytes() {
+    let nodes = Nodes::start().await;
+    let (client, text) = (nodes.client(long_timeout()), "Zo\u{eb} \"\\\n\u{9b}");
+    for (key, bytes, field, expected) in [
+        ("a", text.as_bytes(), "value", text),
+        ("b", b"\xff", "value_base64", "/w=="),
+    ] {
+        client
+            .put(&mut Session::default(), key, bytes, AckLevel::Quorum)
+            .await
+            .unwrap();
+        for command in ["get", "scan"] {
+            let printed = nodes
+                .cli()
+                .run(&format!("{command} {key} --json"), 0)
+                .await
+                .stdout;
+            let json: serde_json::Value = serde_json::from_str(&printed).unwrap();
+            assert_eq!(
+                (&json["key"], &json[field]),
+                (&key.into(), &expected.into()),
+                "{command}"
+            );
+        }
+    }
 }
 
 #[tokio::test]
