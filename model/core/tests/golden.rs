@@ -56,6 +56,7 @@ scripts! {
     commit_figure_8
     commit_without_the_leaders_disk
     compaction
+    copies_in_touch
     delete
     election
     election_epoch_before_index

@@ -58,8 +58,13 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
                 newest.map_err(|error| after(needs_leader(error), cursor.as_ref()))?;
             }
             let keys_max = left.min(SCAN_KEYS_MAX.into()) as u32;
-            let page = client.scan(session, args.prefix.as_str(), cursor.as_ref(), keys_max);
-            let page = page.await.map_err(|error| after(error.into(), cursor.as_ref()))?;
+            let prefix = args.prefix.as_str();
+            let page = if args.read.stale {
+                client.scan_stale(prefix, cursor.as_ref(), keys_max).await
+            } else {
+                client.scan(session, prefix, cursor.as_ref(), keys_max).await
+            };
+            let page = page.map_err(|error| after(error.into(), cursor.as_ref()))?;
             for (key, found) in &page.items {
                 if *json {
                     let mut line = json!({ "version": found.version.to_string() });

@@ -4,6 +4,7 @@
 //! answer names. The replica keeps nothing between two pages, so the next page is from a newer state if
 //! entries were applied since. The session's token has its position, so no later page is older.
 
+use crate::limits::SCAN_BYTES_MAX;
 use crate::{Bytes, Versioned};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -22,6 +23,9 @@ pub struct Scan {
 }
 
 impl Scan {
+    /// The `bytes_max` of a scan that asks for stale data. A node of 0.9.0 takes it for an ordinary limit.
+    pub const STALE_BYTES_MAX: u32 = SCAN_BYTES_MAX.strict_sub(1);
+
     /// Whether the scan includes `key`.
     pub fn takes(&self, key: &[u8]) -> bool {
         key.starts_with(&self.prefix) && self.after.as_ref().is_none_or(|after| *key > **after)

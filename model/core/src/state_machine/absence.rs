@@ -140,3 +140,17 @@ fn possible_ops<'a>(transaction: Option<&Transaction>, ops: &'a [Op]) -> &'a [Op
         ops
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_marked_id_stands_for_an_absence() {
+        let id = |epoch| EntryId::new(Epoch(epoch), Index(7));
+        let (absence, marked) = (Absence { since: id(3) }, id(0x4100_0000_0000_0003));
+        assert_eq!((absence.id(), Absence::of(marked)), (marked, Some(absence)));
+        assert_eq!(Absence { since: marked }.id(), marked);
+        assert_eq!([3, u64::MAX].map(id).map(Absence::of), [None; 2]);
+    }
+}

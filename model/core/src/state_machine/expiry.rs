@@ -42,11 +42,13 @@ const DEADLINE_MARK: u8 = 0x44;
 impl Op {
     /// Sets a key until a fixed time, which does not move however late the request arrives. `now_ms` is earlier.
     pub fn put_until(key: Bytes, value: Bytes, deadline_ms: u64, now_ms: u64) -> Op {
+        let mut marked = deadline_ms.to_be_bytes();
+        marked[0] = DEADLINE_MARK;
         Op::PutWithTtl {
             key,
             value,
             ttl_ms: deadline_ms - now_ms,
-            since_ms: u64::from(DEADLINE_MARK) << 56 | deadline_ms,
+            since_ms: u64::from_be_bytes(marked),
         }
     }
 
@@ -166,5 +168,33 @@ impl<L: Log, S: Store> Node<L, S> {
         } else {
             first_ms
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn put(ttl_ms: u64, since_ms: u64) -> Op {
+        Op::PutWithTtl {
+            key: "k".into(),
+            value: "v".into(),
+            ttl_ms,
+            since_ms,
+        }
+    }
+
+    #[test]
+    fn a_ttl_begins_when_its_request_arrives_but_a_fixed_deadline_stays() {
+        let fixed = Op::put_until("k".into(), "v".into(), 5000, 1000);
+        assert_eq!(fixed, put(4000, 0x4400_0000_0000_0000 + 5000));
+        for (mut op, arrival_ms, ttl_ms) in [
+            (put(4000, 1000), 1300, 4000),
+            (fixed.clone(), 1300, 3700),
+            (fixed, 6000, 1),
+        ] {
+            op.start_ttl(|| arrival_ms);
+            assert_eq!(op, put(ttl_ms, arrival_ms));
+        }
     }
 }

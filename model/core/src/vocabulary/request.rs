@@ -298,6 +298,12 @@ mod tests {
     use super::*;
     use crate::{Condition, Entry, Epoch, Fate, Index, Payload, Reply, WriteId};
 
+    #[test]
+    fn each_level_has_one_more_copy() {
+        let levels = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All];
+        assert_eq!(levels.map(AckLevel::copies), [1, 2, 3]);
+    }
+
     /// What a client and a router must know of each kind of request to send it to the right node, and again if there
     /// is no reply.
     #[test]

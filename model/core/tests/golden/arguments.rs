@@ -127,6 +127,15 @@ impl FromStr for Asked {
                 );
                 RequestBody::Idempotent { write, level }
             }
+            ["stale", "scan", prefix] => RequestBody::Scan {
+                scan: Scan {
+                    prefix: prefix.into(),
+                    after: None,
+                    keys_max: 2,
+                    bytes_max: Scan::STALE_BYTES_MAX,
+                },
+                seen: EntryId::ZERO,
+            },
             ["scan", prefix] => scan(prefix, None, EntryId::ZERO),
             ["scan", prefix, seen] => scan(prefix, None, after(seen, "seen=")?.parse::<Id>()?.0),
             ["scan", prefix, key, seen] => {

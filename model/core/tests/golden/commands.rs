@@ -264,6 +264,9 @@ pub enum Command {
     /// Shows which requests would wait for an expiry if they arrived at a time: `arrive n0 1050 "get a"`.
     Arrive(Name, u64, Vec<Asked>),
 
+    /// How many copies of the entry at an index a leader can vouch for, if the isolated replicas are out of touch.
+    Copies(Name, u64),
+
     /// The replica after a crash now, for each prefix of its records that may survive.
     Survivors(Name),
 

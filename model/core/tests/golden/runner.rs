@@ -294,6 +294,15 @@ impl goldenscript::Runner for Runner {
                     self.print(&format!("{at} would submit {removal}"));
                 }
             }
+            Command::Copies(Name(at), index) => {
+                let in_touch = |node| !self.isolated.contains(&node);
+                let copies = self
+                    .cluster
+                    .replica(*at)
+                    .node
+                    .copies_in_touch(Index(*index), in_touch);
+                self.print(&format!("{at}: entry {index} is on {copies} in touch"));
+            }
             Command::Survivors(Name(at)) => self.survivors(*at),
             Command::Status(names) => {
                 for id in self.ids() {

@@ -41,11 +41,35 @@ impl Client {
         cursor: Option<&Cursor>,
         keys_max: u32,
     ) -> Result<ScanResponse, Error> {
+        self.scan_page(session, prefix.into(), cursor, keys_max, SCAN_BYTES_MAX)
+            .await
+    }
+
+    /// Like [`Client::scan`], but the page may be of any age, and may have keys whose deadline has passed. So it needs no leader.
+    pub async fn scan_stale(
+        &self,
+        prefix: impl Into<Bytes>,
+        cursor: Option<&Cursor>,
+        keys_max: u32,
+    ) -> Result<ScanResponse, Error> {
+        let session = &mut Session::default();
+        self.scan_page(session, prefix.into(), cursor, keys_max, Scan::STALE_BYTES_MAX)
+            .await
+    }
+
+    async fn scan_page(
+        &self,
+        session: &mut Session,
+        prefix: Bytes,
+        cursor: Option<&Cursor>,
+        keys_max: u32,
+        bytes_max: u32,
+    ) -> Result<ScanResponse, Error> {
         let scan = Scan {
-            prefix: prefix.into(),
+            prefix,
             after: cursor.and_then(|cursor| cursor.after.clone()),
             keys_max,
-            bytes_max: SCAN_BYTES_MAX,
+            bytes_max,
         };
         let body = |_: &Read, token: &Token| RequestBody::Scan {
             scan: scan.clone(),
