@@ -29,6 +29,7 @@ pub use settings::{Reads, RedisSettings};
 
 use commands::info::Statistics;
 use commands::keyspace::Lanes;
+use commands::listing::ToldAddresses;
 use commands::scripts::{Scripts, Threads};
 use cursors::Cursors;
 use katakv_client::client::{Client, Cluster};
@@ -59,6 +60,7 @@ pub struct Gateway {
     script_threads: Threads,
     lanes: Lanes,
     statistics: Statistics,
+    told_addresses: ToldAddresses,
     clock: Arc<Clock>,
     started: Instant,
     /// Names this process to clients of Redis Cluster.
@@ -89,6 +91,7 @@ impl Gateway {
             script_threads: Threads::default(),
             lanes: Lanes::default(),
             statistics: Statistics::default(),
+            told_addresses: ToldAddresses::default(),
             clock,
             started: Instant::now(),
             id: (0..5).map(|_| format!("{:08x}", rng.random::<u32>())).collect(),

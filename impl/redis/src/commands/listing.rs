@@ -3,11 +3,16 @@
 //! A client of Redis Cluster sends such a command to each master in turn, by a list of masters that may be old. If a
 //! partition changes its leader meanwhile, the client would miss it, or count it twice. So a node whose partitions have
 //! changed fails the command once on each connection. Libraries then ask for the masters again, and begin anew.
+//!
+//! A new connection does not show how old its client's list is. The list may lack a node that has become a master since. So
+//! a node that has lost a partition also tells each client address once, however much later it comes.
 
 use super::state::Connection;
 use crate::failure::{Code, Failure};
 use katakv_core::Partition;
-use std::collections::VecDeque;
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -16,6 +21,12 @@ const SWEEP_TIME: Duration = Duration::from_secs(10);
 
 /// How long a scan still lists a partition that this node has handed over. A scan of all masters can take long.
 const SCAN_TIME: Duration = Duration::from_mins(5);
+
+/// How many client addresses a node remembers. Those that it forgets are told again.
+const ADDRESSES_MAX: usize = 65_536;
+
+/// When each client address last got the error.
+pub(crate) type ToldAddresses = Mutex<BTreeMap<IpAddr, Instant>>;
 
 /// What a connection knows of the changes.
 #[derive(Clone, Copy, Debug)]
@@ -54,10 +65,13 @@ impl Connection {
         Ok(own)
     }
 
-    /// The partitions of a scan, which may return a key twice.
+    /// The partitions of a scan, which may return a key twice unless the client is known to have a new list of masters.
     pub(super) async fn scanned_partitions(&mut self) -> Result<VecDeque<Partition>, Failure> {
         let own = self.own_partitions().await?;
         self.report_change(Duration::ZERO)?;
+        if self.listing.told.is_some() {
+            return Ok(own);
+        }
         let lost_at = |partition| self.gateway.nodes.as_ref()?.leaders.of(partition).lost_at;
         let is_listed =
             |it: &Partition| own.contains(it) || lost_at(*it).is_some_and(|at| at.elapsed() < SCAN_TIME);
@@ -70,15 +84,22 @@ impl Connection {
         let Some(nodes) = &self.gateway.nodes else {
             return Ok(());
         };
-        let changes = Partition::all().map(|partition| nodes.leaders.of(partition));
-        let changed = changes.filter_map(|it| it.lost_at.max(it.gained_at)).max();
+        let leaders = || Partition::all().map(|partition| nodes.leaders.of(partition));
+        let lost = leaders().filter_map(|it| it.lost_at).max();
+        let changed = leaders().filter_map(|it| it.gained_at).max().max(lost);
         let is_news = |changed: Instant| match self.listing.told {
             Some(told) => changed > told,
             None => changed + ahead > self.listing.opened,
         };
-        if !changed.is_some_and(is_news) {
+        let (address, mut told_addresses) = (self.handle.addr.ip(), self.gateway.told_addresses.lock());
+        let knows_of_loss = self.listing.told.is_some() || lost <= told_addresses.get(&address).copied();
+        if knows_of_loss && !changed.is_some_and(is_news) {
             return Ok(());
         }
+        if told_addresses.len() >= ADDRESSES_MAX {
+            told_addresses.clear();
+        }
+        told_addresses.insert(address, Instant::now());
         self.listing.told = Some(Instant::now());
         Err(Failure::new(
             Code::Unavailable,

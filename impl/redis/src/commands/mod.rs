@@ -8,7 +8,7 @@ mod float;
 pub(crate) mod info;
 mod keys;
 pub(crate) mod keyspace;
-mod listing;
+pub(crate) mod listing;
 mod numbers;
 mod pattern;
 pub(crate) mod queue;

@@ -6,10 +6,11 @@ use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::commands::user::User;
 use crate::failure::Failure;
-use futures_util::future::try_join_all;
+use futures_util::future::{Either, select, try_join_all};
 use katakv_client::client::{AckLevel, EntryId, Error, Partition};
 use katakv_core::{Bytes, Sound, decimal};
 use katakv_policy::connection::{ConnectionRules, FOLLOWERS, Observation};
+use std::pin::pin;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -42,9 +43,11 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// How long the leaders get to answer, however short the timeout is.
 const ANSWER_TIME: Duration = Duration::from_millis(300);
+/// The same for the questions that find the end of a log.
+const LOG_END_TIME: Duration = Duration::from_millis(900);
 /// How much longer `WAIT` waits for copies once the server has begun to stop.
 const STOP_TIME: Duration = Duration::from_millis(200);
-/// How long `WAIT 0` may take. It waits for no copy, and so for no election either.
+/// How long one count may take. `WAIT 0` takes no longer: it waits for no copy, and so for no election either.
 const COUNT_TIME: Duration = Duration::from_secs(1);
 /// The first pause before the leaders are asked again whether a follower is back. It doubles up to the second one.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -134,9 +137,10 @@ struct Wait<'a> {
 }
 
 impl Wait<'_> {
-    /// Waits until the entries have been on enough disks, or the wait is over. Then counts the followers.
+    /// Counts the followers. If they are too few, waits until the entries have been on enough disks or the wait is over,
+    /// and counts again.
     async fn round(&self) -> Result<u8, Error> {
-        let answered_by = self.end.max(Instant::now() + ANSWER_TIME);
+        let answered_by = self.end.max(Instant::now() + LOG_END_TIME);
         let client = self.connection.client.with_timeout(answered_by - Instant::now());
         let client = &client.checking_positions();
         let mut awaited = self.writes.clone();
@@ -148,52 +152,65 @@ impl Wait<'_> {
             };
             awaited = ends?;
         }
-        let level = match self.wanted {
-            0 => AckLevel::Leader,
-            1 => AckLevel::Quorum,
-            _ => AckLevel::All,
-        };
-        // One entry after the other, so that many clients which wait cost the leaders little.
-        let reach = async {
-            for &(partition, at) in &awaited {
-                client.await_level(partition, at, level).await?;
+        let count = || try_join_all(awaited.iter().map(|it| self.count(*it)));
+        let mut counts = count().await?;
+        if counts.iter().any(|count| *count < self.wanted) && !self.is_over() {
+            let level = if self.wanted == 1 {
+                AckLevel::Quorum
+            } else {
+                AckLevel::All
+            };
+            // One entry after the other, so that many clients which wait cost the leaders little.
+            let reach = async {
+                for (&(partition, at), _) in awaited
+                    .iter()
+                    .zip(&counts)
+                    .filter(|(_, count)| **count < self.wanted)
+                {
+                    client.await_level(partition, at, level).await?;
+                }
+                Ok(())
+            };
+            match self.until_over(self.end, reach).await {
+                None | Some(Ok(()) | Err(Error::NotYet { .. } | Error::Unavailable { .. })) => {}
+                Some(Err(error)) => return Err(error),
             }
-            Ok(())
-        };
-        let end = if self.wanted == 0 { answered_by } else { self.end };
-        let is_committed = match self.until_over(end, reach).await {
-            Some(Ok(())) => level > AckLevel::Leader,
-            None | Some(Err(Error::NotYet { .. } | Error::Unavailable { .. })) => false,
-            Some(Err(error)) => return Err(error),
-        };
-        let counts = try_join_all(awaited.iter().map(|it| self.count(*it, is_committed))).await?;
+            counts = count().await?;
+        }
         Ok(counts.into_iter().fold(FOLLOWERS, u8::min))
     }
 
     /// How many followers have an entry now. A copy of an entry that a failover can still remove does not count.
-    async fn count(&self, (partition, at): Awaited, is_committed: bool) -> Result<u8, Error> {
-        // A leader that has just answered may be far away. It gets more time, if there is some left.
-        let left = self.end.saturating_duration_since(Instant::now());
-        let within = if is_committed {
-            left.clamp(ANSWER_TIME, COUNT_TIME)
+    async fn count(&self, (partition, at): Awaited) -> Result<u8, Error> {
+        // A leader may be far away. It gets more time if there is some left.
+        let left = if self.ends_early() {
+            Duration::ZERO
         } else {
-            ANSWER_TIME
+            self.end.saturating_duration_since(Instant::now())
         };
-        let client = self.connection.client.with_timeout(within).checking_positions();
+        let client = self
+            .connection
+            .client
+            .with_timeout(left.clamp(ANSWER_TIME, COUNT_TIME));
+        let client = client.checking_positions();
         let followers = async |level| match client.await_level(partition, at, level).await {
             Ok(written) => Sound
                 .followers(Ok(written.copies))
                 .map_err(|range| Error::Lost { partition, range }),
-            Err(Error::NotYet { copies, .. }) if is_committed => Ok(copies.saturating_sub(1)),
+            Err(Error::NotYet { copies, .. }) if level == AckLevel::Leader => Ok(copies.saturating_sub(1)),
             Err(Error::NotYet { .. } | Error::Unavailable { .. }) => Ok(0),
             Err(error) => Err(error),
         };
         // A leader counts at least the copies of the level that it is asked about, so only the lowest level shows all.
-        let present = followers(AckLevel::Leader).await?;
-        if present == 0 || is_committed {
-            return Ok(present);
+        let (present, committed) = (
+            pin!(followers(AckLevel::Leader)),
+            pin!(followers(AckLevel::Quorum)),
+        );
+        match select(present, committed).await {
+            Either::Left((Ok(0), _)) => Ok(0),
+            Either::Left((present, committed)) => Ok(present?.min(committed.await?)),
+            Either::Right((committed, present)) => Ok(committed?.min(present.await?)),
         }
-        Ok(present.min(followers(AckLevel::Quorum).await?))
     }
 
     fn is_over(&self) -> bool {

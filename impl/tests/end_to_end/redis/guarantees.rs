@@ -7,6 +7,7 @@ use katakv_core::{AckLevel, EntryId, Reply, RequestBody};
 use katakv_testkit::fake_node::{FakeNode, Reaction, lost, value, written, written_on};
 use katakv_testkit::redis_client::RedisClient;
 use std::assert_matches;
+use std::sync::atomic::{AtomicU8, Ordering};
 
 /// A failover has truncated what the first reply includes.
 async fn node_with_a_loss() -> FakeNode {
@@ -222,15 +223,21 @@ async fn waiting_includes_commands_on_several_partitions_at_once() {
 #[tokio::test]
 async fn waiting_ends_as_soon_as_so_many_followers_have_the_writes() {
     for (followers, awaited) in [(0, AckLevel::Leader), (1, AckLevel::Quorum), (2, AckLevel::All)] {
-        let node = FakeNode::replying(0, [written_on(id(1, 5), followers + 1)]).await;
-        let (_router, address) = route_for_redis(node.as_all_nodes()).await;
-        let mut client = RedisClient::connect(address).await;
-        client.ask("SET k v").await;
-        for command in ["WAIT", "WAITAOF 1"] {
-            let before = node.requests().len();
-            client.ask(&format!("{command} {followers} 60000")).await;
-            let asked = &node.requests()[before];
-            assert_matches!(asked, RequestBody::AwaitLevel { level, .. } if *level == awaited, "{command}: {asked:?}");
+        for (command, prefix) in [("WAIT", ""), ("WAITAOF 1", "[1 ")] {
+            // The followers get the write only once somebody waits for them.
+            let copies = AtomicU8::new(1);
+            let node = FakeNode::start(0, move |request, _| {
+                if matches!(request, RequestBody::AwaitLevel { level, .. } if *level == awaited) {
+                    copies.store(awaited.copies(), Ordering::Relaxed);
+                }
+                Reaction::Reply(written_on(id(1, 5), copies.load(Ordering::Relaxed)))
+            })
+            .await;
+            let (_router, address) = route_for_redis(node.as_all_nodes()).await;
+            let mut client = RedisClient::connect(address).await;
+            client.ask("SET k v").await;
+            let answer = client.ask(&format!("{command} {followers} 60000")).await;
+            assert!(answer.starts_with(&format!("{prefix}{followers}")), "{answer}");
         }
     }
 }

@@ -457,6 +457,11 @@ async fn each_key_is_listed_and_counted_in_a_redis_cluster_also_across_a_change_
         )
         .await;
     }
+    // Another host may go by a list of any age, so even a new connection of it is told.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
+    let mut other_host = RedisClient::on(socket.connect(address(old)).await.unwrap());
+    converse(&mut other_host, &[("SCAN 0", "CLUSTERDOWN the slots")]).await;
     let mut late = RedisClient::connect(address(old)).await;
     let (mut cursor, mut listed) = ("0".to_owned(), String::new());
     while listed.is_empty() || cursor != "0" {

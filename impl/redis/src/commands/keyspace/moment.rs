@@ -57,11 +57,11 @@ impl<'a> Moment<'a> {
             }
             if behind.iter().any(|key| self.restless.contains(key)) {
                 let restless = Vec::from_iter(self.restless.iter().cloned());
-                self.read_again(connection, restless, usize::MAX, known).await?;
+                self.read_again(connection, restless, known).await?;
                 continue;
             }
             let (present, absent) = behind.into_iter().partition(|key| known[key].version().is_some());
-            self.read_again(connection, present, READS_MAX, known).await?;
+            self.read_again(connection, present, known).await?;
             self.check_absences(connection, absent, known).await?;
         }
         Ok(self.behind(keys, known).is_empty())
@@ -78,7 +78,6 @@ impl<'a> Moment<'a> {
         &mut self,
         connection: &Connection,
         keys: Vec<Bytes>,
-        together: usize,
         known: &mut BTreeMap<Bytes, Known>,
     ) -> Result<(), Failure> {
         let (mut again, mut versions) = (Vec::new(), Vec::new());
@@ -97,13 +96,13 @@ impl<'a> Moment<'a> {
         }
         // The leader answers only so many linearizable reads from one state. The session has read there, so any replica
         // is new enough.
-        let reads = if again.len().min(together) > READS_MAX {
+        let reads = if again.len() > READS_MAX {
             Reads::Session
         } else {
             self.reads
         };
         connection
-            .load_together(self.user, again, together, reads, known)
+            .load_together(self.user, again, usize::MAX, reads, known)
             .await?;
         for (key, version) in versions {
             if known[&key].version() != version {

@@ -5,18 +5,22 @@
 //! those of the others. So the keys of one partition may change all the time.
 
 use super::moment::{Moment, changing_too_fast};
-use super::{Call, Connection, Detail, Known, Stop, View};
+use super::{Call, Connection, Detail, Job, Known, Stop, View};
 use crate::answer::Answer;
 use crate::commands::user::User;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use futures_util::future::join_all;
+use katakv_core::limits::TRANSACTION_PARTS_MAX;
 use katakv_core::{Bytes, Partition};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use tokio::time::Instant;
 
 /// After so many rounds, a search across partitions goes on only for a fifth of the request timeout.
 const ROUNDS_MIN: usize = 8;
+/// After so many rounds, the keys of one partition are read as a transaction.
+const ROUNDS_BEFORE_TRANSACTION: usize = 4;
 
 /// The keys of one partition.
 struct Part {
@@ -36,14 +40,21 @@ impl Connection {
         });
         let mut parts = Vec::from_iter(parts);
         let began = Instant::now();
-        of_all(
-            join_all(
-                parts
-                    .iter_mut()
-                    .map(|part| self.read_part(&call.user, part, began)),
-            )
-            .await,
-        )?;
+        let fits_a_transaction = parts.len() == 1 && keys.len() <= TRANSACTION_PARTS_MAX;
+        let rounds = if fits_a_transaction {
+            ROUNDS_BEFORE_TRANSACTION
+        } else {
+            usize::MAX
+        };
+        let reads = parts
+            .iter_mut()
+            .map(|part| self.read_part(&call.user, part, began, rounds));
+        if of_all(join_all(reads).await)?.contains(&false) {
+            // A transaction takes its turn among this server's writes, which then cannot disturb it.
+            drop(parts);
+            let job = Job::command(call.clone(), self.gateway.now_ms());
+            return Ok(self.execute_first(&[Arc::new(job)]).await.swap_remove(0));
+        }
         // Session reads follow no order in time, and split transactions have none to keep.
         if parts.len() > 1 && self.reads == Reads::Leader && !self.gateway.settings.split_transactions {
             self.align(&call.user, &mut parts, began).await?;
@@ -56,13 +67,19 @@ impl Connection {
         }
     }
 
-    async fn read_part(&self, user: &User, part: &mut Part, began: Instant) -> Result<(), Failure> {
+    /// Returns whether so many `rounds` have found one state of the partition.
+    async fn read_part(
+        &self,
+        user: &User,
+        part: &mut Part,
+        began: Instant,
+        rounds: usize,
+    ) -> Result<bool, Failure> {
         let keys = part.keys.iter().map(|key| (key.clone(), Detail::Value));
         self.load(user, keys.collect(), self.reads, &mut part.known)
             .await?;
         let mut moment = Moment::new(user, self.reads, began + self.client.timeout());
-        moment.find(self, &part.keys, &mut part.known, usize::MAX).await?;
-        Ok(())
+        moment.find(self, &part.keys, &mut part.known, rounds).await
     }
 
     /// Reads again until all `parts` were true at the same time.
