@@ -165,9 +165,8 @@ def under_load(upgrade: Upgrade) -> Iterator[None]:
     client = [*cluster.by_router, "--timeout-ms", "60000"]
     session = [*client, "--session", str(cluster.folder / "session.txt")]
 
-    def scan(katakv: Path) -> dict[str, object]:
-        lines = map(json.loads, run(katakv, "scan", "", "--json", *session).stdout.splitlines())
-        return {line["key"]: line["value"] for line in lines}
+    def scan(katakv: Path) -> dict[str, str]:
+        return dict(line.split("\t") for line in run(katakv, "scan", "", *session).stdout.splitlines())
 
     until("all replicas are level", lambda: all(map(is_level, cluster.status()["partitions"])))
     expected = scan(old)

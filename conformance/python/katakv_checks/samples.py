@@ -51,7 +51,9 @@ class Writer:
         """Every key with its value and version, and the bounds of its deadline."""
         lines = self.cluster.ask("scan", "", "--json", "--session", self.session).stdout.splitlines()
         keys = [found for found in map(json.loads, lines) if "key" in found]
-        return [{**found, "deadline_ms": self.deadlines.get(found["key"])} for found in keys]
+        # The samples have each value as a plain scan prints it, with escapes.
+        values = dict(line.split("\t") for line in self.cluster.ask("scan", "", "--session", self.session).stdout.splitlines())
+        return [{**found, "value": values[found["key"]], "deadline_ms": self.deadlines.get(found["key"])} for found in keys]
 
     def write_at_a_lonely_leader(self, key: str) -> int:
         """Only the leader of the key gets it. Then all nodes are killed. Returns that leader."""
