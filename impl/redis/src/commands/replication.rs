@@ -43,7 +43,7 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// How long the leaders get to answer, however short the timeout is.
 const ANSWER_TIME: Duration = Duration::from_millis(300);
-/// The same for the questions that find the end of a log.
+/// How long the leaders get to say where their logs end, however short the timeout is.
 const LOG_END_TIME: Duration = Duration::from_millis(900);
 /// How much longer `WAIT` waits for copies once the server has begun to stop.
 const STOP_TIME: Duration = Duration::from_millis(200);
