@@ -1,23 +1,27 @@
 //! Which partitions a command without keys covers, if each node has its own slots.
 //!
-//! A client of Redis Cluster sends such a command to each master in turn, by a list of masters that may be old. If a
-//! partition changes its leader meanwhile, the client would miss it, or count it twice. So a node whose partitions have
-//! changed fails the command once on each connection. Libraries then ask for the masters again, and begin anew.
+//! A client of Redis Cluster sends such a command to each master in turn, which is a *sweep*. Two things can make it miss keys:
 //!
-//! A new connection does not show how old its client's list is. The list may lack a node that has become a master since. So
-//! a node that has lost a partition also tells each client address once, however much later it comes.
+//! - **A partition changes its leader during the sweep.** The former leader then still includes it in a scan, which may return
+//!   a key twice. The other commands must cover each key once, so they fail for a while. Their error is none that libraries
+//!   retry, because redis-py keeps the answers that it has, and asks only the remaining masters again.
+//! - **Its list of masters lacks a node that has become one.** So a node that has lost a partition answers `CLUSTERDOWN` once,
+//!   which makes libraries fetch the list. A new connection does not show how old its client's list is, so the node also tells
+//!   each client address once.
 
 use super::state::Connection;
 use crate::failure::{Code, Failure};
-use katakv_core::Partition;
+use katakv_core::{PARTITIONS, Partition};
+use katakv_wire::local_leaders::LocalLeader;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
+use std::mem;
 use std::net::IpAddr;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long before it connects a client may have begun to ask the masters, if each answers with one reply.
-const SWEEP_TIME: Duration = Duration::from_secs(10);
+/// How long a sweep with one reply from each master may take, beside the time in which the masters read their keys.
+const SWEEP_TIME: Duration = Duration::from_secs(5);
 
 /// How long a scan still lists a partition that this node has handed over. A scan of all masters can take long.
 const SCAN_TIME: Duration = Duration::from_mins(5);
@@ -34,6 +38,8 @@ pub(super) struct Listing {
     pub(super) opened: Instant,
     /// When the client last got the error.
     told: Option<Instant>,
+    /// When the connection has last begun a scan, or else was opened.
+    scanned: Instant,
 }
 
 impl Listing {
@@ -41,6 +47,7 @@ impl Listing {
         Listing {
             opened: Instant::now(),
             told: None,
+            scanned: Instant::now(),
         }
     }
 }
@@ -58,42 +65,59 @@ impl Connection {
         Ok(own)
     }
 
-    /// The partitions of a command whose results the client adds up. Each must be covered by exactly one master.
-    pub(super) async fn counted_partitions(&mut self) -> Result<VecDeque<Partition>, Failure> {
+    /// Has `cover` go through the partitions of a command whose results the client adds up.
+    pub(super) async fn cover_once<T>(
+        &mut self,
+        cover: impl AsyncFnOnce(&mut Connection, VecDeque<Partition>) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
         let own = self.own_partitions().await?;
-        self.report_change(SWEEP_TIME)?;
-        Ok(own)
+        self.refuse_after_change(SWEEP_TIME)?;
+        self.report_loss()?;
+        let (began, count) = (Instant::now(), own.len().max(1) as u32);
+        let result = cover(self, own).await?;
+        // The other masters take about as long for each partition.
+        self.refuse_after_change(SWEEP_TIME + began.elapsed() * u32::from(PARTITIONS) / count)?;
+        Ok(result)
     }
 
-    /// The partitions of a scan, which may return a key twice unless the client is known to have a new list of masters.
+    /// The partitions of a scan: this server's, and those that it may have had when the sweep began.
     pub(super) async fn scanned_partitions(&mut self) -> Result<VecDeque<Partition>, Failure> {
         let own = self.own_partitions().await?;
-        self.report_change(Duration::ZERO)?;
-        if self.listing.told.is_some() {
-            return Ok(own);
-        }
+        self.report_loss()?;
+        let scanned = mem::replace(&mut self.listing.scanned, Instant::now());
         let lost_at = |partition| self.gateway.nodes.as_ref()?.leaders.of(partition).lost_at;
-        let is_listed =
-            |it: &Partition| own.contains(it) || lost_at(*it).is_some_and(|at| at.elapsed() < SCAN_TIME);
+        let is_recent = |at: Instant| at > scanned || at.elapsed() < SCAN_TIME;
+        let is_listed = |it: &Partition| own.contains(it) || lost_at(*it).is_some_and(is_recent);
         Ok(Partition::all().filter(is_listed).collect())
     }
 
-    /// Fails if the node's partitions have changed since the client was last told. A client that was never told may have
-    /// got its list of masters `ahead` of connecting.
-    fn report_change(&mut self, ahead: Duration) -> Result<(), Failure> {
-        let Some(nodes) = &self.gateway.nodes else {
+    /// The latest of these moments among the node's partitions.
+    fn latest(&self, moment: fn(LocalLeader) -> Option<Instant>) -> Option<Instant> {
+        let leaders = &self.gateway.nodes.as_ref()?.leaders;
+        Partition::all().filter_map(|it| moment(leaders.of(it))).max()
+    }
+
+    /// Fails if the node has gained or lost a partition `within` this time.
+    fn refuse_after_change(&self, within: Duration) -> Result<(), Failure> {
+        match self.latest(|it| it.lost_at.max(it.gained_at)) {
+            Some(changed) if changed.elapsed() < within => Err(Failure::error(
+                "the slots of this node have just changed, so the masters' answers may not add up. In a few seconds, send the \
+                 command to each master again",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if the node has lost a partition since the client was last told.
+    fn report_loss(&mut self) -> Result<(), Failure> {
+        let Some(lost) = self.latest(|it| it.lost_at) else {
             return Ok(());
         };
-        let leaders = || Partition::all().map(|partition| nodes.leaders.of(partition));
-        let lost = leaders().filter_map(|it| it.lost_at).max();
-        let changed = leaders().filter_map(|it| it.gained_at).max().max(lost);
-        let is_news = |changed: Instant| match self.listing.told {
-            Some(told) => changed > told,
-            None => changed + ahead > self.listing.opened,
-        };
         let (address, mut told_addresses) = (self.handle.addr.ip(), self.gateway.told_addresses.lock());
-        let knows_of_loss = self.listing.told.is_some() || lost <= told_addresses.get(&address).copied();
-        if knows_of_loss && !changed.is_some_and(is_news) {
+        let by_address = told_addresses
+            .get(&address)
+            .map(|told| self.listing.opened.min(*told));
+        if self.listing.told.or(by_address).is_some_and(|told| told >= lost) {
             return Ok(());
         }
         if told_addresses.len() >= ADDRESSES_MAX {
@@ -103,8 +127,8 @@ impl Connection {
         self.listing.told = Some(Instant::now());
         Err(Failure::new(
             Code::Unavailable,
-            "the slots of this node have changed, so the masters' answers may not add up. Nothing was done. Ask for \
-             CLUSTER SLOTS, and send the command to each master again, on the same connection",
+            "the slots of this node have changed, so your list of masters may be old. Nothing was done. Ask for CLUSTER SLOTS, \
+             and send the command to each master again, on the same connection",
         ))
     }
 }

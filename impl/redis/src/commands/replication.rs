@@ -43,8 +43,8 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// How long the leaders get to answer, however short the timeout is.
 const ANSWER_TIME: Duration = Duration::from_millis(300);
-/// How long the leaders get to say where their logs end, however short the timeout is.
-const LOG_END_TIME: Duration = Duration::from_millis(900);
+/// How long the leaders get to say where their logs end, however short the timeout is. That takes three round trips.
+const LOG_END_TIME: Duration = Duration::from_secs(2);
 /// How much longer `WAIT` waits for copies once the server has begun to stop.
 const STOP_TIME: Duration = Duration::from_millis(200);
 /// How long one count may take. `WAIT 0` takes no longer: it waits for no copy, and so for no election either.
@@ -143,7 +143,7 @@ impl Wait<'_> {
         let answered_by = self.end.max(Instant::now() + LOG_END_TIME);
         let client = self.connection.client.with_timeout(answered_by - Instant::now());
         let client = &client.checking_positions();
-        let mut awaited = self.writes.clone();
+        let (began, mut awaited) = (Instant::now(), self.writes.clone());
         if awaited.is_empty() {
             let ends =
                 Partition::all().map(|it| async move { Ok::<_, Error>((it, client.log_end(it).await?)) });
@@ -152,7 +152,9 @@ impl Wait<'_> {
             };
             awaited = ends?;
         }
-        let count = || try_join_all(awaited.iter().map(|it| self.count(*it)));
+        // The search for the ends shows how far away the leaders are.
+        let answer_time = began.elapsed().clamp(ANSWER_TIME, COUNT_TIME);
+        let count = || try_join_all(awaited.iter().map(|it| self.count(*it, answer_time)));
         let mut counts = count().await?;
         if counts.iter().any(|count| *count < self.wanted) && !self.is_over() {
             let level = if self.wanted == 1 {
@@ -181,7 +183,7 @@ impl Wait<'_> {
     }
 
     /// How many followers have an entry now. A copy of an entry that a failover can still remove does not count.
-    async fn count(&self, (partition, at): Awaited) -> Result<u8, Error> {
+    async fn count(&self, (partition, at): Awaited, answer_time: Duration) -> Result<u8, Error> {
         // A leader may be far away. It gets more time if there is some left.
         let left = if self.ends_early() {
             Duration::ZERO
@@ -191,7 +193,7 @@ impl Wait<'_> {
         let client = self
             .connection
             .client
-            .with_timeout(left.clamp(ANSWER_TIME, COUNT_TIME));
+            .with_timeout(left.clamp(answer_time, COUNT_TIME));
         let client = client.checking_positions();
         let followers = async |level| match client.await_level(partition, at, level).await {
             Ok(written) => Sound

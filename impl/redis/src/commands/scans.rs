@@ -149,12 +149,12 @@ async fn page(
     };
     // A page comes from any replica that has what the session has seen. And a cursor has to name its cluster.
     let is_behind = user.in_partition(partition).seen.newest < connection.floor(user, partition, None);
-    if reads == Reads::Leader || is_behind || user.cluster().is_none() {
+    if reads == Reads::Leader || is_behind || user.history().is_none() {
         connection.get(user, partition, None, reads).await?;
     }
     let (after, at) = (None, EntryId::ZERO);
-    let first = user.cluster().map(|cluster| Cursor {
-        cluster,
+    let first = user.history().map(|history| Cursor {
+        history,
         partition,
         after,
         at,
@@ -179,29 +179,36 @@ fn list<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) 
     Box::pin(async move {
         let pattern = &words[1];
         check_pattern(pattern)?;
-        let (mut position, mut found) = (beginning(connection.counted_partitions().await?), Vec::new());
-        while !position.partitions.is_empty() {
-            let keys = page(
-                connection,
-                user,
-                literal_prefix(pattern),
-                &mut position,
-                SCAN_KEYS_MAX,
-                connection.reads,
-            )
-            .await?;
-            let matching = matching(pattern, keys).await;
-            connection.take_reply_memory(matching.iter().map(|key| key.len() + size_of::<Answer>()).sum())?;
-            found.extend(matching.into_iter().map(Answer::Bytes));
-        }
-        Ok(Answer::List(found))
+        connection
+            .cover_once(async |connection, partitions| {
+                let (mut position, mut found) = (beginning(partitions), Vec::new());
+                while !position.partitions.is_empty() {
+                    let keys = page(
+                        connection,
+                        user,
+                        literal_prefix(pattern),
+                        &mut position,
+                        SCAN_KEYS_MAX,
+                        connection.reads,
+                    )
+                    .await?;
+                    let matching = matching(pattern, keys).await;
+                    connection.take_reply_memory(
+                        matching.iter().map(|key| key.len() + size_of::<Answer>()).sum(),
+                    )?;
+                    found.extend(matching.into_iter().map(Answer::Bytes));
+                }
+                Ok(Answer::List(found))
+            })
+            .await
     })
 }
 
 fn size<'a>(connection: &'a mut Connection, user: &'a User, _: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
-        let partitions = connection.counted_partitions().await?;
-        Ok(Answer::Integer(count(connection, user, partitions).await? as i64))
+        let counted =
+            connection.cover_once(async |connection, partitions| count(connection, user, partitions).await);
+        Ok(Answer::Integer(counted.await? as i64))
     })
 }
 
@@ -234,19 +241,23 @@ fn remove_all<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [By
             [option] if ["ASYNC", "SYNC"].contains(&capitals(option).as_str()) => {}
             _ => return Err(Failure::syntax()),
         }
-        let partitions = connection.counted_partitions().await?;
-        if partitions.is_empty() {
-            return Err(Failure::new(
-                Code::ReadOnly,
-                "You can't write against a read only replica.",
-            ));
-        }
-        // An error such as `LOST` says that nothing was done, which is true of its page only.
-        let partly =
-            |failure: Failure| failure.followed_by(". The keys of earlier pages may have been removed");
-        remove_pages(connection, user, beginning(partitions))
+        connection
+            .cover_once(async |connection, partitions| {
+                if partitions.is_empty() {
+                    return Err(Failure::new(
+                        Code::ReadOnly,
+                        "You can't write against a read only replica.",
+                    ));
+                }
+                // An error such as `LOST` says that nothing was done, which is true of its page only.
+                let partly = |failure: Failure| {
+                    failure.followed_by(". The keys of earlier pages may have been removed")
+                };
+                remove_pages(connection, user, beginning(partitions))
+                    .await
+                    .map_err(partly)
+            })
             .await
-            .map_err(partly)
     })
 }
 

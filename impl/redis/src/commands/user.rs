@@ -4,7 +4,7 @@
 use super::state::Connection;
 use crate::answer::Answer;
 use crate::failure::Failure;
-use katakv_client::client::{Client, ClusterId, EntryId, Error, Partition, Session};
+use katakv_client::client::{Client, EntryId, Error, HistoryId, Partition, Session};
 use katakv_core::{Bytes, Sound};
 use katakv_policy::connection::{self as rules, ConnectionRules, Identity, Name, Observation, Positions};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
@@ -62,13 +62,13 @@ impl User {
         self.0.session.lock().take_over(partition, copy);
     }
 
-    pub(crate) fn cluster(&self) -> Option<ClusterId> {
-        self.0.session.lock().cluster()
+    pub(crate) fn history(&self) -> Option<HistoryId> {
+        self.0.session.lock().history()
     }
 
-    /// Binds a new session to `cluster`. The caller knows that the session is of no other one.
-    pub(crate) fn bind_cluster(&self, cluster: ClusterId) {
-        let _ = self.0.session.lock().bind_cluster(cluster);
+    /// Binds a new session to `history`. The caller knows that the session is of no other one.
+    pub(crate) fn bind_cluster(&self, history: HistoryId) {
+        let _ = self.0.session.lock().bind_cluster(history);
     }
 
     /// This user as the rules see it.
@@ -133,7 +133,8 @@ impl Connection {
 
     /// Whether the session of `user` is new, or is known to be of this cluster.
     pub(crate) fn is_known_cluster(&self, user: &User) -> bool {
-        user.cluster()
-            .is_none_or(|cluster| self.gateway.cluster.id() == Some(cluster))
+        user.history().is_none_or(|history| {
+            self.gateway.cluster.id() == Some(history.cluster) && self.client.knows_bootstrap_of(history)
+        })
     }
 }

@@ -2,17 +2,18 @@
 
 mod entries;
 mod limits;
+mod listing;
 mod tokens;
 
 use crate::support::cluster::{key_in, settled, until};
-use crate::{long_timeout, unused_address};
+use crate::unused_address;
 use katakv::client::ClientOptions;
 use katakv::security::SecuritySettings;
 use katakv_core::{EntryId, Epoch, Index, NodeId, Refusal, Reply, RequestBody};
 use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
 use katakv_testkit::TEST_TIMEOUT;
 use katakv_testkit::fake_node::{FakeNode, Reaction, value, written};
-use katakv_testkit::nodes::{Nodes, Process, read, signal};
+use katakv_testkit::nodes::{Nodes, Process, signal};
 use katakv_testkit::redis_client::RedisClient;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -411,67 +412,5 @@ async fn only_a_script_or_a_write_needs_all_that_it_has_read_to_be_of_one_moment
             conditions,
             "{command}"
         );
-    }
-}
-
-#[tokio::test]
-async fn each_key_is_listed_and_counted_in_a_redis_cluster_also_across_a_change_of_leader() {
-    let (mut nodes, addresses) = (
-        crate::support::cluster::settled().await,
-        [(); 3].map(|()| unused_address().to_string()),
-    );
-    let file = std::fs::read_to_string(nodes.file()).unwrap();
-    std::fs::write(nodes.file(), format!("redis_nodes = {addresses:?}\n{file}")).unwrap();
-    let mut clients = Vec::new();
-    for (node, address) in crate::support::cluster::FOUNDERS.into_iter().zip(&addresses) {
-        nodes.restart_with(node, &format!("--redis {address}"));
-        nodes.wait_for_voter(node).await;
-        clients.push(RedisClient::connect(address.parse().unwrap()).await);
-    }
-    nodes.put("only", "one").await;
-    until("one node has the key", async || {
-        let mut counts = Vec::new();
-        for client in &mut clients {
-            counts.push((
-                client.ask("DBSIZE").await,
-                client.ask("INFO keyspace").await.contains("db0"),
-            ));
-        }
-        counts.sort();
-        counts == [("0".into(), false), ("0".into(), false), ("1".into(), true)]
-    })
-    .await;
-
-    // The key's partition moves from a node that the client has yet to ask to one that it has asked.
-    let partition = katakv_core::Partition::of_key(b"only");
-    let (_, old) = read(&nodes.client(long_timeout()), "only").await;
-    let new = Nodes::others(old)[0];
-    let cli = nodes.cli();
-    cli.run(&format!("transfer-leadership {partition} --to {}", new.0), 0)
-        .await;
-    let address = |node: NodeId| addresses[usize::from(node.0)].parse().unwrap();
-    for (node, size) in [(old, "0"), (new, "1")] {
-        converse(
-            &mut clients[usize::from(node.0)],
-            &[("DBSIZE", "CLUSTERDOWN the slots"), ("DBSIZE", size)],
-        )
-        .await;
-    }
-    // Another host may go by a list of any age, so even a new connection of it is told.
-    let socket = tokio::net::TcpSocket::new_v4().unwrap();
-    socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
-    let mut other_host = RedisClient::on(socket.connect(address(old)).await.unwrap());
-    converse(&mut other_host, &[("SCAN 0", "CLUSTERDOWN the slots")]).await;
-    let mut late = RedisClient::connect(address(old)).await;
-    let (mut cursor, mut listed) = ("0".to_owned(), String::new());
-    while listed.is_empty() || cursor != "0" {
-        let page = late.ask(&format!("SCAN {cursor}")).await;
-        cursor = page[1..].split(' ').next().unwrap().to_owned();
-        listed += &page;
-    }
-    assert!(listed.contains("only"), "{listed}");
-    for (node, size) in [(old, "1"), (new, "0")] {
-        clients[usize::from(node.0)].ask("FLUSHALL").await;
-        assert_eq!(clients[usize::from(new.0)].ask("DBSIZE").await, size);
     }
 }

@@ -174,6 +174,9 @@ impl Connection {
         if moment.find(self, keys, known, ROUNDS_BEFORE_ENTRY).await? {
             return Ok(true);
         }
+        if keys.len() > TRANSACTION_PARTS_MAX {
+            return moment.find(self, keys, known, usize::MAX).await;
+        }
         match self.check_writer().await {
             Err(Error::PermissionDenied { .. }) => moment.find(self, keys, known, usize::MAX).await,
             checked => Ok(checked.map(|()| false)?),

@@ -12,7 +12,7 @@ use futures_util::future::try_join_all;
 use katakv_client::client::Stayed;
 use katakv_core::{Absence, Bytes, EntryId};
 use std::collections::{BTreeMap, BTreeSet};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 /// The search for one request.
 pub(super) struct Moment<'a> {
@@ -57,7 +57,8 @@ impl<'a> Moment<'a> {
             }
             if behind.iter().any(|key| self.restless.contains(key)) {
                 let restless = Vec::from_iter(self.restless.iter().cloned());
-                self.read_again(connection, restless, known).await?;
+                let read = timeout_at(self.deadline, self.read_again(connection, restless, known));
+                read.await.map_err(|_| changing_too_fast())??;
                 continue;
             }
             let (present, absent) = behind.into_iter().partition(|key| known[key].version().is_some());

@@ -11,7 +11,6 @@ use crate::commands::user::User;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use futures_util::future::join_all;
-use katakv_core::limits::TRANSACTION_PARTS_MAX;
 use katakv_core::{Bytes, Partition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -40,8 +39,7 @@ impl Connection {
         });
         let mut parts = Vec::from_iter(parts);
         let began = Instant::now();
-        let fits_a_transaction = parts.len() == 1 && keys.len() <= TRANSACTION_PARTS_MAX;
-        let rounds = if fits_a_transaction {
+        let rounds = if parts.len() == 1 {
             ROUNDS_BEFORE_TRANSACTION
         } else {
             usize::MAX
