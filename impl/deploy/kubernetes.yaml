@@ -195,6 +195,16 @@ spec:
     - {name: katakv, port: 7100}
     - {name: redis, port: 6379}
 ---
+# While machines are drained, one router at a time is away.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: katakv-router
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: katakv, tier: router}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -214,6 +224,15 @@ spec:
         runAsUser: 10001
         fsGroup: 10001
         seccompProfile: {type: RuntimeDefault}
+      # The routers of one revision run on different machines, as far as there are machines.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          matchLabelKeys: [pod-template-hash]
+          labelSelector:
+            matchLabels: {app: katakv, tier: router}
       containers:
         - name: router
           image: registry.example/katakv:0.9.0

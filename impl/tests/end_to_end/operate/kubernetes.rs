@@ -44,6 +44,18 @@ fn at_most_one_node_is_away_and_no_two_share_a_machine() {
 }
 
 #[test]
+fn at_most_one_router_is_away_and_they_are_spread_over_the_machines() {
+    let routers = "matchLabels: {app: katakv, tier: router}";
+    let budget = format!("maxUnavailable: 1 selector: {routers}");
+    assert_has(object("PodDisruptionBudget", "katakv-router"), &[&budget]);
+    let spread = "topologySpreadConstraints: - maxSkew: 1 topologyKey: kubernetes.io/hostname";
+    assert_has(
+        object("Deployment", "katakv-router"),
+        &[spread, &format!("labelSelector: {routers}")],
+    );
+}
+
+#[test]
 fn services_and_probes_have_the_ports_of_the_configuration() {
     let (_, text) = object("ConfigMap", "katakv")
         .split_once("cluster.toml: |")
