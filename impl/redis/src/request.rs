@@ -226,7 +226,10 @@ fn typed(line: &[u8], bytes_max: usize) -> Result<Request, ReadError> {
             .iter()
             .any(|word| first.eq_ignore_ascii_case(word.as_bytes()))
     };
-    if words.first().is_some_and(is_http) {
+    // A page chooses the method, so it may be `DEL`.
+    let is_request_line =
+        matches!(&words[..], [_, path, version] if path.starts_with(b"/") && version.starts_with(b"HTTP/"));
+    if is_request_line || words.first().is_some_and(is_http) {
         return Err(ReadError::protocol("this is no web server"));
     }
     // The page can also choose a part of what a browser says first with TLS.
@@ -368,6 +371,7 @@ mod tests {
             (&[b'a'; 1 << 17], "too big inline request"),
             (b"POST / HTTP/1.1\r\nSET a 1\r\n", "no web server"),
             (b"PUT / HTTP/1.1\r\nhost: a\r\n\r\nSET a 1\r\n", "no web server"),
+            (b"DEL /cached/page HTTP/1.1\r\n", "no web server"),
             (b"SET a \"two words\"\r\n", "no quotes"),
             (b"\x16\x03\x01\x02\0\r\nSET a 1\r\n", "no control characters"),
         ] {

@@ -50,6 +50,14 @@ impl Address {
         }
     }
 
+    /// The name of the host, if the address has one.
+    pub fn host_name(&self) -> Option<&str> {
+        match self {
+            Address::Name(name, _) => Some(name),
+            Address::Ip(_) | Address::Unix(_) => None,
+        }
+    }
+
     /// Whether the system chooses the port, so that any number of servers may have this address.
     pub fn is_any_port(&self) -> bool {
         match self {

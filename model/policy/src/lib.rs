@@ -15,6 +15,7 @@
 //! | [`incarnation`] | which late messages of a node's earlier start are dropped |
 //! | [`faults`] | which faults a partition survives |
 //! | [`node_list`], [`upgrade`] | which nodes a cluster has, and which wire version they use |
+//! | [`web`] | which HTTP requests may come from a foreign web page |
 //!
 //! `katakv-model-policy` checks the first two exhaustively. Each of them is a trait whose default methods are the correct
 //! rules, so that a mutant overrides one method. [`katakv_core::Sound`] overrides none.
@@ -31,3 +32,4 @@ pub mod node_list;
 pub mod replica;
 pub mod takeover;
 pub mod upgrade;
+pub mod web;

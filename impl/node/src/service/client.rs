@@ -4,6 +4,7 @@ use super::connection::Shared;
 use super::forward;
 use crate::bounds;
 use crate::disk_space::need_room;
+use crate::health::PeerHealth;
 use crate::peer_connection::have_room;
 use crate::reply_slot::ReplySlot;
 use katakv_core::{Partition, Refusal, RequestBody};
@@ -12,7 +13,6 @@ use katakv_listener::capacity::counters::Bound;
 use katakv_listener::exchange::Service;
 use katakv_listener::replies::ReplyPermit;
 use katakv_platform::Mechanism;
-use katakv_wire::security::Holder;
 use katakv_wire::span::Span;
 use katakv_wire::wire::{
     AccessToken, ClientFrame, ClientReply, ClientRequest, ClusterId, Error, Role, WrongCluster,
@@ -22,8 +22,6 @@ use tokio::task::JoinSet;
 /// A client of this node.
 pub struct NodeService<'a> {
     pub shared: &'a Shared,
-    /// Whose certificate the client has shown.
-    pub holder: Option<Holder>,
 }
 
 impl Service for NodeService<'_> {
@@ -51,9 +49,10 @@ impl Service for NodeService<'_> {
         };
         let denied = request
             .role_needed()
-            .and_then(|needed| deny(shared, self.holder, token, needed));
+            .and_then(|needed| deny(shared, token, needed));
         let leader = request.take_forward_to();
-        let leader = leader.filter(|leader| forward::is_possible(shared, *leader, token, &request));
+        // If the leader does not answer this node, the node's own replica answers.
+        let leader = leader.filter(|leader| shared.health.of(*leader) != PeerHealth::Silent);
         let rejected = denied
             .map(ClientReply::Failed)
             .or_else(|| reject(shared, cluster, &request))
@@ -87,18 +86,11 @@ impl Service for NodeService<'_> {
     }
 }
 
-/// The error for a request that neither the certificate of the connection nor the access token allows.
-pub(super) fn deny(
-    shared: &Shared,
-    holder: Option<Holder>,
-    token: Option<AccessToken>,
-    needed: Role,
-) -> Option<Error> {
+/// The error for a request that the access token does not allow. A certificate gives no role, because it cannot be revoked.
+pub(super) fn deny(shared: &Shared, token: Option<AccessToken>, needed: Role) -> Option<Error> {
     let credentials = shared.credentials.as_ref()?;
-    let allows = |role: Option<Role>| role >= Some(needed);
-    let is_allowed =
-        allows(holder.and_then(Holder::role)) || allows(token.and_then(|token| credentials.role(&token)));
-    (!is_allowed).then_some(Error::PermissionDenied { needed })
+    let role = token.and_then(|token| credentials.role(&token));
+    (role < Some(needed)).then_some(Error::PermissionDenied { needed })
 }
 
 /// The error for a request that is for another cluster.

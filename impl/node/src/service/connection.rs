@@ -142,10 +142,7 @@ pub async fn serve(
             ended
         }
         Purpose::Client => {
-            let service = NodeService {
-                shared: &shared,
-                holder,
-            };
+            let service = NodeService { shared: &shared };
             exchange::serve((reader, writer), &connection, place, &shared.capacity, &service).await
         }
     }

@@ -3,31 +3,15 @@
 //! The request goes out once and unchanged, with the client's access token: a node has no role of its own. A write
 //! keeps its id, so the client's retries are executed once on whichever way they arrive.
 
-use super::client::deny;
-use super::connection::Shared;
 use crate::bounds;
-use crate::health::PeerHealth;
 use crate::reply_slot::ReplySlot;
 use katakv_client::client::Cluster;
 use katakv_core::{NodeId, Refusal};
 use katakv_platform::Mechanism;
 use katakv_platform::tcp::BoxFuture;
 use katakv_wire::timeout::Timeout;
-use katakv_wire::wire::{AccessToken, ClientReply, ClientRequest, Error};
+use katakv_wire::wire::{ClientReply, ClientRequest, Error};
 use std::time::Duration;
-
-/// Whether `leader` answers this node, and would accept `token`. If not, this node's own replica answers.
-pub(super) fn is_possible(
-    shared: &Shared,
-    leader: NodeId,
-    token: Option<AccessToken>,
-    request: &ClientRequest,
-) -> bool {
-    let denied = request
-        .role_needed()
-        .and_then(|needed| deny(shared, None, token, needed));
-    denied.is_none() && shared.health.of(leader) != PeerHealth::Silent
-}
 
 /// Replies with what `leader` replies.
 pub(super) fn send(

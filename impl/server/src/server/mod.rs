@@ -175,6 +175,8 @@ async fn run(
         metrics.bounds.clone(),
         credentials.clone(),
     );
+    let own_addresses = config.listen.iter().chain(&config.http).chain(&config.redis);
+    let http_state = http_state.known_as(own_addresses.chain(&config.redis_nodes), &config.security);
     let http_listeners = Listener::bind_all(&config.http).await?;
     let redis_listeners = Listener::bind_all(&config.redis).await?;
     let (snapshots, queues) = snapshots::channels();

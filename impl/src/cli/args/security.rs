@@ -36,6 +36,7 @@ impl ServerSecurityArgs {
         SecuritySettings {
             credentials: self.credentials.credentials.clone().or(file.credentials),
             insecure: self.insecure || file.insecure,
+            ..file
         }
     }
 }
@@ -70,7 +71,7 @@ mod tests {
             };
             let file = SecuritySettings {
                 credentials: dir("file"),
-                insecure: false,
+                ..SecuritySettings::default()
             };
             assert_eq!(args.settings(file).credentials, expected);
         }

@@ -12,7 +12,7 @@ pub enum Holder {
     Node(NodeId),
     /// `router.katakv`
     Router,
-    /// `write.client.katakv`
+    /// `write.client.katakv`. The role is only a name: a client's access token decides what it may do.
     Client(Role),
     /// Whichever node answers. No certificate has this holder: a caller expects it if it knows only an address.
     AnyNode,
@@ -37,15 +37,6 @@ impl Holder {
             .unwrap_or(Holder::Router);
         // One name for one holder: `node-02` and `node-+2` are nobody.
         (holder.to_string() == name).then_some(holder)
-    }
-
-    /// What the certificate itself allows a client to do. Nodes and routers have no role: a stolen key of a
-    /// router gives no access to data.
-    pub fn role(self) -> Option<Role> {
-        match self {
-            Holder::Client(role) => Some(role),
-            Holder::Node(_) | Holder::Router | Holder::AnyNode => None,
-        }
     }
 
     /// The name that the certificate at the other end must have.

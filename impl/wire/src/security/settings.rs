@@ -18,6 +18,8 @@ pub struct SecuritySettings {
     pub credentials: Option<PathBuf>,
     /// Serve other machines without credentials.
     pub insecure: bool,
+    /// Further names under which the status port answers without TLS.
+    pub http_hosts: Vec<String>,
 }
 
 /// Why a server must not start.
@@ -95,8 +97,8 @@ mod tests {
     fn only_a_loopback_address_may_be_open_unless_it_is_asked_for() {
         let open = |insecure, address: &str| {
             let settings = SecuritySettings {
-                credentials: None,
                 insecure,
+                ..SecuritySettings::default()
             };
             let addresses = ["127.0.0.78:1", address].map(|address| address.parse().unwrap());
             settings.open(Holder::Router, &addresses)
@@ -114,7 +116,7 @@ mod tests {
         authority::issue(dir.path(), &Wanted::default()).unwrap();
         let settings = SecuritySettings {
             credentials: Some(dir.path().join("node1")),
-            insecure: false,
+            ..SecuritySettings::default()
         };
         let open = |node| settings.open(Holder::Node(NodeId(node)), &[]);
         assert!(open(1).unwrap().is_some());

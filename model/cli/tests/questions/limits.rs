@@ -270,7 +270,7 @@ fn what_is_too_large_is_refused_in_words() {
 }
 
 #[test]
-fn the_explorer_refuses_an_oversized_request_and_serves_the_next() {
+fn the_explorer_refuses_an_oversized_or_foreign_request_and_serves_the_next() {
     let (ready, address) = mpsc::channel();
     let trace = Trace::new("base", None, Vec::new());
     std::thread::spawn(move || {
@@ -304,6 +304,15 @@ fn the_explorer_refuses_an_oversized_request_and_serves_the_next() {
         ("Content-Length: many\r\n\r\n".to_owned(), "400 Bad Request"),
         ("Expect: 100-continue\r\n\r\n".to_owned(), "100 Continue"),
         (chunked(start), r#"{"answer":"#),
+        (
+            format!("Host: localhost:1\r\n{}", chunked(start)),
+            r#"{"answer":"#,
+        ),
+        (
+            format!("Host: other.example\r\n{}", chunked(start)),
+            "403 Forbidden",
+        ),
+        (format!("Origin: null\r\n{}", chunked(start)), "403 Forbidden"),
         (
             format!("content-length: {}\r\n\r\n{padded}", padded.len()),
             r#"{"answer":"#,

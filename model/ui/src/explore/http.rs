@@ -3,6 +3,7 @@
 //! Stateright's `tiny_http` has no such bounds. Even to refuse a body, it allocates the announced length.
 
 use super::json_size::nested_values;
+use katakv_policy::web::Headers;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
@@ -28,6 +29,10 @@ pub(super) struct Request {
 type Refusal = (&'static str, &'static str);
 
 const MALFORMED: Refusal = ("400 Bad Request", "the request is incomplete, or is not HTTP");
+const FOREIGN: Refusal = (
+    "403 Forbidden",
+    "the request is for another host, or from another site. Open the Explorer at localhost or 127.0.0.1",
+);
 const TOO_LARGE: Refusal = (
     "413 Content Too Large",
     "a request has at most 16 MiB and 100,000 JSON values, and its head 256 KiB",
@@ -51,6 +56,10 @@ pub(super) fn read(mut stream: &TcpStream) -> Result<Request, Refusal> {
                 .trim(),
         )
     };
+    let (host, origin) = (header("Host"), header("Origin"));
+    if (Headers { host, origin }).are_foreign(|_| false) {
+        return Err(FOREIGN);
+    }
     let length = header("Content-Length")
         .map_or(Ok(0), str::parse)
         .or(Err(MALFORMED))?;

@@ -16,7 +16,9 @@ pub(crate) use node::NodeProbe;
 use super::status;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
-use hyper::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, HeaderValue};
+use hyper::header::{
+    CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN,
+};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode, Uri};
@@ -30,7 +32,9 @@ use katakv_listener::error::ConnectionError;
 use katakv_listener::handle::ConnectionHandle;
 use katakv_listener::listener::Listener;
 use katakv_node::{bounds, metrics};
-use katakv_wire::security::Credentials;
+use katakv_policy::web::Headers;
+use katakv_wire::Address;
+use katakv_wire::security::{Credentials, SecuritySettings};
 use katakv_wire::stream::{self, Socket};
 use std::convert::Infallible;
 use std::future::pending;
@@ -47,6 +51,9 @@ const PAGE: &str = include_str!("page.html");
 /// The page needs nothing but this server.
 const PAGE_POLICY: &str =
     "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; connect-src 'self'";
+
+const FOREIGN: &str = "the request is from another site, or for a host name that this server does not know. If the name is \
+    this server's, add it to `security.http_hosts` in the configuration";
 
 /// How old the reports of the nodes may be for `/status` and `/metrics`. `/stopz` always gets new ones.
 const SURVEY_AGE_MAX: Duration = Duration::from_secs(1);
@@ -68,6 +75,8 @@ pub(crate) struct HttpState {
     bounds: BoundCounters,
     /// With them, it is HTTPS.
     credentials: Option<Credentials>,
+    /// The configured names of this process, in lower case.
+    hosts: Arc<[String]>,
     survey: Arc<LatestSurvey>,
     /// The warning about a sick or silent peer that `why_needed` last found harmless, and when it did.
     refuted: Arc<Mutex<Option<(String, Instant)>>>,
@@ -115,7 +124,12 @@ async fn serve(
             share.keep();
         }
         let http_state = http_state.clone();
-        async move { Ok::<_, Infallible>(http_state.answer(request.method(), request.uri()).await) }
+        async move {
+            Ok::<_, Infallible>(match http_state.is_foreign(request.headers()) {
+                true => text(StatusCode::FORBIDDEN, FOREIGN),
+                false => http_state.answer(request.method(), request.uri()).await,
+            })
+        }
     });
     let timed_out = async {
         sleep(bounds::HTTP_TIMEOUT).await;
@@ -147,10 +161,51 @@ impl HttpState {
             cluster,
             bounds,
             credentials,
+            hosts: Arc::default(),
             survey: Arc::default(),
             refuted: Arc::default(),
             protected: Arc::new(Semaphore::new(bounds::HTTP_CONNECTIONS_MAX / 2)),
         }
+    }
+
+    /// Also answers to the hosts of its `own` addresses, and to those that the `security` settings name.
+    pub(crate) fn known_as<'a>(
+        self,
+        own: impl IntoIterator<Item = &'a Address>,
+        security: &'a SecuritySettings,
+    ) -> HttpState {
+        let hosts = own.into_iter().filter_map(Address::host_name);
+        let hosts = hosts.chain(security.http_hosts.iter().map(String::as_str));
+        let hosts = hosts.map(str::to_ascii_lowercase).collect();
+        HttpState { hosts, ..self }
+    }
+
+    /// Whether a request with these headers may come from a stranger's web page.
+    fn is_foreign(&self, headers: &HeaderMap) -> bool {
+        // A header that is no text names no known site.
+        let header = |name| {
+            headers
+                .get(name)
+                .map(|value| value.to_str().unwrap_or("not.text"))
+        };
+        let (host, origin) = (header(HOST), header(ORIGIN));
+        let is_of_node = |name: &str, node| {
+            let addresses = self.cluster.addresses_of(node);
+            addresses
+                .iter()
+                .filter_map(Address::host_name)
+                .any(|own| own.eq_ignore_ascii_case(name))
+        };
+        Headers { host, origin }.are_foreign(|name| {
+            // A browser has checked the name against the certificate, and a probe may use any.
+            (self.credentials.is_some() && origin.is_none())
+                || self.hosts.iter().any(|own| own == name)
+                || self
+                    .cluster
+                    .nodes()
+                    .into_iter()
+                    .any(|node| is_of_node(name, node))
+        })
     }
 
     async fn answer(&self, method: &Method, uri: &Uri) -> Response<Full<Bytes>> {

@@ -66,6 +66,42 @@ async fn a_needed_node_says_so_after_the_requested_wait() {
 }
 
 #[tokio::test]
+async fn only_a_configured_name_is_answered_unless_tls_has_checked_it() {
+    let dir = tempfile::tempdir().unwrap();
+    authority::issue(dir.path(), &Wanted::default()).unwrap();
+    let security = SecuritySettings {
+        http_hosts: vec!["Status.example.com".into()],
+        ..SecuritySettings::default()
+    };
+    let nodes = ["a", "b", "c"].map(|name| format!("{name}.example.com:1").parse().unwrap());
+    let plain = HttpState {
+        cluster: Cluster::new(Nodes::new(nodes.into(), None).unwrap(), ClientOptions::default()),
+        ..node_alone()
+            .0
+            .known_as(&["own.example.com:1".parse().unwrap()], &security)
+    };
+    let secure = HttpState {
+        credentials: Credentials::open(dir.path().join("node0")).ok(),
+        ..plain.clone()
+    };
+    for (name, has_origin, expected) in [
+        ("status", true, [false, false]),
+        ("own", false, [false, false]),
+        ("b", false, [false, false]),
+        ("other", false, [true, false]),
+        ("other", true, [true, true]),
+    ] {
+        let mut headers = HeaderMap::from_iter([(HOST, format!("{name}.example.com:9").parse().unwrap())]);
+        headers.extend(has_origin.then(|| (ORIGIN, format!("http://{name}.example.com:9").parse().unwrap())));
+        assert_eq!(
+            [&plain, &secure].map(|state| state.is_foreign(&headers)),
+            expected,
+            "{name}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_router_is_ready_when_a_node_has_answered() {
     let router = HttpState {
         node: None,

@@ -70,10 +70,7 @@ async fn a_node_that_stops_sends_go_away() {
 #[tokio::test(start_paused = true)]
 async fn a_client_may_pause_for_long_between_two_requests_and_not_within_one() {
     let shared = node_with(ConnectionBounds::default(), Inbox::new(1).0);
-    let service = NodeService {
-        shared: &shared,
-        holder: None,
-    };
+    let service = NodeService { shared: &shared };
     let mut begun = Vec::new();
     frame::encode(&mut begun, &"a request".repeat(100));
     begun.truncate(9);

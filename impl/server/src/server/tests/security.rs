@@ -1,4 +1,4 @@
-//! With credentials, the certificate decides who a node or a client is, and the role what it may do.
+//! With credentials, the certificate decides who a node or a client is, and the access token what it may do.
 
 use super::connections::peer_hello;
 use super::{CLUSTER, Cluster, client_options, closed, framed, guarded};
@@ -189,7 +189,7 @@ async fn each_role_may_do_what_it_says_at_a_node_and_through_a_router() {
         options: client_options(),
         security: SecuritySettings {
             credentials: Some(dir(&cluster, "router")),
-            insecure: false,
+            ..SecuritySettings::default()
         },
         connections: ConnectionBounds::default(),
     };
@@ -201,13 +201,18 @@ async fn each_role_may_do_what_it_says_at_a_node_and_through_a_router() {
         client::Client::with_router(address.clone(), client_options()).with_credentials(credentials)
     };
     put(&client(&cluster, "admin")).await.unwrap();
-    // Without its token, a client has only its certificate, which a router does not pass on.
+    let admin = client(&cluster, "admin");
+    assert_matches!(
+        admin.quarantine(NodeId(0), Partition(0), EntryId::ZERO).await,
+        Ok(_)
+    );
+    // A revoked client may drop its token, and show only its certificate.
     fs::remove_file(dir(&cluster, "admin").join("token")).unwrap();
     let denied = |needed| Err(Error::PermissionDenied { needed });
     for (name, client, role) in [
         ("read", client(&cluster, "read"), Some(Role::Read)),
         ("write", client(&cluster, "write"), Some(Role::Write)),
-        ("admin", client(&cluster, "admin"), Some(Role::Admin)),
+        ("admin without its token", client(&cluster, "admin"), None),
         ("router", client(&cluster, "router"), None),
         ("read, routed", routed("read"), Some(Role::Read)),
         ("write, routed", routed("write"), Some(Role::Write)),
@@ -330,27 +335,12 @@ async fn a_replica_forwards_a_request_with_the_token_of_its_caller_and_no_other_
         let mut addrs = cluster.addrs;
         addrs[usize::from(leader.0)].set_port(1);
         let credentials = Credentials::open(dir(&cluster, name)).unwrap();
-        (
-            leader,
-            client::Client::with_nodes(addrs, client_options()).with_credentials(credentials),
-        )
+        client::Client::with_nodes(addrs, client_options()).with_credentials(credentials)
     };
-    assert_eq!(put(&without_leader("write").await.1).await, Ok(()));
-    let (_, reader) = without_leader("read").await;
+    assert_eq!(put(&without_leader("write").await).await, Ok(()));
+    let reader = without_leader("read").await;
     assert_eq!(get(&reader).await, Ok(Some("v".to_owned())));
     let needed = Role::Write;
     assert_eq!(put(&reader).await, Err(Error::PermissionDenied { needed }));
-
-    // A certificate cannot be passed on. The write succeeds only if another node is elected meanwhile.
-    fs::remove_file(dir(&cluster, "admin").join("token")).unwrap();
-    let (leader, admin) = without_leader("admin").await;
-    let admin = admin.with_timeout(Duration::from_secs(1));
-    match admin
-        .put(&mut Session::default(), KEY, "w", AckLevel::Quorum)
-        .await
-    {
-        Ok(written) => assert_ne!(written.node, leader),
-        Err(error) => assert_matches!(error, Error::Unavailable { .. } | Error::OutcomeUnknown { .. }),
-    }
     cluster.stop_all().await;
 }
