@@ -8,7 +8,7 @@
 //! - `connection`: requests to one server; `options`, `read_preference`: what a caller chooses; `find`: the nodes of a cluster
 //! - `clock`: the time of the cluster, for nodes and routers
 //! - `span`: how long a request takes where, for OpenTelemetry
-//! - `text`: text files, as people save them
+//! - `text`: text files, as people save them; [`replacement`]: replaces a file as a whole
 
 mod address;
 #[allow(missing_docs, reason = "for the other crates of the store alone")]
@@ -20,6 +20,7 @@ pub mod local_leaders;
 pub mod options;
 pub mod placement;
 pub mod read_preference;
+pub mod replacement;
 pub mod security;
 pub mod session;
 mod side_by_side;

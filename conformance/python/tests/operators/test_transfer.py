@@ -93,8 +93,8 @@ def test_the_strings_of_redis_are_copied_and_the_rest_is_counted(cluster, start,
 
     for address in [cluster.address(6379), f"unix:{tmp_path}/redis.sock", f"rediss://{cluster.address(6380)}"]:
         environment = {"REDISCLI_AUTH": "secret", "SSL_CERT_FILE": str(tmp_path / "tls/read/ca.pem")}
-        said = katakv("import", "--from-redis", address, *cluster.by_router, **environment).stderr
-        for part in ["imported 3000 keys", "2 of type hash", "1 of type list", "left out large", "1 in database 2"]:
+        said = katakv("import", "--from-redis", address, *cluster.by_router, code=1, **environment).stderr
+        for part in ["PARTIAL", "imported 3000 keys", "2 of type hash", "1 of type list", "left out large", "1 in database 2"]:
             assert part in said
     assert_same(parsed(cluster.ask("export").stdout), records)
     said = katakv("import", "--from-redis", f"redis://:wrong-word@{cluster.address(6379)}", *cluster.by_router, code=1).stderr

@@ -40,12 +40,16 @@ pub(crate) enum Command {
     /// Apply exported operations again, except where a key has changed since
     ///
     /// Applies them in the order in which they were written, at level `quorum`. An operation is skipped if
-    /// one of its keys was written after the failover: then the exit code is 1. It is safe to run this again:
+    /// one of its keys was written or deleted after the failover: then the exit code is 1. It is safe to run this again:
     /// nothing is applied twice, because a file beside FILE lists what was applied to this cluster. So FILE
     /// cannot be a pipe.
     Apply {
         /// The output of `export`
         file: PathBuf,
+        /// Also create the keys that may have been deleted since. Once the leader has compacted its log, it cannot tell
+        /// these from keys that never existed
+        #[arg(long)]
+        recreate: bool,
         #[command(flatten)]
         target: Target,
     },
@@ -80,6 +84,7 @@ impl AppliedFile {
         let path = directory::with_suffix(operations, &format!(".applied-to-{}", node.cluster));
         let opened = File::options().create(true).append(true).open(&path);
         let file = opened.map_err(failed_at(&path))?;
+        directory::sync_name(&path).map_err(failed_at(&path))?;
         for Applied { partition, lost, at } in read_lines(&path)? {
             reapply.remember(partition, lost, at);
         }
@@ -90,7 +95,9 @@ impl AppliedFile {
     fn add(&mut self, applied: &Applied) -> Result<(), CliError> {
         let line = serde_json::to_string(applied).map_err(CliError::failed)? + "\n";
         let written = self.file.write_all(line.as_bytes());
-        written.map_err(failed_at(&self.path))
+        written
+            .and_then(|()| self.file.sync_data())
+            .map_err(failed_at(&self.path))
     }
 }
 
@@ -123,7 +130,11 @@ pub(crate) async fn run(command: Command) -> Result<Code, CliError> {
             };
             each(&target.client(None)?, export).await
         }
-        Command::Apply { file, target } => apply(&file, &target.client(None)?).await,
+        Command::Apply {
+            file,
+            recreate,
+            target,
+        } => apply(&file, recreate, &target.client(None)?).await,
     }
 }
 
@@ -172,11 +183,11 @@ async fn each(
     Ok(code)
 }
 
-async fn apply(file: &Path, client: &Client) -> Result<Code, CliError> {
+async fn apply(file: &Path, recreates: bool, client: &Client) -> Result<Code, CliError> {
     let mut lines: Vec<Line> = read_lines(file)?;
     // Different nodes may have lost operations of different failovers.
     lines.sort_by_key(|line| (line.partition, line.entry.id));
-    let mut reapply = Reapply::default();
+    let mut reapply = Reapply::default().recreating(recreates);
     let mut applied = AppliedFile::open(file, client, &mut reapply).await?;
     let (mut code, mut printed) = (Code::Ok, Ok(Code::Ok));
     for Line { partition, entry, .. } in lines {
@@ -189,8 +200,12 @@ async fn apply(file: &Path, client: &Client) -> Result<Code, CliError> {
             Reapplied::DoneBefore(at) => format!("applied before, as {at}"),
             Reapplied::Changed { key, version } => {
                 code = Code::Failed;
-                let version = version.map_or("absent".to_owned(), |version| format!("at {version}"));
-                format!("skipped, since {key} has changed and is {version} now")
+                match version {
+                    Some(version) => format!("skipped, since {key} has changed and is at {version} now"),
+                    None => {
+                        format!("skipped, since {key} may have been deleted. If it was not, use --recreate")
+                    }
+                }
             }
         };
         let operation = summary(&entry.payload);

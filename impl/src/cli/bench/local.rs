@@ -3,7 +3,7 @@
 use super::Args;
 use crate::cli::exit::CliError;
 use crate::cli::print;
-use crate::cli::process::dev::{Children, Layout, wait_for_leaders};
+use crate::cli::process::dev::{self, Children, Layout, wait_for_leaders};
 use katakv_wire::wire::PartitionStatus;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -23,7 +23,13 @@ impl LocalCluster<'_> {
     /// Starts so many nodes, and waits until every partition has a leader.
     pub(super) async fn start(args: &Args, nodes: u8) -> Result<LocalCluster<'_>, CliError> {
         let dir = TemporaryDir::create(&args.data)?;
-        let layout = Layout::prepare(dir.path().to_owned(), args.port, nodes, args.tls)?;
+        let options = dev::Options {
+            port: args.port,
+            nodes,
+            tls: args.tls,
+            split_transactions: false,
+        };
+        let layout = Layout::prepare(dir.path().to_owned(), options)?;
         let mut children = Children::start(&layout, &args.of_nodes())?;
         children.unless_one_ends(wait_for_leaders(&layout)).await?;
         Ok(LocalCluster {

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 /// With `authority/key.pem` anybody can issue certificates: keep it somewhere else.
 ///
 /// Run it again to make what is missing, or to renew a certificate. Running processes notice new files. To
-/// revoke an access token, delete its line in `tokens`, run this again, and copy `tokens` to the nodes. To
+/// revoke a client's access, delete its line in `tokens`, run this again, and copy `tokens` to the nodes. To
 /// replace a key or an access token, delete its file and run this again.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\

@@ -6,11 +6,12 @@ use super::record::Record;
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
+use crate::cli::process::shutdown;
 use futures_util::future::try_join_all;
 use katakv_client::client::{Client, Error, any_key_in};
 use katakv_core::limits::SCAN_KEYS_MAX;
 use katakv_core::{Bytes, Partition, Versioned};
-use katakv_storage::disk::directory;
+use katakv_wire::replacement::{self, Replacement};
 use katakv_wire::session::Session;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Write};
@@ -36,7 +37,7 @@ Examples:
   katakv export --prefix user. | jq -r .key
   katakv export --router old:7100 | katakv import - --router new:7100")]
 pub(crate) struct Args {
-    /// The file, or - for stdout. It gets its name when it is complete
+    /// The file, or - for stdout. An earlier one stays until the new one is complete, also behind a symbolic link
     #[arg(default_value = "-")]
     file: PathBuf,
     /// Only the keys that begin with this
@@ -55,22 +56,38 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let write = async |to: &mut dyn Write| export(&client, &args.prefix, to, failed).await;
     let progress = if file == Path::new("-") {
         write(&mut io::stdout().lock()).await?
-    } else if fs::symlink_metadata(file).is_ok_and(|found| !found.is_file()) {
-        // A pipe, a device or a link must not be replaced.
-        write(&mut File::create(file).map_err(failed)?).await?
+    } else if let Some(target) = file_behind(file).map_err(failed)? {
+        let stopped = shutdown::requested_in_terminal()?;
+        let mut replacement = Replacement::begin(&target, None).map_err(failed)?;
+        let progress = tokio::select! {
+            written = write(replacement.file()) => written?,
+            () = stopped => return Err(CliError::failed(format!("the export was stopped, and {} is unchanged", file.display()))),
+        };
+        replacement.finish().map_err(failed)?;
+        progress
     } else {
-        let unfinished = directory::with_suffix(file, ".unfinished");
-        let _ = fs::remove_file(&unfinished);
-        let mut new = File::create_new(&unfinished).map_err(failed)?;
-        let written = write(&mut new).await.and_then(|progress| {
-            let named = new.sync_all().and_then(|()| fs::rename(&unfinished, file));
-            named.and_then(|()| directory::sync_name(file)).map_err(failed)?;
-            Ok(progress)
-        });
-        written.inspect_err(|_| drop(fs::remove_file(&unfinished)))?
+        write(&mut File::create(file).map_err(failed)?).await?
     };
     print::note(progress.text());
     Ok(Code::Ok)
+}
+
+/// The file to replace, behind any symbolic links. `None` for a pipe, a device or a descriptor such as `/dev/stdout`.
+fn file_behind(path: &Path) -> io::Result<Option<PathBuf>> {
+    match fs::metadata(path) {
+        Ok(found) if !found.is_file() => return Ok(None),
+        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    // `canonicalize` would fail for a link to a file that does not exist yet.
+    let Ok(next) = fs::read_link(path) else {
+        return Ok(Some(path.to_owned()));
+    };
+    let folder = fs::canonicalize(replacement::folder_of(path))?;
+    match folder.starts_with("/proc") {
+        true => Ok(None),
+        false => file_behind(&folder.join(next)),
+    }
 }
 
 async fn export(

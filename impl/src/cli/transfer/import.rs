@@ -23,7 +23,8 @@ use tokio::sync::mpsc::{Sender, channel};
 /// imported, and none after it.
 ///
 /// From a Redis Cluster it copies every primary. It fails unless it can establish that it has seen all keys: the user of
-/// Redis needs +@read and +info, and in a cluster +cluster|nodes.
+/// Redis needs +@read and +info, and in a cluster +cluster|nodes. If it has to leave keys out, it copies the others, and
+/// exits with code 1. Other databases count as left out, unless the address names a database.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -40,6 +41,9 @@ pub(crate) struct Args {
     /// or a URL. The password may be in REDISCLI_AUTH, and the authority for rediss:// in SSL_CERT_FILE
     #[arg(long, value_name = "ADDR")]
     from_redis: Option<String>,
+    /// Succeed although keys of Redis are left out: other types, strings beyond the limits, or other databases
+    #[arg(long, requires = "from_redis")]
+    partial: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -47,11 +51,17 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let mut writer = Writer::new(args.target.client(None)?);
     let imported = match (args.file, args.from_redis) {
-        (Some(file), _) => from_file(file, &mut writer).await,
+        (Some(file), _) => from_file(file, &mut writer).await.map(|()| 0),
         (None, address) => redis::copy(&address.unwrap_or_default(), &mut writer).await,
     };
     print::note(writer.summary());
-    imported.map(|()| Code::Ok)
+    match imported? {
+        left_out if left_out > 0 && !args.partial => Err(CliError::failed(format!(
+            "the import is PARTIAL: it has left out {left_out} of the keys, as listed above. Keep the Redis server until you \
+             have them elsewhere. If you do not need them, add --partial"
+        ))),
+        _ => Ok(Code::Ok),
+    }
 }
 
 async fn from_file(file: PathBuf, writer: &mut Writer) -> Result<(), CliError> {

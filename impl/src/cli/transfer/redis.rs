@@ -55,7 +55,8 @@ fn short(error: RedisError) -> String {
     format!("{:.200}", first.unwrap_or(whole))
 }
 
-pub(super) async fn copy(address: &str, writer: &mut Writer) -> Result<(), CliError> {
+/// Returns how many keys it has left out.
+pub(super) async fn copy(address: &str, writer: &mut Writer) -> Result<u64, CliError> {
     let target = connection_info(address)?;
     let mut source = Source::connect(target.clone()).await?;
     let info = match source.info().await {
@@ -66,13 +67,10 @@ pub(super) async fn copy(address: &str, writer: &mut Writer) -> Result<(), CliEr
         return copy_cluster(source, address, &target, writer).await;
     }
     info.check_current().map_err(|why| source.failed(why))?;
-    note_other_databases(&info, address, &target);
-    source.copy(writer).await?;
-    source
-        .info()
-        .await?
-        .check_current()
-        .map_err(|why| source.failed(why))
+    let left_out = note_other_databases(&info, address, &target) + source.copy(writer).await?;
+    let info = source.info().await?;
+    info.check_current().map_err(|why| source.failed(why))?;
+    Ok(left_out)
 }
 
 async fn copy_cluster(
@@ -80,11 +78,12 @@ async fn copy_cluster(
     address: &str,
     target: &ConnectionInfo,
     writer: &mut Writer,
-) -> Result<(), CliError> {
+) -> Result<u64, CliError> {
     let nodes = match first.nodes().await {
         Ok(nodes) => nodes,
         Err(doubt) => return first.copy(writer).await.and(Err(doubt)),
     };
+    let mut left_out = 0;
     for primary in primaries(&nodes).map_err(|why| first.failed(why))? {
         let mut source = Source::connect(primary.beside(target)).await?;
         print::note(format_args!(
@@ -92,8 +91,8 @@ async fn copy_cluster(
             source.server
         ));
         // Since Valkey 9 a cluster may have several databases. Each primary counts only its own keys.
-        note_other_databases(&source.info().await?, address, target);
-        source.copy(writer).await?;
+        left_out += note_other_databases(&source.info().await?, address, target);
+        left_out += source.copy(writer).await?;
         // Its keys may have moved to a primary that was copied before.
         let now = primaries(&source.nodes().await?).map_err(|why| source.failed(why))?;
         if !now
@@ -103,17 +102,21 @@ async fn copy_cluster(
             return Err(source.failed("its slots have changed during the import"));
         }
     }
-    Ok(())
+    Ok(left_out)
 }
 
-fn note_other_databases(info: &Info, address: &str, target: &ConnectionInfo) {
-    let own = target.redis_settings().db();
+/// Returns how many keys the other databases have, unless the user has chosen a database.
+fn note_other_databases(info: &Info, address: &str, target: &ConnectionInfo) -> u64 {
+    let (own, mut left_out) = (target.redis_settings().db(), 0);
     for (other, keys) in info.databases().filter(|(other, _)| *other != own) {
         let advice = how_to_select(address, target, other);
         print::note(format_args!(
             "left out: {keys} in database {other}. To copy it, {advice}"
         ));
+        left_out += u64::from(keys);
     }
+    let is_chosen = own != 0 || ["/0", "db=0"].iter().any(|end| address.ends_with(end));
+    if is_chosen { 0 } else { left_out }
 }
 
 fn how_to_select(address: &str, target: &ConnectionInfo, database: i64) -> String {
@@ -201,8 +204,8 @@ impl Source {
         })
     }
 
-    /// Copies what a scan of this connection finds.
-    async fn copy(&mut self, writer: &mut Writer) -> Result<(), CliError> {
+    /// Copies what a scan of this connection finds. Returns how many keys it has left out.
+    async fn copy(&mut self, writer: &mut Writer) -> Result<u64, CliError> {
         let server = self.server.clone();
         let failed = |error| failed(&server, short(error));
         let mut cursor = 0_u64;
@@ -227,7 +230,8 @@ impl Source {
         for (kind, count) in &self.left_out {
             print::note(format_args!("left out: {count} of type {kind}"));
         }
-        writer.flush().await
+        writer.flush().await?;
+        Ok(self.left_out.values().sum())
     }
 
     /// The answers to these commands, for one key after the other.

@@ -30,10 +30,13 @@ impl Info {
     }
 
     /// The databases that have keys, each with their number.
-    pub(super) fn databases(&self) -> impl Iterator<Item = (i64, &str)> {
+    pub(super) fn databases(&self) -> impl Iterator<Item = (i64, u32)> {
         self.fields().filter_map(|(name, value)| {
             let keys = value.split(',').next()?.strip_prefix("keys=")?;
-            Some((name.strip_prefix("db")?.parse().ok()?, keys))
+            Some((
+                name.strip_prefix("db")?.parse().ok()?,
+                keys.parse().unwrap_or(u32::MAX),
+            ))
         })
     }
 }

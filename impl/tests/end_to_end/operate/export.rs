@@ -130,9 +130,11 @@ async fn an_export_begins_where_the_leaders_are_and_replaces_its_file_only_when_
     assert!(link.is_symlink() && old.is_file());
     drop(node);
     fs::write(&old, "old").unwrap();
-    cli.run(&format!("export {} --timeout-ms 100", old.display()), 5)
-        .await;
-    assert_eq!(fs::read_to_string(&old).unwrap(), "old");
+    for file in [&old, &link] {
+        cli.run(&format!("export {} --timeout-ms 100", file.display()), 5)
+            .await;
+        assert_eq!(fs::read_to_string(&old).unwrap(), "old");
+    }
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
 }
 
@@ -284,7 +286,7 @@ async fn an_import_copies_every_primary_or_says_what_it_could_not_establish() {
             "INFO" => Some(text(info)),
             name => (name == "CLUSTER").then(|| nodes(low, high, &second.to_string())),
         });
-        let import = format!("import --timeout-ms 60000 --from-redis {}", first.await);
+        let import = format!("import --partial --timeout-ms 60000 --from-redis {}", first.await);
         let output = Cli::with_nodes(node.as_all_nodes()).run(&import, code).await;
         output.notes(&format!("imported {keys} keys"));
         output.notes(why);
@@ -332,7 +334,9 @@ async fn the_strings_of_redis_are_copied_and_the_rest_is_counted() {
         let said = String::from_utf8(output.await.unwrap().unwrap().stderr).unwrap();
         assert_eq!(said.contains("Redis at"), is_refused, "{said}");
     }
-    let output = nodes.cli().write(&import("secret")).await;
+    let partly = nodes.cli().run(&import("secret"), 1).await;
+    partly.notes("PARTIAL: it has left out 7 of the keys");
+    let output = nodes.cli().write(&(import("secret") + " --partial")).await;
     for part in [
         "imported 3 keys",
         "2 of type list",

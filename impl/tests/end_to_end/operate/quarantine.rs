@@ -111,6 +111,26 @@ async fn truncated_writes_can_be_listed_exported_and_applied_again() {
     assert_eq!(read(&client, "k").await.0.as_deref(), Some("newer"));
 }
 
+#[tokio::test]
+async fn a_key_that_was_deleted_after_the_failover_is_brought_back_only_on_request() {
+    let mut nodes = Nodes::start().await;
+    let (old_leader, [put_at, _]) = lose_writes(&mut nodes, &keys_beside_k().next().unwrap()).await;
+    nodes.cli().write("delete k").await;
+    nodes.restart(old_leader);
+    let (client, cli) = (nodes.client(long_timeout()), nodes.cli());
+    quarantined_at(&client, put_at).await;
+    let file = nodes.file().with_file_name("lost.jsonl");
+    std::fs::write(&file, cli.ask_all("quarantine export").await.stdout).unwrap();
+
+    let apply = format!("quarantine apply {}", file.display());
+    cli.run(&apply, 1)
+        .await
+        .prints("put k=lost: skipped, since k may have been deleted");
+    assert_eq!(read(&client, "k").await.0, None);
+    cli.run(&format!("{apply} --recreate"), 0).await;
+    assert_eq!(read(&client, "k").await.0.as_deref(), Some("lost"));
+}
+
 /// A lost operation, as an export has it.
 fn lost(key: &str, index: u64) -> Entry {
     let (key, value) = (key.into(), "lost".into());
@@ -134,7 +154,7 @@ async fn what_somebody_has_written_since_is_not_overwritten() {
     let node = FakeNode::start(0, move |request, _| {
         Reaction::Reply(match request {
             RequestBody::LinearizableRead { key } if *key == written_by_others => read(at, Some(at)),
-            RequestBody::LinearizableRead { .. } => read(id(2, 8), None),
+            RequestBody::LinearizableRead { .. } | RequestBody::Read { .. } => read(id(2, 8), None),
             // Somebody writes `j` between the read and the write.
             _ if request.keys().any(|key| *key == "j".into()) => Reply::Written {
                 at,

@@ -13,8 +13,8 @@ use super::files::{self, CA, CERTIFICATE, CredentialsError, KEY, TOKEN, TOKENS};
 use super::holder::Holder;
 use super::tokens::{TokenLine, Tokens};
 use crate::placement::IDS_MAX;
-use crate::text;
 use crate::wire::{AccessToken, Role};
+use crate::{replacement, text};
 use katakv_core::NodeId;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -22,11 +22,9 @@ use rcgen::{
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
+use std::{fs, io};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long an authority lasts.
@@ -296,16 +294,13 @@ const PUBLIC: u32 = 0o644;
 
 /// Replaces a file as a whole: a running process may read it at any time.
 fn write(file: &Path, text: &str, mode: u32) -> Result<(), AuthorityError> {
-    let temporary = file.with_extension("new");
     let replace = || {
-        fs::create_dir_all(file.parent().unwrap_or(Path::new(".")))?;
-        // An earlier attempt may have left one, with other permissions.
-        let _ = fs::remove_file(&temporary);
-        let mut options = OpenOptions::new();
-        let mut new = options.write(true).create_new(true).mode(mode).open(&temporary)?;
-        new.write_all(text.as_bytes())?;
-        new.sync_all()?;
-        fs::rename(&temporary, file)
+        let folder = replacement::folder_of(file);
+        let is_new = |folder: &&Path| !folder.as_os_str().is_empty() && !folder.exists();
+        let new_folders = Vec::from_iter(folder.ancestors().take_while(is_new));
+        fs::create_dir_all(folder)?;
+        new_folders.into_iter().try_for_each(replacement::sync_name)?;
+        replacement::replace(file, text, Some(mode))
     };
     replace().map_err(|why| AuthorityError::Write {
         file: file.to_owned(),

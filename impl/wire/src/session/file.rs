@@ -4,11 +4,11 @@
 
 use super::token::{VERSION, later_version};
 use super::{Session, TokenError};
-use crate::text;
 use crate::wire::greeting::Release;
+use crate::{replacement, text};
 use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::io;
+use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 
 /// Room for a token and comments.
@@ -90,9 +90,6 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
 /// into `/proc` is never replaced.
 pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
     let target = target_of(path);
-    let mut temporary = target.as_os_str().to_owned();
-    temporary.push(format!(".{}.tmp", std::process::id()));
-    let temporary = PathBuf::from(temporary);
     let replace = || -> io::Result<()> {
         if fs::metadata(&target).is_ok_and(|file| file.file_type().is_char_device()) {
             return fs::write(&target, format!("{session}\n"));
@@ -102,20 +99,11 @@ pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
                 "it is a block device, or a link to something other than a file",
             ));
         }
-        // A killed process may have left one, and in /tmp another user may have put a link there.
-        let _ = fs::remove_file(&temporary);
-        let mut file = create_like(&temporary, &target)?;
-        writeln!(file, "{session}")?;
-        file.sync_all()?;
-        fs::rename(&temporary, &target)
+        replacement::replace(&target, &format!("{session}\n"), None)
     };
-    replace().map_err(|why| {
-        // The first error is the one to report: a temporary file that stays does no harm.
-        let _ = fs::remove_file(&temporary);
-        SessionFileError::Write {
-            path: path.to_owned(),
-            why,
-        }
+    replace().map_err(|why| SessionFileError::Write {
+        path: path.to_owned(),
+        why,
     })
 }
 
@@ -124,24 +112,6 @@ fn must_stay(target: &Path) -> bool {
     let kind = fs::metadata(target).map(|file| file.file_type());
     kind.is_ok_and(|kind| kind.is_block_device() || !kind.is_file() && target.is_symlink())
         || fs::read_link(target).is_ok_and(|to| to.starts_with("/proc"))
-}
-
-/// Creates the file `new` with the mode, group and owner of `old`, if that is a file.
-fn create_like(new: &Path, old: &Path) -> io::Result<File> {
-    let Some(old) = fs::metadata(old).ok().filter(fs::Metadata::is_file) else {
-        return File::create_new(new);
-    };
-    let mode = old.mode() & 0o777;
-    let file = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(mode)
-        .open(new)?;
-    // The umask has narrowed the mode. Some file systems have no modes, and only root may give a file away.
-    let _ = fchown(&file, None, Some(old.gid()));
-    let _ = file.set_permissions(fs::Permissions::from_mode(mode));
-    let _ = fchown(&file, Some(old.uid()), None);
-    Ok(file)
 }
 
 /// The file that [`store`] replaces. That is the link itself if its target is in a read-only folder.
@@ -173,6 +143,7 @@ mod tests {
     use super::*;
     use katakv_core::{EntryId, Epoch, Index, Partition};
     use std::assert_matches;
+    use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
     #[test]
     fn a_stored_session_can_be_loaded_and_no_temporary_file_stays() {
@@ -243,10 +214,6 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let [path, other] = ["session", "other"].map(|name| directory.path().join(name));
         fs::write(&other, "notes").unwrap();
-        let link = directory
-            .path()
-            .join(format!("session.{}.tmp", std::process::id()));
-        std::os::unix::fs::symlink(&other, link).unwrap();
         std::os::unix::fs::symlink(&other, &path).unwrap();
         store(&path, &Session::default()).unwrap();
         assert_eq!(fs::read_to_string(&other).unwrap(), "notes");

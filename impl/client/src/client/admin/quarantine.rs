@@ -4,13 +4,15 @@
 //! A lost operation is not simply written again: others may have gone on without it. It becomes a
 //! transaction, under the condition that its keys are as they were just read, and only if no other write has
 //! changed them since. A key whose version is of a later epoch was written after the failover, by a client
-//! that did not see the lost operation. A key that does not exist counts as unchanged, since a delete leaves
-//! no version behind.
+//! that did not see the lost operation. A deleted key leaves no version, so for a key that does not exist the condition is an
+//! [`Absence`]: no entry since the failover names the key. It fails if that part of the log is compacted.
 //!
 //! [`Reapply`] knows what it has executed, and does nothing the second time.
 
 use crate::client::operations::Client;
-use katakv_core::{AckLevel, Bytes, Condition, Entry, EntryId, NodeId, Op, Partition, Transaction};
+use katakv_core::{
+    Absence, AckLevel, Bytes, Condition, Entry, EntryId, Index, NodeId, Op, Partition, Transaction,
+};
 use katakv_wire::session::Session;
 use katakv_wire::wire::{ClientReply, ClientRequest, Error, QuarantinePage};
 use std::collections::BTreeMap;
@@ -26,7 +28,7 @@ pub enum Reapplied {
     Changed {
         /// The key.
         key: Bytes,
-        /// Its version; `None` if the key does not exist.
+        /// Its version; `None` if the key does not exist, and may have been deleted since the failover.
         version: Option<EntryId>,
     },
 }
@@ -36,9 +38,18 @@ pub enum Reapplied {
 pub struct Reapply {
     /// The new entry of each lost one that was executed.
     done: BTreeMap<(Partition, EntryId), EntryId>,
+    /// For each key, the last of these entries that has named it.
+    last_own: BTreeMap<Bytes, EntryId>,
+    recreates: bool,
 }
 
 impl Reapply {
+    /// Whether a key that does not exist counts as unchanged, although it may have been deleted since the failover.
+    #[must_use]
+    pub fn recreating(self, recreates: bool) -> Reapply {
+        Reapply { recreates, ..self }
+    }
+
     /// An earlier `Reapply` has executed the lost entry as `at`.
     pub fn remember(&mut self, partition: Partition, lost: EntryId, at: EntryId) {
         self.done.insert((partition, lost), at);
@@ -53,8 +64,9 @@ impl Reapply {
         let ops = lost.payload.ops();
         let partition = ops.first().map(|op| Partition::of_key(op.key()));
         let partition = partition.ok_or_else(|| Error::Invalid("it changes nothing".to_owned()))?;
-        if let Some(at) = self.done.get(&(partition, lost.id)) {
-            return Ok(Reapplied::DoneBefore(*at));
+        if let Some(at) = self.done.get(&(partition, lost.id)).copied() {
+            self.note_done(partition, lost, at);
+            return Ok(Reapplied::DoneBefore(at));
         }
         let now = |version: EntryId| self.done.get(&(partition, version)).copied().unwrap_or(version);
         // What was lost later is newer, also if it was applied again first.
@@ -71,7 +83,9 @@ impl Reapply {
         let mut conditions: BTreeMap<Bytes, Option<EntryId>> = old_conditions
             .map(|condition| (condition.key.clone(), condition.version.map(now)))
             .collect();
-        for key in ops.iter().map(Op::key) {
+        let mut absences = Vec::new();
+        for op in ops {
+            let key = op.key();
             let got = client
                 .get_linearizable(&mut Session::default(), key.clone())
                 .await?;
@@ -82,7 +96,15 @@ impl Reapply {
                 return Ok(Reapplied::Changed { key, version });
             }
             conditions.insert(key.clone(), version);
+            if version.is_none() && !self.recreates && !matches!(op, Op::Delete { .. }) {
+                let since = match self.last_own.get(key) {
+                    Some(own) => *own,
+                    None => last_before_failover(client, key, lost.id, got.at).await?,
+                };
+                absences.push((key.clone(), Some(Absence { since }.id())));
+            }
         }
+        conditions.extend(absences);
         let conditions = conditions.into_iter();
         let transaction = Transaction {
             conditions: conditions
@@ -100,7 +122,7 @@ impl Reapply {
             .await;
         match written {
             Ok(written) => {
-                self.done.insert((partition, lost.id), written.at);
+                self.note_done(partition, lost, written.at);
                 Ok(Reapplied::Done(written.at))
             }
             Err(Error::Conflict {
@@ -112,6 +134,34 @@ impl Reapply {
             }
             Err(error) => Err(error),
         }
+    }
+
+    fn note_done(&mut self, partition: Partition, lost: &Entry, at: EntryId) {
+        self.done.insert((partition, lost.id), at);
+        let keys = lost.payload.ops().iter().map(|op| (op.key().clone(), at));
+        self.last_own.extend(keys);
+    }
+}
+
+/// The last committed entry that came before the `lost` one, in the partition of `key`, which has committed up to `committed`.
+async fn last_before_failover(
+    client: &Client,
+    key: &Bytes,
+    lost: EntryId,
+    committed: EntryId,
+) -> Result<EntryId, Error> {
+    if committed.epoch <= lost.epoch {
+        return Ok(committed.min(lost));
+    }
+    let mut session = Session::default();
+    session.record_write(Partition::of_key(key), lost);
+    match client.get(&mut session, key.clone()).await {
+        Ok(_) => Ok(lost),
+        Err(Error::Lost { range, .. }) if range.first > Index(1) => {
+            Ok(EntryId::new(range.epoch, range.first.previous()))
+        }
+        Err(Error::Lost { .. }) => Ok(EntryId::ZERO),
+        Err(error) => Err(error),
     }
 }
 

@@ -1,9 +1,10 @@
 //! Where a local cluster is: its directory, its addresses and its configuration file.
 
+use super::cluster_file::{Addresses, ClusterFile};
 use crate::cli::config;
 use crate::cli::exit::CliError;
 use katakv_client::client::{Client, ClientOptions};
-use katakv_core::{NodeId, Partition};
+use katakv_core::NodeId;
 use katakv_node::driver::{Driver, OpenError};
 use katakv_server::server::ServerConfig;
 use katakv_storage::disk::directory;
@@ -35,21 +36,36 @@ pub(crate) struct Layout {
     _lock: File,
 }
 
+/// What the command line asks for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Options {
+    /// The router gets this port, and the nodes the next ones. The last two are for clients of Redis, and for the status page.
+    pub(crate) port: u16,
+    pub(crate) nodes: u8,
+    /// A cluster that has had credentials keeps them without this.
+    pub(crate) tls: bool,
+    pub(crate) split_transactions: bool,
+}
+
+impl Options {
+    fn addresses_from(self, port: u16) -> Addresses {
+        let ports = (port..=u16::MAX).take(usize::from(self.nodes) + 3);
+        ports.map(|port| (Ipv4Addr::LOCALHOST, port).into()).collect()
+    }
+}
+
 /// In the directory while the nodes are being initialized.
 const UNFINISHED: &str = "unfinished";
 
 impl Layout {
-    /// Checks that the ports are free, and creates what is missing. The router gets `port`, the nodes the
-    /// next ones. The last two are for clients of Redis, and for the status page. With `tls`, all of them get
-    /// credentials.
-    pub(crate) fn prepare(data: PathBuf, port: u16, nodes: u8, tls: bool) -> Result<Layout, CliError> {
-        let placement = Placement::spread(nodes.into()).map_err(CliError::usage)?;
-        let count = u16::from(nodes);
-        let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        let router = address(port);
-        let nodes: Vec<SocketAddr> = (1..=count).map(|node| address(port + node)).collect();
-        let [redis, http] = [1, 2].map(|after| address(port + count + after));
-        for address in nodes.iter().chain([&router, &redis, &http]) {
+    /// Checks that the ports are free, and creates what is missing.
+    pub(crate) fn prepare(data: PathBuf, options: Options) -> Result<Layout, CliError> {
+        let placement = Placement::spread(options.nodes.into()).map_err(CliError::usage)?;
+        let (port, addresses) = (options.port, options.addresses_from(options.port));
+        let [router, ref nodes @ .., redis, http] = addresses[..] else {
+            unreachable!("the router has three addresses");
+        };
+        for address in &addresses {
             // This error is better than a child's, and comes earlier.
             TcpListener::bind(address).map_err(|error| {
                 CliError::failed(format!(
@@ -74,48 +90,57 @@ impl Layout {
         // The cluster keeps its id for as long as its directory exists: session tokens of another one are
         // rejected.
         let file = data.join("cluster.toml");
-        let cluster = if file.exists() {
+        let mut credentials = None;
+        let mut content = if file.exists() {
             let before = config::load(&file)?;
-            let (dir, had) = (data.display(), before.nodes().addresses.len());
-            if had != nodes.len() {
-                let why = format!("{dir} has a cluster of {had} nodes. Choose these, or another --data");
+            let (dir, had) = (data.display(), before.nodes().addresses);
+            if had.len() != nodes.len() {
+                let why = format!(
+                    "{dir} has a cluster of {} nodes. Choose these, or another --data",
+                    had.len()
+                );
                 return Err(CliError::usage(why));
             }
-            before.cluster
+            credentials = before.security.credentials;
+            let mut content = ClusterFile::load(&file).map_err(failed)?;
+            if let Address::Ip(first) = had[0] {
+                content.move_to(
+                    &options.addresses_from(first.port().saturating_sub(1)),
+                    &addresses,
+                );
+            }
+            content
         } else {
-            ClusterId(rand::random())
+            ClusterFile::new(&data, &addresses, placement)
         };
-        let admin = match tls {
-            true => Some(make_credentials(
-                &fs::canonicalize(&data).map_err(failed)?,
-                count as u8,
-            )?),
-            false => None,
+        let admin = (options.tls || credentials.is_some()).then(|| make_credentials(&data, options.nodes));
+        let admin = admin.transpose()?;
+        // The directory may have been moved.
+        if let Some(admin) = admin
+            .as_ref()
+            .filter(|_| credentials.is_none_or(|named| !named.exists()))
+        {
+            content.set_credentials(admin.dir());
+        }
+        content.split_transactions(options.split_transactions);
+        content.store(&file).map_err(failed)?;
+        let stored = config::load(&file)?;
+        if stored.nodes().addresses != Vec::from_iter(nodes.iter().copied().map(Address::Ip))
+            || !stored.router.listen.contains(&router.into())
+        {
+            return Err(CliError::usage(format!(
+                "{} has other addresses in `nodes` or `router.listen` than `dev` uses: {router}, and the next ports. Put these back, \
+                 or start the processes with `katakv serve` and `katakv router`",
+                file.display()
+            )));
+        }
+        let edited = |address| match address {
+            Some(Address::Ip(address)) => Some(address),
+            _ => None,
         };
-        let credentials = admin.as_ref().map(Credentials::dir).unwrap_or(Path::new(""));
-        let text = format!(
-            r#"cluster = "{cluster}"
-nodes = {:?}
-placement = {:?}
-
-[connections]
-max = 4096
-per_address_max = 2048 # all clients have the same address
-
-[router]
-listen = ["{router}"]
-redis = "{redis}"
-http = "{http}"
-
-[security]
-credentials = {credentials:?}
-"#,
-            nodes.iter().map(SocketAddr::to_string).collect::<Vec<_>>(),
-            Partition::all()
-                .map(|partition| placement.replicas(partition).map(|node| node.0))
-                .collect::<Vec<_>>(),
-        );
-        fs::write(&file, text).map_err(failed)?;
+        let redis = edited(stored.router.redis.clone()).unwrap_or(redis);
+        let http = edited(stored.router.http.clone()).unwrap_or(http);
+        let (cluster, nodes, placement) = (stored.cluster, nodes.to_vec(), stored.nodes().placement);
         let layout = Layout {
             data,
             cluster,
@@ -194,7 +219,9 @@ credentials = {credentials:?}
 /// Makes what is missing, and returns the credentials of the client `admin`.
 fn make_credentials(data: &Path, nodes: u8) -> Result<Credentials, CliError> {
     let (dir, wanted) = (
-        data.join("credentials"),
+        fs::canonicalize(data)
+            .map_err(CliError::failed)?
+            .join("credentials"),
         Wanted {
             nodes,
             ..Wanted::default()
@@ -210,14 +237,49 @@ mod tests {
     use katakv_wire::security::Holder;
     use std::collections::BTreeSet;
 
+    /// Prepares a cluster at any free ports.
+    fn prepare(dir: &Path, nodes: u8, [tls, split_transactions]: [bool; 2]) -> Layout {
+        let attempt = |_| {
+            let port = rand::random_range(10_000..32_000);
+            Layout::prepare(
+                dir.join("data"),
+                Options {
+                    port,
+                    nodes,
+                    tls,
+                    split_transactions,
+                },
+            )
+            .ok()
+        };
+        (0..100).find_map(attempt).expect("some ports are free")
+    }
+
+    #[test]
+    fn a_later_start_keeps_the_credentials_and_what_the_user_has_written() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = prepare(dir.path(), 3, [true, true]).file();
+        assert!(config::load(&file).unwrap().redis.split_transactions);
+        let own = "level = 'all' # mine\n";
+        let text = fs::read_to_string(&file)
+            .unwrap()
+            .replace("max = 4096", "max = 5000");
+        fs::write(&file, text + own).unwrap();
+
+        let layout = prepare(dir.path(), 3, [false, false]);
+        let stored = config::load(&file).unwrap();
+        assert_eq!(stored.security.credentials, layout.credentials("admin"));
+        assert!(layout.admin.is_some() && !stored.redis.split_transactions);
+        assert_eq!(stored.router.redis, Some(layout.redis.into()));
+        assert_eq!(layout.redis.port(), layout.router.port() + 4);
+        let text = fs::read_to_string(&file).unwrap();
+        assert!(text.contains(own) && text.contains("max = 5000"), "{text}");
+    }
+
     #[test]
     fn each_of_five_nodes_has_an_address_data_and_credentials() {
         let dir = tempfile::tempdir().unwrap();
-        let prepare = |_| {
-            let port = rand::random_range(10_000..32_000);
-            Layout::prepare(dir.path().join("data"), port, 5, true).ok()
-        };
-        let layout = (0..100).find_map(prepare).expect("some ports are free");
+        let layout = prepare(dir.path(), 5, [true, false]);
         let others = [layout.router, layout.redis, layout.http];
         let addresses: BTreeSet<SocketAddr> = layout.nodes.iter().copied().chain(others).collect();
         assert_eq!(addresses.len(), 8, "{layout:?}");

@@ -4,11 +4,12 @@
 //! and end with it, however it ends. The data stays, and the next `dev` uses it again.
 
 mod children;
+mod cluster_file;
 mod layout;
 mod machine;
 
 pub(crate) use children::Children;
-pub(crate) use layout::Layout;
+pub(crate) use layout::{Layout, Options};
 
 use super::shutdown;
 use crate::cli::args::target::DEV_PORT;
@@ -27,7 +28,7 @@ use std::time::Duration;
 ///
 /// The router listens at --port, the nodes at the next ports. The router has the two ports after these, too: one for
 /// clients of Redis, and one for its status page. Data and logs are in --data: the next `dev` goes on with them; delete
-/// the directory to start over. Ctrl-C stops everything.
+/// the directory to start over. You may edit the file cluster.toml there. Ctrl-C stops everything.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -54,7 +55,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "DIR")]
     record: Option<PathBuf>,
     /// Encrypt all connections, and make the credentials for it. They are in the directory `credentials` of
-    /// --data
+    /// --data. From then on this cluster always uses them
     #[arg(long)]
     tls: bool,
     /// Accept MULTI and MSET of Redis with keys of several partitions, as `redis.split_transactions` does. Caches need this
@@ -70,19 +71,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let stop = shutdown::requested_in_terminal()?;
-    let layout = Layout::prepare(args.data, args.port, args.nodes, args.tls)?;
-    let config = layout.server_config(0);
-    let reserve_bytes = machine::reserve_bytes(
-        &layout.data,
-        [config.disk_reserve_bytes, config.disk_reserve_bytes_min()],
-    );
-    let mut more = format!("\n[disk]\nreserve_bytes = {reserve_bytes} # less on a small disk\n");
-    if args.split_transactions {
-        more += "\n[redis]\nsplit_transactions = true\n";
-    }
-    let file = layout.file();
-    let added = std::fs::read_to_string(&file).and_then(|text| std::fs::write(&file, text + &more));
-    added.map_err(|error| CliError::failed(format!("cannot write {}: {error}", file.display())))?;
+    let options = Options {
+        port: args.port,
+        nodes: args.nodes,
+        tls: args.tls,
+        split_transactions: args.split_transactions,
+    };
+    let layout = Layout::prepare(args.data, options)?;
     machine::allow_open_files();
     let mut children = Children::start(&layout, &recording(args.record.as_deref()))?;
     let data = layout.data.display();
