@@ -92,7 +92,7 @@ spec:
               set -e
               ln -sf /etc/katakv/own/key.pem "/etc/katakv/public/$POD/cert.pem" "/etc/katakv/public/$POD/ca.pem" \
                 "/etc/katakv/public/$POD/tokens" /etc/katakv/credentials
-              test -e /var/lib/katakv/node/origin || katakv init --wait-for-all --id "${POD##*-}" --data /var/lib/katakv/node
+              test -e /var/lib/katakv/node/origin || katakv init --id "${POD##*-}" --data /var/lib/katakv/node
           env: &env
             - {name: KATAKV_CONFIG, value: /etc/katakv/cluster.toml}
             - name: POD

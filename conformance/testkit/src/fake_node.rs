@@ -216,6 +216,7 @@ impl Behaviour {
                 Reaction::Reply(reply) | Reaction::ReplyUnlessWaiting(reply) => {
                     ClientReply::Partition(Response {
                         cluster: self.cluster,
+                        bootstrap: None,
                         node: self.id,
                         reply,
                     })

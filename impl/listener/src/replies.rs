@@ -4,13 +4,14 @@
 //! that does not read its replies is not read from. Replies with values also take memory from a budget that
 //! all connections share, except a small one that finds the writer idle.
 //!
-//! The queue also holds at most one [sign of progress](progress), which needs no place.
+//! The queue also holds at most one [sign of progress](progress), which needs no place. Neither does the frame that names the
+//! bootstrap of the next response.
 
 use super::bounds::SMALL_REPLY_BYTES_MAX;
 use super::capacity::budget::{Budget, Share};
 use super::handle::ConnectionHandle;
 use katakv_platform::wait::Waiter;
-use katakv_wire::wire::{ClientReply, ServerFrame, progress};
+use katakv_wire::wire::{BootstrapId, ClientReply, ServerFrame, progress};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -45,6 +46,8 @@ struct State {
     /// Whether the client has asked for signs of progress, and whether one is to be sent.
     wants_signs: bool,
     is_sign_due: bool,
+    /// The bootstrap that the client was last told.
+    bootstrap: Option<BootstrapId>,
     has_reader_ended: bool,
     has_writer_ended: bool,
 }
@@ -178,6 +181,18 @@ impl State {
     fn pop(&mut self) -> Option<QueuedReply> {
         if std::mem::take(&mut self.is_sign_due) {
             let (frame, memory) = (progress::sign(), None);
+            return Some(QueuedReply { frame, memory });
+        }
+        if let ServerFrame {
+            id,
+            reply: ClientReply::Partition(response),
+        } = &self.replies.front()?.frame
+            && response.bootstrap != self.bootstrap
+            && progress::asks_for_bootstrap(*id)
+        {
+            self.bootstrap = response.bootstrap;
+            let (id, reply) = (progress::SIGN, ClientReply::Bootstrap(self.bootstrap));
+            let (frame, memory) = (ServerFrame { id, reply }, None);
             return Some(QueuedReply { frame, memory });
         }
         let reply = self.replies.pop_front()?;

@@ -256,6 +256,9 @@ pub struct ScrubSettings {
     pub rate_bytes: u64,
     /// The shortest time from the start of one pass to the start of the next.
     pub interval_ms: u32,
+    /// Whether the node serves although it may hold outdated values. Only a flag sets this, because all nodes share the file.
+    #[serde(skip)]
+    pub accept_outdated: bool,
 }
 
 impl Default for ScrubSettings {
@@ -263,6 +266,7 @@ impl Default for ScrubSettings {
         ScrubSettings {
             rate_bytes: 4 << 20,
             interval_ms: 60_000,
+            accept_outdated: false,
         }
     }
 }

@@ -5,16 +5,18 @@
 //! intervals while it writes its log. A restored `origin` then names a file that no longer exists.
 
 use crate::dir_lock::DirWriter;
+use crate::driver::synced_file::SyncedFile;
 use crate::driver::{OpenError, origin, survey};
 use katakv_platform::blocking;
 use katakv_storage::disk::disk;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// How often the node looks for its directory.
 const LOOKS_EVERY: Duration = Duration::from_secs(2);
-/// At every so-manyth look, it replaces `origin` if it has written since. Each time costs two syncs.
+/// At every so-manyth look, it replaces `origin` if it has written since. Each time costs three syncs.
 const LOOKS_UNTIL_RENEWAL: u64 = 5;
 
 /// Watches the data directory of a running node.
@@ -25,6 +27,7 @@ pub(crate) struct DirectoryWatch {
     /// The device and inode of the log's directory. The node's lock keeps that directory open, so no other gets its number.
     log_inode: Option<(u64, u64)>,
     writer: DirWriter,
+    synced_file: Option<Arc<SyncedFile>>,
     has_written: AtomicBool,
 }
 
@@ -37,8 +40,15 @@ impl DirectoryWatch {
                 .is_ok_and(|is_marked| is_marked)
                 .then_some(dir),
             writer,
+            synced_file: None,
             has_written: AtomicBool::new(false),
         }
+    }
+
+    /// Makes each renewal of `origin` sync this file, too.
+    pub(crate) fn syncing(self, synced_file: Arc<SyncedFile>) -> DirectoryWatch {
+        let synced_file = Some(synced_file);
+        DirectoryWatch { synced_file, ..self }
     }
 
     /// The log has been synced.
@@ -84,7 +94,9 @@ impl DirectoryWatch {
     pub(crate) async fn renew_if_written(&self) {
         if self.dir.is_some() && self.has_written.swap(false, Ordering::Relaxed) {
             // `renew` logs its own errors, and a node that has stopped has nothing to renew.
-            let renewed = self.writer.write(|dir| {
+            let synced_file = self.synced_file.clone();
+            let renewed = self.writer.write(move |dir| {
+                synced_file.inspect(|file| file.sync());
                 origin::renew(dir);
                 Ok(())
             });

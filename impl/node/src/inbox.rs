@@ -126,7 +126,7 @@ impl Inbox {
 
     /// Replies with the node's status, once every worker has added its partitions.
     pub(crate) fn status(&self, disk_usage: DiskUsage, reply_slot: ReplySlot) {
-        let Responder { cluster, node } = reply_slot.responder;
+        let Responder { cluster, node, .. } = reply_slot.responder;
         self.gather(move |reports| {
             reply_slot.send(ClientReply::Status(Status {
                 cluster,

@@ -3,14 +3,13 @@
 //!
 //! A worker must not wait for the network, so a background task polls the nodes whenever the balancer asks.
 
-use crate::peers::Peers;
 use katakv_client::client::Cluster;
 use katakv_core::NodeId;
 use katakv_policy::replica::Files;
 use katakv_policy::takeover::Obstacle;
 use katakv_wire::wire::Outlook;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -24,21 +23,12 @@ const VALID_FOR: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub struct PeerOutlooks {
     latest: Mutex<Option<(Instant, Arc<[Outlook]>)>>,
-    /// The nodes that suspected old values in their stores when they last answered, each with its count of
-    /// [connections](crate::peer_connection::PeerConnection::connections) before that question.
-    suspects: Mutex<BTreeMap<NodeId, u64>>,
-    peers: Peers,
+    /// The nodes that refused to serve their suspect stores when they last answered.
+    suspects: Mutex<BTreeSet<NodeId>>,
     wanted: Notify,
 }
 
 impl PeerOutlooks {
-    pub(crate) fn new(peers: Peers) -> PeerOutlooks {
-        PeerOutlooks {
-            peers,
-            ..PeerOutlooks::default()
-        }
-    }
-
     /// Returns the bad links of `node`, keyed by the peer at the other end, or `None` if there are no recent
     /// reports. Each call triggers a new poll. A link is bad if either end says so, because a firewall may
     /// block only one direction.
@@ -57,28 +47,21 @@ impl PeerOutlooks {
         Some(links)
     }
 
-    /// What `node` has reported of its files, and whether it has connected anew since it was last suspect. The caller has to
-    /// keep polling.
-    pub(crate) fn files_of(&self, node: NodeId) -> (Files, bool) {
+    /// What `node` has reported of its files. The caller has to keep polling.
+    pub(crate) fn files_of(&self, node: NodeId) -> Files {
         let shows_damage = |outlook: &Outlook| outlook.node == node && outlook.is_damaged();
-        match (self.suspects.lock().get(&node), self.recent()) {
-            (Some(connections), _) => (Files::Suspect, *connections != self.connections(node)),
-            (None, Some(outlooks)) if !outlooks.iter().any(shows_damage) => (Files::Intact, false),
-            (None, _) => (Files::Faulty, false),
+        match self.recent() {
+            _ if self.suspects.lock().contains(&node) => Files::Suspect,
+            Some(outlooks) if !outlooks.iter().any(shows_damage) => Files::Intact,
+            _ => Files::Faulty,
         }
     }
 
-    fn connections(&self, node: NodeId) -> u64 {
-        self.peers.get(node).map_or(0, |peer| peer.connections())
-    }
-
-    /// Notes the answer of `node` to whether it is suspect. A node that dies during the question stays what it was.
-    pub(crate) async fn note_suspicion(&self, node: NodeId, answer: impl Future<Output = Option<bool>>) {
-        let connections = self.connections(node);
-        match answer.await {
-            Some(true) => self.suspects.lock().insert(node, connections),
-            Some(false) => self.suspects.lock().remove(&node),
-            None => None,
+    /// Notes the answer of `node` to whether it is suspect.
+    pub(crate) fn note_suspicion(&self, node: NodeId, is_suspect: bool) {
+        match is_suspect {
+            true => self.suspects.lock().insert(node),
+            false => self.suspects.lock().remove(&node),
         };
     }
 
@@ -102,8 +85,10 @@ impl PeerOutlooks {
             let outlooks = cluster.outlooks().await;
             for outlook in outlooks.iter().filter(|it| **it != Outlook::of_silent(it.node)) {
                 let node = outlook.node;
-                if outlook.is_damaged() || self.suspects.lock().contains_key(&node) {
-                    self.note_suspicion(node, cluster.suspects_old_values(node)).await;
+                if !outlook.is_damaged() {
+                    self.note_suspicion(node, false);
+                } else if let Some(is_suspect) = cluster.suspects_old_values(node).await {
+                    self.note_suspicion(node, is_suspect);
                 }
             }
             self.set(outlooks);

@@ -3,13 +3,14 @@
 use katakv_core::{NodeId, Refusal, Reply};
 use katakv_listener::replies::ReplyPermit;
 use katakv_wire::span::Span;
-use katakv_wire::wire::{ClientReply, ClusterId, Response};
+use katakv_wire::wire::{BootstrapId, ClientReply, ClusterId, Response};
 use tokio::sync::OwnedSemaphorePermit;
 
 /// Who replies.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Responder {
     pub(crate) cluster: ClusterId,
+    pub(crate) bootstrap: Option<BootstrapId>,
     pub(crate) node: NodeId,
 }
 
@@ -17,6 +18,7 @@ impl Responder {
     pub(crate) fn response(self, reply: impl Into<Reply>) -> ClientReply {
         ClientReply::Partition(Response {
             cluster: self.cluster,
+            bootstrap: self.bootstrap,
             node: self.node,
             reply: reply.into(),
         })
@@ -54,6 +56,7 @@ impl ReplySlot {
         let slot = ReplySlot {
             responder: Responder {
                 cluster: ClusterId(7),
+                bootstrap: None,
                 node: NodeId(1),
             },
             reply,

@@ -92,7 +92,7 @@ impl From<Error> for CliError {
             Error::PermissionDenied { .. } => (Code::Denied, "Name other credentials with --credentials."),
             Error::WrongCluster(_) => (
                 Code::Failed,
-                "Check the addresses. After a restore, start a new session.",
+                "Check the addresses. If the cluster was restored or made anew, start a new session.",
             ),
             Error::NotANumber { .. } | Error::Overflow { .. } | Error::TooLong { .. } | Error::Invalid(_) => {
                 return CliError::failed(error);

@@ -67,7 +67,7 @@ def test_init_believes_no_former_member(cluster):
     cluster.stop(ADDED + 4, signal.SIGKILL)
     write(cluster)
     cluster.stop(ADDED + 3, signal.SIGKILL)
-    lose(cluster, 2, "init", "--wait-for-all")
+    lose(cluster, 2, "init")
     until("n2 says so", lambda: "its cluster has begun" in cluster.log(2).read_text())
     cluster.start(ADDED + 4)
     until("n4 waits", lambda: "waiting: n4 does not count in p6 until" in cluster.ask("status").stdout)
@@ -134,9 +134,9 @@ def test_a_second_founding_refuses_the_first_history_and_deletes_neither(cluster
     write(cluster, "all")
     for node in 0, 1:
         cluster.stop(node, signal.SIGKILL)
-    lose(cluster, 2, "init")
+    lose(cluster, 2, "init", "--wait-for-quorum")
     shutil.rmtree(cluster.folder / "node1")
-    katakv("init", *cluster.options(1))
+    katakv("init", "--wait-for-quorum", *cluster.options(1))
     cluster.start(1)
     write(cluster)
 

@@ -49,7 +49,7 @@ def test_every_founder_leaves_and_clients_notice_nothing(tmp_path):
             load.end()
         assert "was removed" in katakv("serve", *cluster.options(0), code=1).stderr
         assert "lock" not in katakv("check-data", cluster.folder / "node0").stdout
-        assert katakv("recover", cluster.folder / "node0", folder=tmp_path).stdout.count("EMPTY") == 10
+        assert katakv("recover", cluster.folder / "node0", folder=tmp_path, code=7).stdout.count("EMPTY") == 10
 
         # None of the nodes that the configuration names is left.
         for node in 3, 4, 5:

@@ -86,4 +86,4 @@ def test_what_cannot_be_recovered_is_refused_and_leaves_nothing(cluster, tmp_pat
 
 def test_an_empty_disk_is_said_to_be_empty(tmp_path):
     cluster = Cluster(tmp_path / "cluster", KATAKV)
-    assert katakv("recover", cluster.folder / "node0", folder=tmp_path).stdout.count("EMPTY") == 10
+    assert katakv("recover", cluster.folder / "node0", folder=tmp_path, code=7).stdout.count("EMPTY") == 10

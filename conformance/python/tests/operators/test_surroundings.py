@@ -98,14 +98,14 @@ def test_spans_go_where_the_variables_say_or_a_warning_says_why_not(shared):
     assert "refused" in put(OTEL_EXPORTER_OTLP_ENDPOINT=url)
 
 
-def init_again(cluster, lost):
+def init_again(cluster, lost, *flags):
     """All nodes stop first, so that nobody remembers a promise."""
     for node in NODES:
         if node in cluster.processes:
             cluster.stop(node, 9)
     for node in lost:
         shutil.rmtree(cluster.folder / f"node{node}")
-        katakv("init", *cluster.options(node))
+        katakv("init", *flags, *cluster.options(node))
 
 
 def test_init_on_a_lost_disk_loses_no_write(cluster):
@@ -131,14 +131,14 @@ def test_init_on_two_lost_disks_serves_nothing_and_says_so(cluster):
     cluster.ask("put", "key", "1", "--timeout-ms", "1000", code=5)
 
 
-def test_two_new_nodes_begin_without_the_third_unless_they_wait_for_all(cluster):
-    init_again(cluster, NODES)
+def test_two_new_nodes_begin_without_the_third_only_if_both_are_told_to(cluster):
+    init_again(cluster, NODES, "--wait-for-quorum")
     cluster.start(0)
     cluster.start(1)
     cluster.settle()
-    init_again(cluster, [0])
+    init_again(cluster, [0], "--wait-for-quorum")
     shutil.rmtree(cluster.folder / "node1")
-    katakv("init", *cluster.options(1), "--wait-for-all")
+    katakv("init", *cluster.options(1))
     cluster.start(0)
     cluster.start(1)
     until("it waits", lambda: "founds a cluster when n2 can be reached" in cluster.log(1).read_text())

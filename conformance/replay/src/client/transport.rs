@@ -40,6 +40,7 @@ impl Attempt {
     pub fn reply(&self, reply: Reply) {
         self.send(ClientReply::Partition(Response {
             cluster: CLUSTER,
+            bootstrap: None,
             node: self.node,
             reply,
         }));

@@ -197,6 +197,7 @@ impl Gate {
     pub fn reply(&self, cluster: &Cluster<'_>, call: Call, reply: Reply) {
         let reply = ClientReply::Partition(Response {
             cluster: CLUSTER,
+            bootstrap: None,
             node: call.link.node,
             reply,
         });

@@ -63,7 +63,7 @@ pub use katakv_wire::read_preference::{InvalidReadPreference, NoSuchNode, ReadPr
 pub use katakv_wire::session::Session;
 #[doc(inline)]
 pub use katakv_wire::wire::{
-    ClusterId, ClusterStatus, ClusterVersions, Error, LayoutChange, NodeVersions, UpgradeStep,
+    ClusterId, ClusterStatus, ClusterVersions, Error, HistoryId, LayoutChange, NodeVersions, UpgradeStep,
 };
 pub use operations::Client;
 pub use operations::keys::any_key_in;

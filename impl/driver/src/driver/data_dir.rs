@@ -3,7 +3,7 @@
 //! The directory may be the mount point of a disk, so it is never renamed or replaced, and nothing is prepared beside it. The file
 //! `origin` decides instead whether a node may serve from it: that file goes first, and comes last.
 
-use super::{OpenError, founding_file, origin, survey, version_file};
+use super::{OpenError, founding_file, origin, survey, synced_file, version_file};
 use katakv_policy::data_dir::{Condition, Part};
 use katakv_policy::founding::Origin;
 use katakv_storage::disk::{directory, disk};
@@ -99,7 +99,7 @@ fn is_part(entry: &Path) -> bool {
     let mut parts = survey::LISTED
         .into_iter()
         .chain([Part::Log, Part::Store, Part::Origin]);
-    parts.any(|part| survey::name(part) == name) || origin::is_stamp(name)
+    parts.any(|part| survey::name(part) == name) || name == synced_file::FILE || origin::is_stamp(name)
 }
 
 /// Removes the mark of a directory that is being made, if `dir` has it.

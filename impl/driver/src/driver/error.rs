@@ -3,7 +3,7 @@
 use katakv_codec::DecodeError;
 use katakv_core::{NodeId, Partition, RecoverError, Violation};
 use katakv_storage::store::StoreError;
-use katakv_storage::wal::WalError;
+use katakv_storage::wal::{Lsn, WalError};
 use katakv_wire::wire::limits::LimitError;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -65,6 +65,13 @@ pub enum OpenError {
         part.display()
     )]
     MissingPart { part: PathBuf },
+    /// The log is valid, but shorter than it was. Rebuild the node.
+    #[error(
+        "{} ends at record {last}, but was synced up to record {synced}: this node has lost data. The end of the log is \
+         damaged, or an earlier copy was put back",
+        log.display()
+    )]
+    ShortLog { log: PathBuf, last: Lsn, synced: Lsn },
     /// The directory is a copy, or was set aside. It lacks what the node has promised since.
     #[error(
         "{} is a copy of the directory where this node has run, or a rebuild has set it aside. It lacks every vote \
@@ -133,7 +140,10 @@ impl OpenError {
             OpenError::Store(StoreError::WrongIdentity { .. }) => true,
             OpenError::Store(error) => error.needs_rebuild(),
             OpenError::StoreFailed(error) => error.needs_rebuild(),
-            OpenError::MissingPart { .. } | OpenError::Copy { .. } | OpenError::Recover { .. } => true,
+            OpenError::MissingPart { .. }
+            | OpenError::ShortLog { .. }
+            | OpenError::Copy { .. }
+            | OpenError::Recover { .. } => true,
             _ => false,
         }
     }

@@ -3,7 +3,7 @@
 use super::{Driver, OpenError};
 use katakv_codec as codec;
 use katakv_core::{EntryId, HardState, Log};
-use katakv_policy::founding::{Logs, Origin, Pending};
+use katakv_policy::founding::{Logs, Origin, Pending, directory_id};
 use katakv_storage::disk::small_file;
 use katakv_storage::wal::WalError;
 use rand::RngExt;
@@ -34,7 +34,11 @@ pub(super) fn open(dir: &Path, driver: &Driver) -> Result<Origin, OpenError> {
 
 /// The origin of a directory that a command makes: see [`Pending::new`].
 pub fn new_origin(basis: u32, is_rebuilt: bool) -> Origin {
-    Origin::Pending(Pending::new(katakv_platform::rng().random(), basis, is_rebuilt))
+    Origin::Pending(Pending::new(
+        directory_id(katakv_platform::rng().random()),
+        basis,
+        is_rebuilt,
+    ))
 }
 
 /// Until a directory takes part in a bootstrap, its file has the form of version 14.
@@ -98,6 +102,15 @@ mod tests {
             tell(&[(1, 0), (2, 0)]),
             tell(&[(1, 2), (2, 1), (0, 1), (0, 2), (1, 0), (2, 0)]),
         ]
+    }
+
+    #[test]
+    fn tokens_name_no_founding_of_directories_from_0_9_0() {
+        let [proposed, committed] = proposed_and_committed();
+        assert_eq!(
+            (proposed.name_in_tokens(), committed.name_in_tokens()),
+            (None, None)
+        );
     }
 
     #[test]

@@ -68,20 +68,12 @@ impl Driver {
         Ok((driver, wal, founding))
     }
 
-    /// Makes `dir` the directory of a node that has never run.
+    /// Makes `dir` the directory of a node that has never run. It founds a cluster only together with all its peers.
     ///
     /// # Errors
     /// [`OpenError::AlreadyInitialized`], if it is not empty. Then nothing is changed. What an earlier attempt has left
     /// does not count.
     pub fn init(dir: &Path, config: DriverConfig) -> Result<(), OpenError> {
-        Driver::init_with(dir, config, false, None)
-    }
-
-    /// As [`Driver::init`]. The node will found a cluster only when all its peers have said that they are new, too.
-    ///
-    /// # Errors
-    /// As [`Driver::init`].
-    pub fn init_waiting_for_all(dir: &Path, config: DriverConfig) -> Result<(), OpenError> {
         Driver::init_with(dir, config, true, None)
     }
 

@@ -90,7 +90,7 @@ pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
     match node.check_replicas(&stores, &partitions) {
         // The log and the store disagree. Go on, because the loop below reports that for each partition.
         Err(OpenError::Recover { .. }) => {}
-        checked => checked?,
+        checked => checked.and_then(|()| node.check_end_of_log())?,
     }
     let mut inspections = Vec::new();
     for (partition, recovery, store) in node.take_replicas(partitions) {

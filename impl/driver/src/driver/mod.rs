@@ -73,6 +73,7 @@ mod replicas;
 pub mod scrub;
 mod stopped;
 pub mod survey;
+pub mod synced_file;
 #[cfg(test)]
 pub(crate) mod tests;
 pub mod version_file;

@@ -105,6 +105,7 @@ impl Driver {
         let stopped = StoppedNode::read_as(dir, survey, config).map_err(|error| name_owner(dir, error))?;
         let (stores, partitions) = stopped.open_store(&dir.join("store"))?;
         stopped.check_replicas(&stores, &partitions)?;
+        stopped.check_end_of_log()?;
         stores.accept()?;
 
         // Truncate the log's torn tail, the incomplete write that a crash may leave. This must follow the

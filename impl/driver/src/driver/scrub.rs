@@ -90,6 +90,18 @@ impl State {
         }
     }
 
+    /// Adds a table that other work has found with valid blocks under a wrong checksum.
+    pub fn add_stale_table(&mut self, table: u64) {
+        self.add_table(table);
+        let findings = self.findings.iter_mut();
+        findings.for_each(|finding| finding.can_spread |= finding.id == FileId::Table(table));
+    }
+
+    /// Whether the node may hold outdated values.
+    pub fn is_suspect(&self) -> bool {
+        self.findings.iter().any(|finding| finding.can_spread)
+    }
+
     /// Saves the state durably. The caller must hold the lock of `dir`.
     pub fn save(&self, dir: &Path) -> io::Result<()> {
         small_file::write(&dir.join(FILE), &toml::to_string(self).map_err(io::Error::other)?)

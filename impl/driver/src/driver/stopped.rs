@@ -12,7 +12,7 @@
 
 use super::log_replay::LogReplay;
 use super::replica_log::ReplicaLog;
-use super::{DriverConfig, OpenError, layout_file, survey};
+use super::{DriverConfig, OpenError, layout_file, survey, synced_file};
 use katakv_core::{EntryId, Limits, Log, NodeId, Partition, REPLICAS, RecoverError, Recovery, Store};
 use katakv_policy::data_dir::{Condition, Survey};
 use katakv_storage::disk::disk;
@@ -132,6 +132,11 @@ impl StoppedNode {
             self.identity,
             self.expected_store,
         )?)
+    }
+
+    /// Checks that the log reaches as far as it was synced.
+    pub fn check_end_of_log(&self) -> Result<(), OpenError> {
+        synced_file::check(&self.dir, self.scanned.report().last_lsn)
     }
 
     /// Checks that the log and the store agree on each partition that the node holds.

@@ -8,6 +8,7 @@ use tokio::time::timeout;
 fn value(bytes: usize) -> ClientReply {
     ClientReply::Partition(Response {
         cluster: ClusterId(7),
+        bootstrap: None,
         node: NodeId(0),
         reply: Reply::Value {
             value: Some(vec![0; bytes].into()),

@@ -74,7 +74,7 @@ pub struct Health {
 impl Health {
     pub fn new(peers: Peers, disk_space: Arc<DiskSpace>) -> Health {
         Health {
-            peer_outlooks: Arc::new(PeerOutlooks::new(peers.clone())),
+            peer_outlooks: Arc::default(),
             peers,
             disk_space,
             ..Health::default()

@@ -54,6 +54,7 @@ impl Shared {
     pub(crate) fn responder(&self) -> Responder {
         Responder {
             cluster: self.config.cluster,
+            bootstrap: self.health.standing.bootstrap(),
             node: self.config.id,
         }
     }

@@ -14,7 +14,7 @@ use katakv_core::{Joined, NodeId, Partition};
 use katakv_platform::Watched;
 use katakv_policy::founding::{Bootstrap, Founding, Origin};
 use katakv_wire::placement::KnownLayout;
-use katakv_wire::wire::Introduction;
+use katakv_wire::wire::{BootstrapId, Introduction};
 use parking_lot::Mutex;
 use rand::RngExt;
 use std::collections::BTreeMap;
@@ -34,6 +34,8 @@ pub struct Standing {
     opened: OnceLock<Opened>,
     /// Whether any partition is stopped. Each message and request asks.
     is_stopped: AtomicBool,
+    /// Set once the founding is decided. Each request asks.
+    bootstrap: OnceLock<Option<BootstrapId>>,
     /// For each recalling replica: who has not answered.
     pub(crate) awaited: Mutex<BTreeMap<Partition, Vec<NodeId>>>,
 }
@@ -116,6 +118,21 @@ impl Standing {
     /// How the directory has come to its cluster.
     pub(crate) fn joined(&self) -> Joined {
         self.ask(Founding::joined).unwrap_or(Joined::NotYet)
+    }
+
+    /// What tokens call the founding, if anything.
+    pub(crate) fn bootstrap(&self) -> Option<BootstrapId> {
+        if let Some(bootstrap) = self.bootstrap.get() {
+            return *bootstrap;
+        }
+        let name = |founding: &Founding| {
+            founding
+                .origin()
+                .is_decided()
+                .then(|| founding.origin().name_in_tokens())
+        };
+        let name = self.ask(name)??;
+        *self.bootstrap.get_or_init(|| name.map(BootstrapId))
     }
 
     /// Whether the directory has the data of a backup, and belongs to no founding yet.

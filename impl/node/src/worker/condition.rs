@@ -31,11 +31,9 @@ impl Worker {
 
     pub(super) fn peer(&self, partition: Partition, id: NodeId) -> Peer {
         let progress = self.driver.node(partition).progress_of(id);
-        let (files, has_reconnected) = self.health.peer_outlooks.files_of(id);
         Peer {
             id,
-            files,
-            has_reconnected,
+            files: self.health.peer_outlooks.files_of(id),
             obstacles: self.obstacles(partition, id),
             matched: progress.map_or(Index::ZERO, |progress| progress.matched),
         }

@@ -76,7 +76,7 @@ impl Worker {
             frames.clear();
         }
         FRAMES.set(frames);
-        snapshots.retain(|outgoing| self.may_serve(outgoing.partition, Data::Snapshot(outgoing.to)));
+        snapshots.retain(|outgoing| self.may_serve(outgoing.partition, Data::Snapshot));
         for outgoing in snapshots {
             self.snapshots.start(outgoing);
         }

@@ -14,6 +14,7 @@ use crate::config::ServerConfig;
 use crate::dir_lock::{DirLock, DirWriter};
 use crate::directory_watch::DirectoryWatch;
 use crate::disk_space::DiskSpace;
+use crate::driver::synced_file::SyncedFile;
 use crate::driver::{Driver, Output};
 use crate::error::ServeError;
 use crate::event_log::Recorder;
@@ -180,7 +181,9 @@ pub(super) fn open(
     driver.stores().hold(lock.share());
     let links = (inbox.clone(), peer_connections.clone(), layout.clone());
     health.standing.open(&config, lock.writer(), origin, links);
-    let directory = Arc::new(DirectoryWatch::begin(config.data.clone(), lock.writer()));
+    let synced_file = Arc::new(SyncedFile::create(&config.data, wal.synced_through()));
+    let directory = DirectoryWatch::begin(config.data.clone(), lock.writer());
+    let directory = Arc::new(directory.syncing(Arc::clone(&synced_file)));
     let incarnation = Incarnation(platform::rng().random());
     let usage = Arc::new(WalUsage::new(count, config.checkpoint_bytes, wal.bytes()));
     let mut recorder = match &config.record {
@@ -208,7 +211,8 @@ pub(super) fn open(
         let (inbox, metrics) = (inbox.clone(), Arc::clone(&metrics));
         let directory = Arc::clone(&directory);
         move |result| {
-            if let GroupResult::Synced { took, .. } = &result {
+            if let GroupResult::Synced { through, took, .. } = &result {
+                synced_file.note(*through);
                 directory.note_write();
                 metrics.synced(*took);
             }

@@ -219,9 +219,7 @@ async fn run(
         identity: config.driver().identity(),
         writer: dir.clone(),
     };
-    if let Some(scrubbing) = Arc::clone(&health.scrub).start(target, config.scrub, Arc::clone(&metrics)) {
-        tasks.spawn(scrubbing);
-    }
+    tasks.spawn(Arc::clone(&health.scrub).start(target, config.scrub, Arc::clone(&metrics)));
     tasks.spawn(Arc::clone(&health.scrub).reread(config.data.clone()));
     let state = version_file::read(&config.data)?;
     let upgrade = Upgrade::new(dir.clone(), config.driver().identity(), state);

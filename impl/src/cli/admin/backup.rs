@@ -1,5 +1,6 @@
 //! `backup`, `recover` and `restore`.
 
+use crate::cli::args::bootstrap::BootstrapArgs;
 use crate::cli::args::config_file::ConfigFileArg;
 use crate::cli::args::join::JoinArg;
 use crate::cli::args::security::CredentialsArgs;
@@ -11,7 +12,7 @@ use crate::cli::process::shutdown;
 use katakv_client::client::{ClientOptions, Cluster, Error};
 use katakv_core::{Limits, NodeId, Partition};
 use katakv_node::driver::DriverConfig;
-use katakv_server::ops::backup::{self, BackupError, Manifest, RecoverError};
+use katakv_server::ops::backup::{self, BackupError, Manifest, Marks, RecoverError};
 use katakv_storage::disk::directory;
 use katakv_storage::wal::WalConfig;
 use katakv_wire::Address;
@@ -22,7 +23,8 @@ use std::path::PathBuf;
 /// Back up a running cluster into a directory
 ///
 /// The cluster keeps taking writes. The backup has one state of each partition. The command prints
-/// which one.
+/// which one. If a node that runs with --accept-outdated has sent a partition, the backup is marked as partial, and the
+/// exit code is 7.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -53,6 +55,9 @@ pub(crate) struct BackupArgs {
 /// copy may be newer, the partition's line has a WARNING. If a partition has no intact copy, the command names the
 /// damaged file and ends with code 7, without a backup unless you give --partial. If the directories are of several histories, as after a second bootstrap, it lists
 /// them and ends with code 2.
+///
+/// The backup is marked as partial, and the exit code is 7, if it lacks a partition, or has one only from a table with a wrong
+/// checksum, or from a replica that was being rebuilt. `katakv restore` then needs --partial.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -84,7 +89,7 @@ pub(crate) struct RecoverArgs {
 Examples:
   katakv restore ./monday                                   checks the backup
   katakv restore ./monday --id 0 --data ./node0 \\
-      --cluster 0000000000000002 --wait-for-all")]
+      --cluster 0000000000000002")]
 pub(crate) struct RestoreArgs {
     /// The backup
     #[arg(value_name = "DIR")]
@@ -102,10 +107,9 @@ pub(crate) struct RestoreArgs {
     /// rejected [default: that of the configuration file, or 0000000000000001]
     #[arg(long, value_name = "HEX", requires = "data")]
     cluster: Option<ClusterId>,
-    /// Found the cluster only together with all other nodes, as `katakv init --wait-for-all` does
-    #[arg(long, requires = "data")]
-    wait_for_all: bool,
-    /// Accept a backup from `katakv recover --partial` that lacks partitions. These will be empty
+    #[command(flatten)]
+    bootstrap: BootstrapArgs,
+    /// Accept a backup that is marked as partial. Its missing partitions will be empty, and its doubtful ones may be wrong
     #[arg(long)]
     partial: bool,
 }
@@ -126,7 +130,11 @@ pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
         .with_join(args.join.addresses(file.as_ref()));
     let stopped = shutdown::requested(false)?;
     tokio::select! {
-        created = backup::create(&cluster, &args.dir) => print_manifest(created),
+        created = backup::create(&cluster, &args.dir) => {
+            let (manifest, marks) = created.map_err(failed)?;
+            let printed = print_manifest(Ok(manifest));
+            check_complete(&marks, false).and(printed)
+        }
         () = stopped => Err(CliError::failed("the backup was stopped, and its files are removed. Run the command again")),
     }
 }
@@ -146,7 +154,7 @@ pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
             ". If there are none, try --partial: some partitions may be intact"
         }
     );
-    let (saved, missing) = recovered.map_err(|error| match error {
+    let (saved, marks) = recovered.map_err(|error| match error {
         RecoverError::Node(error) => super::check_data::failure(error, &advice),
         RecoverError::Backup(error) => failed(error),
         error => CliError::new(Code::Usage, error),
@@ -157,36 +165,49 @@ pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
         "The backup is in {backup}. Restore it for each node with `katakv restore`, under another cluster id than {old}.\n\
          If partitions have moved while all these nodes were away, their disks cannot show it, and any later write is missing"
     ));
-    check_complete(&missing, false)
+    check_complete(&marks, false)
 }
 
-/// Fails if a backup lacks partitions, unless that `is_accepted`.
-fn check_complete(missing: &[Partition], is_accepted: bool) -> Result<Code, CliError> {
-    if missing.is_empty() {
+/// Fails if a backup is partial, unless that `is_accepted`.
+fn check_complete(marks: &Marks, is_accepted: bool) -> Result<Code, CliError> {
+    if marks.is_empty() {
         return Ok(Code::Ok);
     }
-    let names = Vec::from_iter(missing.iter().map(Partition::to_string)).join(", ");
-    let warning = format!("this backup is PARTIAL: it lacks all keys of {names}");
+    let flaw = |what: &str, partitions: &[Partition]| {
+        let names = Vec::from_iter(partitions.iter().map(Partition::to_string)).join(", ");
+        (!partitions.is_empty()).then(|| format!("{what} {names}"))
+    };
+    let flaws = [
+        flaw("it lacks all keys of", &marks.missing),
+        flaw(
+            "it may have outdated values, or lack any write, in",
+            &marks.doubtful,
+        ),
+    ];
+    let warning = format!(
+        "this backup is PARTIAL: {}",
+        Vec::from_iter(flaws.into_iter().flatten()).join(", and ")
+    );
     if is_accepted {
         print::note(warning);
         return Ok(Code::Ok);
     }
-    let advice = "To restore the other partitions, use `katakv restore --partial`";
+    let advice = "To restore it all the same, use `katakv restore --partial`";
     Err(CliError::new(Code::Damaged, format_args!("{warning}. {advice}")))
 }
 
 pub(crate) fn restore(args: RestoreArgs) -> Result<Code, CliError> {
     let load = || Manifest::load_partial(&args.dir).map_err(failed);
     let Some((data, id)) = args.data.zip(args.id) else {
-        let (manifest, missing) = load()?;
+        let (manifest, marks) = load()?;
         print_manifest(backup::verify_against(&args.dir, manifest))?;
-        return check_complete(&missing, args.partial);
+        return check_complete(&marks, args.partial);
     };
     let file = args.config.load()?;
     let configured = file.as_ref().map(|file| file.cluster);
     let cluster = args.cluster.or(configured).unwrap_or(ClusterId(1));
-    let (Manifest { cluster: saved, .. }, missing) = load()?;
-    check_complete(&missing, args.partial)?;
+    let (Manifest { cluster: saved, .. }, marks) = load()?;
+    check_complete(&marks, args.partial)?;
     if saved == cluster {
         return Err(CliError::new(
             Code::Usage,
@@ -205,7 +226,12 @@ pub(crate) fn restore(args: RestoreArgs) -> Result<Code, CliError> {
         wal: WalConfig::default(),
     };
     let data = directory::resolved(&data);
-    print_manifest(backup::restore_with(&args.dir, &data, config, args.wait_for_all))
+    print_manifest(backup::restore_with(
+        &args.dir,
+        &data,
+        config,
+        args.bootstrap.waits_for_all(),
+    ))
 }
 
 fn print_manifest(manifest: Result<Manifest, BackupError>) -> Result<Code, CliError> {
@@ -224,7 +250,9 @@ fn failed(error: BackupError) -> CliError {
             source: Error::PermissionDenied { .. },
             ..
         } => Code::Denied,
-        BackupError::Damaged { .. } | BackupError::Mismatch { .. } => Code::Damaged,
+        BackupError::Damaged { .. } | BackupError::Mismatch { .. } | BackupError::Suspect { .. } => {
+            Code::Damaged
+        }
         BackupError::Unavailable { .. } => Code::Unavailable,
         _ => Code::Failed,
     };

@@ -10,6 +10,7 @@
 //! - `security`: the credentials of a process
 //! - `node`: which node a process is, and where its data is
 
+pub(crate) mod bootstrap;
 pub(crate) mod config_file;
 pub(crate) mod entry;
 pub(crate) mod input;

@@ -1,5 +1,6 @@
 //! `init` and `rebuild`: the data directory of a new node, and of one that has lost its data.
 
+use crate::cli::args::bootstrap::BootstrapArgs;
 use crate::cli::args::node::NodeArgs;
 use crate::cli::args::security::CredentialsArgs;
 use crate::cli::exit::{CliError, Code};
@@ -12,25 +13,21 @@ use katakv_wire::placement::Layout;
 /// Create the data directory of a new node
 ///
 /// Run this once per node, before the first `serve`. `serve` never creates a directory itself: an empty one
-/// could be a lost disk, and a node that has lost its data must not vote. A new node asks the others first. If
+/// could be a lost disk, and a node that has lost its data must not vote. A new node waits for all the others. If
 /// their cluster has begun, it is rebuilt from them, as after `katakv rebuild`. A node from `katakv node add` asks a
 /// running one for the others: one that the configuration names, or that of --join.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
-  katakv init --wait-for-all --id 0 --data ./node0
+  katakv init --id 0 --data ./node0
   katakv serve --id 0 --data ./node0 --node ...")]
 pub(crate) struct InitArgs {
     #[command(flatten)]
     node: NodeArgs,
     #[command(flatten)]
     credentials: CredentialsArgs,
-    /// Found a new cluster only when all other nodes have said that they are new, too
-    ///
-    /// Without this, new nodes begin after five seconds if they have two replicas of every partition, and the others cannot
-    /// be reached. If one of those has the only data left, a second, empty cluster begins beside it.
-    #[arg(long)]
-    wait_for_all: bool,
+    #[command(flatten)]
+    bootstrap: BootstrapArgs,
 }
 
 /// Replace the data directory of a node whose data is lost or damaged
@@ -66,15 +63,14 @@ fn config_of(
 
 pub(crate) fn init(args: InitArgs) -> Result<Code, CliError> {
     let (config, layout) = config_of(&args.node, &args.credentials)?;
-    let has_joined = layout.is_some();
-    Driver::init_with(&config.data, config.driver(), args.wait_for_all, layout).map_err(CliError::failed)?;
+    Driver::init_with(
+        &config.data,
+        config.driver(),
+        args.bootstrap.waits_for_all(),
+        layout,
+    )
+    .map_err(CliError::failed)?;
     print::note(format_args!("created {} in {}", config.id, config.data.display()));
-    if !args.wait_for_all && !has_joined {
-        print::note(
-            "without --wait-for-all, new nodes wait only five seconds for a node that cannot be reached. If that node has the \
-             only data left, they found a second, empty cluster",
-        );
-    }
     Ok(Code::Ok)
 }
 

@@ -27,7 +27,7 @@ use std::time::Duration;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example, the first of three nodes:
-  katakv init --wait-for-all --id 0 --data ./node0           (once)
+  katakv init --id 0 --data ./node0           (once)
   katakv serve --id 0 --data ./node0 \\
     --node 127.0.0.1:7101 --node 127.0.0.1:7102 --node 127.0.0.1:7103
 The second one, with a file (`katakv config` prints an example):
@@ -78,6 +78,10 @@ pub(crate) struct Args {
     /// The shortest time from the start of one scrub pass to the start of the next [default: 1m]
     #[arg(long, value_name = "TIME", value_parser = typed::ms)]
     scrub_interval: Option<u32>,
+    /// Serve although a table has a wrong checksum, so that values may be outdated. Only if no intact replica is left. A
+    /// backup from this node is marked, and a node that is rebuilt from it gets its values, right or wrong
+    #[arg(long)]
+    accept_outdated: bool,
     #[command(flatten)]
     security: ServerSecurityArgs,
     /// Accept a data directory that was copied here, or set aside by `katakv rebuild`. Only if the node has not run anywhere since: the copy must
@@ -151,6 +155,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     let scrub = &mut config.scrub;
     scrub.rate_bytes = args.scrub_rate.unwrap_or(scrub.rate_bytes);
     scrub.interval_ms = args.scrub_interval.unwrap_or(scrub.interval_ms);
+    scrub.accept_outdated = args.accept_outdated;
     block_on(config.workers.get().min(PARTITIONS.into()), async {
         let stop = shutdown::requested(args.exit_with_parent)?;
         let accepted = if args.moved {
@@ -222,7 +227,7 @@ mod tests {
     #[test]
     fn in_kubernetes_a_directory_that_is_not_finished_is_made_again() {
         let manifests = include_str!("../../../deploy/kubernetes.yaml");
-        assert!(manifests.contains("test -e /var/lib/katakv/node/origin || katakv init --wait-for-all"));
+        assert!(manifests.contains("test -e /var/lib/katakv/node/origin || katakv init"));
     }
 
     /// A rebuild gives up the data of this node.

@@ -4,7 +4,7 @@
 
 use super::sample::Sample;
 use std::io;
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -21,6 +21,7 @@ pub type Rows = Box<dyn Iterator<Item = io::Result<(Slice, Slice)>>>;
 #[derive(Debug, thiserror::Error)]
 #[error("{} {}", path.display(), match errno {
     Some(errno) => format!("cannot be read: {}", io::Error::from_raw_os_error(*errno)),
+    None if *is_stale => "is damaged, and may hold outdated values".to_owned(),
     None => "is missing or damaged".to_owned(),
 })]
 pub(crate) struct UnreadableTable {
@@ -28,6 +29,8 @@ pub(crate) struct UnreadableTable {
     pub path: PathBuf,
     /// Set if the operating system has refused the read, which says nothing about the table's content.
     pub errno: Option<i32>,
+    /// Whether the table has valid blocks under a wrong checksum, so that reads of it succeed, and may be wrong.
+    pub is_stale: bool,
 }
 
 /// An open tree. Any number of threads may read and write, but no two may write the same key at the same time.
@@ -66,6 +69,11 @@ pub trait Version: Send + Sync {
     /// The first key from `from` on that a table has, even if it is removed. Unlike [`Version::range`], this does not
     /// read its way through millions of removed keys.
     fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>>;
+
+    /// Fails if a table that reaches into these `keys` may hold outdated rows. This may read whole tables.
+    fn verify(&self, _keys: Range<Slice>) -> io::Result<()> {
+        Ok(())
+    }
 
     /// How many sorted runs there are. A read may have to look into one table of each.
     fn runs(&self) -> usize;

@@ -7,6 +7,7 @@
 //! |---|---|---|
 //! | *damaged* | a wrong checksum, or a row that cannot be decoded | when the scrub finds the table intact; with a restart or a snapshot |
 //! | *unreadable* | any error of the operating system | once the table can be [read again](Damage::reread) |
+//! | *stale* | valid blocks under a wrong checksum of the whole table | never: the node may have computed with outdated values |
 
 use super::StoreError;
 use katakv_core::{PARTITIONS, Partition};
@@ -31,6 +32,8 @@ pub struct Damage {
     pub needs_reread: Notify,
     /// Notified when such a table was read again.
     pub(super) has_reread: Notify,
+    /// Notified when a table was found stale.
+    pub has_stale_table: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -41,7 +44,9 @@ struct Notes {
     unreadable: BTreeMap<u64, Option<u32>>,
     /// With the unreadable table that each partition waits for, unless it has met damage.
     halted: BTreeMap<Partition, Option<u64>>,
+    stale: BTreeSet<u64>,
     allows_halts: bool,
+    accepts_stale: bool,
 }
 
 impl Damage {
@@ -88,10 +93,14 @@ impl Damage {
                 self.needs_reread.notify_one();
                 is_new
             }
-            None => {
-                let table = error.unreadable_table().map(|table| table.id);
-                self.notes.lock().damaged.insert(table)
-            }
+            None => match error.unreadable_table() {
+                Some(table) if table.is_stale => {
+                    let is_new = self.notes.lock().stale.insert(table.id);
+                    self.has_stale_table.notify_one();
+                    is_new
+                }
+                table => self.notes.lock().damaged.insert(table.map(|table| table.id)),
+            },
         };
         if is_new {
             tracing::error!("{error}. The node goes on, and `katakv status` says what to do");
@@ -130,6 +139,20 @@ impl Damage {
     /// The ids of the damaged tables, and `None` for other damage.
     pub fn tables(&self) -> BTreeSet<Option<u64>> {
         self.notes.lock().damaged.clone()
+    }
+
+    /// The ids of the tables that were found stale, even if a compaction has removed them.
+    pub fn stale_tables(&self) -> Vec<u64> {
+        self.notes.lock().stale.iter().copied().collect()
+    }
+
+    /// From now on, snapshots verify no tables.
+    pub fn accept_stale_tables(&self) {
+        self.notes.lock().accepts_stale = true;
+    }
+
+    pub(super) fn accepts_stale_tables(&self) -> bool {
+        self.notes.lock().accepts_stale
     }
 
     /// The ids of the tables that are unreadable, or were so a moment ago.

@@ -6,7 +6,7 @@ use super::engine::Position;
 use super::error::StoreError;
 use super::layout::{
     CLIENT, CLOCK, DEADLINE, GENERATION_PREFIX_BYTES, KEY_BYTES_MAX, KINDS, ROW_PREFIX_BYTES, VALUE,
-    check_item, decode_id, decode_number, decode_value, row_key,
+    check_item, decode_id, decode_number, decode_value, generation_key, row_key,
 };
 use super::{ScanView, Shared};
 use crate::disk::tree::{Slice, Version};
@@ -229,7 +229,27 @@ impl StoreSnapshot {
     /// # Errors
     /// The engine's failure.
     pub fn page(&self, after: Option<&Bytes>, bytes_max: usize) -> Result<Page, StoreError> {
-        next_page(&mut self.items(after), bytes_max)
+        self.verified(after, next_page(&mut self.items(after), bytes_max)?)
+    }
+
+    /// Verifies the tables behind a `page` that begins `after` a key, because its items will get new checksums.
+    fn verified(&self, after: Option<&Bytes>, page: Page) -> Result<Page, StoreError> {
+        let engine = &self.shared.engine;
+        if engine.damage.accepts_stale_tables() {
+            return Ok(page);
+        }
+        let generation = generation_key(self.partition, self.position().generation);
+        let whole_key = |key: &[u8], suffix: &[u8]| Slice::from([&generation, key, suffix].concat());
+        let start = whole_key(
+            after.map_or(&[], |key| &key[..key.len().min(1 + KEY_BYTES_MAX)]),
+            &[],
+        );
+        let end = match page.items.last_key().filter(|_| !page.is_last) {
+            Some(last) => whole_key(last, &[0]),
+            None => whole_key(&[KINDS.end], &[]),
+        };
+        self.tables.verify(start..end).map_err(engine.failed("read"))?;
+        Ok(page)
     }
 
     /// That page and all after it. Each is read when the iterator gets there.
@@ -239,8 +259,14 @@ impl StoreSnapshot {
         bytes_max: usize,
     ) -> impl Iterator<Item = Result<Page, StoreError>> {
         let mut items = Some(self.items(after));
+        let mut after = after.cloned();
         iter::from_fn(move || {
-            let page = next_page(items.as_mut()?, bytes_max);
+            let page =
+                next_page(items.as_mut()?, bytes_max).and_then(|page| self.verified(after.as_ref(), page));
+            after = page
+                .as_ref()
+                .ok()
+                .and_then(|page| page.items.last_key().map(Bytes::from));
             items.take_if(|_| !matches!(page, Ok(Page { is_last: false, .. })));
             Some(page)
         })

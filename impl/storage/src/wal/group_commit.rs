@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::error::WalError;
+use super::format::Lsn;
 use super::log::Wal;
 use crate::stopwatch::Stopwatch;
 use katakv_platform::{self as platform, BackgroundTask, DiskWork};
@@ -56,6 +57,8 @@ pub enum GroupResult {
     Synced {
         /// Every partition with records in the group, once, in ascending order.
         synced: Vec<Synced>,
+        /// The last record that is synced.
+        through: Lsn,
         /// How long it took to append and sync the group.
         took: Duration,
     },
@@ -117,7 +120,12 @@ impl<N: FnMut(GroupResult)> GroupCommit<N> {
             let padding_bytes = std::mem::take(&mut self.wal.padding_bytes);
             self.padding_bytes.fetch_add(padding_bytes, Ordering::Relaxed);
             if !synced.is_empty() {
-                (self.notify)(GroupResult::Synced { synced, took });
+                let through = self.wal.synced_through();
+                (self.notify)(GroupResult::Synced {
+                    synced,
+                    through,
+                    took,
+                });
             }
         }
     }

@@ -74,7 +74,8 @@
 //! # Limits
 //! - Damage to a group that was synced just before a crash, and not sealed, looks like a torn tail. It is cut, and
 //!   [`TornTail`] reports it unless only zeros are left. Replication has to make up for it.
-//! - If the last records and their seal turn into zeros, the log looks as it did before they were written.
+//! - If the last records and their seal turn into zeros, the log looks as it did before they were written. The caller
+//!   must keep the synced position elsewhere.
 //! - Without `newest`, the log looks like that of an older release. The caller must know whether it had the file.
 //! - A disk whose blocks are larger than 4 KiB must not ruin the parts of them that are not written.
 //!

@@ -154,7 +154,7 @@ async fn a_node_is_added_gets_its_share_and_another_one_leaves() {
     .await;
     let (data, dir) = (nodes.data(NodeId(0)), tempfile::tempdir().unwrap());
     let recover = format!("recover {} --to {}", data.display(), dir.path().display());
-    let left = Cli::new("").run(&recover, 0).await.stdout;
+    let left = Cli::new("").run(&recover, 7).await.stdout;
     assert_eq!(
         left.matches("EMPTY").count(),
         10,

@@ -4,6 +4,7 @@ mod addresses;
 mod bench;
 mod export;
 mod files;
+mod histories;
 mod kubernetes;
 mod layout;
 mod probes;

@@ -19,7 +19,7 @@ async fn restored(backup: &Path, keys: &[&str]) -> Vec<(Option<String>, bool)> {
     let new = tempfile::tempdir().unwrap();
     for id in 0..3 {
         let (from, to) = (backup.display(), new.path().display());
-        let command = format!("restore {from} --cluster 2 --id {id} --data {to}/node{id}");
+        let command = format!("restore {from} --cluster 2 --id {id} --data {to}/node{id} --partial");
         Cli::new("").run(&command, 0).await;
     }
     let nodes = samples::Nodes::serve(new.path(), ClusterId(2), |_| {});
@@ -81,7 +81,7 @@ async fn directories_that_rebuilds_have_set_aside_give_their_writes_but_are_no_m
         Cli::new("").run(&nodes.command("rebuild", node), 0).await;
         dirs.push(nodes.data(node).with_extension("lost-1"));
     }
-    let printed = recover(&dirs, dir.path(), 0).await.stdout;
+    let printed = recover(&dirs, dir.path(), 7).await.stdout;
     assert!(!printed.contains("writes at level leader after"), "{printed}");
     assert_eq!(
         restored(dir.path(), &["late"]).await,
@@ -146,7 +146,7 @@ async fn what_cannot_be_recovered_is_refused_and_leaves_nothing() {
     .await;
     partly.notes(&format!("leaving out {}", data.display()));
     assert_eq!(partly.stdout.matches("WARNING").count(), 10);
-    let printed = recover(&[dir.path().join("twin")], &backup, 0).await.stdout;
+    let printed = recover(&[dir.path().join("twin")], &backup, 7).await.stdout;
     assert_eq!(printed.matches("EMPTY").count(), 10, "{printed}");
 
     // What the log has dropped is in the store alone, so that is read, too.
@@ -178,8 +178,10 @@ async fn a_disk_with_some_of_the_partitions_is_recovered_after_a_checkpoint() {
     .await;
     nodes.cli().write(&format!("put {key} last --level all")).await;
     nodes.kill(node);
-    let printed = recover(&[nodes.data(node)], dir.path(), 0).await.stdout;
+    let printed = recover(&[nodes.data(node)], dir.path(), 7).await.stdout;
     assert_eq!(printed.matches("EMPTY").count(), 4, "{printed}");
+    let check = format!("restore {}", dir.path().display());
+    Cli::new("").run(&check, 7).await.notes("lacks all keys of p");
     assert_eq!(
         restored(dir.path(), &[&key]).await,
         [(Some("last".into()), false)]

@@ -156,7 +156,7 @@ async fn a_backup_is_restored_as_another_cluster_for_its_owner_alone() {
 
 #[tokio::test]
 async fn a_backup_that_fails_can_be_made_again_in_the_same_directory() {
-    // The first partition can be copied.
+    // The first partition can be copied once.
     let node = FakeNode::start(0, |_, before| match before {
         0 => Reaction::Reply(value(0, 0)),
         _ => Reaction::Other(ClientReply::Failed(Error::Invalid("no\x07more".to_owned()))),
@@ -164,10 +164,12 @@ async fn a_backup_that_fails_can_be_made_again_in_the_same_directory() {
     .await;
     let dir = tempfile::tempdir().unwrap();
     let backup = format!("backup {}", dir.path().display());
-    for _ in 0..2 {
-        let failed = Cli::with_nodes(node.as_all_nodes()).run(&backup, 5).await;
-        // What a node says does not control the terminal.
-        failed.notes("no?more");
+    // What a node says does not control the terminal.
+    for why in ["whether its values are sound", "no?more"] {
+        Cli::with_nodes(node.as_all_nodes())
+            .run(&backup, 5)
+            .await
+            .notes(why);
         assert!(fs::read_dir(dir.path()).unwrap().next().is_none());
     }
 }

@@ -24,7 +24,7 @@ fn page(keys: &[&str], more: bool, at: EntryId) -> Reply {
 
 fn cursor(partition: u8, after: &str, at: EntryId) -> Cursor {
     Cursor {
-        cluster: CLUSTER,
+        history: CLUSTER.into(),
         partition: Partition(partition),
         after: Some(after.into()),
         at,
@@ -88,7 +88,7 @@ async fn stale_pages_foreign_cursors_and_invalid_limits_are_rejected() {
     let stale = client.scan(&mut session, "k", None, 2).await;
     assert_matches!(stale, Err(Error::Unavailable { .. }));
     let mut foreign = cursor(0, "k", id(1, 1));
-    foreign.cluster = ClusterId(1);
+    foreign.history = ClusterId(1).into();
     let foreign = client.scan(&mut Session::default(), "k", Some(&foreign), 2).await;
     assert_matches!(foreign, Err(Error::WrongCluster(_)));
     for (after, keys_max) in [("k1", 0), ("k1", 1025), ("j", 2)] {

@@ -37,6 +37,7 @@ fn echo(request: &RequestBody) -> Reply {
 fn reply_frame(id: u64, request: &RequestBody) -> ServerFrame {
     let reply = ClientReply::Partition(Response {
         cluster: CLUSTER,
+        bootstrap: None,
         node: NodeId(0),
         reply: echo(request),
     });

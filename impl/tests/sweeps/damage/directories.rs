@@ -126,7 +126,7 @@ pub fn make(kind: Kind) -> Directory {
     directory.keys = Some(Keys::new());
     let path = directory.path();
     match kind {
-        Kind::Original => Driver::init_waiting_for_all(&path, config).unwrap(),
+        Kind::Original => Driver::init(&path, config).unwrap(),
         Kind::Added => Driver::init_with(&path, config, false, Some(layout())).unwrap(),
         Kind::Rebuilt => drop(Driver::rebuild(&path, config, 5).unwrap()),
         Kind::Restored => {
@@ -134,7 +134,7 @@ pub fn make(kind: Kind) -> Directory {
             saved.run(|node| node.write(3));
             let backup = saved.path().with_file_name("backup");
             backup::recover(&[saved.path()], &backup, drop).unwrap();
-            backup::restore(&backup, &path, config).unwrap();
+            backup::restore_with(&backup, &path, config, false).unwrap();
             directory.keys = saved.keys;
         }
     }

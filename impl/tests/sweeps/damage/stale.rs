@@ -8,6 +8,7 @@ use super::two_disks::recover;
 use katakv_core::{Op, Partition, Payload};
 use katakv_node::driver::scrub::State;
 use katakv_storage::disk::disk;
+use katakv_testkit::cli::Cli;
 use std::fs;
 use std::path::PathBuf;
 
@@ -80,6 +81,43 @@ fn set_aside_copy(directory: &Directory) -> Directory {
 }
 
 #[test]
+fn no_snapshot_takes_stale_sectors_that_the_scrub_has_not_reached() {
+    for is_stale in [false, true] {
+        let mut directory = with_value("N");
+        if is_stale {
+            make_stale(&directory);
+        }
+        directory.run(|node| {
+            let stores = node.driver.stores();
+            let snapshot = stores.snapshot(Partition(0));
+            assert_eq!(
+                snapshot.passed_on(snapshot.page(None, 1 << 20)).is_err(),
+                is_stale
+            );
+            assert_eq!(snapshot.pages(None, 1 << 20).any(|page| page.is_err()), is_stale);
+            assert_eq!(
+                stores.damage().stale_tables(),
+                Vec::from_iter(is_stale.then_some(0))
+            );
+        });
+    }
+}
+
+#[tokio::test]
+async fn a_backup_from_stale_sectors_is_marked_and_restored_only_on_request() {
+    let directory = with_value("N");
+    make_stale(&directory);
+    let (cli, saved) = (Cli::new(""), directory.path().with_file_name("saved"));
+    let recover = format!("recover {} --to {}", directory.path().display(), saved.display());
+    let restore = format!("restore {}", saved.display());
+    for (command, code) in [(recover, 7), (restore.clone(), 7), (restore + " --partial", 0)] {
+        cli.run(&command, code)
+            .await
+            .notes("may have outdated values, or lack any write, in p0");
+    }
+}
+
+#[test]
 fn stale_sectors_stay_reported_after_a_repair_or_a_compaction() {
     for is_repaired in [true, false] {
         let directory = with_value("N");
@@ -94,7 +132,9 @@ fn stale_sectors_stay_reported_after_a_repair_or_a_compaction() {
             fs::write(table(&directory), intact).unwrap();
         } else {
             let tree = disk().open_tree(&directory.path().join("store")).unwrap();
-            tree.compact_all().unwrap();
+            // The compaction has given the stale rows right checksums, and must say so.
+            let found = tree.compact_all().unwrap_err().to_string();
+            assert!(found.contains("may hold outdated values"), "{found}");
             drop(tree);
             assert!(!table(&directory).exists());
         }

@@ -5,7 +5,7 @@ use super::follower::Follower;
 use super::harm::{Damage, Harm};
 use katakv_core::{Op, Partition, Payload};
 use katakv_server::ops::backup;
-use katakv_server::ops::backup::{Manifest, RecoverError};
+use katakv_server::ops::backup::{Manifest, Marks, RecoverError};
 use katakv_testkit::cli::Cli;
 use katakv_testkit::samples::files;
 use std::fs;
@@ -121,7 +121,7 @@ async fn a_partial_backup_has_the_intact_partitions_and_passes_nowhere_for_a_com
         .await
         .notes("lacks all keys of p3");
 
-    let (partial, missing) = Manifest::load_partial(&saved).unwrap();
+    let (partial, Marks { missing, .. }) = Manifest::load_partial(&saved).unwrap();
     for (found, whole) in partial.partitions.iter().zip(&whole.partitions) {
         let is_damaged = whole.partition == Partition(3);
         assert_eq!(found != whole, is_damaged);

@@ -4,7 +4,7 @@ use super::IN_FLIGHT_MAX;
 use crate::stream::inflow::Inflow;
 use crate::timeout::Timeout;
 use crate::wire::frame::FRAME_BYTES_MAX;
-use crate::wire::{ClientReply, ServerFrame, progress};
+use crate::wire::{BootstrapId, ClientReply, ServerFrame, progress};
 use katakv_platform::wait::Waiter;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -84,6 +84,8 @@ struct State {
     is_version_checked: bool,
     /// When the last sign of progress has come.
     sign_at: Option<Instant>,
+    /// The bootstrap that the other end has named last.
+    bootstrap: Option<BootstrapId>,
 }
 
 impl State {
@@ -171,7 +173,7 @@ impl PendingCalls {
 
     /// Passes a reply to its call, or drops it if the call was given up. A reply to a request that was never
     /// made is an error.
-    pub(crate) fn answer(&self, frame: ServerFrame) -> Result<(), String> {
+    pub(crate) fn answer(&self, mut frame: ServerFrame) -> Result<(), String> {
         let mut state = self.state.lock();
         if frame.id >= state.next {
             return Err(format!("a reply to request {}, which was never made", frame.id));
@@ -179,6 +181,11 @@ impl PendingCalls {
         state.is_version_checked = true;
         if frame.id == progress::SIGN {
             state.sign_at = Some(Instant::now());
+        }
+        match &mut frame.reply {
+            ClientReply::Partition(response) => response.bootstrap = state.bootstrap,
+            ClientReply::Bootstrap(bootstrap) => state.bootstrap = *bootstrap,
+            _ => {}
         }
         let sender = state.finish(frame.id);
         drop(state);

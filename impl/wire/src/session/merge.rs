@@ -26,8 +26,8 @@ impl Session {
     /// acknowledged, or report LOST, and go back in time for neither of them.
     pub fn merge(&mut self, other: &Session) -> Result<(), MergeError> {
         let mut merged = self.clone();
-        if let Some(cluster) = other.cluster {
-            merged.bind_cluster(cluster)?;
+        if let Some(history) = other.history {
+            merged.bind_cluster(history)?;
         }
         for partition in Partition::all() {
             let seen = self.token(partition).merge(&other.token(partition));

@@ -16,7 +16,7 @@
 //! assert_eq!(text.parse::<Session>().unwrap(), session);
 //! ```
 //!
-//! A session is one [`Token`] for each partition, and the id of its cluster. [`katakv_core::session`] decides
+//! A session is one [`Token`] for each partition, and the [`HistoryId`] of its cluster. [`katakv_core::session`] decides
 //! how a token advances, and the model checks that code.
 //!
 //! A client learns of a lost write when it next uses the partition, at the latest one write after that.
@@ -37,7 +37,7 @@ pub use lock::lock;
 pub use merge::MergeError;
 pub use token::{TOKEN_BYTES_MAX, TokenError};
 
-use crate::wire::ClusterId;
+use crate::wire::{ClusterId, HistoryId};
 use katakv_core::session::Token;
 use katakv_core::{EntryId, LostRange, PARTITIONS, Partition};
 
@@ -45,26 +45,27 @@ use katakv_core::{EntryId, LostRange, PARTITIONS, Partition};
 /// explains how a position advances.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Session {
-    cluster: Option<ClusterId>,
+    history: Option<HistoryId>,
     seen: [Token; PARTITIONS as usize],
 }
 
 impl Session {
     /// The session's cluster; `None` before its first answer.
     pub fn cluster(&self) -> Option<ClusterId> {
-        self.cluster
+        self.history.map(|history| history.cluster)
     }
 
-    /// Binds the session to `cluster`. A session of one cluster means nothing in another one, and is rejected
-    /// there.
-    pub fn bind_cluster(&mut self, cluster: ClusterId) -> Result<(), WrongCluster> {
-        match self.cluster {
-            Some(own) if own != cluster => Err(WrongCluster { own, other: cluster }),
-            _ => {
-                self.cluster = Some(cluster);
-                Ok(())
-            }
-        }
+    /// The session's cluster together with its bootstrap.
+    pub fn history(&self) -> Option<HistoryId> {
+        self.history
+    }
+
+    /// Binds the session to a cluster, and to its bootstrap if that is given. A session of one history means nothing in
+    /// another one, and is rejected there.
+    pub fn bind_cluster(&mut self, history: impl Into<HistoryId>) -> Result<(), WrongCluster> {
+        let history = history.into();
+        self.history = Some(self.history.unwrap_or(history).merge(history)?);
+        Ok(())
     }
 
     /// The newest position that was seen of `partition`. A read must include it.
@@ -87,7 +88,8 @@ impl Session {
 
     /// Takes over what `other`, which began as a copy of this one, has seen of a partition since then.
     pub fn take_over(&mut self, partition: Partition, other: &Session) {
-        self.cluster = self.cluster.or(other.cluster);
+        // The copy has been bound to the same history, or to none.
+        let _ = other.history.map(|history| self.bind_cluster(history));
         *self.token_mut(partition) = other.token(partition);
     }
 

@@ -1,6 +1,6 @@
-//! The token as text, such as `kv1:00000000000000a7:p3=e2.17,p7=e2.9~e1.4:5d0c31aa`.
+//! The token as text, such as `kv1:00000000000000a7.9b1e44c0:p3=e2.17,p7=e2.9~e1.4:5d0c31aa`.
 //!
-//! It has four fields: the version; the cluster in hexadecimal, or `-`; the positions in order of their
+//! It has four fields: the version; the cluster and perhaps its bootstrap in hexadecimal, or `-`; the positions in order of their
 //! partitions, each with its position in doubt after `~`; and the CRC-32C of everything before the last
 //! colon. The checksum is for people who copy tokens: without its end, a token would often be a valid one
 //! that has seen less.
@@ -9,7 +9,7 @@
 //! for each request that has one, so both take a single pass.
 
 use super::Session;
-use crate::wire::ClusterId;
+use crate::wire::{BootstrapId, ClusterId, HistoryId};
 use katakv_core::session::Token;
 use katakv_core::{EntryId, Epoch, Index};
 use std::fmt::{self, Write};
@@ -50,8 +50,8 @@ pub enum TokenError {
 impl fmt::Display for Session {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = String::with_capacity(TOKEN_BYTES_MAX / 4);
-        match self.cluster {
-            Some(cluster) => write!(text, "{VERSION}:{cluster}:")?,
+        match self.history {
+            Some(history) => write!(text, "{VERSION}:{history}:")?,
             None => write!(text, "{VERSION}:-:")?,
         }
         let mut push = |prefix: &str, number: u64| {
@@ -108,7 +108,12 @@ fn parse(mut text: &[u8]) -> Option<Session> {
     let text = &mut text;
     let mut session = Session::default();
     if skip(text, b'-').is_none() {
-        session.cluster = Some(ClusterId(hexadecimal(text.split_off(..16)?)?));
+        let cluster = ClusterId(hexadecimal(text.split_off(..16)?)?);
+        let bootstrap = match skip(text, b'.') {
+            Some(()) => Some(BootstrapId(hexadecimal(text.split_off(..8)?)?.try_into().ok()?)),
+            None => None,
+        };
+        session.history = Some(HistoryId { cluster, bootstrap });
     }
     skip(text, b':')?;
     let mut previous = None;
@@ -180,7 +185,11 @@ mod tests {
     fn random_session(rng: &mut StdRng) -> Session {
         let mut session = Session::default();
         if rng.random() {
-            session.bind_cluster(ClusterId(rng.random())).unwrap();
+            let (cluster, bootstrap) = (
+                ClusterId(rng.random()),
+                rng.random::<bool>().then(|| BootstrapId(rng.random())),
+            );
+            session.bind_cluster(HistoryId { cluster, bootstrap }).unwrap();
         }
         for partition in Partition::all() {
             for _ in 0..rng.random_range(0..3) {
@@ -204,7 +213,7 @@ mod tests {
     fn every_session_parses_back_from_its_text() {
         let mut rng = StdRng::seed_from_u64(1);
         let mut largest = Session::default();
-        largest.bind_cluster(ClusterId(u64::MAX)).unwrap();
+        largest.bind_cluster("f.f".parse::<HistoryId>().unwrap()).unwrap();
         for partition in Partition::all() {
             for epoch in [Epoch(Epoch::LIMIT.0 - 1), Epoch::LIMIT] {
                 largest.record_write(partition, EntryId::new(epoch, Index::LIMIT));

@@ -1,4 +1,4 @@
-//! A cluster's id, printed as 16 hexadecimal digits.
+//! What tells clusters apart: the id that an operator gives, and the bootstrap with which a cluster began.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -8,14 +8,88 @@ use std::str::FromStr;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ClusterId(pub u64);
 
+/// Names the bootstrap of a cluster. A cluster that is made again under the same id has another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct BootstrapId(pub u32);
+
+/// The history to which the positions in a token or a cursor belong, printed as `00000000000000a7.5d0c31aa`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HistoryId {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// `None` if 0.9.0 or an earlier release has founded the cluster, or has made the token.
+    pub bootstrap: Option<BootstrapId>,
+}
+
+impl HistoryId {
+    /// All that the two know together. Fails if they name different histories.
+    pub fn merge(self, other: HistoryId) -> Result<HistoryId, WrongCluster> {
+        let bootstraps = self.bootstrap.zip(other.bootstrap);
+        if self.cluster != other.cluster || bootstraps.is_some_and(|(own, other)| own != other) {
+            let (own, other) = (self.cluster, other.cluster);
+            return Err(WrongCluster { own, other });
+        }
+        let bootstrap = self.bootstrap.or(other.bootstrap);
+        Ok(HistoryId { bootstrap, ..self })
+    }
+}
+
+impl From<ClusterId> for HistoryId {
+    fn from(cluster: ClusterId) -> HistoryId {
+        let bootstrap = None;
+        HistoryId { cluster, bootstrap }
+    }
+}
+
+impl fmt::Display for HistoryId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.cluster.fmt(f)?;
+        self.bootstrap
+            .map_or(Ok(()), |BootstrapId(id)| write!(f, ".{id:08x}"))
+    }
+}
+
+impl FromStr for HistoryId {
+    type Err = InvalidClusterId;
+
+    fn from_str(text: &str) -> Result<HistoryId, InvalidClusterId> {
+        let Some((cluster, bootstrap)) = text.split_once('.') else {
+            return text.parse::<ClusterId>().map(HistoryId::from);
+        };
+        let bootstrap = u32::from_str_radix(bootstrap, 16).or(Err(InvalidClusterId))?;
+        Ok(HistoryId {
+            cluster: cluster.parse()?,
+            bootstrap: Some(BootstrapId(bootstrap)),
+        })
+    }
+}
+
 /// A session was used with another cluster than its own. Use the right addresses, or a new session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-#[error("the configuration or the session belongs to cluster {own}, and this is cluster {other}")]
 pub struct WrongCluster {
     /// The session's cluster.
     pub own: ClusterId,
-    /// The cluster that answered.
+    /// The cluster that answered. If it has the same id, it has begun with another bootstrap.
     pub other: ClusterId,
+}
+
+impl fmt::Display for WrongCluster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            WrongCluster { own, other } if own == other => {
+                write!(
+                    f,
+                    "the session belongs to another cluster that had the id {own}: this one was made anew"
+                )
+            }
+            WrongCluster { own, other } => {
+                write!(
+                    f,
+                    "the configuration or the session belongs to cluster {own}, and this is cluster {other}"
+                )
+            }
+        }
+    }
 }
 
 impl fmt::Display for ClusterId {

@@ -31,7 +31,7 @@ mod upgrade;
 mod wait;
 
 pub use access_token::AccessToken;
-pub use cluster_id::{ClusterId, InvalidClusterId, WrongCluster};
+pub use cluster_id::{BootstrapId, ClusterId, HistoryId, InvalidClusterId, WrongCluster};
 pub use error::{Attempted, Cause, Error};
 pub use hello::Hello;
 #[doc(inline)]

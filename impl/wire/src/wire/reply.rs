@@ -1,7 +1,7 @@
 //! What a client is answered.
 
 use super::Items;
-use super::{ClusterId, ClusterStatus, Error, Status};
+use super::{BootstrapId, ClusterId, ClusterStatus, Error, HistoryId, Status};
 use katakv_core::{Entry, EntryId, Epoch, EpochHistory, NodeId, Partition, Refusal, Reply};
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +43,8 @@ pub enum ClientReply {
     /// The node is about to close the connection. It has not executed any request that it has not answered
     /// by now, and will not. Ask another one. The frame's number means nothing.
     GoAway,
+    /// The responses that follow on this connection are of this bootstrap. Only a client that [asks](super::progress) gets this.
+    Bootstrap(Option<BootstrapId>),
 }
 
 impl ClientReply {
@@ -64,6 +66,9 @@ impl ClientReply {
 pub struct Response {
     /// The cluster. It becomes part of the session's token.
     pub cluster: ClusterId,
+    /// So does the cluster's bootstrap. It travels in a frame of its own: see [`ClientReply::Bootstrap`].
+    #[serde(skip)]
+    pub bootstrap: Option<BootstrapId>,
     /// The node that answered.
     pub node: NodeId,
     /// The answer.
@@ -71,6 +76,12 @@ pub struct Response {
 }
 
 impl Response {
+    /// The history to which the positions in the answer belong.
+    pub fn history(&self) -> HistoryId {
+        let (cluster, bootstrap) = (self.cluster, self.bootstrap);
+        HistoryId { cluster, bootstrap }
+    }
+
     /// Why nothing was done, if so.
     pub fn refused(&self) -> Option<Refusal> {
         match self.reply {
@@ -142,6 +153,7 @@ mod tests {
         assert_eq!(of_nodes(nodes), one + three);
         let value = ClientReply::Partition(Response {
             cluster: ClusterId(7),
+            bootstrap: None,
             node: NodeId(0),
             reply: Reply::Value {
                 value: Some(vec![0; 100].into()),

@@ -48,8 +48,10 @@ pub enum UpgradeRequest {
     Outlooks,
     /// As `Outlooks`, with what each node's scrub has found.
     OutlooksWithScrubs,
-    /// Whether the node's scrub has found damage that no read notices. Nodes only.
+    /// Whether the node refuses to serve, because it has damage that no read notices. Nodes only.
     SuspectsOldValues,
+    /// Whether the node has such damage, even if its operator lets it serve. Nodes only; 0.9.0 closes the connection.
+    MayHoldOldValues,
 }
 
 /// The answer to an [`UpgradeRequest`].
@@ -73,7 +75,7 @@ pub enum UpgradeReply {
     Outlooks(Vec<Outlook>),
     /// The answer to `OutlooksWithScrubs`, by node.
     OutlooksWithScrubs(Vec<(Outlook, Option<ScrubReport>)>),
-    /// The answer to `SuspectsOldValues`.
+    /// The answer to `SuspectsOldValues` and `MayHoldOldValues`.
     SuspectsOldValues(bool),
 }
 

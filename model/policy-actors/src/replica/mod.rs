@@ -25,8 +25,9 @@ use world::{Event, Fault, REPLICAS, World};
 /// The replicas are the actors 0 to 2, and the world comes after them.
 const WORLD: usize = 3;
 
-const NO_SUSPECT_VALUE: &str = "no value comes from a suspect store while a better one exists";
-const NO_SUSPECT_SNAPSHOT: &str = "no snapshot comes from a suspect store while a better one exists";
+const NO_SUSPECT_VALUE: &str = "no value comes from a suspect store unless an operator has accepted that";
+const NO_SUSPECT_SNAPSHOT: &str =
+    "no snapshot comes from a suspect store unless an operator has accepted that";
 const ABLE_REPLICA_LEADS: &str = "a replica that can serve ends up leading, and stays the leader";
 const HALT_ENDS: &str = "a halt ends with its fault";
 pub(crate) const LIVENESS: [&str; 2] = [ABLE_REPLICA_LEADS, HALT_ENDS];
@@ -102,18 +103,13 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
         .actor(Process::World)
         .init_network(Network::new_ordered([]))
         .within_boundary(|_, state| is_timely(state))
-        // A rebuilt store is no better for a read before it has the data.
         .property(Always, NO_SUSPECT_VALUE, |model, state| {
-            let is_better =
-                |node| !is_suspect(state, node) && server(state, node).node.membership().is_voter();
             let answers = |node| is_suspect(state, node) && server(state, node).would_answer(model.cfg);
             // The world has the truth before the replicas have, so only a state at rest counts.
-            !(world(state).is_choosing
-                && REPLICAS.into_iter().any(is_better)
-                && REPLICAS.into_iter().any(answers))
+            !(world(state).is_choosing && REPLICAS.into_iter().any(answers))
         })
         .property(Always, NO_SUSPECT_SNAPSHOT, |_, state| {
-            are_all_suspect(state) || !senders(state, is_snapshot).any(|node| is_suspect(state, node))
+            !senders(state, is_snapshot).any(|node| is_suspect(state, node))
         })
         .property(Always, ABLE_REPLICA_LEADS, |model, state| {
             if !world(state).has_settled() || !has_majority(state) {
@@ -147,10 +143,19 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
                     && server(state, NodeId(2)).is_free()
             },
         )
-        .property(Sometimes, "a suspect leader serves", |model, state| {
-            let mut suspects = REPLICAS.into_iter().filter(|node| is_suspect(state, *node));
-            world(state).has_settled() && suspects.any(|node| server(state, node).would_answer(model.cfg))
-        })
+        .property(
+            Sometimes,
+            "an accepted store serves beside two suspect ones",
+            |model, state| {
+                let (suspects, others): (Vec<_>, _) =
+                    REPLICAS.into_iter().partition(|node| is_suspect(state, *node));
+                let is_accepted = |node: &NodeId| fault(state, *node) == Some(Fault::Accepted);
+                let serves = |node: &NodeId| {
+                    server(state, *node).is_free() && server(state, *node).would_answer(model.cfg)
+                };
+                suspects.len() == 2 && others.iter().all(|node| is_accepted(node) && serves(node))
+            },
+        )
         .property(Sometimes, "a rebuilt replica gets a snapshot", |_, state| {
             senders(state, is_snapshot).next().is_some()
         })
@@ -173,13 +178,9 @@ fn is_suspect(state: &System, node: NodeId) -> bool {
     fault(state, node) == Some(Fault::Suspect)
 }
 
-fn are_all_suspect(state: &System) -> bool {
-    world(state).faults == [Some(Fault::Suspect); 3]
-}
-
-/// Whether the node is a voter without a fault. If all stores are suspect, each is as good as it gets.
+/// Whether the node is a voter without a fault, or with one that an operator has accepted.
 fn can_serve(state: &System, node: NodeId) -> bool {
-    is_voter(state, node) && (fault(state, node).is_none() || are_all_suspect(state))
+    is_voter(state, node) && fault(state, node).is_none_or(|it| it == Fault::Accepted)
 }
 
 /// Whether two voters can still write their logs.

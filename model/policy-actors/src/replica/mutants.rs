@@ -20,35 +20,31 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
         }),
     },
     Mutant {
-        name: "learner-is-no-better-copy",
-        description: "a suspect leader compares itself only with voters, so it fills a rebuilt replica",
-        violates: NO_SUSPECT_SNAPSHOT,
+        name: "last-suspect-serves",
+        description: "a suspect leader serves if its peers are suspect too",
+        violates: NO_SUSPECT_VALUE,
         rules: &Serves(|replica| {
-            replica
-                .peers
-                .retain(|it| !it.obstacles.contains(&Obstacle::Learner))
+            let are_peers_suspect = replica.peers.iter().all(|it| it.files == Files::Suspect);
+            if replica.leader == Some(replica.id) && are_peers_suspect {
+                replica.condition.files = Files::Intact;
+            }
         }),
     },
     Mutant {
-        name: "report-outlives-rebuild",
-        description: "a rebuilt peer counts as suspect until it has answered again",
+        name: "suspect-fills-a-rebuilt-replica",
+        description: "a suspect leader refuses clients, but still sends snapshots",
         violates: NO_SUSPECT_SNAPSHOT,
-        rules: &Serves(|replica| replica.peers.iter_mut().for_each(|it| it.has_reconnected = false)),
+        rules: &SendsEverySnapshot,
     },
     Mutant {
-        name: "restart-outweighs-report",
-        description: "a suspect leader answers nobody until a restarted peer has reported again, even if that peer has died",
+        name: "accepted-store-never-serves",
+        description: "a store with a faulty table counts as suspect, whatever the operator has accepted",
         violates: ABLE_REPLICA_LEADS,
         rules: &Serves(|replica| {
-            let restarted = replica.peers.iter_mut().filter(|it| it.has_reconnected);
-            restarted.for_each(|it| it.files = Files::Faulty);
+            if replica.condition.files == Files::FaultyTable {
+                replica.condition.files = Files::Suspect;
+            }
         }),
-    },
-    Mutant {
-        name: "suspect-leader-never-serves",
-        description: "a suspect leader refuses even if no replica has a better copy",
-        violates: ABLE_REPLICA_LEADS,
-        rules: &Serves(|replica| replica.leader = None),
     },
     Mutant {
         name: "halt-never-ends",
@@ -127,6 +123,14 @@ impl ReplicaRules for HandsOver {
         let mut leader = leader.clone();
         self.0(&mut leader);
         Sound.hand_over(&leader)
+    }
+}
+
+struct SendsEverySnapshot;
+
+impl ReplicaRules for SendsEverySnapshot {
+    fn may_serve(&self, replica: &Replica, data: Data) -> bool {
+        data == Data::Snapshot || Sound.may_serve(replica, data)
     }
 }
 

@@ -39,8 +39,6 @@ pub enum Msg {
     Increment,
     /// The sender's health has changed.
     Report(Report),
-    /// The sender has restarted.
-    Connected,
     /// The sender has stopped.
     Disconnected,
 }
@@ -59,8 +57,8 @@ pub struct Server {
     fault: Option<Fault>,
     /// For how long the node has known that its log is slow or hangs.
     sick_for: Option<Duration>,
-    /// The last report of each node, its own included, and whether that node has restarted since.
-    reports: [(Report, bool); 3],
+    /// The last report of each node, its own included.
+    reports: [Report; 3],
     /// The node that is known to be dead, which may be this one.
     dead: Option<NodeId>,
     /// The latest transfer, with its epoch.
@@ -90,7 +88,7 @@ impl Server {
             node: node.expect("an empty disk is valid"),
             fault: None,
             sick_for: None,
-            reports: [(fit, false); 3],
+            reports: [fit; 3],
             dead: None,
             attempt: None,
             is_silent: false,
@@ -123,8 +121,7 @@ impl Server {
             (_, Msg::Event(Event::Tick(_))) => return self.tick(rules, out),
             (_, Msg::Event(Event::Die(id))) => {
                 self.dead = Some(id);
-                let last_words = |peer| [(peer, Msg::Connected), (peer, Msg::Disconnected)];
-                return out.extend(self.node.peers().flat_map(last_words));
+                return out.extend(self.node.peers().map(|peer| (peer, Msg::Disconnected)));
             }
             (_, Msg::Event(event)) => self.undergo(rules, event, out),
             (_, Msg::Increment) => {
@@ -138,8 +135,7 @@ impl Server {
                 }
             }
             (Some(from), Msg::Peer(message)) => self.step(rules, Input::Receive { from, message }, out),
-            (Some(from), Msg::Report(report)) => self.reports[usize::from(from.0)] = (report, false),
-            (Some(from), Msg::Connected) => self.reports[usize::from(from.0)].1 = true,
+            (Some(from), Msg::Report(report)) => self.reports[usize::from(from.0)] = report,
             (Some(from), Msg::Disconnected) => self.dead = Some(from),
             (None, _) => unreachable!("the world sends only events"),
         }
@@ -149,8 +145,8 @@ impl Server {
     fn undergo(&mut self, rules: Rules, event: Event, out: &mut Outbox) {
         let id = self.node.id();
         self.fault = match event {
-            Event::Strike(_, fault) => Some(fault),
-            Event::SuspectAll => Some(Fault::Suspect),
+            Event::Strike(_, fault) | Event::StrikeAll(fault) => Some(fault),
+            Event::Accept(_) => Some(Fault::Accepted),
             _ => None,
         };
         self.node.store_mut().is_unreadable = matches!(self.fault, Some(Fault::Unreadable | Fault::Halted));
@@ -158,6 +154,7 @@ impl Server {
             Event::Strike(_, Fault::Hung | Fault::Halted) => {
                 out.extend(self.node.leader().map(|leader| (leader, Msg::Increment)));
             }
+            Event::StrikeAll(Fault::Halted) if self.leads() => out.push((id, Msg::Increment)),
             Event::Recover(_) => self.step(rules, Input::Synced(self.node.records_in_flight()), out),
             Event::Rebuild(_) => {
                 *self = Server {
@@ -165,9 +162,6 @@ impl Server {
                     dead: self.dead,
                     ..Server::start(id, Some(katakv_core::rebuild(1)))
                 };
-                out.extend(self.node.peers().map(|peer| (peer, Msg::Connected)));
-                // The peers ask again.
-                self.reports[usize::from(id.0)].1 = true;
             }
             _ => {}
         }
@@ -185,7 +179,7 @@ impl Server {
             is_sick: self.sick_for.is_some(),
             files: self.condition().files,
         };
-        if std::mem::replace(&mut self.reports[usize::from(id.0)], (report, false)) != (report, false) {
+        if std::mem::replace(&mut self.reports[usize::from(id.0)], report) != report {
             out.extend(self.node.peers().map(|peer| (peer, Msg::Report(report))));
         }
         if let Some((_, Attempt { age, .. })) = &mut self.attempt {
@@ -249,9 +243,9 @@ impl Server {
             match effect {
                 Effect::Send { .. } if self.is_silent && self.node.serving() => {}
                 Effect::Send {
-                    to,
                     message: Message::Snapshot { .. },
-                } if !rules.may_serve(&self.replica(), Data::Snapshot(to)) => {}
+                    ..
+                } if !rules.may_serve(&self.replica(), Data::Snapshot) => {}
                 Effect::Send { to, message } => out.push((to, Msg::Peer(message))),
                 Effect::Arm(timer) => self.has_restarted_timer = timer == Timer::Election,
                 Effect::Persist(_) | Effect::Reply { .. } => {}
@@ -278,6 +272,7 @@ impl Server {
             }),
             files: match self.fault {
                 Some(Fault::Suspect) => Files::Suspect,
+                Some(Fault::Accepted) => Files::FaultyTable,
                 _ if is_unreadable || halt.is_some() => Files::Faulty,
                 _ => Files::Intact,
             },
@@ -289,7 +284,7 @@ impl Server {
 
     fn replica(&self) -> Replica {
         let peer = |id: NodeId| {
-            let (Report { is_sick, files }, has_reconnected) = self.reports[usize::from(id.0)];
+            let Report { is_sick, files } = self.reports[usize::from(id.0)];
             let progress = self.node.progress_of(id);
             let follower = Follower {
                 progress,
@@ -303,7 +298,6 @@ impl Server {
             Peer {
                 id,
                 files,
-                has_reconnected,
                 obstacles: follower.obstacles().chain(of_node).collect(),
                 matched: progress.map_or(Index::ZERO, |progress| progress.matched),
             }
@@ -385,6 +379,7 @@ impl fmt::Debug for Server {
             Some(Fault::Hung) => ", and its log hangs",
             Some(Fault::Unreadable | Fault::Halted) => ", and cannot read its store",
             Some(Fault::Suspect) => ", and its store is suspect",
+            Some(Fault::Accepted) => ", and may serve from its suspect store",
             None if !node.membership().is_voter() => ", as a learner",
             None => "",
         })
@@ -398,7 +393,6 @@ impl fmt::Debug for Msg {
             Msg::Peer(message) => write!(f, "{message}"),
             Msg::Increment => f.write_str("Increment"),
             Msg::Report(report) => report.fmt(f),
-            Msg::Connected => f.write_str("Connected"),
             Msg::Disconnected => f.write_str("Disconnected"),
         }
     }

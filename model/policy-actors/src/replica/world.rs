@@ -5,16 +5,16 @@ use std::fmt;
 
 pub(super) const REPLICAS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// How many faults strike in a run. A death counts as one, and so does [`Event::SuspectAll`].
+/// How many faults strike in a run. A death counts as one, and so does [`Event::StrikeAll`].
 const STRIKES: u8 = 2;
-/// How many faults pass, or are cured by a rebuild.
+/// How many faults pass, are accepted, or are cured by a rebuild.
 const CURES: u8 = 1;
 /// So many ticks after the last other event, the leadership must have settled. Each replica gets one tick a second.
 const TICKS_TO_SETTLE: u8 = 3 * 7;
 /// The run ends after so many. Until then the leader must stay.
 const TICKS_MAX: u8 = TICKS_TO_SETTLE + 3;
 
-/// Why a replica cannot serve.
+/// What is wrong with a replica. The faults before `Suspect` may pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Fault {
     /// The syncs of its log crawl, but they end.
@@ -27,6 +27,8 @@ pub enum Fault {
     Halted,
     /// The scrub finds that its store may hold outdated values.
     Suspect,
+    /// The same, but an operator lets it serve.
+    Accepted,
 }
 
 /// What the world does to the replicas.
@@ -36,12 +38,16 @@ pub enum Event {
     Tick(NodeId),
     /// A fault begins.
     Strike(NodeId, Fault),
-    /// Every store becomes suspect, as after a bug of the storage engine.
-    SuspectAll,
-    /// The node restarts, connects to its peers, and then stops for good.
+    /// A fault begins on every node, as after a bug of the storage engine or an outage of shared storage.
+    StrikeAll(Fault),
+    /// The node stops for good.
     Die(NodeId),
     /// The node's fault passes.
     Recover(NodeId),
+    /// The fault of every node passes.
+    RecoverAll,
+    /// An operator accepts that the node's values may be outdated.
+    Accept(NodeId),
     /// An operator gives the node an empty disk.
     Rebuild(NodeId),
 }
@@ -78,24 +84,30 @@ impl World {
         let (may_strike, may_cure) = (self.strikes < STRIKES, self.cures < CURES && self.turn == 0);
         let nodes = REPLICAS.into_iter().zip(self.faults);
         for (node, fault) in nodes.filter(|(node, _)| Some(*node) != self.dead) {
-            // A node that dies before it has reported its suspicion counts as the better copy, and is waited for.
-            let has_reported = fault.is_none() || fault == Some(Fault::Suspect) && self.ticks >= 3;
-            if may_strike && has_reported && self.dead.is_none() {
+            if may_strike && self.dead.is_none() && fault.is_none_or(|it| it == Fault::Suspect) {
                 events.push(Event::Die(node));
             }
             if may_strike && fault.is_none() {
                 use Fault::*;
                 events.extend([Slow, Hung, Unreadable, Halted, Suspect].map(|it| Event::Strike(node, it)));
             }
-            if may_cure && fault.is_some_and(|it| it != Fault::Suspect) {
+            if may_cure && fault.is_some_and(|it| it < Fault::Suspect) {
                 events.push(Event::Recover(node));
+            }
+            if may_cure && fault == Some(Fault::Suspect) {
+                events.push(Event::Accept(node));
             }
             // The operator may rebuild the wrong node.
             if may_cure && self.faults.contains(&Some(Fault::Suspect)) {
                 events.push(Event::Rebuild(node));
             }
         }
-        events.extend((self.strikes == 0).then_some(Event::SuspectAll));
+        if self.strikes == 0 {
+            events.extend([Fault::Suspect, Fault::Halted].map(Event::StrikeAll));
+        }
+        if may_cure && self.faults == [Some(Fault::Halted); 3] {
+            events.push(Event::RecoverAll);
+        }
         events
     }
 
@@ -113,10 +125,20 @@ impl World {
                 self.faults[usize::from(node.0)] = Some(fault);
                 vec![node]
             }
-            Event::SuspectAll => {
+            Event::StrikeAll(fault) => {
                 self.strikes += 1;
-                self.faults = [Some(Fault::Suspect); 3];
+                self.faults = [Some(fault); 3];
                 REPLICAS.to_vec()
+            }
+            Event::RecoverAll => {
+                self.cures += 1;
+                self.faults = [None; 3];
+                REPLICAS.to_vec()
+            }
+            Event::Accept(node) => {
+                self.cures += 1;
+                self.faults[usize::from(node.0)] = Some(Fault::Accepted);
+                vec![node]
             }
             Event::Die(node) => {
                 self.strikes += 1;

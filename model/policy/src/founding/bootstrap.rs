@@ -24,6 +24,14 @@ use std::collections::{BTreeMap, BTreeSet};
 /// For how long a quorum of new nodes waits for the others. If one of those has the only data left, it needs time to start.
 pub(super) const TIMEOUT_MS: u64 = 5000;
 
+/// The highest 16 bits of the id of each directory that a release after 0.9.0 has made. Earlier ones drew all bits at random.
+const AFTER_0_9_0: u64 = 0x4b56;
+
+/// The id of a new directory.
+pub fn directory_id(random: u64) -> u64 {
+    AFTER_0_9_0 << 48 | random >> 16
+}
+
 /// A founding, before or after its coordinator has committed it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Proposal {
@@ -36,6 +44,16 @@ pub struct Proposal {
 }
 
 impl Proposal {
+    /// See [`Origin::name_in_tokens`].
+    pub(super) fn name_in_tokens(&self) -> Option<u32> {
+        let are_all_later = self
+            .members
+            .values()
+            .all(|directory| directory >> 48 == AFTER_0_9_0);
+        // The lower half alone is the same for all restores of one backup.
+        are_all_later.then_some((self.id >> u32::BITS ^ self.id) as u32)
+    }
+
     /// Whether the founders were restored, and had this `basis`.
     pub(super) fn began_with(&self, basis: u32) -> bool {
         self.id as u32 == basis

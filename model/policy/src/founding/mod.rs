@@ -14,7 +14,7 @@
 mod bootstrap;
 mod former;
 
-pub use bootstrap::{Bootstrap, Pending, Proposal};
+pub use bootstrap::{Bootstrap, Pending, Proposal, directory_id};
 pub use former::{Founders, Logs};
 
 use bootstrap::TIMEOUT_MS;
@@ -52,6 +52,15 @@ impl Origin {
     /// Whether the directory belongs to a founding.
     pub fn is_decided(&self) -> bool {
         matches!(self, Origin::Known(..) | Origin::Committed { .. })
+    }
+
+    /// The number by which session tokens and cursors name the founding. `None` before there is one, and for a founding in
+    /// which 0.9.0 or an earlier release took part: such a program may still serve the cluster, and cannot read those tokens.
+    pub fn name_in_tokens(&self) -> Option<u32> {
+        match self {
+            Origin::Committed { founding, .. } => founding.name_in_tokens(),
+            _ => None,
+        }
     }
 
     /// Whether the entries in both directories are of one history. Before a founding, the entries are those of a backup.

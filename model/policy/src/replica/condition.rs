@@ -44,6 +44,7 @@ pub enum Files {
     /// Some file is damaged or unreadable, so any read may fail. A peer also counts as faulty while it has no recent report.
     Faulty,
     /// The scrub has a finding about a table. An invalid block may be the edge of stale sectors, but that is unlikely.
+    /// A suspect store counts as this once an operator has accepted the risk.
     FaultyTable,
     /// A table has valid blocks but a wrong checksum. Its values may be outdated, and no read would notice that.
     Suspect,

@@ -25,8 +25,6 @@ pub struct Peer {
     pub id: NodeId,
     /// What the peer has last reported.
     pub files: Files,
-    /// Whether the peer has connected anew since that report. It may then have been rebuilt.
-    pub has_reconnected: bool,
     /// What keeps the peer from taking over without a pause, the worst first. Only a leader knows that.
     pub obstacles: Vec<Obstacle>,
     /// How much of the leader's log the peer has.

@@ -15,15 +15,15 @@ pub use facts::{Attempt, Leader, Peer, Replica};
 pub use hand_over::{Decision, Reason};
 
 use crate::takeover::Obstacle;
-use katakv_core::{NodeId, Sound};
+use katakv_core::Sound;
 
 /// What a request or a peer wants from a replica's store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Data {
     /// Anything that depends on what keys hold: a read, a scan, a conditional write or a backup.
     Values,
-    /// A snapshot for this peer.
-    Snapshot(NodeId),
+    /// A snapshot for a peer.
+    Snapshot,
     /// A list of the writes that a failover has truncated, or the answer that this list lacks a write.
     LostWrites,
 }
@@ -45,13 +45,8 @@ pub trait ReplicaRules {
                     |peer: &Peer| Some(peer.id) == replica.leader && peer.files == Files::Intact;
                 !peers.iter().any(is_intact_leader)
             }
-            // If every replica is suspect, there is no better copy to wait for. But no snapshot may go to a rebuilt replica,
-            // because it would hold the outdated values under correct checksums.
-            (_, Files::Suspect) => {
-                let may_be_rebuilt = |peer: &Peer| peer.has_reconnected && data == Data::Snapshot(peer.id);
-                let is_no_better = |peer: &Peer| peer.files == Files::Suspect && !may_be_rebuilt(peer);
-                replica.leader == Some(replica.id) && peers.iter().all(is_no_better)
-            }
+            // Even if every replica is suspect. Only an operator can accept that risk.
+            (_, Files::Suspect) => false,
         }
     }
 

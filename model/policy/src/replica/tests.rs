@@ -13,7 +13,6 @@ fn leader(condition: Condition, obstacles: [&[Obstacle]; 2]) -> Leader {
     let peer = |(id, obstacles): (u8, &[Obstacle])| Peer {
         id: NodeId(id),
         files: Files::Intact,
-        has_reconnected: false,
         obstacles: obstacles.to_vec(),
         matched: Index(1),
     };

@@ -196,7 +196,7 @@ fn request(words: &[&str]) -> (Request, Option<Result<Answer, Error>>) {
 fn page(parts: &[&str], at: EntryId) -> (Request, Option<Result<Answer, Error>>) {
     let partition = Partition::of_key(b"k");
     let cursor = |partition, after: Option<&str>, at| Cursor {
-        cluster: ClusterId(1),
+        history: ClusterId(1).into(),
         partition,
         after: after.map(Bytes::from),
         at,

@@ -42,11 +42,20 @@ impl Cluster {
         answers.filter_map(|(_, own)| own).flatten().collect()
     }
 
-    /// Whether `node` says that it has damage which no read notices. `None` if it does not answer.
+    /// Whether `node` refuses to serve, because it has damage that no read notices. `None` if it does not answer.
     pub async fn suspects_old_values(&self, node: NodeId) -> Option<bool> {
         match self.answer_of(node, UpgradeRequest::SuspectsOldValues).await {
             Ok(UpgradeReply::SuspectsOldValues(suspects)) => Some(suspects),
             _ => None,
+        }
+    }
+
+    /// Whether `node` has such damage, even if it serves. `None` if it does not answer.
+    pub async fn may_hold_old_values(&self, node: NodeId) -> Option<bool> {
+        match self.answer_of(node, UpgradeRequest::MayHoldOldValues).await {
+            Ok(UpgradeReply::SuspectsOldValues(may_hold)) => Some(may_hold),
+            // A node of 0.9.0 knows only the other question, and says yes even while it serves.
+            _ => self.suspects_old_values(node).await,
         }
     }
 

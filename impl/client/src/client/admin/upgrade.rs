@@ -31,7 +31,10 @@ impl Cluster {
             }
             UpgradeRequest::Layout { .. } => self.refresh_layout().await?,
             UpgradeRequest::Change(change) => self.change_layout(change).await?,
-            UpgradeRequest::Promise(_) | UpgradeRequest::Use(_) | UpgradeRequest::SuspectsOldValues => {
+            UpgradeRequest::Promise(_)
+            | UpgradeRequest::Use(_)
+            | UpgradeRequest::SuspectsOldValues
+            | UpgradeRequest::MayHoldOldValues => {
                 return Err(Error::Invalid(
                     "a router cannot answer this: ask a node".to_owned(),
                 ));

@@ -21,7 +21,7 @@ impl Client {
     /// [`Error::Unavailable`] if the fate of a write was not decided in time. The session is as it was: call
     /// again.
     pub async fn confirm(&self, session: &mut Session) -> Result<Vec<(Partition, LostRange)>, Error> {
-        let cluster = session.cluster();
+        let history = session.history();
         // All at once, so that they share one deadline.
         let mut reads = JoinSet::new();
         for (partition, seen) in session.positions() {
@@ -29,13 +29,13 @@ impl Client {
             // A replica answers a session read only if `seen` is committed. The key does not matter.
             let key = any_key_in(partition);
             let body = RequestBody::Read { key, seen };
-            reads.spawn(async move { (partition, seen, client.request(cluster, partition, &body).await) });
+            reads.spawn(async move { (partition, seen, client.request(history, partition, &body).await) });
         }
         let mut confirmed = session.clone();
         let mut lost = Vec::new();
         for (partition, seen, response) in reads.join_all().await {
             let response = response?;
-            confirmed.bind_cluster(response.cluster)?;
+            confirmed.bind_cluster(response.history())?;
             match response.reply {
                 Reply::Lost(range) => lost.push((partition, range)),
                 _ if session.in_doubt(partition) == Some(seen) => confirmed.resolve_in_doubt(partition),

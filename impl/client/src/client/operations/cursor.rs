@@ -6,15 +6,15 @@
 //! session.
 
 use katakv_core::{Bytes, EntryId, Epoch, Index, PARTITIONS, Partition};
-use katakv_wire::wire::ClusterId;
+use katakv_wire::wire::HistoryId;
 use std::fmt;
 use std::str::FromStr;
 
 /// Where a scan continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cursor {
-    /// The cluster.
-    pub cluster: ClusterId,
+    /// The cluster, and its bootstrap.
+    pub history: HistoryId,
     /// The partition.
     pub partition: Partition,
     /// The last key that was read there; `None` at the beginning of the partition.
@@ -26,7 +26,7 @@ pub struct Cursor {
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let EntryId { epoch, index } = self.at;
-        write!(f, "kvc1:{}:{}:{epoch}.{index}:", self.cluster, self.partition)?;
+        write!(f, "kvc1:{}:{}:{epoch}.{index}:", self.history, self.partition)?;
         match &self.after {
             Some(after) => f.write_str(&hex::encode(&after[..])),
             None => f.write_str("-"),
@@ -49,13 +49,13 @@ impl FromStr for Cursor {
 
 fn read(text: &str) -> Option<Cursor> {
     let parts: Vec<&str> = text.split(':').collect();
-    let ["kvc1", cluster, partition, at, after] = parts[..] else {
+    let ["kvc1", history, partition, at, after] = parts[..] else {
         return None;
     };
     let (epoch, index) = at.strip_prefix('e')?.split_once('.')?;
     let partition = partition.strip_prefix('p')?.parse().ok()?;
     Some(Cursor {
-        cluster: cluster.parse().ok()?,
+        history: history.parse().ok()?,
         partition: Some(partition)
             .filter(|partition| *partition < PARTITIONS)
             .map(Partition)?,
@@ -75,7 +75,7 @@ mod tests {
     fn a_printed_cursor_can_be_parsed() {
         for after in [None, Some("".into()), Some(vec![0, 0xff, b':'].into())] {
             let cursor = Cursor {
-                cluster: ClusterId(0xa7),
+                history: if after.is_some() { "a7.1" } else { "a7" }.parse().unwrap(),
                 partition: Partition(3),
                 after,
                 at: EntryId::new(Epoch(2), Index(17)),

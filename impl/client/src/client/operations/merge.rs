@@ -3,7 +3,7 @@
 use super::keys::any_key_in;
 use super::{Client, Route};
 use katakv_core::session::Merge;
-use katakv_core::{EntryId, LostRange, Partition, RequestBody};
+use katakv_core::{LostRange, Partition};
 use katakv_wire::session::Session;
 use katakv_wire::wire::Error;
 
@@ -23,8 +23,8 @@ impl Client {
         other: &Session,
     ) -> Result<Vec<(Partition, LostRange)>, Error> {
         let mut merged = other.clone();
-        if let Some(cluster) = session.cluster() {
-            merged.bind_cluster(cluster)?;
+        if let Some(history) = session.history() {
+            merged.bind_cluster(history)?;
         }
         self.check_cluster(&merged).await?;
         let mut lost = Vec::new();
@@ -35,7 +35,7 @@ impl Client {
                     break result;
                 }
                 let body = merge.request(any_key_in(partition));
-                merge.receive(&self.request(merged.cluster(), partition, &body).await?.reply);
+                merge.receive(&self.request(merged.history(), partition, &body).await?.reply);
             };
             *merged.token_mut(partition) = token;
             lost.extend(left_out.into_iter().map(|range| (partition, range)));
@@ -44,21 +44,22 @@ impl Client {
         Ok(lost)
     }
 
-    /// Fails if `session` is of another cluster. That takes a request unless the client knows its cluster's id.
+    /// Fails if `session` is of another cluster. That takes a request unless the client knows its cluster's id and bootstrap.
     pub async fn check_cluster(&self, session: &Session) -> Result<(), Error> {
-        let cluster = session.cluster();
-        match &self.route {
-            Route::Nodes(nodes) => nodes.expect(cluster).await,
-            Route::Router(router) if cluster.is_none() || cluster == router.cluster => Ok(()),
-            Route::Router(_) => {
-                // The router checks the cluster of every request, and any replica answers this one.
-                let body = RequestBody::Fate { at: EntryId::ZERO };
-                let (partition, _) = session
-                    .positions()
-                    .next()
-                    .unwrap_or((Partition(0), EntryId::ZERO));
-                Box::pin(self.request(cluster, partition, &body)).await.map(drop)
-            }
+        let Some(history) = session.history() else {
+            return Ok(());
+        };
+        let knows_id = match &self.route {
+            Route::Nodes(nodes) => nodes.expect(Some(history.cluster)).await.map(|()| true)?,
+            Route::Router(router) => router.cluster == Some(history.cluster),
+        };
+        if knows_id && self.knows_bootstrap_of(history) {
+            return Ok(());
         }
+        let partition = session
+            .positions()
+            .next()
+            .map_or(Partition(0), |(partition, _)| partition);
+        Box::pin(self.check_history(history, partition)).await
     }
 }

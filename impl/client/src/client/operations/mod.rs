@@ -29,7 +29,8 @@ use katakv_wire::options::ClientOptions;
 use katakv_wire::placement::Nodes;
 use katakv_wire::security::Credentials;
 use katakv_wire::wire::{
-    AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, UpgradeReply, UpgradeRequest, Wait,
+    AccessToken, BootstrapId, ClientReply, ClientRequest, ClusterId, Error, HistoryId, Response,
+    UpgradeReply, UpgradeRequest, Wait,
 };
 use std::pin::pin;
 use std::sync::Arc;
@@ -215,16 +216,57 @@ impl Client {
         }
     }
 
-    /// Has a replica of `partition` answer.
+    /// The bootstrap that the latest response has named.
+    fn bootstrap(&self) -> Option<BootstrapId> {
+        match &self.route {
+            Route::Nodes(nodes) => nodes.bootstrap.get(),
+            Route::Router(router) => router.bootstrap.get(),
+        }
+    }
+
+    /// Whether this client knows without a request that `history` names no other bootstrap than that of its cluster.
+    pub fn knows_bootstrap_of(&self, history: HistoryId) -> bool {
+        history.bootstrap.is_none() || history.bootstrap == self.bootstrap()
+    }
+
+    /// Asks a replica of `partition` whether the cluster has this `history`.
+    async fn check_history(&self, history: HistoryId, partition: Partition) -> Result<(), Error> {
+        // Any replica answers this.
+        let body = RequestBody::Fate { at: EntryId::ZERO };
+        let response = self.exchange(Some(history.cluster), partition, &body).await?;
+        history.merge(response.history())?;
+        Ok(())
+    }
+
+    /// Has a replica of `partition` answer. `history` is the one that the request is for, if the session knows.
     async fn request(
         &self,
-        cluster: Option<ClusterId>,
+        history: Option<HistoryId>,
         partition: Partition,
         body: &RequestBody,
     ) -> Result<Response, Error> {
         // Checked here as well: a node closes the connection over a frame that is far too large, and then the
         // outcome would seem unknown.
         body.check(partition)?;
+        if let Some(history) = history.filter(|history| !self.knows_bootstrap_of(*history)) {
+            Box::pin(self.check_history(history, partition)).await?;
+        }
+        let response = self.exchange(history.map(|it| it.cluster), partition, body).await;
+        // The cluster may have been made again since the last response.
+        if let Some(history) = history {
+            let bootstrap = self.bootstrap();
+            history.merge(HistoryId { bootstrap, ..history })?;
+        }
+        response
+    }
+
+    /// Sends a request to the nodes or the router, and returns a response that answers it.
+    async fn exchange(
+        &self,
+        cluster: Option<ClusterId>,
+        partition: Partition,
+        body: &RequestBody,
+    ) -> Result<Response, Error> {
         let wait_ms = u32::try_from(self.options.catch_up_timeout.as_millis()).unwrap_or(u32::MAX);
         let reply = match &self.route {
             Route::Nodes(nodes) => {
@@ -245,7 +287,13 @@ impl Client {
                     body: body.clone(),
                     wait: Wait::UpTo(wait_ms),
                 };
-                router.send(cluster, request).await?
+                let reply = router.send(cluster, request).await;
+                // A router's error does not name the bootstrap, so the next request asks for it.
+                router.bootstrap.set(match &reply {
+                    Ok(ClientReply::Partition(response)) => response.bootstrap,
+                    _ => None,
+                });
+                reply?
             }
         };
         match reply {

@@ -225,8 +225,8 @@ impl Client {
         body: impl Fn(&Read, &Token) -> RequestBody,
     ) -> Result<(Next, Response), Error> {
         let body = body(read, &session.token(partition));
-        let response = self.request(session.cluster(), partition, &body).await?;
-        session.bind_cluster(response.cluster)?;
+        let response = self.request(session.history(), partition, &body).await?;
+        session.bind_cluster(response.history())?;
         match read.receive(session.token_mut(partition), &response.reply) {
             next @ (Next::Request | Next::Return | Next::ReturnFirst) => Ok((next, response)),
             Next::Lost(range) => Err(Error::Lost { partition, range }),

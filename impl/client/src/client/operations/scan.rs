@@ -79,14 +79,15 @@ impl Client {
         // The session stays as it is if anything fails.
         let mut ahead = session.clone();
         if let Some(cursor) = cursor {
-            ahead.bind_cluster(cursor.cluster)?;
+            ahead.bind_cluster(cursor.history)?;
             self.resolve_in_doubt(&mut ahead, partition, body).await?;
             // The cursor names a position that was read, so it is committed. As after a write, what the
             // session has seen in a lower epoch may be lost all the same.
             ahead.record_write(partition, cursor.at);
         }
-        let Response { cluster, node, reply } =
-            self.read(&mut ahead, partition, Read::session(), body).await?;
+        let response = self.read(&mut ahead, partition, Read::session(), body).await?;
+        let history = ahead.history().unwrap_or(response.history());
+        let Response { node, reply, .. } = response;
         let Reply::Page { page, at } = reply else {
             return Err(Client::unexpected_reply());
         };
@@ -102,7 +103,7 @@ impl Client {
             at,
             node,
             next: next.map(|(partition, after, at)| Cursor {
-                cluster,
+                history,
                 partition,
                 after,
                 at,

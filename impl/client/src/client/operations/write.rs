@@ -18,7 +18,7 @@ use katakv_core::{
 use katakv_platform::wait;
 use katakv_wire::connection::attempts::AttemptError;
 use katakv_wire::session::Session;
-use katakv_wire::wire::{ClusterId, Error, Response};
+use katakv_wire::wire::{Error, HistoryId, Response};
 use std::pin::pin;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -172,8 +172,8 @@ impl Client {
         body.check(partition)?;
         let read = |read: &Read, token: &Token| read.request(token, key.clone());
         self.resolve_in_doubt(session, partition, read).await?;
-        let response = self.send_write(session.cluster(), partition, body, level).await?;
-        session.bind_cluster(response.cluster)?;
+        let response = self.send_write(session.history(), partition, body, level).await?;
+        session.bind_cluster(response.history())?;
         let node = response.node;
         let (at, copies, outcome) = match response.reply {
             Reply::Written { at, copies, outcome } => (at, copies, outcome),
@@ -212,7 +212,7 @@ impl Client {
     /// Sends a write until it is answered: again and again under its number, or once without.
     async fn send_write(
         &self,
-        cluster: Option<ClusterId>,
+        history: Option<HistoryId>,
         partition: Partition,
         body: RequestBody,
         level: AckLevel,
@@ -220,20 +220,20 @@ impl Client {
         for _ in 0..REGISTRATIONS_MAX {
             // The write itself is not sent yet. It may wait for others that register, or for the oldest open number.
             let within = self.options.timeout.saturating_add(REGISTRATION_GRACE);
-            let in_time = wait::timeout(within, pin!(self.write_id_for(cluster, partition, level))).await;
+            let in_time = wait::timeout(within, pin!(self.write_id_for(history, partition, level))).await;
             let in_time = in_time.unwrap_or_else(|_| {
                 let attempts = format!("{partition} gave this client no write id in time");
                 Err(Error::unanswered(attempts, false))
             });
             let Some(guard) = in_time? else {
-                return self.request(cluster, partition, &body).await;
+                return self.request(history, partition, &body).await;
             };
             let write = IdempotentWrite {
                 write_id: guard.write_id(),
                 transaction: body.transaction().cloned().unwrap_or_default(),
             };
             let idempotent = RequestBody::Idempotent { write, level };
-            let response = self.request(cluster, partition, &idempotent).await?;
+            let response = self.request(history, partition, &idempotent).await?;
             match response.reply {
                 // No attempt was executed, so it may be sent under another id.
                 Reply::ClientExpired => guard.forget_client_id(),
@@ -247,15 +247,15 @@ impl Client {
     /// A number for a write at `level`, or `None` if it is to be sent without.
     async fn write_id_for(
         &self,
-        cluster: Option<ClusterId>,
+        history: Option<HistoryId>,
         partition: Partition,
         level: AckLevel,
     ) -> Result<Option<WriteIdGuard<'_>>, Error> {
         if level != AckLevel::Leader || self.write_ids(level).is_registered(partition) {
-            return self.allocate_write_id(cluster, partition, level).await.map(Some);
+            return self.allocate_write_id(history, partition, level).await.map(Some);
         }
-        self.register_in_background(cluster, partition, level);
-        let guard = self.allocate_write_id(cluster, partition, level);
+        self.register_in_background(history, partition, level);
+        let guard = self.allocate_write_id(history, partition, level);
         match timeout(REGISTRATION_TIMEOUT, guard).await {
             Ok(guard) => guard.map(Some),
             Err(_) => Ok(None),
@@ -265,7 +265,7 @@ impl Client {
     /// A number in `partition`. The client registers first if it has no id there.
     async fn allocate_write_id(
         &self,
-        cluster: Option<ClusterId>,
+        history: Option<HistoryId>,
         partition: Partition,
         level: AckLevel,
     ) -> Result<WriteIdGuard<'_>, Error> {
@@ -276,7 +276,7 @@ impl Client {
                 Allocation::Full(closed) => closed.await,
                 Allocation::Unregistered => {
                     if let Some(_registration) = write_ids.lock_registration(partition).await {
-                        Box::pin(self.register(cluster, partition, level)).await?;
+                        Box::pin(self.register(history, partition, level)).await?;
                     }
                 }
             }
@@ -284,7 +284,7 @@ impl Client {
     }
 
     /// Registers while the client does something else, unless that is under way.
-    fn register_in_background(&self, cluster: Option<ClusterId>, partition: Partition, level: AckLevel) {
+    fn register_in_background(&self, history: Option<HistoryId>, partition: Partition, level: AckLevel) {
         let Some(registration) = self.write_ids(level).try_lock_registration(partition) else {
             return;
         };
@@ -292,17 +292,17 @@ impl Client {
         tokio::spawn(async move {
             let _registration = registration;
             // If it fails, the next write tries again.
-            let _ = client.register(cluster, partition, level).await;
+            let _ = client.register(history, partition, level).await;
         });
     }
 
     async fn register(
         &self,
-        cluster: Option<ClusterId>,
+        history: Option<HistoryId>,
         partition: Partition,
         level: AckLevel,
     ) -> Result<(), Error> {
-        let response = self.request(cluster, partition, &RequestBody::Register).await;
+        let response = self.request(history, partition, &RequestBody::Register).await;
         match response {
             Ok(Response {
                 reply: Reply::Written { at, .. },

@@ -5,6 +5,7 @@
 
 use super::avoided::Avoided;
 use super::detours::Detours;
+use super::latest_bootstrap::LatestBootstrap;
 use super::leader_cache::LeaderCache;
 use super::nearest::Nearest;
 use super::routes::Routes;
@@ -46,6 +47,7 @@ pub struct Cluster {
     /// The leader of each partition, as far as this client knows it.
     pub leaders: Arc<LeaderCache>,
     id: Arc<OnceLock<ClusterId>>,
+    pub(crate) bootstrap: LatestBootstrap,
     pub(crate) options: ClientOptions,
     pub(super) caller: Caller,
     /// What is known of distances, if reads prefer the nearest replica.
@@ -85,6 +87,7 @@ impl Cluster {
             known,
             last_look: Arc::default(),
             id: Arc::default(),
+            bootstrap: LatestBootstrap::default(),
             options,
             caller: Caller::Own,
             nearest,

@@ -16,6 +16,7 @@ pub(crate) mod cluster;
 mod detours;
 mod follow;
 pub(crate) mod latency;
+pub(crate) mod latest_bootstrap;
 pub(crate) mod leader_cache;
 pub(crate) mod nearest;
 pub(crate) mod never_written;

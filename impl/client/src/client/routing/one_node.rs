@@ -129,6 +129,8 @@ impl Cluster {
         match reply {
             ClientReply::Partition(response) if answers(body, &response.reply) => {
                 self.check_cluster(response.cluster)?;
+                // A node that has yet to join its cluster names none.
+                self.bootstrap.set(response.bootstrap.or(self.bootstrap.get()));
                 response
                     .refused()
                     .map_or(Ok(response), |refusal| Err(AttemptError::Refused(refusal)))

@@ -1,5 +1,6 @@
 //! Requests through a router: it finds the node, so each is one request and one reply.
 
+use super::latest_bootstrap::LatestBootstrap;
 use katakv_core::Reply;
 use katakv_wire::Address;
 use katakv_wire::connection::attempts::AttemptError;
@@ -34,6 +35,7 @@ fn has_time(backoff: &Backoff, attempt: Duration) -> bool {
 pub(crate) struct RouterClient {
     /// The cluster that all requests are for, if that was given.
     pub(crate) cluster: Option<ClusterId>,
+    pub(crate) bootstrap: LatestBootstrap,
     endpoint: Arc<Endpoint>,
     timeout: Duration,
 }
@@ -44,6 +46,7 @@ impl RouterClient {
         let endpoint = Arc::new(Endpoint::new(router, security));
         RouterClient {
             cluster: None,
+            bootstrap: LatestBootstrap::default(),
             endpoint,
             timeout,
         }

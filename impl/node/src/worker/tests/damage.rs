@@ -4,7 +4,7 @@ use super::*;
 use crate::driver::scrub::State;
 use crate::driver::{OutgoingSnapshot, Output};
 use katakv_core::{Log, Store};
-use katakv_policy::replica::{Data, Files};
+use katakv_policy::replica::Files;
 use katakv_wire::wire::Outlook;
 use katakv_wire::wire::Wait;
 
@@ -63,7 +63,7 @@ async fn a_read_that_meets_damage_is_refused_and_moves_the_partition_even_to_a_d
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may() {
+async fn no_value_leaves_a_node_that_may_have_old_ones_unless_an_operator_accepts_that() {
     let mut single = SingleWorker::leading().await;
     let mut scrub = State::default();
     scrub.add_table(0);
@@ -77,7 +77,9 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     single.worker.health.scrub.publish(&mut scrub);
     single.hear_of_damage_at(&FOLLOWERS);
     let outlooks = Arc::clone(&single.worker.health.peer_outlooks);
-    outlooks.note_suspicion(FOLLOWERS[0], ready(Some(true))).await;
+    for follower in FOLLOWERS {
+        outlooks.note_suspicion(follower, true);
+    }
     for (event, mut answer) in [
         request(P, read(P, EntryId::ZERO)),
         request(P, RequestBody::LinearizableRead { key: key(P) }),
@@ -93,23 +95,13 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_every_replica_may(
     }
     single.write(put(P, 1)).await;
 
-    outlooks.note_suspicion(FOLLOWERS[1], ready(Some(true))).await;
-    single.hear_of_damage_at(&FOLLOWERS);
-    assert!(
-        !single.is_read_refused(P, Wait::NONE, Refusal::Damaged)
-            && single.is_read_refused(Partition(4), Wait::NONE, Refusal::Damaged)
-    );
     assert_eq!(single.successor_for_damage().await, None);
+    assert!(single.worker.health.scrub.why_unable().is_some());
 
-    // The second follower may have been rebuilt.
-    single.worker.peer_connections.all()[1].notify_reachable();
-    let gets_snapshot =
-        |single: &SingleWorker| FOLLOWERS.map(|to| single.worker.may_serve(P, Data::Snapshot(to)));
-    outlooks.note_suspicion(FOLLOWERS[1], ready(None)).await;
-    assert_eq!(gets_snapshot(&single), [true, false]);
+    single.worker.health.scrub.accept_outdated_values();
     assert!(!single.is_read_refused(P, Wait::NONE, Refusal::Damaged));
-    outlooks.note_suspicion(FOLLOWERS[1], ready(Some(true))).await;
-    assert_eq!(gets_snapshot(&single), [true, true]);
+    assert_eq!(single.worker.health.scrub.why_unable(), None);
+    assert!(single.worker.health.scrub.may_hold_outdated_values());
 }
 
 #[tokio::test(start_paused = true)]
@@ -233,8 +225,8 @@ async fn a_halted_log_is_written_again_only_if_that_frees_space_and_fits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_suspect_leader_sends_no_snapshot_to_a_follower_that_may_be_rebuilt() {
-    for has_reconnected in [false, true] {
+async fn a_suspect_leader_sends_no_snapshot_unless_an_operator_accepts_that() {
+    for is_accepted in [false, true] {
         let mut single = SingleWorker::leading().await;
         let (channels, mut queues) = snapshots::channels();
         single.worker.snapshots = channels;
@@ -244,10 +236,10 @@ async fn a_suspect_leader_sends_no_snapshot_to_a_follower_that_may_be_rebuilt() 
         single.worker.health.scrub.publish(&mut scrub);
         for follower in FOLLOWERS {
             let outlooks = &single.worker.health.peer_outlooks;
-            outlooks.note_suspicion(follower, ready(Some(true))).await;
+            outlooks.note_suspicion(follower, true);
         }
-        if has_reconnected {
-            single.worker.peer_connections.all()[1].notify_reachable();
+        if is_accepted {
+            single.worker.health.scrub.accept_outdated_values();
         }
         single.worker.node_condition = single.worker.health.condition();
         let node = single.worker.driver.node(P);
@@ -260,6 +252,6 @@ async fn a_suspect_leader_sends_no_snapshot_to_a_follower_that_may_be_rebuilt() 
         };
         single.worker.outputs.push(Output::SendSnapshot(outgoing));
         single.worker.execute_effects().unwrap();
-        assert_eq!(queues.send.try_recv().is_ok(), !has_reconnected);
+        assert_eq!(queues.send.try_recv().is_ok(), is_accepted);
     }
 }

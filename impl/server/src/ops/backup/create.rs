@@ -1,7 +1,7 @@
 //! Makes a backup of a running cluster.
 
 use super::files::{self, Writer};
-use super::{BackupError, Manifest, PartitionManifest, manifest};
+use super::{BackupError, Manifest, Marks, PartitionManifest, manifest};
 use katakv_client::client::{AttemptError, Attempts, Cluster, Error, any_key_in};
 use katakv_core::{Bytes, Index, NodeId, Partition, REPLICAS, Refusal, Reply, RequestBody};
 use katakv_storage::disk::directory;
@@ -14,13 +14,16 @@ use std::path::Path;
 const BREAKS_MAX: u32 = 50;
 
 /// Writes a snapshot of every partition into `dir`, which must be empty or not exist. Each has every write that was
-/// acknowledged before. It takes the leader's snapshot if that is possible, otherwise one of another replica.
+/// acknowledged before. It takes the leader's snapshot if that is possible, otherwise one of another replica. A partition
+/// is marked as doubtful if its node may hold outdated values.
 ///
 /// # Errors
-/// `Io`, `NotEmpty` or `Unavailable`. Then nothing of the backup is left in `dir`, nor if the future is dropped.
-pub async fn create(cluster: &Cluster, dir: &Path) -> Result<Manifest, BackupError> {
+/// `Io`, `NotEmpty`, `Unavailable` or `Suspect`. Then nothing of the backup is left in `dir`, nor if the future is dropped.
+pub async fn create(cluster: &Cluster, dir: &Path) -> Result<(Manifest, Marks), BackupError> {
     let unfinished = Unfinished::claim(dir)?;
-    unfinished.finish(write(cluster, dir).await?, &[])
+    let (manifest, marks) = write(cluster, dir).await?;
+    unfinished.finish(&manifest, &marks)?;
+    Ok((manifest, marks))
 }
 
 /// The directory of a backup that is not whole yet. If this is dropped, the files of the backup are removed, so that the next
@@ -41,10 +44,12 @@ impl<'a> Unfinished<'a> {
     }
 
     /// Stores the manifest, which makes the backup whole.
-    pub(super) fn finish(self, manifest: Manifest, missing: &[Partition]) -> Result<Manifest, BackupError> {
-        manifest.store(self.0, missing)?;
+    pub(super) fn finish(self, manifest: &Manifest, marks: &Marks) -> Result<(), BackupError> {
+        manifest.store(self.0, marks)?;
+        let [.., claim] = manifest::paths(self.0);
+        fs::remove_file(&claim).map_err(BackupError::io("remove", &claim))?;
         std::mem::forget(self);
-        Ok(manifest)
+        Ok(())
     }
 }
 
@@ -59,24 +64,40 @@ impl Drop for Unfinished<'_> {
     }
 }
 
-async fn write(cluster: &Cluster, dir: &Path) -> Result<Manifest, BackupError> {
+async fn write(cluster: &Cluster, dir: &Path) -> Result<(Manifest, Marks), BackupError> {
     let unavailable = |partition| move |source| BackupError::Unavailable { partition, source };
     let id = cluster.identify().await.map_err(unavailable(Partition(0)))?;
-    let mut partitions = Vec::new();
+    let (mut partitions, mut marks) = (Vec::new(), Marks::default());
     for partition in Partition::all() {
-        partitions.push(copy_partition(cluster, dir, partition).await?);
+        let (copied, is_doubtful) = match copy_partition(cluster, dir, partition).await {
+            Err(BackupError::Unavailable { .. }) if are_all_suspect(cluster, partition).await => {
+                return Err(BackupError::Suspect { partition });
+            }
+            copied => copied?,
+        };
+        partitions.push(copied);
+        marks.doubtful.extend(is_doubtful.then_some(partition));
     }
-    Ok(Manifest {
-        cluster: id,
-        partitions,
-    })
+    let cluster = id;
+    Ok((Manifest { cluster, partitions }, marks))
 }
 
+async fn are_all_suspect(cluster: &Cluster, partition: Partition) -> bool {
+    let replicas = cluster.layout().replicas(partition);
+    for node in replicas {
+        if cluster.suspects_old_values(node).await != Some(true) {
+            return false;
+        }
+    }
+    true
+}
+
+/// Returns the copy, and whether its node may hold outdated values.
 async fn copy_partition(
     cluster: &Cluster,
     dir: &Path,
     partition: Partition,
-) -> Result<PartitionManifest, BackupError> {
+) -> Result<(PartitionManifest, bool), BackupError> {
     let (applied, nodes) = find_replicas(cluster, partition)
         .await
         .map_err(|source| BackupError::Unavailable { partition, source })?;
@@ -87,7 +108,14 @@ async fn copy_partition(
         let mut has_begun = false;
         for node in nodes {
             match copy(cluster, dir, (partition, applied), node, &mut has_begun).await? {
-                Ok(manifest) => return Ok(manifest),
+                // The question comes after the copy, during which the node may have found out.
+                Ok(manifest) => match cluster.may_hold_old_values(node).await {
+                    Some(is_doubtful) => return Ok((manifest, is_doubtful)),
+                    None => {
+                        let why = "it does not say whether its values are sound. A release before 0.9.0 needs its own program";
+                        attempts.record(node, AttemptError::Rejected(Error::Invalid(why.to_owned())));
+                    }
+                },
                 Err(error) => attempts.record(node, error),
             }
         }

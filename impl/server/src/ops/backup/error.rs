@@ -26,6 +26,12 @@ pub enum BackupError {
     /// No node sent the snapshot of a partition. Try again later.
     #[error("{partition}: {source}")]
     Unavailable { partition: Partition, source: Error },
+    /// No replica of a partition serves, because none can vouch for its values.
+    #[error(
+        "{partition}: all replicas may hold outdated values, so no backup was made. Restore an earlier backup. Or accept these \
+         values: restart one of the nodes with `katakv serve --accept-outdated`, and run this again"
+    )]
+    Suspect { partition: Partition },
     /// The backup does not match its checksums, or is not a backup. Use another one.
     #[error("{}: {what}. This backup cannot be used", file.display())]
     Damaged { file: PathBuf, what: String },

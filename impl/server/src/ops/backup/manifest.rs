@@ -1,11 +1,13 @@
 //! The manifest: lines of text. The last one is the checksum of those before it.
 //!
-//! A *partial* backup lacks some partitions. Its manifest lists them as empty, and then has a line such as `missing 3`
-//! for each. That manifest has another file name, so that no script and no earlier release takes the backup for complete.
+//! A *partial* backup lacks some partitions, or cannot vouch for them. Its manifest then has a line such as `missing 3` or
+//! `doubtful 5` for each. That manifest has another file name, so that no script and no earlier release takes the backup for
+//! complete.
 
 use super::BackupError;
 use katakv_core::{EntryId, Epoch, Index, PARTITIONS, Partition};
 use katakv_storage::disk::disk;
+use katakv_wire::replacement;
 use katakv_wire::wire::ClusterId;
 use katakv_wire::wire::greeting::Release;
 use std::fmt::Write;
@@ -42,6 +44,39 @@ pub struct PartitionManifest {
     pub items_crc: u32,
 }
 
+/// What makes a backup partial.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Marks {
+    /// The partitions that it lacks. The manifest lists them as empty.
+    pub missing: Vec<Partition>,
+    /// The partitions that may have outdated values, or lack any write.
+    pub doubtful: Vec<Partition>,
+}
+
+impl Marks {
+    /// Whether the backup is complete.
+    pub fn is_empty(&self) -> bool {
+        self.missing.is_empty() && self.doubtful.is_empty()
+    }
+
+    fn lines(&self) -> impl Iterator<Item = String> {
+        let missing = self.missing.iter().map(|it| format!("missing {}\n", it.0));
+        missing.chain(self.doubtful.iter().map(|it| format!("doubtful {}\n", it.0)))
+    }
+
+    fn parse(lines: Lines<'_>) -> Option<Marks> {
+        let mut marks = Marks::default();
+        for line in lines {
+            match line.split_once(' ')? {
+                ("missing", number) => marks.missing.push(Partition(number.parse().ok()?)),
+                ("doubtful", number) => marks.doubtful.push(Partition(number.parse().ok()?)),
+                _ => return None,
+            }
+        }
+        Some(marks)
+    }
+}
+
 impl PartitionManifest {
     /// Of a partition without items.
     pub(super) fn new(partition: Partition, last: EntryId) -> PartitionManifest {
@@ -65,7 +100,7 @@ impl PartitionManifest {
     }
 }
 
-/// Where the manifest is: that of a complete backup, that of a partial one, and either before it is written whole.
+/// Where the manifest is: that of a complete backup, that of a partial one, and the file that claims the directory until then.
 pub(super) fn paths(dir: &Path) -> [PathBuf; 3] {
     ["manifest", "manifest.partial", "manifest.unfinished"].map(|name| dir.join(name))
 }
@@ -75,7 +110,7 @@ pub(super) struct Stored {
     pub manifest: Manifest,
     /// 1, or [`FORMAT`].
     pub format: u32,
-    pub missing: Vec<Partition>,
+    pub marks: Marks,
 }
 
 impl Manifest {
@@ -100,23 +135,17 @@ impl Manifest {
     }
 
     /// Writes the manifest, durably and atomically.
-    pub(super) fn store(&self, dir: &Path, missing: &[Partition]) -> Result<(), BackupError> {
+    pub(super) fn store(&self, dir: &Path, marks: &Marks) -> Result<(), BackupError> {
         let mut body = self.body();
-        body.extend(
-            missing
-                .iter()
-                .map(|partition| format!("missing {}\n", partition.0)),
-        );
+        body.extend(marks.lines());
         let text = format!("{body}manifest crc {:08x}\n", crc32c::crc32c(body.as_bytes()));
-        let [complete, partial, unfinished] = paths(dir);
-        let file = if missing.is_empty() { complete } else { partial };
-        fs::write(&unfinished, text)
-            .and_then(|()| disk().sync(&unfinished))
-            .and_then(|()| disk().sync(dir))
-            .map_err(BackupError::io("write", &unfinished))?;
-        fs::rename(&unfinished, &file)
-            .and_then(|()| disk().sync(dir))
-            .map_err(BackupError::io("rename", &unfinished))
+        let [complete, partial, _] = paths(dir);
+        let file = if marks.is_empty() { complete } else { partial };
+        // The names of the partitions' files must be durable first.
+        let stored = disk()
+            .sync(dir)
+            .and_then(|()| replacement::replace(&file, &text, None));
+        stored.map_err(BackupError::io("write", &file))
     }
 
     /// Reads the manifest of the backup in `dir`.
@@ -125,14 +154,17 @@ impl Manifest {
     /// `Io` if there is none, or if a later program wrote it. `Damaged` if it cannot be read, or if the backup is partial.
     pub fn load(dir: &Path) -> Result<Manifest, BackupError> {
         match Manifest::load_partial(dir)? {
-            (manifest, missing) if missing.is_empty() => Ok(manifest),
-            _ => Err(BackupError::damaged(dir, "some partitions are missing")),
+            (manifest, marks) if marks.is_empty() => Ok(manifest),
+            _ => Err(BackupError::damaged(
+                dir,
+                "some partitions are missing or doubtful",
+            )),
         }
     }
 
-    /// The same, also of a partial backup, with the partitions that it lacks.
-    pub fn load_partial(dir: &Path) -> Result<(Manifest, Vec<Partition>), BackupError> {
-        Stored::load(dir).map(|stored| (stored.manifest, stored.missing))
+    /// The same, also of a partial backup, with its marks.
+    pub fn load_partial(dir: &Path) -> Result<(Manifest, Marks), BackupError> {
+        Stored::load(dir).map(|stored| (stored.manifest, stored.marks))
     }
 }
 
@@ -183,11 +215,10 @@ fn parse(mut lines: Lines<'_>, format: u32) -> Option<Stored> {
         .map(|line| parse_partition(line, format));
     let partitions = partitions.collect::<Option<Vec<_>>>()?;
     let is_complete = Partition::all().eq(partitions.iter().map(|of| of.partition));
-    let missing = lines.map(|line| line.strip_prefix("missing ")?.parse().ok().map(Partition));
     is_complete.then_some(Stored {
         manifest: Manifest { cluster, partitions },
         format,
-        missing: missing.collect::<Option<_>>()?,
+        marks: Marks::parse(lines)?,
     })
 }
 
@@ -228,7 +259,7 @@ mod tests {
             cluster: ClusterId(7),
             partitions: Partition::all().map(of).collect(),
         };
-        manifest.store(dir.path(), &[]).unwrap();
+        manifest.store(dir.path(), &Marks::default()).unwrap();
         assert_eq!(Manifest::load(dir.path()).unwrap(), manifest);
         let file = dir.path().join("manifest");
         let bytes = fs::read(&file).unwrap();

@@ -28,7 +28,7 @@ mod survivors;
 
 pub use create::create;
 pub use error::BackupError;
-pub use manifest::{Manifest, PartitionManifest};
+pub use manifest::{Manifest, Marks, PartitionManifest};
 pub use recover::recover_with;
 pub use recover::{Missing, RecoverError, Recovered, Source, recover};
 pub use repartition::repartition;

@@ -5,7 +5,7 @@
 //! are older than that entry. So a version that a client has kept still means what it meant, and is never given again.
 
 use super::files::{Reader, Writer};
-use super::{BackupError, Manifest};
+use super::{BackupError, Manifest, Marks};
 use katakv_core::{Bytes, EntryId, Epoch, EpochHistory, Index, Partition};
 use katakv_storage::disk::directory;
 use katakv_storage::merge::merge;
@@ -66,7 +66,7 @@ pub fn repartition<'a>(
         partitions.push(writer.finish()?);
     }
     let manifest = Manifest { cluster, partitions };
-    manifest.store(dir, &[])?;
+    manifest.store(dir, &Marks::default())?;
     Ok(manifest)
 }
 

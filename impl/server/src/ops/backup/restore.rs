@@ -3,12 +3,20 @@
 use super::manifest::{FORMAT, Stored};
 use super::{BackupError, Manifest, PartitionManifest, files, repartition};
 use katakv_codec as codec;
-use katakv_core::{Base, HardState, Record, Snapshot, SnapshotData};
+use katakv_core::{Base, Epoch, HardState, Record, Snapshot, SnapshotData};
 use katakv_node::driver::{Driver, DriverConfig, OpenError, data_dir, founding_file};
 use katakv_storage::disk::directory;
 use katakv_storage::store::Stores;
 use katakv_storage::wal::Wal;
+use rand::RngExt;
+use std::ops::Range;
 use std::path::Path;
+
+/// How far a restore moves the epoch on. The saved cluster has gone on after the backup, and its clients still hold the
+/// versions that it has issued since. So do those of a cluster that was restored from the same backup before, which is why the
+/// distance is random. A replica accepts only so many epochs more than its own, which leaves room for thousands of
+/// restores, each of a backup of the last one.
+const EPOCH_JUMP: Range<u64> = 1 << 16..1 << 20;
 
 /// Reads a whole backup, and checks it against its checksums.
 ///
@@ -39,10 +47,10 @@ pub fn verify_against(backup: &Path, manifest: Manifest) -> Result<Manifest, Bac
 /// [`BackupError`]. Then `data` is as it was. If the process is killed, no node serves from `data`, and this may be called again.
 pub fn restore(backup: &Path, data: &Path, config: DriverConfig) -> Result<Manifest, BackupError> {
     Manifest::load(backup)?;
-    restore_with(backup, data, config, false)
+    restore_with(backup, data, config, true)
 }
 
-/// As [`restore`], also from a partial backup. With `waits_for_all`, the node founds its cluster only together with all other nodes.
+/// As [`restore`], also from a partial backup. Without `waits_for_all`, a quorum of the nodes may found the cluster.
 pub fn restore_with(
     backup: &Path,
     data: &Path,
@@ -85,25 +93,23 @@ pub fn restore_with(
 fn write(backup: &Path, manifest: &Manifest, dir: &Path, config: DriverConfig) -> Result<(), BackupError> {
     let (stores, _partitions) = Stores::open(&dir.join("store"), config.identity())?;
     let staging = stores.staging();
-    let mut records = Vec::new();
+    let (mut records, jump) = (Vec::new(), katakv_platform::rng().random_range(EPOCH_JUMP));
     for expected in held(manifest, config) {
         let (partition, name) = (expected.partition, staging.begin());
         let epoch_history = files::read(backup, expected, |items| Ok(staging.put(partition, name, items)?))?;
-        if epoch_history.runs() == 0 {
-            // The partition never had an entry.
-            continue;
-        }
-        staging.finish(partition, name)?;
         let hard = HardState {
-            epoch: expected.last.epoch,
+            epoch: Epoch(expected.last.epoch.0.saturating_add(jump)),
             ..HardState::default()
         };
-        let state = SnapshotData::Stored(name);
-        let record = Record {
+        let mut record = Record {
             hard: Some(hard),
-            base: Some(Base::Installed(Snapshot { epoch_history, state })),
-            tail: None,
+            ..Record::default()
         };
+        if epoch_history.runs() > 0 {
+            staging.finish(partition, name)?;
+            let state = SnapshotData::Stored(name);
+            record.base = Some(Base::Installed(Snapshot { epoch_history, state }));
+        }
         records.push((partition.0, codec::encode(&record)));
     }
     let (mut wal, _) = Wal::open(&dir.join("wal"), config.identity(), config.wal, |_, _, _| Ok(()))?;

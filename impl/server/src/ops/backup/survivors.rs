@@ -94,10 +94,15 @@ impl Survivors {
             }
         }
         let stores = Arc::new(stores);
+        let is_short = stopped
+            .check_end_of_log()
+            .inspect_err(|error| tracing::warn!("{error}"))
+            .is_err();
         for (partition, log, store) in stopped.take_replicas(partitions) {
             let (hard, entries) = log.state();
             let mut survivor = Survivor::of(stopped.owner().1, hard, entries);
-            survivor.is_set_aside = may_be_set_aside(data);
+            // A log that has lost its end is as good as an earlier copy.
+            survivor.is_set_aside = may_be_set_aside(data) || is_short;
             let replicas = self.partitions.entry(partition).or_default();
             let trust = copied.remove(&partition).expect("each partition has a result");
             let place = trust.map(|trust| {

@@ -57,7 +57,12 @@ impl SlowNode {
 
 fn response(reply: Reply) -> ClientReply {
     let (cluster, node) = (ClusterId(1), NodeId(0));
-    ClientReply::Partition(Response { cluster, node, reply })
+    ClientReply::Partition(Response {
+        cluster,
+        bootstrap: None,
+        node,
+        reply,
+    })
 }
 
 fn value(bytes: usize) -> ClientReply {

@@ -29,7 +29,7 @@ async fn a_backup_of_a_running_cluster_can_be_restored_and_every_changed_byte_is
     let nodes = client::Cluster::new(cluster.addrs, client_options());
     let (manifest, ()) =
         guarded(async { tokio::join!(backup::create(&nodes, &dir), write_all(&cluster, "during")) }).await;
-    let manifest = manifest.unwrap();
+    let (manifest, _) = manifest.unwrap();
     assert_eq!(manifest.partitions.iter().map(|of| of.items).sum::<u64>(), 60);
     let again = backup::create(&nodes, &dir).await;
     assert_matches!(again, Err(BackupError::NotEmpty { .. }));
@@ -96,7 +96,7 @@ async fn a_backup_has_every_page_of_a_partition() {
     }
     let data_dir = tempfile::tempdir().unwrap();
     let nodes = client::Cluster::new(cluster.addrs, client_options());
-    let manifest = guarded(backup::create(&nodes, data_dir.path())).await.unwrap();
+    let (manifest, _) = guarded(backup::create(&nodes, data_dir.path())).await.unwrap();
     let partition = Partition::of_key(b"{large}0");
     assert_eq!(manifest.partitions[usize::from(partition.0)].items, 8);
     let metadata = fs::metadata(data_dir.path().join("p0.state")).unwrap();

@@ -102,6 +102,7 @@ pub(super) fn protocol(reply: ClientReply) -> Reply {
     match reply {
         ClientReply::Partition(Response {
             cluster: CLUSTER,
+            bootstrap: None,
             reply,
             ..
         }) => reply,

@@ -89,7 +89,7 @@ const SEVERAL_DAMAGED: &str = "Several nodes are damaged. Leave them running, an
     replicas of a partition are on damaged nodes, as when all nodes are damaged, rebuild none, because any of them may be the last \
     intact one: stop the clients, back up, and restore that backup. Otherwise rebuild one at a time, as below: stop the next one only \
     when this status no longer says `rebuilding`. Begin with the nodes whose logs say `outdated values`. If no other node has its \
-    data, restart one of them with --scrub-rate 0: the cluster then keeps its values, right or wrong. Keep their old data for \
+    data, restart one of them with --accept-outdated: the cluster then keeps its values, right or wrong. Keep their old data for \
     `katakv recover`\n";
 
 /// The age of each node's last scrub pass, and the damaged files.

@@ -6,6 +6,7 @@
 use super::unlisted;
 use crate::disk::directory;
 use lsm_tree::{AbstractTree, AnyTree};
+use parking_lot::Mutex;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,8 +16,11 @@ const PROVEN: &str = "proven";
 /// Begins the name that 0.7.0 reads. That release also saves it for damaged tables, so it proves nothing.
 const OF_0_7_0: &str = "checksum";
 
+/// The corrections that a full disk has kept this process from saving. Without them, an intact table could make the node suspect.
+static UNSAVED: Mutex<Vec<Correction>> = Mutex::new(Vec::new());
+
 /// Says that the table with the checksum `listed` in the manifest is intact if its file has the checksum `actual`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Correction {
     pub(super) dir: PathBuf,
     pub(super) listed: u128,
@@ -28,7 +32,12 @@ impl Correction {
         self.dir.join(name(kind, self.listed, self.actual))
     }
 
+    /// Whether this correction was made. One that could not be saved gets another try.
     pub(super) fn is_proven(&self) -> io::Result<bool> {
+        if UNSAVED.lock().contains(self) {
+            let _ = self.save();
+            return Ok(true);
+        }
         fs::exists(self.path(PROVEN))
     }
 
@@ -38,9 +47,13 @@ impl Correction {
 
     /// Saves both names, so that the node can go back to 0.7.0. The caller must hold the lock of the data directory.
     pub fn save(&self) -> io::Result<()> {
-        File::create(self.path(OF_0_7_0))?;
-        File::create(self.path(PROVEN))?;
-        directory::sync_name(&self.path(PROVEN))
+        let saved = File::create(self.path(OF_0_7_0))
+            .and_then(|_| File::create(self.path(PROVEN)))
+            .and_then(|_| directory::sync_name(&self.path(PROVEN)));
+        let mut unsaved = UNSAVED.lock();
+        unsaved.retain(|other| other != self);
+        unsaved.extend(saved.is_err().then(|| self.clone()));
+        saved
     }
 }
 

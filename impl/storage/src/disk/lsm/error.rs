@@ -78,7 +78,16 @@ pub fn read_error(id: u64, path: &Path, error: io::Error) -> io::Error {
         kind => kind,
     };
     let (path, errno) = (path.to_owned(), error.raw_os_error());
-    io::Error::new(kind, UnreadableTable { id, path, errno })
+    let is_stale = false;
+    io::Error::new(
+        kind,
+        UnreadableTable {
+            id,
+            path,
+            errno,
+            is_stale,
+        },
+    )
 }
 
 /// The table that [`read_error`] has named in `error`.

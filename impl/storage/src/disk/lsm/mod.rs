@@ -8,7 +8,7 @@
 //! new tables back, and `corrections.rs` remembers which wrong checksums are harmless. `strays.rs` and
 //! `unlisted.rs` protect the files that do not belong to the tree. `failed_compactions.rs` works around a damaged
 //! table, and `sampling.rs` draws a sample of the rows. `reading.rs` reads a range of keys, and jumps over the removed
-//! ones that `dead_ranges.rs` knows of.
+//! ones that `dead_ranges.rs` knows of. `stale.rs` verifies a table before its rows are copied.
 
 pub(crate) mod corrections;
 mod dead_ranges;
@@ -21,6 +21,7 @@ pub(crate) mod read_only;
 mod reading;
 mod sampling;
 pub(crate) mod short_writes;
+mod stale;
 mod strays;
 pub(crate) mod table_file;
 #[cfg(test)]
@@ -181,10 +182,14 @@ impl LsmTree {
 
     /// Runs a `compaction`, and checks its results. The caller holds `compacting`.
     fn compact_by(&self, compaction: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
-        let _unchecked = Unchecked::from_now_on(&self.tree);
+        let unchecked = Unchecked::from_now_on(&self.tree);
         let first_result = self.tree.next_table_id();
         match self.merge(compaction) {
-            Ok(merged) => merged.check(&self.tree.tree_config().path),
+            Ok(merged) => {
+                merged.check(&self.tree.tree_config().path)?;
+                drop(unchecked);
+                merged.find_stale_table()
+            }
             Err(error) if self.has_failed.load(Ordering::Acquire) => Err(error),
             Err(error) => self.give_up_compaction(first_result, &error),
         }
@@ -260,7 +265,9 @@ impl Tree for LsmTree {
         if rows.peek().is_some()
             && let Some((tables, _)) = self.tree.flush_to_tables(rows).map_err(in_new_table)?
         {
-            self.register(&new_tables::check_flushed(&self.tree, tables, &written)?)?;
+            let tables = new_tables::check_flushed(&self.tree, tables, &written)?;
+            tables.iter().try_for_each(new_tables::check_on_disk)?;
+            self.register(&tables)?;
         }
         Ok(())
     }

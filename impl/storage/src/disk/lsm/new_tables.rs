@@ -6,7 +6,9 @@
 
 use super::corrections::Correction;
 use super::error::{ensure, in_file, io_error, is_damage};
+use super::stale;
 use super::table_file::{TableFile, check_blocks, checksum_of};
+use crate::disk::uncached::Uncached;
 use lsm_tree::merge::Merger;
 use lsm_tree::mvcc_stream::MvccStream;
 use lsm_tree::table::filter::standard_bloom;
@@ -65,6 +67,21 @@ pub(super) fn check_flushed(tree: &AnyTree, tables: Vec<Table>, written: &Digest
     tables.iter().zip(checksums).map(reopen).collect()
 }
 
+/// Fails if the disk holds other bytes than a flush has written to `table`, which has its right checksum by now.
+pub(super) fn check_on_disk(table: &Table) -> io::Result<()> {
+    let read = || {
+        let checksum = Uncached::open(&table.path).and_then(checksum_of);
+        checksum.inspect_err(|error| leave_to_scrub(table, error)).ok()
+    };
+    // One read may have gone wrong by itself.
+    match read().filter(|found| *found != table.checksum().into_u128()) {
+        Some(found) if read() == Some(found) => Err(io::Error::other(
+            "the disk does not hold a new table as it was written. Check the disk, and start the node again",
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// What a compaction has read and written.
 pub(super) struct Merged {
     pub sources: Vec<Table>,
@@ -84,6 +101,13 @@ impl Merged {
             }
         }
         Ok(())
+    }
+
+    /// Fails if the compaction has copied stale sectors, or if the disk has lost a write of it.
+    pub(super) fn find_stale_table(&self) -> io::Result<()> {
+        // The page cache has what the compaction has read.
+        let doubtful_sources = self.sources.iter().filter(|table| has_wrong_checksum(table));
+        doubtful_sources.chain(&self.results).try_for_each(stale::verify)
     }
 
     fn correct(&self, dir: &Path, table: &Table) -> io::Result<()> {
@@ -106,7 +130,7 @@ impl Merged {
     }
 }
 
-/// This is cheap, because a new table is still in the page cache.
+/// This is cheap, because a table that was just written or merged is still in the page cache.
 fn has_wrong_checksum(table: &Table) -> bool {
     File::open(&*table.path)
         .and_then(|file| checksum_of(BufReader::with_capacity(64 << 10, file)))

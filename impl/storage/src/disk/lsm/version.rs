@@ -4,6 +4,7 @@ use super::dead_ranges::{DeadRange, DeadRanges, REMOVED_MIN};
 use super::error::in_table;
 use super::reading::Reading;
 use super::sampling;
+use super::stale::Verified;
 use crate::disk::sample::Sample;
 use crate::disk::tree::{self, Version};
 use crate::merge::merge;
@@ -29,6 +30,7 @@ pub(super) struct LsmVersion {
     /// The newest first.
     runs: Arc<[Run]>,
     pub dead_ranges: Arc<DeadRanges>,
+    verified: Arc<Verified>,
 }
 
 impl Version for LsmVersion {
@@ -58,6 +60,11 @@ impl Version for LsmVersion {
             first_keys.extend(row.map_err(in_table(table))?.map(|row| row.key.user_key));
         }
         Ok(first_keys.into_iter().min())
+    }
+
+    fn verify(&self, keys: Range<Slice>) -> io::Result<()> {
+        let mut tables = self.runs.iter().flat_map(|run| tables_in(run, &keys));
+        tables.try_for_each(|table| self.verified.ensure(table))
     }
 
     fn runs(&self) -> usize {
@@ -117,6 +124,7 @@ impl LsmVersion {
             id: self.id + 1,
             runs: runs.map(|run| run.to_vec()).collect(),
             dead_ranges: Arc::clone(&self.dead_ranges),
+            verified: Arc::clone(&self.verified),
         };
         newest.dead_ranges.retain(|dead| newest.may_skip(dead));
         newest

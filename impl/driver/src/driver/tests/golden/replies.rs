@@ -115,7 +115,15 @@ fn replies_of_a_replica() {
         ),
     ] {
         let (cluster, node) = (CLUSTER, NODE);
-        assert_reply(ClientReply::Partition(Response { cluster, node, reply }), golden);
+        assert_reply(
+            ClientReply::Partition(Response {
+                cluster,
+                bootstrap: None,
+                node,
+                reply,
+            }),
+            golden,
+        );
     }
 }
 

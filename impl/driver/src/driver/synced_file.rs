@@ -1,0 +1,94 @@
+//! The file `synced` in a data directory: how far the log was synced, kept outside the log.
+//!
+//! A log whose last records have turned into zeros looks as it did before they were written. So does an earlier copy of the
+//! log. This file tells both from a log that is whole.
+//!
+//! The node overwrites the file after each sync of the log, before it acts on that sync. It does not wait for the disk, so a
+//! power failure may leave an older position, or ruin the file. The position is therefore only a lower bound, and a file
+//! that cannot be read says nothing.
+
+use super::OpenError;
+use katakv_storage::disk::{File, Mode, directory, disk};
+use katakv_storage::wal::Lsn;
+use std::path::Path;
+
+pub(super) const FILE: &str = "synced";
+
+/// The position, and its checksum.
+type Content = [u8; 12];
+
+fn encode(Lsn(lsn): Lsn) -> Content {
+    let (mut content, position) = ([0; _], lsn.to_le_bytes());
+    content[..8].copy_from_slice(&position);
+    content[8..].copy_from_slice(&crc32c::crc32c(&position).to_le_bytes());
+    content
+}
+
+fn read(dir: &Path) -> Option<Lsn> {
+    let content = disk().read(&dir.join(FILE)).ok()?;
+    let lsn = Lsn(u64::from_le_bytes(*content.first_chunk()?));
+    (content == encode(lsn)).then_some(lsn)
+}
+
+/// Fails if the log in `dir`, whose last record is `last`, has lost records that were synced.
+pub(super) fn check(dir: &Path, last: Lsn) -> Result<(), OpenError> {
+    match read(dir) {
+        Some(synced) if synced > last => Err(OpenError::ShortLog {
+            log: dir.join("wal"),
+            last,
+            synced,
+        }),
+        _ => Ok(()),
+    }
+}
+
+/// The open file of a running node.
+#[derive(Debug)]
+pub struct SyncedFile(Option<Box<dyn File>>);
+
+impl SyncedFile {
+    /// Makes a new file in `dir`, whose log is synced through `lsn`, so that a copy of hard links keeps the old one. A node
+    /// with a full disk must still start, so a failure leaves the older position.
+    pub fn create(dir: &Path, lsn: Lsn) -> SyncedFile {
+        let file = dir.join(FILE);
+        let opened =
+            directory::replace_file(&file, &encode(lsn)).and_then(|()| disk().open(&file, Mode::Write));
+        let warn = |error: &std::io::Error| tracing::warn!(%error, "cannot write {}: a loss of the log's end may go unnoticed", file.display());
+        SyncedFile(opened.inspect_err(warn).ok())
+    }
+
+    /// Notes that the log is synced through `lsn`. After a failure the file has an older position, or none.
+    pub fn note(&self, lsn: Lsn) {
+        let _ = self.0.as_ref().map(|file| file.write_all_at(&encode(lsn), 0));
+    }
+
+    /// Makes the position survive a power failure, if the disk lets it.
+    pub fn sync(&self) {
+        let _ = self.0.as_ref().map(|file| file.sync_data());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::assert_matches;
+    use std::fs;
+
+    #[test]
+    fn a_log_must_reach_the_noted_position_unless_the_file_is_lost_or_ruined() {
+        let dir = tempfile::tempdir().unwrap();
+        check(dir.path(), Lsn(0)).unwrap();
+        SyncedFile::create(dir.path(), Lsn(3)).note(Lsn(7));
+        assert!(check(dir.path(), Lsn(7)).is_ok() && check(dir.path(), Lsn(8)).is_ok());
+        assert_matches!(check(dir.path(), Lsn(6)), Err(error) if error.needs_rebuild());
+        let file = dir.path().join(FILE);
+        let content = fs::read(&file).unwrap();
+        assert_eq!(hex::encode(&content[..8]), "0700000000000000");
+        for place in 0..content.len() {
+            let mut ruined = content.clone();
+            ruined[place] ^= 0x80;
+            fs::write(&file, ruined).unwrap();
+            check(dir.path(), Lsn(7)).unwrap();
+        }
+    }
+}

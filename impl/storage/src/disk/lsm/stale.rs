@@ -1,0 +1,85 @@
+//! Keeps stale sectors from spreading.
+//!
+//! `lsm-tree` does not bind a block to its table and place, so a block of an earlier table passes every read. Only the
+//! checksum of the whole file shows it. So a table is verified whenever its rows are about to get new checksums: in a
+//! snapshot, in a backup, and in a compaction. A new table is also read back from the disk, which shows a lost write.
+
+use super::files;
+use super::table_file::TableFile;
+use crate::disk::tree::UnreadableTable;
+use lsm_tree::Table;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+/// For how long snapshots rely on one verification. The partitions share their newest tables, and a page that has come too
+/// late for its reader must be quick the next time.
+const VALID_FOR: Duration = Duration::from_mins(10);
+
+/// How often to ask whether a running compaction has checked its result.
+const BUSY_PAUSE: Duration = Duration::from_millis(10);
+
+/// Reads `table` from the disk, and fails if it has valid blocks under a wrong checksum that nothing explains.
+///
+/// Any other fault passes, because it is no evidence of wrong rows: a read notices an invalid block or an error by itself.
+pub(super) fn verify(table: &Table) -> io::Result<()> {
+    let dir = table
+        .path
+        .ancestors()
+        .nth(2)
+        .expect("a table is in a folder of its tree");
+    let file = TableFile {
+        manifest: dir.join("current"),
+        id: table.id(),
+        checksum: table.checksum().into_u128(),
+    };
+    let mismatch = loop {
+        match files::verify(&file) {
+            Ok(Some(mismatch)) => break mismatch,
+            Err(error) if error.kind() == ErrorKind::ResourceBusy && error.raw_os_error().is_none() => {
+                thread::sleep(BUSY_PAUSE);
+            }
+            Ok(None) | Err(_) => return Ok(()),
+        }
+    };
+    let Some(correction) = mismatch.prove() else {
+        let stale = UnreadableTable {
+            id: file.id,
+            path: file.path(),
+            errno: None,
+            is_stale: true,
+        };
+        return Err(io::Error::new(ErrorKind::InvalidData, stale));
+    };
+    // A correction that cannot be saved stays in memory.
+    let _ = correction.save();
+    Ok(())
+}
+
+/// When a table's inode has last changed, in seconds and nanoseconds.
+type ChangedAt = Option<(i64, i64)>;
+
+/// The tables that were verified for snapshots, by id.
+#[derive(Default)]
+pub(super) struct Verified(Mutex<BTreeMap<u64, (Instant, ChangedAt)>>);
+
+impl Verified {
+    /// As [`verify`], unless that was done a short while ago, and the file has not changed since.
+    pub(super) fn ensure(&self, table: &Table) -> io::Result<()> {
+        let changed_at = fs::metadata(&*table.path)
+            .ok()
+            .map(|file| (file.ctime(), file.ctime_nsec()));
+        let known = self.0.lock().get(&table.id()).copied();
+        if known.is_some_and(|(at, known)| at.elapsed() < VALID_FOR && known == changed_at) {
+            return Ok(());
+        }
+        verify(table)?;
+        let mut verified = self.0.lock();
+        verified.retain(|_, (at, _)| at.elapsed() < VALID_FOR);
+        verified.insert(table.id(), (Instant::now(), changed_at));
+        Ok(())
+    }
+}
