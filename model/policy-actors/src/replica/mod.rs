@@ -14,7 +14,7 @@ mod world;
 
 pub use mutants::MUTANTS;
 
-use katakv_core::{Message, NodeId, Store};
+use katakv_core::{Epoch, Message, NodeId, Store};
 use server::{Msg, Rules, Server};
 use stateright::Expectation::{Always, Sometimes};
 use stateright::actor::{Actor, ActorModel, ActorModelState, Id, Network, Out, model_timeout};
@@ -24,6 +24,9 @@ use world::{Event, Fault, REPLICAS, World};
 
 /// The replicas are the actors 0 to 2, and the world comes after them.
 const WORLD: usize = 3;
+
+/// The ticks of a run allow fewer elections. Beyond it, replicas hand the partition back and forth while no time passes.
+const EPOCH_MAX: Epoch = Epoch(250);
 
 const NO_SUSPECT_VALUE: &str = "no value comes from a suspect store unless an operator has accepted that";
 const NO_SUSPECT_SNAPSHOT: &str =
@@ -112,6 +115,12 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
             !senders(state, is_snapshot).any(|node| is_suspect(state, node))
         })
         .property(Always, ABLE_REPLICA_LEADS, |model, state| {
+            if REPLICAS
+                .into_iter()
+                .any(|node| server(state, node).node.epoch() > EPOCH_MAX)
+            {
+                return false;
+            }
             if !world(state).has_settled() || !has_majority(state) {
                 return true;
             }

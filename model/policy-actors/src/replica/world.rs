@@ -5,7 +5,7 @@ use std::fmt;
 
 pub(super) const REPLICAS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// How many faults strike in a run. A death counts as one, and so does [`Event::StrikeAll`].
+/// How many faults strike in a run. A death counts as one, and so does a suspicion of all stores. A halt of all counts as two.
 const STRIKES: u8 = 2;
 /// How many faults pass, are accepted, or are cured by a rebuild.
 const CURES: u8 = 1;
@@ -46,7 +46,7 @@ pub enum Event {
     Recover(NodeId),
     /// The fault of every node passes.
     RecoverAll,
-    /// An operator accepts that the node's values may be outdated.
+    /// No intact store is left, so an operator accepts that the node's values may be outdated.
     Accept(NodeId),
     /// An operator gives the node an empty disk.
     Rebuild(NodeId),
@@ -94,7 +94,7 @@ impl World {
             if may_cure && fault.is_some_and(|it| it < Fault::Suspect) {
                 events.push(Event::Recover(node));
             }
-            if may_cure && fault == Some(Fault::Suspect) {
+            if may_cure && self.faults == [Some(Fault::Suspect); 3] {
                 events.push(Event::Accept(node));
             }
             // The operator may rebuild the wrong node.
@@ -126,7 +126,7 @@ impl World {
                 vec![node]
             }
             Event::StrikeAll(fault) => {
-                self.strikes += 1;
+                self.strikes += 1 + u8::from(fault == Fault::Halted);
                 self.faults = [Some(fault); 3];
                 REPLICAS.to_vec()
             }
