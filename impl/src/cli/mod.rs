@@ -70,7 +70,7 @@ Exit codes:
   4   LOST: a failover truncated a write that the session has seen, or that you asked about
   5   unavailable: no node took the request in time; a write was not applied
   6   outcome unknown: the write may have been applied or not, or is not yet at the awaited level
-  7   damaged: a disk or a backup did not pass its check, or a node's data directory is a copy
+  7   damaged: a data directory is damaged or a copy, or a backup is damaged or partial
   8   conflict: a condition of `cas` or `batch` did not hold; nothing was changed
   9   permission denied: the credentials lack the role that the command needs
   10  not reported: the work is done, but printing the result or storing the session has failed";

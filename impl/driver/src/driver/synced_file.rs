@@ -48,11 +48,13 @@ pub struct SyncedFile(Option<Box<dyn File>>);
 
 impl SyncedFile {
     /// Makes a new file in `dir`, whose log is synced through `lsn`, so that a copy of hard links keeps the old one. A node
-    /// with a full disk must still start, so a failure leaves the older position.
+    /// with a full disk must still start, and then goes on with the old file.
     pub fn create(dir: &Path, lsn: Lsn) -> SyncedFile {
         let file = dir.join(FILE);
-        let opened =
-            directory::replace_file(&file, &encode(lsn)).and_then(|()| disk().open(&file, Mode::Write));
+        let replaced = directory::replace_file(&file, &encode(lsn));
+        let opened = disk()
+            .open(&file, Mode::Write)
+            .map_err(|error| replaced.err().unwrap_or(error));
         let warn = |error: &std::io::Error| tracing::warn!(%error, "cannot write {}: a loss of the log's end may go unnoticed", file.display());
         SyncedFile(opened.inspect_err(warn).ok())
     }

@@ -23,8 +23,8 @@ use std::path::PathBuf;
 /// Back up a running cluster into a directory
 ///
 /// The cluster keeps taking writes. The backup has one state of each partition. The command prints
-/// which one. If a node that runs with --accept-outdated has sent a partition, the backup is marked as partial, and the
-/// exit code is 7.
+/// which one. If only a damaged node has a partition, or one that runs with --accept-outdated, the backup is marked as
+/// partial, and the exit code is 7.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:

@@ -45,6 +45,7 @@ struct Notes {
     /// With the unreadable table that each partition waits for, unless it has met damage.
     halted: BTreeMap<Partition, Option<u64>>,
     stale: BTreeSet<u64>,
+    has_met_invalid_block: bool,
     allows_halts: bool,
     accepts_stale: bool,
 }
@@ -99,7 +100,11 @@ impl Damage {
                     self.has_stale_table.notify_one();
                     is_new
                 }
-                table => self.notes.lock().damaged.insert(table.map(|table| table.id)),
+                table => {
+                    let mut notes = self.notes.lock();
+                    notes.has_met_invalid_block = true;
+                    notes.damaged.insert(table.map(|table| table.id))
+                }
             },
         };
         if is_new {
@@ -139,6 +144,11 @@ impl Damage {
     /// The ids of the damaged tables, and `None` for other damage.
     pub fn tables(&self) -> BTreeSet<Option<u64>> {
         self.notes.lock().damaged.clone()
+    }
+
+    /// Whether any read has met damage, even if the scrub has taken that over since.
+    pub fn has_met_invalid_block(&self) -> bool {
+        self.notes.lock().has_met_invalid_block
     }
 
     /// The ids of the tables that were found stale, even if a compaction has removed them.

@@ -103,6 +103,22 @@ fn no_snapshot_takes_stale_sectors_that_the_scrub_has_not_reached() {
     }
 }
 
+#[test]
+fn an_invalid_block_that_may_hide_stale_sectors_is_reported_by_any_snapshot_of_its_table() {
+    let mut directory = with_value("N");
+    make_stale(&directory);
+    edit(&directory, |content| content[offset(content, b"YYYYYYYY")] ^= 1);
+    directory.run(|node| {
+        let stores = node.driver.stores();
+        let snapshot = stores.snapshot(Partition(0));
+        let is_sent = || snapshot.passed_on(snapshot.page(None, 1)).is_ok();
+        assert_eq!(
+            [is_sent(), stores.damage().has_met_invalid_block(), is_sent()],
+            [false, true, true]
+        );
+    });
+}
+
 #[tokio::test]
 async fn a_backup_from_stale_sectors_is_marked_and_restored_only_on_request() {
     let directory = with_value("N");

@@ -50,7 +50,7 @@ pub enum UpgradeRequest {
     OutlooksWithScrubs,
     /// Whether the node refuses to serve, because it has damage that no read notices. Nodes only.
     SuspectsOldValues,
-    /// Whether the node has such damage, even if its operator lets it serve. Nodes only; 0.9.0 closes the connection.
+    /// Whether the node has such damage, even if it serves, or a damaged table that may hide it. Nodes only; 0.9.0 closes the connection.
     MayHoldOldValues,
 }
 

@@ -7,6 +7,7 @@ use katakv_core::{Bytes, Index, NodeId, Partition, REPLICAS, Refusal, Reply, Req
 use katakv_storage::disk::directory;
 use katakv_wire::connection::backoff::Backoff;
 use katakv_wire::wire::{ClientReply, ClientRequest, Response};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
@@ -103,6 +104,7 @@ async fn copy_partition(
         .map_err(|source| BackupError::Unavailable { partition, source })?;
     let mut attempts = Attempts::default();
     let (mut backoff, mut breaks) = (Backoff::new(cluster.timeout()), 0);
+    let mut doubtful = BTreeSet::new();
     // Each node is asked at least once. The time begins again after a copy that has broken off.
     loop {
         let mut has_begun = false;
@@ -110,6 +112,8 @@ async fn copy_partition(
             match copy(cluster, dir, (partition, applied), node, &mut has_begun).await? {
                 // The question comes after the copy, during which the node may have found out.
                 Ok(manifest) => match cluster.may_hold_old_values(node).await {
+                    // The others get their turn first.
+                    Some(true) if doubtful.insert(node) => {}
                     Some(is_doubtful) => return Ok((manifest, is_doubtful)),
                     None => {
                         let why = "it does not say whether its values are sound. A release before 0.9.0 needs its own program";

@@ -10,6 +10,8 @@ use parking_lot::Mutex;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Duration;
 
 /// Begins the name of a correction that rests on the table's content.
 const PROVEN: &str = "proven";
@@ -18,6 +20,8 @@ const OF_0_7_0: &str = "checksum";
 
 /// The corrections that a full disk has kept this process from saving. Without them, an intact table could make the node suspect.
 static UNSAVED: Mutex<Vec<Correction>> = Mutex::new(Vec::new());
+/// How soon such a correction gets another try.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// Says that the table with the checksum `listed` in the manifest is intact if its file has the checksum `actual`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,10 +36,8 @@ impl Correction {
         self.dir.join(name(kind, self.listed, self.actual))
     }
 
-    /// Whether this correction was made. One that could not be saved gets another try.
     pub(super) fn is_proven(&self) -> io::Result<bool> {
         if UNSAVED.lock().contains(self) {
-            let _ = self.save();
             return Ok(true);
         }
         fs::exists(self.path(PROVEN))
@@ -45,15 +47,29 @@ impl Correction {
         fs::exists(self.path(OF_0_7_0))
     }
 
-    /// Saves both names, so that the node can go back to 0.7.0. The caller must hold the lock of the data directory.
+    /// Saves it, or else keeps trying in the background. The caller must hold the lock of the data directory.
     pub fn save(&self) -> io::Result<()> {
-        let saved = File::create(self.path(OF_0_7_0))
-            .and_then(|_| File::create(self.path(PROVEN)))
-            .and_then(|_| directory::sync_name(&self.path(PROVEN)));
-        let mut unsaved = UNSAVED.lock();
-        unsaved.retain(|other| other != self);
-        unsaved.extend(saved.is_err().then(|| self.clone()));
-        saved
+        self.write().inspect_err(|_| {
+            let (mut unsaved, correction) = (UNSAVED.lock(), self.clone());
+            if !unsaved.contains(self) {
+                unsaved.push(self.clone());
+                let _ = thread::Builder::new().spawn(move || correction.write_at_last());
+            }
+        })
+    }
+
+    fn write_at_last(&self) {
+        while self.write().is_err() && self.dir.exists() {
+            thread::sleep(RETRY_AFTER);
+        }
+        UNSAVED.lock().retain(|other| other != self);
+    }
+
+    /// Writes both names, so that the node can go back to 0.7.0.
+    fn write(&self) -> io::Result<()> {
+        File::create(self.path(OF_0_7_0))?;
+        File::create(self.path(PROVEN))?;
+        directory::sync_name(&self.path(PROVEN))
     }
 }
 

@@ -107,7 +107,7 @@ impl Merged {
     pub(super) fn find_stale_table(&self) -> io::Result<()> {
         // The page cache has what the compaction has read.
         let doubtful_sources = self.sources.iter().filter(|table| has_wrong_checksum(table));
-        doubtful_sources.chain(&self.results).try_for_each(stale::verify)
+        doubtful_sources.chain(&self.results).try_for_each(stale::find)
     }
 
     fn correct(&self, dir: &Path, table: &Table) -> io::Result<()> {

@@ -4,6 +4,7 @@
 //! checksum of the whole file shows it. So a table is verified whenever its rows are about to get new checksums: in a
 //! snapshot, in a backup, and in a compaction. A new table is also read back from the disk, which shows a lost write.
 
+use super::error::{is_of_content, read_error, unreadable_table};
 use super::files;
 use super::table_file::TableFile;
 use crate::disk::tree::UnreadableTable;
@@ -22,10 +23,20 @@ const VALID_FOR: Duration = Duration::from_mins(10);
 /// How often to ask whether a running compaction has checked its result.
 const BUSY_PAUSE: Duration = Duration::from_millis(10);
 
-/// Reads `table` from the disk, and fails if it has valid blocks under a wrong checksum that nothing explains.
-///
-/// Any other fault passes, because it is no evidence of wrong rows: a read notices an invalid block or an error by itself.
-pub(super) fn verify(table: &Table) -> io::Result<()> {
+/// Fails only if `table` is stale. Any other fault is left to the scrub, and to the next snapshot.
+pub(super) fn find(table: &Table) -> io::Result<()> {
+    match verify(table) {
+        Err(error) if is_stale(&error) => Err(error),
+        _ => Ok(()),
+    }
+}
+
+fn is_stale(error: &io::Error) -> bool {
+    unreadable_table(error).is_some_and(|table| table.is_stale)
+}
+
+/// Reads `table` from the disk. It is stale if it has valid blocks under a wrong checksum that nothing explains.
+fn verify(table: &Table) -> io::Result<()> {
     let dir = table
         .path
         .ancestors()
@@ -42,7 +53,8 @@ pub(super) fn verify(table: &Table) -> io::Result<()> {
             Err(error) if error.kind() == ErrorKind::ResourceBusy && error.raw_os_error().is_none() => {
                 thread::sleep(BUSY_PAUSE);
             }
-            Ok(None) | Err(_) => return Ok(()),
+            Ok(None) => return Ok(()),
+            Err(error) => return Err(read_error(file.id, &file.path(), error)),
         }
     };
     let Some(correction) = mismatch.prove() else {
@@ -54,7 +66,7 @@ pub(super) fn verify(table: &Table) -> io::Result<()> {
         };
         return Err(io::Error::new(ErrorKind::InvalidData, stale));
     };
-    // A correction that cannot be saved stays in memory.
+    // A correction that cannot be saved gets further tries.
     let _ = correction.save();
     Ok(())
 }
@@ -68,6 +80,8 @@ pub(super) struct Verified(Mutex<BTreeMap<u64, (Instant, ChangedAt)>>);
 
 impl Verified {
     /// As [`verify`], unless that was done a short while ago, and the file has not changed since.
+    ///
+    /// A table with an invalid block fails only once. The node then counts as damaged, and is asked only if no intact one is left.
     pub(super) fn ensure(&self, table: &Table) -> io::Result<()> {
         let changed_at = fs::metadata(&*table.path)
             .ok()
@@ -76,10 +90,13 @@ impl Verified {
         if known.is_some_and(|(at, known)| at.elapsed() < VALID_FOR && known == changed_at) {
             return Ok(());
         }
-        verify(table)?;
-        let mut verified = self.0.lock();
-        verified.retain(|_, (at, _)| at.elapsed() < VALID_FOR);
-        verified.insert(table.id(), (Instant::now(), changed_at));
-        Ok(())
+        let found = verify(table);
+        let is_damaged = |error: &io::Error| is_of_content(error) && !is_stale(error);
+        if found.as_ref().err().is_none_or(is_damaged) {
+            let mut verified = self.0.lock();
+            verified.retain(|_, (at, _)| at.elapsed() < VALID_FOR);
+            verified.insert(table.id(), (Instant::now(), changed_at));
+        }
+        found
     }
 }
