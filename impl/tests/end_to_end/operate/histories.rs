@@ -111,6 +111,17 @@ async fn tokens_and_cursors_are_refused_by_a_new_cluster_with_the_same_id() {
         nodes.cli().run(command, 1).await.notes("made anew");
     }
     nodes.cli().run("get {a}3", 3).await;
+
+    // The client still has a write id of the old cluster, which is now that of another client.
+    let first = client
+        .put(&mut Session::default(), "{a}5", "v", AckLevel::Quorum)
+        .await;
+    assert_matches!(first, Err(Error::OutcomeUnknown { .. }));
+    client
+        .put(&mut Session::default(), "{a}5", "v", AckLevel::Quorum)
+        .await
+        .unwrap();
+    nodes.cli().run("get {a}5", 0).await;
     assert_matches!(
         client.get(&mut session, "{a}1").await,
         Err(Error::WrongCluster(_))

@@ -252,8 +252,8 @@ impl Client {
             Box::pin(self.check_history(history, partition)).await?;
         }
         let response = self.exchange(history.map(|it| it.cluster), partition, body).await;
-        // The cluster may have been made again since the last response.
-        if let Some(history) = history {
+        // The cluster may have been made again since the last response. A write has been executed by now.
+        if let Some(history) = history.filter(|_| !matches!(body, RequestBody::Idempotent { .. })) {
             let bootstrap = self.bootstrap();
             history.merge(HistoryId { bootstrap, ..history })?;
         }

@@ -228,6 +228,10 @@ impl Client {
             let Some(guard) = in_time? else {
                 return self.request(history, partition, &body).await;
             };
+            if guard.is_foreign_to(self.bootstrap()) {
+                guard.forget_client_id();
+                continue;
+            }
             let write = IdempotentWrite {
                 write_id: guard.write_id(),
                 transaction: body.transaction().cloned().unwrap_or_default(),
@@ -237,6 +241,14 @@ impl Client {
             match response.reply {
                 // No attempt was executed, so it may be sent under another id.
                 Reply::ClientExpired => guard.forget_client_id(),
+                // The partition may have taken it for the retry of another client's write.
+                _ if guard.is_foreign_to(response.bootstrap) => {
+                    guard.forget_client_id();
+                    return Err(Error::unanswered(
+                        "the cluster was made anew since this client's last request",
+                        true,
+                    ));
+                }
                 _ => return Ok(response),
             }
         }
@@ -306,9 +318,10 @@ impl Client {
         match response {
             Ok(Response {
                 reply: Reply::Written { at, .. },
+                bootstrap,
                 ..
             }) => {
-                self.write_ids(level).set_client_id(partition, at);
+                self.write_ids(level).set_client_id(partition, at, bootstrap);
                 Ok(())
             }
             // Whatever became of the registration, the write was not sent.

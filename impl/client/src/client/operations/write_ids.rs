@@ -6,6 +6,7 @@
 //! [`WRITES_IN_FLIGHT_MAX`](katakv_core::WRITES_IN_FLIGHT_MAX). A further write waits for the oldest one.
 
 use katakv_core::{EntryId, PARTITIONS, Partition, WriteId};
+use katakv_wire::wire::BootstrapId;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,6 +28,8 @@ struct PartitionWriteIds {
 #[derive(Debug, Default)]
 struct State {
     client_id: Option<EntryId>,
+    /// The bootstrap that has issued that id. In a cluster that was made anew, the id may be another client's.
+    bootstrap: Option<BootstrapId>,
     /// The last number in use.
     last: u64,
     open: BTreeSet<u64>,
@@ -44,6 +47,7 @@ impl State {
 pub(crate) struct WriteIdGuard<'a> {
     of: &'a PartitionWriteIds,
     write_id: WriteId,
+    bootstrap: Option<BootstrapId>,
 }
 
 /// The result of [`WriteIds::next`].
@@ -79,7 +83,11 @@ impl WriteIds {
         }
         state.last = seq;
         state.open.insert(seq);
-        Allocation::Allocated(WriteIdGuard { of, write_id })
+        Allocation::Allocated(WriteIdGuard {
+            of,
+            write_id,
+            bootstrap: state.bootstrap,
+        })
     }
 
     /// Whether the client is registered in `partition`.
@@ -106,9 +114,15 @@ impl WriteIds {
     }
 
     /// The client is registered as `client_id` in `partition`, and numbers its writes from 1.
-    pub(crate) fn set_client_id(&self, partition: Partition, client_id: EntryId) {
+    pub(crate) fn set_client_id(
+        &self,
+        partition: Partition,
+        client_id: EntryId,
+        bootstrap: Option<BootstrapId>,
+    ) {
         *self.of(partition).state.lock() = State {
             client_id: Some(client_id),
+            bootstrap,
             ..State::default()
         };
     }
@@ -124,19 +138,30 @@ impl WriteIdGuard<'_> {
         self.write_id
     }
 
+    /// Whether the id is known to be of another bootstrap than this one.
+    pub(crate) fn is_foreign_to(&self, bootstrap: Option<BootstrapId>) -> bool {
+        self.bootstrap
+            .zip(bootstrap)
+            .is_some_and(|(own, other)| own != other)
+    }
+
     /// The partition has forgotten the client: it must register again.
     pub(crate) fn forget_client_id(&self) {
         let mut state = self.of.state.lock();
-        if state.client_id == Some(self.write_id.client) {
+        if self.is_of(&state) {
             *state = State::default();
         }
+    }
+
+    fn is_of(&self, state: &State) -> bool {
+        (state.client_id, state.bootstrap) == (Some(self.write_id.client), self.bootstrap)
     }
 }
 
 impl Drop for WriteIdGuard<'_> {
     fn drop(&mut self) {
         let mut state = self.of.state.lock();
-        if state.client_id == Some(self.write_id.client) {
+        if self.is_of(&state) {
             state.open.remove(&self.write_id.seq);
         }
         drop(state);
@@ -155,7 +180,7 @@ mod tests {
 
     fn with_client_id(index: u64) -> WriteIds {
         let write_ids = WriteIds::default();
-        write_ids.set_client_id(P, EntryId::new(Epoch(1), Index(index)));
+        write_ids.set_client_id(P, EntryId::new(Epoch(1), Index(index)), None);
         write_ids
     }
 
@@ -208,7 +233,7 @@ mod tests {
         let old = next(&write_ids);
         old.forget_client_id();
         assert!(matches!(write_ids.next(P), Allocation::Unregistered));
-        write_ids.set_client_id(P, EntryId::new(Epoch(1), Index(9)));
+        write_ids.set_client_id(P, EntryId::new(Epoch(1), Index(9)), None);
         let new = next(&write_ids);
         drop(old);
         assert_eq!(seq_and_done(&next(&write_ids)), (2, 0));

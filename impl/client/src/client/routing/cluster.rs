@@ -22,7 +22,9 @@ use katakv_wire::read_preference::ReadPreference;
 use katakv_wire::security::Credentials;
 use katakv_wire::stream::in_process;
 use katakv_wire::timeout::Timeout;
-use katakv_wire::wire::{AccessToken, ClientReply, ClientRequest, ClusterId, Error, Response, WrongCluster};
+use katakv_wire::wire::{
+    AccessToken, ClientReply, ClientRequest, ClusterId, Error, HistoryId, Response, WrongCluster,
+};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -162,6 +164,12 @@ impl Cluster {
     /// Its id, if it was given, or a node has reported it.
     pub fn id(&self) -> Option<ClusterId> {
         self.id.get().copied()
+    }
+
+    /// The cluster and its bootstrap, once a response has named both.
+    pub fn history(&self) -> Option<HistoryId> {
+        let (cluster, bootstrap) = (self.id()?, Some(self.bootstrap.get()?));
+        Some(HistoryId { cluster, bootstrap })
     }
 
     /// The nodes that are not removed, as far as it knows.
