@@ -11,8 +11,8 @@ pub struct LocalLeader {
     pub leader: Option<NodeId>,
     /// When the replica has last stopped leading. A replica that restarts may have led until then.
     pub lost_at: Option<Instant>,
-    /// When the replica has last taken over from an earlier leader.
-    pub gained_at: Option<Instant>,
+    /// When the replica has last seen an election that replaces an earlier leader.
+    pub moved_at: Option<Instant>,
 }
 
 /// A [`LocalLeader`] for each partition.

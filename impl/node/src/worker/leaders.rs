@@ -90,8 +90,9 @@ impl Leaders {
                 if reported.leader == own || has_restarted {
                     local.lost_at = now;
                 }
-                if leader == own && (reported.has_had_one || local.lost_at.is_some()) {
-                    local.gained_at = now;
+                let is_election = leader == own || epoch != reported.epoch;
+                if is_election && (reported.has_had_one || local.lost_at.is_some()) {
+                    local.moved_at = now;
                 }
             });
             if reported.leader != leader {

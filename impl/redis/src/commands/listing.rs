@@ -97,11 +97,11 @@ impl Connection {
         Partition::all().filter_map(|it| moment(leaders.of(it))).max()
     }
 
-    /// Fails if the node has gained or lost a partition `within` this time.
+    /// Fails if any partition of the node has changed its leader `within` this time. Its former leader may be dead.
     fn refuse_after_change(&self, within: Duration) -> Result<(), Failure> {
-        match self.latest(|it| it.lost_at.max(it.gained_at)) {
+        match self.latest(|it| it.lost_at.max(it.moved_at)) {
             Some(changed) if changed.elapsed() < within => Err(Failure::error(
-                "the slots of this node have just changed, so the masters' answers may not add up. In a few seconds, send the \
+                "slots have just moved, so the masters' answers may not add up. In a few seconds, send the \
                  command to each master again",
             )),
             _ => Ok(()),

@@ -241,23 +241,22 @@ fn remove_all<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [By
             [option] if ["ASYNC", "SYNC"].contains(&capitals(option).as_str()) => {}
             _ => return Err(Failure::syntax()),
         }
-        connection
-            .cover_once(async |connection, partitions| {
-                if partitions.is_empty() {
-                    return Err(Failure::new(
-                        Code::ReadOnly,
-                        "You can't write against a read only replica.",
-                    ));
-                }
-                // An error such as `LOST` says that nothing was done, which is true of its page only.
-                let partly = |failure: Failure| {
-                    failure.followed_by(". The keys of earlier pages may have been removed")
-                };
-                remove_pages(connection, user, beginning(partitions))
-                    .await
-                    .map_err(partly)
-            })
-            .await
+        let mut has_begun = false;
+        let flushed = connection.cover_once(async |connection, partitions| {
+            if partitions.is_empty() {
+                return Err(Failure::new(
+                    Code::ReadOnly,
+                    "You can't write against a read only replica.",
+                ));
+            }
+            has_begun = true;
+            remove_pages(connection, user, beginning(partitions)).await
+        });
+        // An error such as `LOST` says that nothing was done, which is true of its page only.
+        flushed.await.map_err(|failure| match has_begun {
+            true => failure.followed_by(". The keys of earlier pages may have been removed"),
+            false => failure,
+        })
     })
 }
 

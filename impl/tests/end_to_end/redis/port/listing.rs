@@ -11,7 +11,7 @@ async fn once_settled(client: &mut RedisClient, command: &str) -> String {
     let mut answer = String::new();
     until("the slots have settled", async || {
         answer = client.ask(command).await;
-        !answer.contains("the slots of this node")
+        !answer.contains(" slots ")
     })
     .await;
     answer
@@ -43,7 +43,7 @@ async fn each_key_is_listed_and_counted_in_a_redis_cluster_also_across_a_change_
 
     // The key's partition moves from a node that the client has yet to ask to one that it has asked.
     let (_, old) = read(&nodes.client(long_timeout()), "only").await;
-    let new = Nodes::others(old)[0];
+    let [new, third] = Nodes::others(old);
     let transfer = format!(
         "transfer-leadership {} --to {}",
         Partition::of_key(b"only"),
@@ -58,8 +58,17 @@ async fn each_key_is_listed_and_counted_in_a_redis_cluster_also_across_a_change_
         (old, "FLUSHALL"),
     ] {
         let answer = clients[usize::from(node.0)].ask(command).await;
-        assert!(answer.starts_with("ERR the slots"), "{node}, {command}: {answer}");
+        assert!(
+            answer.starts_with("ERR slots have just moved"),
+            "{node}, {command}: {answer}"
+        );
     }
+
+    let bystander = &mut clients[usize::from(third.0)];
+    until("the third node refuses too", async || {
+        bystander.ask("DBSIZE").await.starts_with("ERR")
+    })
+    .await;
 
     // Another host may go by a list of any age, so even a new connection of it is told. Its scan then has the lost partition.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
