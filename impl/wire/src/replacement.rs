@@ -29,7 +29,7 @@ impl Replacement {
                 .unwrap_or(0o666),
         );
         let new = tempfile::Builder::new()
-            .prefix(".katakv-")
+            .prefix("katakv-")
             .suffix(".unfinished")
             .permissions(permissions.clone())
             .tempfile_in(folder_of(target))?;
@@ -63,9 +63,12 @@ pub fn replace(target: &Path, text: &str, mode: Option<u32>) -> io::Result<()> {
     replacement.finish()
 }
 
-/// Makes the name of a file or a folder durable.
+/// Makes the name of a file or a folder durable. Nobody can do that in a folder that they may not read.
 pub fn sync_name(path: &Path) -> io::Result<()> {
-    File::open(folder_of(path))?.sync_all()
+    match File::open(folder_of(path)) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        folder => folder?.sync_all(),
+    }
 }
 
 /// The folder in which `path` has its name.

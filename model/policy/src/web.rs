@@ -7,7 +7,7 @@
 use core::net::IpAddr;
 
 /// Nobody can register a name below these on the internet.
-const PRIVATE_DOMAINS: [&str; 4] = ["localhost", "internal", "local", "svc"];
+const PRIVATE_DOMAINS: [&str; 6] = ["localhost", "localdomain", "internal", "local", "arpa", "svc"];
 
 /// The headers of a request that say where it comes from.
 #[derive(Clone, Copy, Debug)]

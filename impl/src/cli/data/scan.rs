@@ -98,7 +98,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
 
 /// The error after what was printed: the next scan need not print it again.
 fn after(mut error: CliError, cursor: Option<&Cursor>) -> CliError {
-    if let Some(cursor) = cursor {
+    if let Some(cursor) = cursor.filter(|_| error.code != Code::Failed) {
         error.message += &format!("\nTo go on from here: --cursor {cursor}");
     }
     error

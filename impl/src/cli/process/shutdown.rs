@@ -26,6 +26,11 @@ pub(crate) fn requested(exit_with_parent: bool) -> Result<impl Future<Output = (
     watch(&STOPPING, &IGNORED, exit_with_parent)
 }
 
+/// Resolves when a command should stop. It leaves SIGHUP alone, so that `nohup` works.
+pub(crate) fn requested_by_user() -> Result<impl Future<Output = ()> + use<>, CliError> {
+    watch(&STOPPING, &[], false)
+}
+
 /// Resolves when a process that belongs to a terminal should stop.
 pub(crate) fn requested_in_terminal() -> Result<impl Future<Output = ()> + use<>, CliError> {
     watch(

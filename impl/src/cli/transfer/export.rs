@@ -2,7 +2,7 @@
 
 use super::Progress;
 use super::deadlines::Deadlines;
-use super::record::Record;
+use super::record::{INCOMPLETE, Record};
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
@@ -54,10 +54,16 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         _ => CliError::failed(format!("cannot write {}: {error}", file.display())),
     };
     let write = async |to: &mut dyn Write| export(&client, &args.prefix, to, failed).await;
+    // Whoever reads the stream may not see the exit code.
+    let stream = async |to: &mut dyn Write| {
+        write(to)
+            .await
+            .inspect_err(|_| drop(writeln!(to, "{INCOMPLETE}")))
+    };
     let progress = if file == Path::new("-") {
-        write(&mut io::stdout().lock()).await?
+        stream(&mut io::stdout().lock()).await?
     } else if let Some(target) = file_behind(file).map_err(failed)? {
-        let stopped = shutdown::requested_in_terminal()?;
+        let stopped = shutdown::requested_by_user()?;
         let mut replacement = Replacement::begin(&target, None).map_err(failed)?;
         let progress = tokio::select! {
             written = write(replacement.file()) => written?,
@@ -66,7 +72,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         replacement.finish().map_err(failed)?;
         progress
     } else {
-        write(&mut File::create(file).map_err(failed)?).await?
+        stream(&mut File::create(file).map_err(failed)?).await?
     };
     print::note(progress.text());
     Ok(Code::Ok)

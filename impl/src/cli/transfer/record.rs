@@ -19,6 +19,9 @@ pub(super) struct Record {
     pub(super) expires_ms: Option<u64>,
 }
 
+/// The last line of a stream whose export has failed. It is no JSON, so that every reader fails too.
+pub(super) const INCOMPLETE: &str = "the export has failed here, so keys are missing";
+
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Line {
@@ -49,6 +52,9 @@ impl Record {
     }
 
     pub(super) fn from_line(text: &str) -> Result<Record, String> {
+        if text == INCOMPLETE {
+            return Err(INCOMPLETE.to_owned());
+        }
         if !text.starts_with('{') {
             return Err(
                 "it is no JSON object. Each line has one, such as {\"key\":\"a\",\"value\":\"1\"}".to_owned(),

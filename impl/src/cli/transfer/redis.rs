@@ -115,7 +115,10 @@ fn note_other_databases(info: &Info, address: &str, target: &ConnectionInfo) -> 
         ));
         left_out += u64::from(keys);
     }
-    let is_chosen = own != 0 || ["/0", "db=0"].iter().any(|end| address.ends_with(end));
+    let is_chosen = own != 0
+        || address
+            .split(['?', '&'])
+            .any(|part| part.ends_with("/0") || part == "db=0");
     if is_chosen { 0 } else { left_out }
 }
 

@@ -136,6 +136,12 @@ async fn an_export_begins_where_the_leaders_are_and_replaces_its_file_only_when_
         assert_eq!(fs::read_to_string(&old).unwrap(), "old");
     }
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
+
+    // As in `katakv export | katakv import -`.
+    fs::write(&old, cli.run("export --timeout-ms 100", 5).await.stdout).unwrap();
+    cli.run(&format!("import {}", old.display()), 2)
+        .await
+        .notes("the export has failed here");
 }
 
 /// The fake node's snapshot is of entry 0, and has no deadlines.

@@ -1,5 +1,6 @@
 //! A failover truncates writes that only the old leader had. It comes back and keeps them in quarantine.
 
+use crate::support::cluster::settled;
 use crate::{id, k, key_elsewhere, long_timeout, short_timeout};
 use katakv::client::{Client, Reapplied, Reapply};
 use katakv::session::Session;
@@ -129,6 +130,33 @@ async fn a_key_that_was_deleted_after_the_failover_is_brought_back_only_on_reque
     assert_eq!(read(&client, "k").await.0, None);
     cli.run(&format!("{apply} --recreate"), 0).await;
     assert_eq!(read(&client, "k").await.0.as_deref(), Some("lost"));
+}
+
+/// The export has a delete and then a put of `k`, or the other way round.
+#[tokio::test]
+async fn a_lost_delete_neither_hides_a_later_one_nor_overtakes_a_lost_put() {
+    let mut nodes = settled().await;
+    let first = nodes.put("k", "kept").await;
+    nodes.kill(first.node);
+    nodes.cli().write("delete k").await;
+    let client = nodes.client(long_timeout());
+    let entries = |is_delete_first: bool| {
+        [true, false].map(|is_first| {
+            let mut entry = lost("k", 1000 - u64::from(is_first));
+            entry.id.epoch = first.at.epoch;
+            if is_first == is_delete_first {
+                entry.payload = Payload::Op(Op::Delete { key: "k".into() });
+            }
+            entry
+        })
+    };
+    for is_delete_first in [true, false] {
+        let mut reapply = Reapply::default();
+        for entry in entries(is_delete_first) {
+            let applied = reapply.apply(&client, &entry).await;
+            assert_matches!(applied, Ok(Reapplied::Changed { version: None, .. }), "{entry}");
+        }
+    }
 }
 
 /// A lost operation, as an export has it.

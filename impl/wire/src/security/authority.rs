@@ -78,6 +78,11 @@ pub enum AuthorityError {
     Read(#[from] CredentialsError),
     #[error("there is no `{name}` to renew. There are {known}")]
     Unknown { name: String, known: String },
+    #[error(
+        "{} is missing, and the certificates beside it are of that authority. Put it back, or name a new directory",
+        dir.display()
+    )]
+    Elsewhere { dir: PathBuf },
     #[error("cannot make a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
 }
@@ -104,6 +109,9 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
         return Err(AuthorityError::Unknown { name, known });
     }
     let (mut changed, mut authority) = (Vec::new(), None);
+    let is_in_use = processes
+        .iter()
+        .any(|(name, _)| dir.join(name).join(CERTIFICATE).exists());
     for (name, holder) in &processes {
         let own = dir.join(name);
         let has = |file: &str| own.join(file).exists();
@@ -118,7 +126,7 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
             // Its key may be somewhere else. It is needed only here.
             let (ca, issuer) = match &mut authority {
                 Some(known) => known,
-                unknown => unknown.insert(open_authority(&dir.join(AUTHORITY), &mut changed)?),
+                unknown => unknown.insert(open_authority(&dir.join(AUTHORITY), is_in_use, &mut changed)?),
             };
             // A new certificate for the same key: so one file changes, and a process never reads half of a
             // pair.
@@ -201,9 +209,10 @@ fn processes(wanted: &Wanted, tokens: &Tokens) -> Vec<(String, Holder)> {
     processes
 }
 
-/// The authority in `dir`: its certificate, and what signs others. It is made if there is none.
+/// The authority in `dir`: its certificate, and what signs others. It is made if there is none, unless one `is_in_use`.
 fn open_authority(
     dir: &Path,
+    is_in_use: bool,
     changed: &mut Vec<String>,
 ) -> Result<(String, Issuer<'static, KeyPair>), AuthorityError> {
     let params = |name: &str| {
@@ -222,6 +231,9 @@ fn open_authority(
             certificate.is_ok_and(|der| der.windows(name.len()).any(|part| part == name.as_bytes()));
         let name = if has_own_name { &name } else { AUTHORITY_NAME };
         return Ok((text, Issuer::new(params(name), key)));
+    }
+    if is_in_use {
+        return Err(AuthorityError::Elsewhere { dir: dir.to_owned() });
     }
     let key = new_key(&dir.join(KEY))?;
     let params = params(&own_name(&key));

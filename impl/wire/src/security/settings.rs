@@ -2,6 +2,7 @@
 
 use super::{Credentials, CredentialsError, Holder};
 use crate::Address;
+use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,7 +20,18 @@ pub struct SecuritySettings {
     /// Serve other machines without credentials.
     pub insecure: bool,
     /// Further names under which the status port answers without TLS.
+    #[serde(deserialize_with = "host_names")]
     pub http_hosts: Vec<String>,
+}
+
+fn host_names<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
+    let plain = |name: String| match name.contains([':', '/', '*']) {
+        true => Err(D::Error::custom(format!(
+            "`{name}` is no plain host name, such as db.example.com"
+        ))),
+        false => Ok(name.trim_end_matches('.').to_owned()),
+    };
+    Vec::deserialize(from)?.into_iter().map(plain).collect()
 }
 
 /// Why a server must not start.

@@ -94,8 +94,8 @@ pub enum Error {
     },
     /// The client may not do this. Nothing was changed. Use credentials with the role that it names.
     #[error(
-        "permission denied: this needs the role `{needed}`. A certificate gives a role only at a node; through a \
-         router, an access token does"
+        "permission denied: this needs the role `{needed}`. The access token gives it, which is the file `token` \
+         among the credentials"
     )]
     PermissionDenied {
         /// The role.

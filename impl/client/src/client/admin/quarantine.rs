@@ -15,7 +15,7 @@ use katakv_core::{
 };
 use katakv_wire::session::Session;
 use katakv_wire::wire::{ClientReply, ClientRequest, Error, QuarantinePage};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What became of an operation that was to be executed again.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +40,8 @@ pub struct Reapply {
     done: BTreeMap<(Partition, EntryId), EntryId>,
     /// For each key, the last of these entries that has named it.
     last_own: BTreeMap<Bytes, EntryId>,
+    /// The keys of the entries that were skipped, and that a run which `recreates` may still execute. Later entries must wait.
+    waiting: BTreeSet<Bytes>,
     recreates: bool,
 }
 
@@ -68,6 +70,26 @@ impl Reapply {
             self.note_done(partition, lost, at);
             return Ok(Reapplied::DoneBefore(at));
         }
+        let reapplied = match ops.iter().map(Op::key).find(|key| self.waiting.contains(*key)) {
+            Some(key) => Reapplied::Changed {
+                key: key.clone(),
+                version: None,
+            },
+            None => self.execute(client, partition, lost).await?,
+        };
+        if !self.recreates && matches!(reapplied, Reapplied::Changed { version: None, .. }) {
+            self.waiting.extend(ops.iter().map(Op::key).cloned());
+        }
+        Ok(reapplied)
+    }
+
+    async fn execute(
+        &mut self,
+        client: &Client,
+        partition: Partition,
+        lost: &Entry,
+    ) -> Result<Reapplied, Error> {
+        let ops = lost.payload.ops();
         let now = |version: EntryId| self.done.get(&(partition, version)).copied().unwrap_or(version);
         // What was lost later is newer, also if it was applied again first.
         let is_own = |version| {
@@ -84,8 +106,7 @@ impl Reapply {
             .map(|condition| (condition.key.clone(), condition.version.map(now)))
             .collect();
         let mut absences = Vec::new();
-        for op in ops {
-            let key = op.key();
+        for key in ops.iter().map(Op::key) {
             let got = client
                 .get_linearizable(&mut Session::default(), key.clone())
                 .await?;
@@ -96,7 +117,7 @@ impl Reapply {
                 return Ok(Reapplied::Changed { key, version });
             }
             conditions.insert(key.clone(), version);
-            if version.is_none() && !self.recreates && !matches!(op, Op::Delete { .. }) {
+            if version.is_none() && !self.recreates {
                 let since = match self.last_own.get(key) {
                     Some(own) => *own,
                     None => last_before_failover(client, key, lost.id, got.at).await?,

@@ -96,13 +96,16 @@ reserve_bytes = {reserve_bytes} # less on a small disk
             .get(section)
             .and_then(|section| section.get(key)?.as_value());
         let is_by_option = value.and_then(|value| value.decor().suffix()?.as_str()) == Some(BY_OPTION);
-        if splits && value.and_then(Value::as_bool) != Some(true) {
+        if splits && value.is_none() {
             self.set([section, key], Value::from(true).decorated(" ", BY_OPTION));
-        } else if !splits
-            && is_by_option
-            && let Some(section) = self.0[section].as_table_like_mut()
-        {
-            section.remove(key);
+        } else if !splits && is_by_option {
+            self.forget_split_transactions();
+        }
+    }
+
+    pub(super) fn forget_split_transactions(&mut self) {
+        if let Some(section) = self.0.get_mut("redis").and_then(Item::as_table_like_mut) {
+            section.remove("split_transactions");
         }
     }
 
@@ -115,7 +118,8 @@ reserve_bytes = {reserve_bytes} # less on a small disk
         let text = self.0.to_string();
         match ClusterFile::load(file) {
             Ok(stored) if stored.0.to_string() == text => Ok(()),
-            _ => replacement::replace(file, &text, None),
+            Ok(_) => replacement::replace(&file.canonicalize()?, &text, None),
+            Err(_) => replacement::replace(file, &text, None),
         }
     }
 }

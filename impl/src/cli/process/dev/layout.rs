@@ -56,6 +56,8 @@ impl Options {
 
 /// In the directory while the nodes are being initialized.
 const UNFINISHED: &str = "unfinished";
+/// The last value of --port. It tells the addresses that `dev` has written from those of the user.
+const PORT: &str = "port";
 
 impl Layout {
     /// Checks that the ports are free, and creates what is missing.
@@ -103,12 +105,18 @@ impl Layout {
             }
             credentials = before.security.credentials;
             let mut content = ClusterFile::load(&file).map_err(failed)?;
-            if let Address::Ip(first) = had[0] {
-                content.move_to(
-                    &options.addresses_from(first.port().saturating_sub(1)),
-                    &addresses,
-                );
-            }
+            let last_port = fs::read_to_string(data.join(PORT))
+                .ok()
+                .and_then(|text| text.parse().ok());
+            let last_port = last_port.unwrap_or_else(|| {
+                // 0.9.0 has written the whole file from its options.
+                content.forget_split_transactions();
+                match had[0] {
+                    Address::Ip(first) => first.port().saturating_sub(1),
+                    _ => port,
+                }
+            });
+            content.move_to(&options.addresses_from(last_port), &addresses);
             content
         } else {
             ClusterFile::new(&data, &addresses, placement)
@@ -124,7 +132,15 @@ impl Layout {
         }
         content.split_transactions(options.split_transactions);
         content.store(&file).map_err(failed)?;
+        fs::write(data.join(PORT), port.to_string()).map_err(failed)?;
         let stored = config::load(&file)?;
+        if options.split_transactions && !stored.redis.split_transactions {
+            let why = format!(
+                "{} sets `split_transactions = false`. Remove that, or the option",
+                file.display()
+            );
+            return Err(CliError::usage(why));
+        }
         if stored.nodes().addresses != Vec::from_iter(nodes.iter().copied().map(Address::Ip))
             || !stored.router.listen.contains(&router.into())
         {
@@ -274,6 +290,21 @@ mod tests {
         assert_eq!(layout.redis.port(), layout.router.port() + 4);
         let text = fs::read_to_string(&file).unwrap();
         assert!(text.contains(own) && text.contains("max = 5000"), "{text}");
+    }
+
+    #[test]
+    fn an_option_of_0_9_0_does_not_outlive_its_start() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = prepare(dir.path(), 3, [false, false]).file();
+        let text = fs::read_to_string(&file).unwrap() + "\n[redis]\nsplit_transactions = true\n";
+        for is_of_user in [true, false] {
+            fs::write(&file, &text).unwrap();
+            if !is_of_user {
+                fs::remove_file(file.with_file_name(PORT)).unwrap();
+            }
+            prepare(dir.path(), 3, [false, false]);
+            assert_eq!(config::load(&file).unwrap().redis.split_transactions, is_of_user);
+        }
     }
 
     #[test]

@@ -101,6 +101,18 @@ fn what_an_earlier_attempt_has_not_finished_is_made_again() {
 }
 
 #[test]
+fn no_second_authority_is_made_for_certificates_whose_own_is_elsewhere() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    issue(dir, &wanted(&[])).unwrap();
+    fs::remove_dir_all(dir.join(AUTHORITY)).unwrap();
+    assert!(issue(dir, &wanted(&[])).unwrap().is_empty());
+    let error = issue(dir, &wanted(&["*"])).unwrap_err().to_string();
+    assert!(error.contains("Put it back"), "{error}");
+    assert!(!dir.join(AUTHORITY).exists());
+}
+
+#[test]
 fn nodes_that_are_not_asked_for_get_the_new_tokens_too() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
