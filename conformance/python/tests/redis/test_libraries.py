@@ -129,5 +129,7 @@ def test_cluster_clients_go_on_through_a_rolling_restart(processes):
     cluster.lead(lambda partition: partition % 2)
     Connection(cluster.port).pipeline([("SET", f"key{number}", 1) for number in range(100)])
     client.nodes_manager.initialize()
-    assert sorted(client.scan_iter("key*")) == sorted(f"key{number}".encode() for number in range(100))
+    # A former leader still lists its keys, and no node counts right after an election.
+    assert set(client.scan_iter("key*")) == {f"key{number}".encode() for number in range(100)}
+    until(lambda: all(isinstance(ask(port, "DBSIZE"), int) for port in cluster.ports))
     assert client.dbsize(target_nodes=client.PRIMARIES) == 103

@@ -277,8 +277,8 @@ impl Node {
     /// A leader of a new epoch promotes the replica if it is a learner, and sends it two values. Returns that epoch, once the
     /// replica has acknowledged them.
     pub fn promise(&mut self) -> Epoch {
-        // After the epoch of a restored backup.
-        let epoch = Epoch(2000 + self.time);
+        // After the epoch to which a restore jumps.
+        let epoch = Epoch((1 << 21) + self.time);
         let put = |number: u8| {
             Payload::Op(Op::Put {
                 key: format!("{epoch}/{number}").as_str().into(),
