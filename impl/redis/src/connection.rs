@@ -266,6 +266,7 @@ impl Connection {
             self.activity.fetch_add(1, Ordering::Relaxed);
             let answers = self.answer_and_watch(requests, reader).await;
             self.end_if_revoked(&answers).await;
+            self.end_if_of_earlier_cluster(&answers);
             self.activity.fetch_add(1, Ordering::Relaxed);
             if !counts_as_idle {
                 self.place.progress();

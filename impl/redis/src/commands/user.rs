@@ -131,6 +131,15 @@ impl Connection {
         }
     }
 
+    /// Ends the connection after a failure, if the cluster was made anew since it began. All its commands would fail, and a
+    /// pool replaces only a connection that is closed.
+    pub(crate) fn end_if_of_earlier_cluster(&mut self, answers: &[Answer]) {
+        if answers.iter().any(|answer| answer.has_failure(|_| true)) {
+            let histories = self.user.history().zip(self.gateway.cluster.history());
+            self.quits |= histories.is_some_and(|(own, now)| own.merge(now).is_err());
+        }
+    }
+
     /// Whether the session of `user` is new, or is known to be of this cluster.
     pub(crate) fn is_known_cluster(&self, user: &User) -> bool {
         user.history().is_none_or(|history| {

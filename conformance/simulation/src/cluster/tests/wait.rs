@@ -90,18 +90,36 @@ fn wait_without_writes_follows_what_happens_while_it_waits() {
 
 /// The first cluster has a later epoch than the second, so its write looks like one that is still under way.
 #[test]
-fn wait_reports_a_write_of_an_earlier_cluster_once_and_then_counts_again() {
+fn a_connection_of_an_earlier_cluster_fails_once_and_its_successor_counts_again() {
     let client = async |router| {
-        let connection = SharedConnection::open(router);
+        let [writer, waiter] = [(); 2].map(|()| SharedConnection::open(router));
         sleep(5 * SECOND).await;
-        assert_eq!(ask(&connection, "KATAKV LEVEL leader; SET a 1").await, "+OK +OK");
+        for connection in [&writer, &waiter] {
+            assert_eq!(ask(connection, "KATAKV LEVEL leader; SET a 1").await, "+OK +OK");
+        }
         sleep(10 * SECOND).await;
-        for (command, reply) in [
-            ("SET a 2", "+OK"),
-            ("WAIT 2 1000", "-LOST"),
-            ("WAIT 2 1000", ":1"),
-        ] {
-            expect(&connection, &[(command.to_owned(), reply)]).await;
+        expect(
+            &writer,
+            &[(
+                "SET a 2".to_owned(),
+                "-ERR the session belongs to another cluster",
+            )],
+        )
+        .await;
+        expect(&waiter, &[("WAIT 2 1000".to_owned(), "-LOST")]).await;
+        for closed in [writer, waiter] {
+            assert!(
+                closed
+                    .send("PING")
+                    .await
+                    .ok()
+                    .is_none_or(|reply| reply != ["+PONG"])
+            );
+        }
+        let successor = SharedConnection::open(router);
+        assert_eq!(ask(&successor, "KATAKV LEVEL leader; EXISTS a").await, "+OK :0");
+        for (command, reply) in [("SET a 2", "+OK"), ("WAIT 2 1000", ":1")] {
+            expect(&successor, &[(command.to_owned(), reply)]).await;
         }
     };
     run_beside(NODES, &[], client, |cluster| {
