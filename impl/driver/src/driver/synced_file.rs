@@ -5,11 +5,12 @@
 //!
 //! The node overwrites the file after each sync of the log, before it acts on that sync. It does not wait for the disk, so a
 //! power failure may leave an older position, or ruin the file. The position is therefore only a lower bound, and a file
-//! that cannot be read says nothing.
+//! that is ruined says nothing.
 
 use super::OpenError;
 use katakv_storage::disk::{File, Mode, directory, disk};
-use katakv_storage::wal::Lsn;
+use katakv_storage::wal::{Lsn, WalError};
+use std::io::ErrorKind;
 use std::path::Path;
 
 pub(super) const FILE: &str = "synced";
@@ -24,15 +25,19 @@ fn encode(Lsn(lsn): Lsn) -> Content {
     content
 }
 
-fn read(dir: &Path) -> Option<Lsn> {
-    let content = disk().read(&dir.join(FILE)).ok()?;
-    let lsn = Lsn(u64::from_le_bytes(*content.first_chunk()?));
-    (content == encode(lsn)).then_some(lsn)
+fn read(dir: &Path) -> Result<Option<Lsn>, WalError> {
+    let file = dir.join(FILE);
+    let content = match disk().read(&file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        content => content.map_err(WalError::io("read", &file))?,
+    };
+    let lsn = content.first_chunk().map(|bytes| Lsn(u64::from_le_bytes(*bytes)));
+    Ok(lsn.filter(|lsn| content == encode(*lsn)))
 }
 
 /// Fails if the log in `dir`, whose last record is `last`, has lost records that were synced.
 pub(super) fn check(dir: &Path, last: Lsn) -> Result<(), OpenError> {
-    match read(dir) {
+    match read(dir)? {
         Some(synced) if synced > last => Err(OpenError::ShortLog {
             log: dir.join("wal"),
             last,
@@ -92,5 +97,12 @@ mod tests {
             fs::write(&file, ruined).unwrap();
             check(dir.path(), Lsn(7)).unwrap();
         }
+    }
+
+    #[test]
+    fn a_read_error_does_not_switch_the_check_off() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join(FILE)).unwrap();
+        assert_matches!(check(dir.path(), Lsn(7)), Err(error) if !error.needs_rebuild());
     }
 }

@@ -179,29 +179,37 @@ fn list<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) 
     Box::pin(async move {
         let pattern = &words[1];
         check_pattern(pattern)?;
-        connection
-            .cover_once(async |connection, partitions| {
-                let (mut position, mut found) = (beginning(partitions), Vec::new());
-                while !position.partitions.is_empty() {
-                    let keys = page(
-                        connection,
-                        user,
-                        literal_prefix(pattern),
-                        &mut position,
-                        SCAN_KEYS_MAX,
-                        connection.reads,
-                    )
-                    .await?;
-                    let matching = matching(pattern, keys).await;
-                    connection.take_reply_memory(
-                        matching.iter().map(|key| key.len() + size_of::<Answer>()).sum(),
-                    )?;
-                    found.extend(matching.into_iter().map(Answer::Bytes));
-                }
-                Ok(Answer::List(found))
-            })
-            .await
+        let found = connection.cover_once(async |connection, partitions| {
+            keys_matching(connection, user, pattern, partitions).await
+        });
+        Ok(Answer::List(found.await?))
     })
+}
+
+async fn keys_matching(
+    connection: &mut Connection,
+    user: &User,
+    pattern: &Bytes,
+    partitions: VecDeque<Partition>,
+) -> Result<Vec<Answer>, Failure> {
+    let mut position = beginning(partitions);
+    let mut found = Vec::new();
+    while !position.partitions.is_empty() {
+        let prefix = literal_prefix(pattern);
+        let keys = page(
+            connection,
+            user,
+            prefix,
+            &mut position,
+            SCAN_KEYS_MAX,
+            connection.reads,
+        )
+        .await?;
+        let matching = matching(pattern, keys).await;
+        connection.take_reply_memory(matching.iter().map(|key| key.len() + size_of::<Answer>()).sum())?;
+        found.extend(matching.into_iter().map(Answer::Bytes));
+    }
+    Ok(found)
 }
 
 fn size<'a>(connection: &'a mut Connection, user: &'a User, _: &'a [Bytes]) -> AnswerFuture<'a> {
