@@ -99,7 +99,10 @@ async fn wait(
     };
     let mut pause = PAUSE_MIN;
     loop {
-        let followers = match wait.round().await {
+        let counted = wait.round().await;
+        // A cluster that was made anew may have other entries with the ids of these writes.
+        connection.check_history(user)?;
+        let followers = match counted {
             Ok(followers) => followers,
             // Only its leader could say more.
             Err(Error::Unavailable { .. }) => 0,

@@ -131,12 +131,29 @@ impl Connection {
         }
     }
 
+    /// Fails if the positions of this connection or of `user` are of a cluster that has been made anew since.
+    pub(crate) fn check_history(&self, user: &User) -> Result<(), Error> {
+        for own in [user, &self.user].into_iter().filter_map(User::history) {
+            self.gateway
+                .cluster
+                .history()
+                .map_or(Ok(own), |now| own.merge(now))?;
+        }
+        Ok(())
+    }
+
     /// Ends the connection after a failure, if the cluster was made anew since it began. All its commands would fail, and a
     /// pool replaces only a connection that is closed.
     pub(crate) fn end_if_of_earlier_cluster(&mut self, answers: &[Answer]) {
+        // Requests with tokens leave positions in the connection, too.
+        if self.is_shared && self.user.history().is_none() {
+            self.gateway
+                .cluster
+                .history()
+                .inspect(|now| self.user.bind_cluster(*now));
+        }
         if answers.iter().any(|answer| answer.has_failure(|_| true)) {
-            let histories = self.user.history().zip(self.gateway.cluster.history());
-            self.quits |= histories.is_some_and(|(own, now)| own.merge(now).is_err());
+            self.quits |= self.check_history(&self.user).is_err();
         }
     }
 

@@ -1,11 +1,13 @@
 //! With default settings, no history is replaced or rewound unnoticed.
 
 use crate::long_timeout;
+use crate::route::router::route_for_redis;
 use crate::support::cluster::{FOUNDERS, settled};
 use katakv::client::{ClusterId, Error, Session};
 use katakv_core::{AckLevel, NodeId};
 use katakv_testkit::cli::Cli;
 use katakv_testkit::nodes::Nodes;
+use katakv_testkit::redis_client::RedisClient;
 use katakv_testkit::samples::{self, files};
 use std::assert_matches;
 use std::collections::BTreeSet;
@@ -126,6 +128,30 @@ async fn tokens_and_cursors_are_refused_by_a_new_cluster_with_the_same_id() {
         client.get(&mut session, "{a}1").await,
         Err(Error::WrongCluster(_))
     );
+}
+
+#[tokio::test]
+async fn a_redis_connection_does_not_outlive_its_cluster() {
+    let mut nodes = settled().await;
+    let (_router, address) = route_for_redis(nodes.addresses).await;
+    let mut plain = RedisClient::connect(address).await;
+    let mut shared = RedisClient::connect(address).await;
+    assert_eq!(plain.ask("SET {a}1 v").await, "OK");
+    let token = plain.ask("KATAKV SESSION").await;
+    let written = shared.ask(&format!("KATAKV WITH {token} SET {{a}}2 v")).await;
+    assert!(written.contains("OK"), "{written}");
+
+    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    start_anew(&mut nodes, &FOUNDERS).await;
+    // The new log has every entry id that the connections know.
+    for _ in 0..10 {
+        nodes.put("{a}3", "v").await;
+    }
+    for (client, command) in [(&mut plain, "WAIT 1 20000"), (&mut shared, "GET {a}2")] {
+        let answer = client.ask(command).await;
+        assert!(answer.contains("made anew"), "{command}: {answer}");
+        assert!(!client.is_open().await, "{command}");
+    }
 }
 
 #[tokio::test]
