@@ -207,6 +207,12 @@ async fn apply(file: &Path, recreates: bool, client: &Client) -> Result<Code, Cl
                     }
                 }
             }
+            Reapplied::WaitsFor(first) => {
+                code = Code::Failed;
+                format!(
+                    "skipped, since it must follow {first}. Apply that one with --recreate, or remove its line from the file"
+                )
+            }
         };
         let operation = summary(&entry.payload);
         // The others are applied even if nobody reads on.

@@ -152,10 +152,13 @@ async fn a_lost_delete_neither_hides_a_later_one_nor_overtakes_a_lost_put() {
     };
     for is_delete_first in [true, false] {
         let mut reapply = Reapply::default();
-        for entry in entries(is_delete_first) {
-            let applied = reapply.apply(&client, &entry).await;
-            assert_matches!(applied, Ok(Reapplied::Changed { version: None, .. }), "{entry}");
-        }
+        let [first, second] = entries(is_delete_first);
+        let applied = reapply.apply(&client, &first).await;
+        assert_matches!(applied, Ok(Reapplied::Changed { version: None, .. }), "{first}");
+        assert_eq!(
+            reapply.apply(&client, &second).await,
+            Ok(Reapplied::WaitsFor(first.id))
+        );
     }
 }
 

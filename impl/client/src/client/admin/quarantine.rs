@@ -15,7 +15,7 @@ use katakv_core::{
 };
 use katakv_wire::session::Session;
 use katakv_wire::wire::{ClientReply, ClientRequest, Error, QuarantinePage};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// What became of an operation that was to be executed again.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,6 +31,8 @@ pub enum Reapplied {
         /// Its version; `None` if the key does not exist, and may have been deleted since the failover.
         version: Option<EntryId>,
     },
+    /// It was not, because it must come after this lost entry, which has one of its keys and may still be executed.
+    WaitsFor(EntryId),
 }
 
 /// Executes operations from a quarantine again, in their order.
@@ -40,8 +42,9 @@ pub struct Reapply {
     done: BTreeMap<(Partition, EntryId), EntryId>,
     /// For each key, the last of these entries that has named it.
     last_own: BTreeMap<Bytes, EntryId>,
-    /// The keys of the entries that were skipped, and that a run which `recreates` may still execute. Later entries must wait.
-    waiting: BTreeSet<Bytes>,
+    /// The keys of the entries that were skipped, and that a run which `recreates` may still execute, each with the first
+    /// such entry. Later entries must wait.
+    waiting: BTreeMap<Bytes, EntryId>,
     recreates: bool,
 }
 
@@ -70,15 +73,18 @@ impl Reapply {
             self.note_done(partition, lost, at);
             return Ok(Reapplied::DoneBefore(at));
         }
-        let reapplied = match ops.iter().map(Op::key).find(|key| self.waiting.contains(*key)) {
-            Some(key) => Reapplied::Changed {
-                key: key.clone(),
-                version: None,
-            },
-            None => self.execute(client, partition, lost).await?,
+        let (reapplied, first) = match ops.iter().find_map(|op| self.waiting.get(op.key())).copied() {
+            Some(first) => (Reapplied::WaitsFor(first), first),
+            None => (self.execute(client, partition, lost).await?, lost.id),
         };
-        if !self.recreates && matches!(reapplied, Reapplied::Changed { version: None, .. }) {
-            self.waiting.extend(ops.iter().map(Op::key).cloned());
+        if !self.recreates
+            && matches!(
+                reapplied,
+                Reapplied::Changed { version: None, .. } | Reapplied::WaitsFor(_)
+            )
+        {
+            self.waiting
+                .extend(ops.iter().map(|op| (op.key().clone(), first)));
         }
         Ok(reapplied)
     }
