@@ -72,6 +72,12 @@ pub enum OpenError {
         log.display()
     )]
     ShortLog { log: PathBuf, last: Lsn, synced: Lsn },
+    /// The file `synced` cannot be read. It holds no data.
+    #[error(
+        "cannot read {}: {source}. If that lasts, delete this file: it only serves to notice that the log has lost its end",
+        file.display()
+    )]
+    UnreadableSynced { file: PathBuf, source: io::Error },
     /// The directory is a copy, or was set aside. It lacks what the node has promised since.
     #[error(
         "{} is a copy of the directory where this node has run, or a rebuild has set it aside. It lacks every vote \

@@ -9,7 +9,7 @@
 
 use super::OpenError;
 use katakv_storage::disk::{File, Mode, directory, disk};
-use katakv_storage::wal::{Lsn, WalError};
+use katakv_storage::wal::Lsn;
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -25,11 +25,11 @@ fn encode(Lsn(lsn): Lsn) -> Content {
     content
 }
 
-fn read(dir: &Path) -> Result<Option<Lsn>, WalError> {
+fn read(dir: &Path) -> Result<Option<Lsn>, OpenError> {
     let file = dir.join(FILE);
     let content = match disk().read(&file) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        content => content.map_err(WalError::io("read", &file))?,
+        content => content.map_err(|source| OpenError::UnreadableSynced { file, source })?,
     };
     let lsn = content.first_chunk().map(|bytes| Lsn(u64::from_le_bytes(*bytes)));
     Ok(lsn.filter(|lsn| content == encode(*lsn)))
