@@ -2,7 +2,8 @@
 
 use super::Progress;
 use super::deadlines::Deadlines;
-use super::record::{INCOMPLETE, Record};
+use super::output::Output;
+use super::record::Record;
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
@@ -14,7 +15,8 @@ use katakv_core::{Bytes, Partition, Versioned};
 use katakv_wire::replacement::{self, Replacement};
 use katakv_wire::session::Session;
 use std::fs::{self, File};
-use std::io::{self, BufWriter, ErrorKind, Write};
+use std::io::{self, ErrorKind};
+use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 
 /// How many keys are read at a time.
@@ -48,20 +50,21 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
-    let (client, file) = (args.target.client(None)?, &args.file);
+    let file = &args.file;
     let failed = |error: io::Error| match error.kind() {
         ErrorKind::BrokenPipe => CliError::new(Code::NotReported, ""),
         _ => CliError::failed(format!("cannot write {}: {error}", file.display())),
     };
-    let write = async |to: &mut dyn Write| export(&client, &args.prefix, to, failed).await;
-    // Whoever reads the stream may not see the exit code.
-    let stream = async |to: &mut dyn Write| {
-        write(to)
-            .await
-            .inspect_err(|_| drop(writeln!(to, "{INCOMPLETE}")))
+    let write = async |to: &mut File| {
+        let mut output = Output::new(to);
+        let exported =
+            async { export(&args.target.client(None)?, &args.prefix, &mut output, failed).await }.await;
+        let ended = output.end(exported.is_ok());
+        exported.and_then(|progress| ended.map(|()| progress).map_err(failed))
     };
     let progress = if file == Path::new("-") {
-        stream(&mut io::stdout().lock()).await?
+        // `Stdout` would write whole lines.
+        write(&mut io::stdout().as_fd().try_clone_to_owned().map_err(failed)?.into()).await?
     } else if let Some(target) = file_behind(file).map_err(failed)? {
         let stopped = shutdown::requested_by_user()?;
         let mut replacement = Replacement::begin(&target, None).map_err(failed)?;
@@ -72,7 +75,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         replacement.finish().map_err(failed)?;
         progress
     } else {
-        stream(&mut File::create(file).map_err(failed)?).await?
+        write(&mut File::create(file).map_err(failed)?).await?
     };
     print::note(progress.text());
     Ok(Code::Ok)
@@ -99,10 +102,10 @@ fn file_behind(path: &Path) -> io::Result<Option<PathBuf>> {
 async fn export(
     client: &Client,
     prefix: &str,
-    to: &mut dyn Write,
+    output: &mut Output<&mut File>,
     failed: impl Fn(io::Error) -> CliError,
 ) -> Result<Progress, CliError> {
-    let (mut to, mut progress) = (BufWriter::with_capacity(64 << 10, to), Progress::new("exported"));
+    let mut progress = Progress::new("exported");
     // The session learns how far each leader is. From then on any replica may answer.
     let mut session = Session::default();
     for partition in Partition::all() {
@@ -135,13 +138,13 @@ async fn export(
         for items in page.items.chunks(READS_MAX) {
             let records = records(client, &session, deadlines.as_ref(), items).await?;
             for record in &records {
-                writeln!(to, "{}", record.to_line()).map_err(&failed)?;
+                output.add(record).map_err(&failed)?;
             }
             progress.add(records.len());
         }
         cursor = page.next;
         if cursor.is_none() {
-            return to.flush().map(|()| progress).map_err(failed);
+            return Ok(progress);
         }
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! - `record`: a key with its value and deadline, and its line of JSON
 //! - `export`, `import`: the commands
+//! - `output`: makes an export that has not ended unreadable
 //! - `deadlines`: spares an export a read of each key
 //! - `writer`: writes records to a cluster, many at a time
 //! - `redis`: reads those of a Redis server; `survey`: whether that has them all
@@ -9,6 +10,7 @@
 mod deadlines;
 pub(crate) mod export;
 pub(crate) mod import;
+mod output;
 pub(crate) mod record;
 mod redis;
 mod survey;

@@ -60,8 +60,10 @@ impl Record {
                 "it is no JSON object. Each line has one, such as {\"key\":\"a\",\"value\":\"1\"}".to_owned(),
             );
         }
-        let line: Line =
-            serde_json::from_str(text).map_err(|error| error.to_string().replace("line 1 ", ""))?;
+        let line: Line = serde_json::from_str(text).map_err(|error| match error.is_eof() {
+            true => "it ends within a record. Has the export been stopped?".to_owned(),
+            false => error.to_string().replace("line 1 ", ""),
+        })?;
         if let Some(deadline @ ..DEADLINE_MIN) = line.expires_ms {
             return Err(format!(
                 "`expires_ms` is a time in milliseconds since 1970, and {deadline} is too small for one"

@@ -11,8 +11,10 @@ use katakv_testkit::nodes::free_ports;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::io::Read;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::process::Stdio;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
@@ -142,6 +144,32 @@ async fn an_export_begins_where_the_leaders_are_and_replaces_its_file_only_when_
     cli.run(&format!("import {}", old.display()), 2)
         .await
         .notes("the export has failed here");
+}
+
+#[tokio::test]
+async fn an_export_that_is_killed_in_a_pipe_is_not_imported_as_a_whole() {
+    let (nodes, dir) = (settled().await, tempfile::tempdir().unwrap());
+    let file = dir.path().join("keys");
+    let import = format!("import {}", file.display());
+    // More than a pipe holds, so the export cannot end.
+    let line = |key| format!("{{\"key\":\"k{key}\",\"value\":\"{}\"}}\n", "v".repeat(1000));
+    fs::write(&file, String::from_iter((0..400).map(line))).unwrap();
+    nodes.cli().run(&import, 0).await;
+
+    let arguments = words(&format!("export --config {}", nodes.file().display()));
+    let mut export = katakv(&arguments).stdout(Stdio::piped()).spawn().unwrap();
+    let mut pipe = export.stdout.take().unwrap();
+    let mut exported = vec![0];
+    pipe.read_exact(&mut exported).unwrap();
+    export.kill().unwrap();
+    export.wait().unwrap();
+    pipe.read_to_end(&mut exported).unwrap();
+    fs::write(&file, exported).unwrap();
+    nodes
+        .cli()
+        .run(&import, 2)
+        .await
+        .notes("Has the export been stopped?");
 }
 
 /// The fake node's snapshot is of entry 0, and has no deadlines.
