@@ -98,7 +98,7 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
         }
     }
     let hosts = hosts(dir, wanted)?;
-    let processes = processes(wanted, &tokens);
+    let processes = processes(dir, wanted, &tokens);
     if let Some(name) = wanted
         .renew
         .iter()
@@ -161,9 +161,10 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
         }
         changed.extend(is_new.then(|| name.clone()));
     }
-    // Also of nodes that are not asked for this time.
-    let nodes = (0..IDS_MAX).map(|id| dir.join(format!("node{id}")));
-    for own in nodes.filter(|own| own.exists()).chain([dir.to_owned()]) {
+    let nodes = processes
+        .iter()
+        .filter(|(_, holder)| matches!(holder, Holder::Node(_)));
+    for own in nodes.map(|(name, _)| dir.join(name)).chain([dir.to_owned()]) {
         let file = own.join(TOKENS);
         // A node reads its files again when one of them has changed.
         if fs::read_to_string(&file).ok() != Some(tokens.text()) {
@@ -193,9 +194,12 @@ fn hosts(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
     Ok(hosts)
 }
 
-/// Every directory, and who it is for.
-fn processes(wanted: &Wanted, tokens: &Tokens) -> Vec<(String, Holder)> {
-    let nodes = (0..wanted.nodes).map(|id| (format!("node{id}"), Holder::Node(NodeId(id))));
+/// Every directory in `dir` that exists or is wanted, and who it is for.
+fn processes(dir: &Path, wanted: &Wanted, tokens: &Tokens) -> Vec<(String, Holder)> {
+    let nodes = (0..IDS_MAX).filter_map(|id| {
+        let (name, id) = (format!("node{id}"), u8::try_from(id).ok()?);
+        (id < wanted.nodes || dir.join(&name).exists()).then_some((name, Holder::Node(NodeId(id))))
+    });
     let mut processes: Vec<(String, Holder)> = nodes.collect();
     processes.push(("router".to_owned(), Holder::Router));
     let always = Role::ALL.map(|role| (role.to_string(), role));

@@ -164,3 +164,19 @@ fn all_certificates_are_renewed_at_once_and_have_what_strict_verification_needs(
     });
     assert_ne!(issuers[0], issuers[1]);
 }
+
+#[test]
+fn a_renewal_covers_the_nodes_that_an_earlier_run_has_added() {
+    let dir = tempfile::tempdir().unwrap();
+    let five = Wanted {
+        nodes: 5,
+        ..wanted(&[])
+    };
+    issue(dir.path(), &five).unwrap();
+    assert_eq!(issue(dir.path(), &wanted(&["node4"])).unwrap(), ["node4"]);
+    let renewed = issue(dir.path(), &wanted(&["*"])).unwrap();
+    assert_eq!(
+        renewed[..6],
+        ["node0", "node1", "node2", "node3", "node4", "router"]
+    );
+}
