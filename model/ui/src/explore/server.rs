@@ -17,7 +17,7 @@ use serde_json::json;
 use stateright::Model;
 use std::collections::HashMap;
 use std::fmt::Debug;
-use std::hash::Hash;
+use std::hash::{BuildHasher, Hash, RandomState};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
@@ -120,7 +120,7 @@ impl<F: FnOnce(&str)> Server<F> {
         } = self;
         let no_port = |error| ExploreError::Port(port, error);
         let server = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(no_port)?;
-        let free = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
+        let free = TcpListener::bind(&hidden_addresses()[..]).and_then(|listener| listener.local_addr());
         let stateright = free.map_err(no_port)?;
         // Our model keeps the limit itself. Stateright's own limit would leave the last states unjudged.
         let target = if ours.is_some() { 0 } else { states_max };
@@ -159,6 +159,14 @@ impl<F: FnOnce(&str)> Server<F> {
                     }
                 },
             });
+/// Where Stateright's server may listen. It checks neither `Host` nor `Origin`, so it gets a random loopback address, which a web
+/// page cannot guess. macOS has only the second one.
+fn hidden_addresses() -> [SocketAddr; 2] {
+    let [first, second, third, ..] = RandomState::new().hash_one(()).to_le_bytes();
+    let random = Ipv4Addr::new(127, first.clamp(1, 254), second, third);
+    [random, Ipv4Addr::LOCALHOST].map(|address| (address, 0).into())
+}
+
         }
         Ok(())
     }
