@@ -1,10 +1,7 @@
 //! `katakv-conformance`; see the library for what it does.
 
+use katakv_allocator as _;
 use std::process::ExitCode;
-
-/// Faster than the allocator of the system.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     katakv_conformance::cli::main()

@@ -7,6 +7,4 @@ mod replay;
 #[path = "../support/programs.rs"]
 mod programs;
 
-/// As in the program: searches are faster than with the allocator of the system.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use katakv_allocator as _;

@@ -5,11 +5,7 @@ mod cli;
 
 use std::process::ExitCode;
 
-/// Faster than the allocator of the system.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 fn main() -> ExitCode {
-    katakv_model_search::watchdog::release_memory_with(|| mimalloc::collect(true));
+    katakv_model_search::watchdog::release_memory_with(|| katakv_allocator::collect(true));
     cli::run()
 }

@@ -29,6 +29,7 @@ mod phrases;
 mod playing;
 
 use katakv_core::Sound;
+use katakv_allocator as _;
 use katakv_model::question::{Answer, Question};
 use katakv_model_actors::actors::Actors;
 use katakv_model_actors::{Scope, State, System, scopes};
@@ -41,10 +42,6 @@ use katakv_model_ui::diagram;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
-
-/// As in the program: searches are faster than with the allocator of the system.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const COUNTEREXAMPLE: &str = include_str!("../../../../specs/traces/mutants/vote-not-persisted.trace");
 

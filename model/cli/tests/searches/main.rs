@@ -23,6 +23,4 @@ mod mixing;
 #[path = "../support/program.rs"]
 mod program;
 
-/// As in the program: searches are faster than with the allocator of the system.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use katakv_allocator as _;

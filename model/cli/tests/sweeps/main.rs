@@ -37,11 +37,8 @@ mod playing;
 #[path = "../support/program.rs"]
 mod program;
 
+use katakv_allocator as _;
 use katakv_model_actors::Scope;
-
-/// As in the program: searches are faster than with the allocator of the system.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn scope(name: &str) -> Scope {
     katakv_model_actors::scopes::chosen(name, "").expect("it is a scope")
