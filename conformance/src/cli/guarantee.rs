@@ -50,19 +50,13 @@ fn cell(verdict: Verdict, is_violated: bool, states: &str) -> String {
 
 /// Checks safety and liveness exhaustively, and reports them together with the model of the `serving` rules and the
 /// `replayed` tests.
-///
-/// `--long` searches every scope as Stateright actors. The short run does so only for the scope with a server's
-/// settings, and otherwise uses the plain model, which has the same states and is twice as fast.
 pub fn check(
     guarantee: &Guarantee,
-    is_long: bool,
     serving: Option<&Searched>,
     replayed: Part,
     report: &mut Report,
 ) -> (Part, Verdicts) {
-    let scopes = guarantee.all_scopes();
-    model::search(&scopes[..1], true, report, false);
-    model::search(&scopes[1..], is_long, report, false);
+    model::search(&guarantee.all_scopes(), report, false);
     let safety = GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Sound);
     let states: usize = safety.scopes.iter().map(|report| report.unique).sum();
     let summary = if safety.verdict() == Verdict::Holds {
@@ -183,7 +177,7 @@ mod tests {
         let tests = generated::named(Some(&guarantee), "a read passes a stale follower", false).unwrap();
         let replayed = || generated::replay(&tests, data_dir.path()).unwrap();
         let report = &mut Report::default();
-        let (mut part, verdicts) = check(&guarantee, false, None, replayed(), report);
+        let (mut part, verdicts) = check(&guarantee, None, replayed(), report);
         assert!(verdicts.safety.starts_with("holds in ") && verdicts.liveness.starts_with("holds in "));
         assert_eq!(verdicts.tests, format!("{} tests pass", tests.len()));
         assert!(part.holds, "{}", part.text);
@@ -194,7 +188,7 @@ mod tests {
             holds: false,
             ..replayed()
         };
-        let (diverged, of_diverged) = check(&guarantee, false, None, diverged, report);
+        let (diverged, of_diverged) = check(&guarantee, None, diverged, report);
         assert!(!diverged.holds);
         assert_eq!(
             [&of_diverged.safety, &of_diverged.tests],
@@ -209,7 +203,6 @@ mod tests {
             let outcome = subject.check(Some(mutant), &mut |_| {});
             let (part, row) = check(
                 &guarantee,
-                false,
                 Some(&Searched { subject, outcome }),
                 replayed(),
                 report,
@@ -221,7 +214,7 @@ mod tests {
             properties: &["linearizable"],
             ..guarantee
         };
-        let (unexercised, verdicts) = check(&unexercised, false, None, replayed(), report);
+        let (unexercised, verdicts) = check(&unexercised, None, replayed(), report);
         assert_eq!(verdicts.safety, "NOT SHOWN");
         assert!(!unexercised.holds);
         assert!(

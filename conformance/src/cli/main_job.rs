@@ -53,7 +53,6 @@ const NO_PROOF: &str = "the proof for every size, because z3 is not installed";
 impl Runner {
     /// Runs the generated tests of `guarantee`, and checks it in the model.
     fn guarantee(&mut self, guarantee: &Guarantee, data_dir: &Path) {
-        let is_long = self.flags.all;
         let task = Task {
             left_out: Some(guarantee::LEFT_OUT.to_owned()),
             ..Task::exhaustive(guarantee.name, guarantee.says)
@@ -61,13 +60,8 @@ impl Runner {
         let mut row = Verdicts::unknown(guarantee.name);
         self.run(task, |report| {
             let replayed = generated::replay(&katakv_replay::generated::of(guarantee), data_dir)?;
-            let (part, verdicts) = guarantee::check(
-                guarantee,
-                is_long,
-                serving::search(guarantee).as_ref(),
-                replayed,
-                report,
-            );
+            let (part, verdicts) =
+                guarantee::check(guarantee, serving::search(guarantee).as_ref(), replayed, report);
             row = verdicts;
             Ok(part)
         });

@@ -18,15 +18,12 @@ use serde_json::json;
 
 /// Searches those of `scopes` that `report` has no result for, and adds the results to it. With `verbose`, prints
 /// the line of each scope as soon as it is done.
-pub fn search(scopes: &[Scope], actors: bool, report: &mut Report, verbose: bool) {
+pub fn search(scopes: &[Scope], report: &mut Report, verbose: bool) {
     let is_new = |scope: &Scope| report.checked.iter().all(|known| known.scope.name != scope.name);
     let scopes = Vec::from_iter(scopes.iter().copied().filter(is_new));
     let reports = live_check::check(
         &scopes,
-        SearchOptions {
-            actors,
-            ..SearchOptions::with_threads(threads())
-        },
+        SearchOptions::with_threads(threads()),
         |scope, stage| report.sample(scope, stage),
         |report| {
             if verbose {
@@ -49,7 +46,7 @@ pub fn check(
         say(table::scope_titles());
         report.checked.iter().map(table::scope).for_each(say);
     }
-    search(scopes, false, report, verbose);
+    search(scopes, report, verbose);
     let reports = &report.checked;
     let part = Part {
         text: format!(

@@ -165,7 +165,11 @@ fn changes_only_answers(trace: &Trace) -> bool {
     };
     let replicas = |trace: &Trace| {
         let states = trace.replay(&trace.system().ok()?).ok()?;
-        Some(Vec::from_iter(states.into_iter().map(|state| state.replicas)))
+        Some(Vec::from_iter(
+            states
+                .into_iter()
+                .map(|state| state.replicas().map(std::sync::Arc::clone)),
+        ))
     };
     // Also exempt the traces that have a client. The mutants of the client have their own test,
     // `the_real_client_diverges_from_every_mutant_of_the_client`.

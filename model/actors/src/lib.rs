@@ -10,11 +10,11 @@
 //! |---|---|
 //! | [`process`] | Ctrl-C, memory figures, text |
 //! | [`world`] | replicas, disks, the network, clients, the router, and the ledger |
-//! | [`system`] | a scope with its rules; actions and steps |
+//! | [`actors`] | replicas, clients and the router as Stateright actors |
+//! | [`system`] | a scope with its rules; states, actions and steps |
 //! | [`properties`] | what must hold in every state, and the witnesses: what must happen somewhere |
 //! | [`transitions`] | what can happen next, and which state it leads to |
 //! | [`model`] | the system as a Stateright `Model` |
-//! | [`actors`] | replicas, clients and the router as Stateright actors |
 //! | [`scopes`] | the bounded worlds that are searched |
 //! | `releases` | the models of earlier releases, for their stored traces |
 //! | [`words`] | states, steps and messages in words |
@@ -35,8 +35,9 @@ pub mod world;
 
 pub use system::System;
 pub use system::action::{Action, Wish};
-pub use system::step::Transition;
-pub use system::step_cache::ReplicaStep;
+pub use system::additions::Reduction;
+pub use system::state::State;
+pub use system::step::{Step, Transition};
 pub use world::client::{CLIENT, Client, SECOND_CLIENT, Script};
 pub use world::disk::Disk;
 pub use world::history::History;
@@ -51,4 +52,3 @@ pub use world::router::Router;
 pub use world::scope::{Disks, Scope, Stage, Start, Stop};
 pub use world::scope_set::ScopeSet;
 pub use world::start::first_start_id;
-pub use world::state::State;

@@ -1,37 +1,17 @@
-//! The system as a Stateright [`Model`].
+//! The system as a Stateright [`Model`]. It wraps the [`ActorModel`](stateright::actor::ActorModel) of the
+//! [actors](crate::actors), and adds what that lacks:
+//!
+//! - **budgets**, without which there would be no end of states: [`System::enabled`];
+//! - **disks that lose records**, and other events that are neither a message nor a timer: [`System::perform`];
+//! - **a history** of what clients were answered: the [`Ledger`](crate::Ledger);
+//! - **reductions**: see [`Reduction`](crate::Reduction).
 
-use crate::properties::{self, witnesses};
+use crate::properties::witnesses;
 use crate::system::System;
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::system::step::Step;
-use crate::world::state::State;
 use stateright::{Model, Property};
-use std::fmt::Debug;
-use std::hash::Hash;
-
-/// A Stateright model of a [`System`]: the system itself, or its actors.
-pub trait SystemModel:
-    Model<Action = Action, State: Clone + Debug + PartialEq + Hash + Send + Sync + 'static>
-    + Send
-    + Sync
-    + 'static
-{
-    /// The scope, the rules, and what a search observes.
-    fn system(&self) -> &System;
-
-    /// A state as properties see it.
-    fn view(state: &Self::State) -> &State;
-}
-
-impl SystemModel for System {
-    fn system(&self) -> &System {
-        self
-    }
-
-    fn view(state: &State) -> &State {
-        state
-    }
-}
 
 impl Model for System {
     type State = State;
@@ -44,9 +24,9 @@ impl Model for System {
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         if self.observed.expands() {
             self.enabled(state, actions);
-            self.watchers
-                .iter()
-                .for_each(|watcher| watcher.reached(self, state, actions));
+            for watcher in &self.watchers {
+                watcher.reached(self, state, actions);
+            }
         }
     }
 
@@ -56,8 +36,9 @@ impl Model for System {
             .iter()
             .find_map(|watcher| watcher.computed(state, &action));
         let mut transition = computed.or_else(|| self.perform(state, &action))?;
-        self.judge(&mut transition.state, Some((state, &action)))
-            .then_some(())?;
+        if !self.judge(&mut transition.state, Some((state, &action))) {
+            return None;
+        }
         let step = Step {
             before: state,
             action: &action,
@@ -68,17 +49,12 @@ impl Model for System {
     }
 
     fn properties(&self) -> Vec<Property<System>> {
-        listed()
+        let mut properties = self.listed().properties();
+        properties.extend(self.additions.properties.iter().cloned());
+        properties
     }
 
     fn format_action(&self, action: &Action) -> String {
         action.to_string()
     }
-}
-
-/// One property that holds where all do, which is fastest. `Observed` knows which of them was violated. For the guarantees,
-/// `model/search/src/named.rs` gives Stateright the properties by name.
-pub(crate) fn listed<M: SystemModel>() -> Vec<Property<M>> {
-    let holds = |model: &M, state: &M::State| properties::observe(model.system(), M::view(state)) == 0;
-    vec![Property::always("every property holds", holds)]
 }

@@ -23,35 +23,34 @@ impl System {
             name,
             ..scopes::with_former_bounds(self.scope, name)
         };
-        System {
-            repeats_writes: true,
-            checks_refinement: self.checks_refinement,
-            ..self.alike(scope, self.rules)
-        }
+        let mut former = self
+            .alike(scope, self.rules)
+            .with_refinement_if(self.checks_refinement);
+        former.release.repeats_writes = true;
+        former
     }
 
     /// The same system with the crashes that the model of 0.6.0 allows.
     fn with_former_crashes(self) -> System {
-        System {
-            has_former_crashes: true,
-            ..self.with_former_scope()
-        }
+        let mut former = self.with_former_scope();
+        former.release.has_former_crashes = true;
+        former
     }
 
     /// The same system with replicas that start as in the model of 0.4.0.
     fn with_former_starts(self) -> System {
-        System {
-            starts: Starts::former(&self.scope, true),
-            ..self.with_former_crashes()
-        }
+        let starts = Starts::former(&self.scope, true);
+        let mut former = self.with_former_crashes();
+        former.release.starts = starts;
+        former
     }
 
     /// The same system with the nodes of 0.3.0.
     fn with_former_nodes(self) -> System {
-        System {
-            starts: Starts::former(&self.scope, false),
-            has_former_nodes: true,
-            ..self.with_former_crashes()
-        }
+        let starts = Starts::former(&self.scope, false);
+        let mut former = self.with_former_crashes();
+        former.release.starts = starts;
+        former.release.has_former_nodes = true;
+        former
     }
 }

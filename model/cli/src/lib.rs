@@ -1,19 +1,18 @@
-//! The questions that a user asks `katakv-model`, the model checker of KataKV: [`expression`] compiles a condition in CEL, and
-//! [`question`] searches for a state that meets it. The program and the Explorer's single file share them.
+//! The model checker of KataKV as a library. A [`Scope`] bounds a world of three replicas, their disks, a network and clients. A
+//! [`System`] is a scope with the rules of the protocol, and is a Stateright `Model`. `specs/library.md` has an example.
 //!
-//! The model itself is in `katakv_model_actors`, and its searches are in `katakv_model_search`. A `Scope` bounds a world of
-//! three replicas, their disks, a network and clients. A `System` is a scope with the rules of the protocol, and a search
-//! visits every state of it:
-//!
-//! ```
-//! use katakv_core::Sound;
-//! use katakv_model_actors::{System, scopes};
-//! use katakv_model_search::check;
-//!
-//! let tiny = scopes::find("tiny").unwrap();
-//! let report = check::exhaust(System::new(tiny, &Sound), 1, |_| {});
-//! assert!(report.passes());
-//! ```
+//! The program and the Explorer's single file also share two modules: [`expression`] compiles a condition in CEL, and
+//! [`question`] searches for a state that meets it.
 
+#[cfg(not(target_family = "wasm"))]
+mod explore;
 pub mod expression;
 pub mod question;
+
+#[cfg(not(target_family = "wasm"))]
+pub use explore::explore;
+pub use katakv_model_actors::{Action, Msg, Reduction, Scope, State, Step, System, scopes};
+
+#[cfg(doctest)]
+#[doc = include_str!("../../../specs/library.md")]
+struct Manual;

@@ -4,12 +4,10 @@
 pub use crate::options::SearchOptions;
 pub use crate::progress::{Progress, Stage};
 pub use crate::scope_report::{ScopeReport, Verdict};
-pub use katakv_model_actors::model::SystemModel;
 
 use crate::coverage::Coverage;
 use crate::exhaustive::Exhaustive;
 use crate::find::{self, Answer};
-use crate::named::Named;
 use crate::own::{self, Own};
 use crate::progress::{POLL, is_out_of_memory};
 use crate::random_walks::{self};
@@ -18,14 +16,14 @@ use crate::recoverability::{self, Drains, Recoverability};
 use crate::scenarios::WHOLE_DESIGN;
 use crate::{shortest, shrink};
 use katakv_core::Sound;
-use katakv_model_actors::actors::Actors;
 use katakv_model_actors::process::{interrupt, memory};
+use katakv_model_actors::properties::listed::Listed;
 use katakv_model_actors::properties::{self, subjects, witnesses};
 use katakv_model_actors::scopes::GUARANTEES;
 use katakv_model_actors::{DynRules, Scope, ScopeSet, State, System};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::Trace;
-use stateright::{Checker, Expectation};
+use stateright::{Checker, Expectation, Model};
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 use std::thread;
@@ -85,13 +83,13 @@ pub fn run_system(system: System, options: SearchOptions, progress: impl FnMut(S
 /// `afterwards`: the same system with the user's constraints, but without the user's properties.
 fn search_and_explain(
     mut system: System,
-    mut afterwards: System,
+    afterwards: System,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
 ) -> ScopeReport {
     let scope = system.scope;
-    afterwards.checks_refinement = system.checks_refinement;
-    if scope.set == ScopeSet::Deep && !options.actors {
+    let mut afterwards = afterwards.with_refinement_if(system.checks_refinement());
+    if scope.set == ScopeSet::Deep && !options.exhausts_deep_scopes {
         let mut report = walk(&system, options, |so_far| progress(Stage::Search(so_far)));
         if let Some(trace) = &mut report.counterexample {
             shrink_violation(&afterwards, trace);
@@ -102,11 +100,7 @@ fn search_and_explain(
     if let Some(drains) = &drains {
         system.watchers.push(Box::new(drains.clone()));
     }
-    let search_progress = |so_far| progress(Stage::Search(so_far));
-    let mut report = match options.actors {
-        true => exhaust(named_actors(system), options.threads, search_progress),
-        false => exhaust(system, options.threads, search_progress),
-    };
+    let mut report = exhaust(system, options.threads, |so_far| progress(Stage::Search(so_far)));
     let recovery = drains.filter(|_| report.exhausted).and_then(|drains| {
         let began = Instant::now();
         let recovery = drains.all_recover(&afterwards, || !must_end(&scope, began));
@@ -126,13 +120,6 @@ fn search_and_explain(
         report.recovery = Some(recovery);
     }
     report
-}
-
-/// The actors of `system`, with the properties of its scope's guarantees by name.
-fn named_actors(system: System) -> Named<Actors> {
-    let guarantees = GUARANTEES.iter().filter(|it| it.has(&system.scope));
-    let names = Vec::from_iter(guarantees.flat_map(|it| it.properties).copied());
-    Named::new(Actors::new(system), &names)
 }
 
 /// The scope of the whole design must show its scenario, like a witness. Other bounds and constraints lift both.
@@ -225,20 +212,22 @@ pub fn walk(system: &System, options: SearchOptions, progress: impl FnMut(Progre
     }
 }
 
-/// Searches every state of a model, unless a limit of its scope or a violated property ends the search.
-pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMut(Progress)) -> ScopeReport {
-    let stop = model.system().scope.stop;
+/// Searches every state of a system, unless a limit of its scope or a violated property ends the search.
+pub fn exhaust(system: System, threads: usize, mut progress: impl FnMut(Progress)) -> ScopeReport {
+    let stop = system.scope.stop;
     let started = Instant::now();
     let mut memory_mib = memory::resident_mib();
-    model
-        .system()
-        .observed
-        .expanded_max
-        .get_or_init(|| stop.states_max);
-    let checker = model.checker().threads(threads).spawn_dfs();
+    system.observed.expanded_max.get_or_init(|| stop.states_max);
+    system.observed.ends_at_violation.store(true, Ordering::Relaxed);
+    // The report names each violated property itself, so Stateright needs only the guarantees.
+    let guarantees = GUARANTEES
+        .iter()
+        .map(|it| (it.name, properties::bits(it.properties)));
+    let listed = Listed::of_groups(&system, guarantees);
+    let checker = system.with_listed(listed).checker().threads(threads).spawn_dfs();
     while !checker.is_done() {
         thread::sleep(POLL.min(started.elapsed() / 64));
-        let observed = &checker.model().system().observed;
+        let observed = &checker.model().observed;
         let expanded = observed.expanded.load(Ordering::Relaxed);
         let unique = checker.unique_state_count();
         let so_far = Progress {
@@ -257,7 +246,7 @@ pub fn exhaust<M: SystemModel>(model: M, threads: usize, mut progress: impl FnMu
         progress(so_far);
     }
     let checker = checker.join();
-    let system = checker.model().system();
+    let system = checker.model();
     let report = report(system, started);
     let unique = checker.unique_state_count();
     let expanded = system.observed.expanded.load(Ordering::Relaxed);
@@ -287,7 +276,7 @@ fn report(system: &System, started: Instant) -> ScopeReport {
     let witnessed = system.observed.witnessed.bits();
     let shown = witnesses::names(witnessed);
     let mut exercised = subjects::properties(system.observed.subjects.bits());
-    exercised.retain(|property| system.observed.vouches_for(property));
+    exercised.retain(|property| system.vouches_for(property));
     let must_show = system.scope.shows.iter().copied();
     ScopeReport {
         scope: system.scope,

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `check` | searches scopes, exhaustively or by random walks, and reports the result |
 //! | `options`, `progress`, `scope_report` | how to search; how far a search is; what it has found |
-//! | `named` | gives Stateright the properties and witnesses by name |
+//! | `explored` | the limits of the search that Stateright's Explorer runs |
 //! | `reached` | how much of each bound a search has used |
 //! | `exhaustive` | the evidence that a search has left nothing out |
 //! | `shortest` | breadth-first search for the shortest path to a state |
@@ -38,6 +38,7 @@ pub mod distinct;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod edge_class;
 mod exhaustive;
+pub mod explored;
 pub mod find;
 #[allow(missing_docs, reason = "for the conformance suite alone")]
 pub mod graph;
@@ -46,7 +47,6 @@ pub mod liveness;
 pub mod matrix;
 pub mod mix;
 pub mod mutant_search;
-pub mod named;
 mod options;
 pub mod outline;
 pub mod own;

@@ -5,8 +5,8 @@
 pub struct SearchOptions {
     /// Threads to search with.
     pub threads: usize,
-    /// Whether to search the Stateright actors instead of the faster model.
-    pub actors: bool,
+    /// Whether the scopes of the set `deep` get an exhaustive search too, and no random walks.
+    pub exhausts_deep_scopes: bool,
     /// Whether to note what the search covers.
     pub coverage: bool,
     /// The seed of random walks.

@@ -33,10 +33,7 @@ pub fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] 
         (
             "client.writes",
             scope.client.map_or(0, |script| script.writes.len() as u8),
-            state
-                .client
-                .as_ref()
-                .map_or(0, |client| client.sent_writes() as u8),
+            state.client().map_or(0, |client| client.sent_writes() as u8),
         ),
         (
             "client.reads",
@@ -73,7 +70,7 @@ pub fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] 
         (
             "handovers",
             scope.handovers,
-            state.client.as_ref().map_or(0, |client| client.handovers),
+            state.client().map_or(0, |client| client.handovers),
         ),
     ]
 }
@@ -131,12 +128,20 @@ impl Watcher for Spent {
     }
 
     fn admits(&self, system: &System, state: &mut State, arrival: Arrival<'_>) -> bool {
-        self.note_budgets(&system.scope, state);
-        if let Some((before, action)) = arrival
-            && let Some((old, new)) = before.find(action.node()).zip(state.find(action.node()))
-            && new.node().commit() > old.node().commit()
+        let Some((before, action)) = arrival else {
+            self.note_budgets(&system.scope, state);
+            return true;
+        };
+        let nodes = before.find(action.node()).zip(state.find(action.node()));
+        let nodes = nodes.map(|(old, new)| (old.node(), new.node()));
+        // Only epochs are spent without a change of the ledger.
+        if !Arc::ptr_eq(&before.ledger, &state.ledger)
+            || nodes.is_some_and(|(old, new)| new.epoch() > old.epoch())
         {
-            self.note_commits(state, new.node());
+            self.note_budgets(&system.scope, state);
+        }
+        if let Some((_, new)) = nodes.filter(|(old, new)| new.commit() > old.commit()) {
+            self.note_commits(state, new);
         }
         true
     }

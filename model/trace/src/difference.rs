@@ -215,7 +215,7 @@ impl Phrases {
                     );
                 }
             }
-            if let Some(router) = &state.router {
+            if let Some(router) = state.router() {
                 let leader = router.directory.leader().map(|leader| leader.to_string());
                 self.add(
                     "router",

@@ -33,7 +33,7 @@ impl Trace {
             };
             let mut variables: Map<_, _> = facts::NAMES.into_iter().map(fact).collect();
             variables.insert("#meta".to_owned(), json!({"index": index}));
-            let in_flight = state.network.envelopes().map(ToString::to_string);
+            let in_flight = state.network().envelopes().map(ToString::to_string);
             variables.insert(MESSAGES.to_owned(), in_flight.collect());
             variables.insert(ACTION.to_owned(), Value::String(step));
             variables

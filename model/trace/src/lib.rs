@@ -11,6 +11,7 @@
 //! | `description.rs` | a step in words, made of `wording.rs`, `outcome.rs`, `decision.rs` and `denial.rs` |
 //! | `earlier.rs`, `grid.rs` | further comments: a step's causes, and the logs |
 //! | `json.rs` | a trace as JSON, also of an older release |
+//! | `own_model.rs` | a name for the model of a user of the library |
 //!
 //! As JSON, traces are what the conformance suite replays, and what a counterexample is saved as.
 
@@ -28,6 +29,7 @@ mod grid;
 mod itf;
 mod json;
 mod outcome;
+pub mod own_model;
 mod text;
 mod unreadable;
 mod wording;
@@ -86,6 +88,11 @@ impl Trace {
     /// The system that the trace is of. If the trace is possible only in the model of an earlier release, it is that one.
     pub fn system(&self) -> Result<System, ReplayError> {
         let scope = scopes::find(&self.scope).ok_or_else(|| ReplayError::UnknownScope(self.scope.clone()))?;
+        if let Some(own) = self.mutant.as_deref().and_then(own_model::find) {
+            return Ok(own
+                .alike(scope, own.rules)
+                .with_refinement_if(own.checks_refinement()));
+        }
         let find =
             |name: &String| mutants::find(name).ok_or_else(|| ReplayError::UnknownMutant(name.clone()));
         let mutant = self.mutant.as_ref().map(find).transpose()?;

@@ -313,7 +313,7 @@ fn at_client(action: &Action, before: &State, after: &State) -> Vec<String> {
             phrases.push("learns that its write is LOST".to_owned());
         }
     }
-    let [old, new] = [before, after].map(|state| state.router.as_ref()?.directory.leader());
+    let [old, new] = [before, after].map(|state| state.router()?.directory.leader());
     if old != new {
         let is_router = matches!(action, Action::NotifyRouter { .. } | Action::ResetRouter);
         let verb = if is_router {

@@ -200,6 +200,14 @@ PARTS = (
         seconds=500,
     ),
     Part(
+        "library",
+        "the program of specs/library.md, outside the workspace",
+        "computing",
+        (".ci/library",),
+        paths=r"specs/library\.md|model/cli/(Cargo\.toml|src/(lib|explore)\.rs)|model/actors/src/system/additions\.rs|\.ci/library",
+        seconds=150,
+    ),
+    Part(
         "node",
         "the replica in Python passes every case of the suite",
         "computing",

@@ -20,6 +20,7 @@ OTHERS = {
     "redis",
     "golden",
     "explorer",
+    "library",
     "node",
     "libraries",
     "cvc5",

@@ -86,7 +86,7 @@ fn event(system: &System, name: NodeId, before: &State, action: &Action, after: 
         _ if old == new => None,
         Action::ClientRequest { .. } if new.awaited != old.awaited => {
             after
-                .network
+                .network()
                 .envelopes()
                 .find_map(|envelope| match &envelope.msg {
                     Msg::Request(request) if Some(request.id) == new.awaited => {

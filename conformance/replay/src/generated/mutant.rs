@@ -101,7 +101,7 @@ impl Contrast {
             );
         }
         let requests = |state: &State| {
-            let in_flight = state.network.envelopes().map(|envelope| envelope.msg.clone());
+            let in_flight = state.network().envelopes().map(|envelope| envelope.msg.clone());
             Vec::from_iter(in_flight.filter(|msg| matches!(msg, Msg::Request(_))))
         };
         let (one, other) = (&sound.state, &wrong.state);
@@ -111,7 +111,7 @@ impl Contrast {
                 .zip(other.all())
                 .any(|(one, other)| one.node() != other.node())
             || one.clients().ne(other.clients())
-            || one.router != other.router
+            || one.router() != other.router()
             || requests(one) != requests(other)
     }
 

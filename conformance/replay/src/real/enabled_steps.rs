@@ -253,7 +253,7 @@ fn any_crash(node: NodeId, keep: u8) -> Action {
 /// What a client may send to one node, it may send to every node that serves, and to no other.
 fn add_chosen_writes(left: &Scope, nodes: &[RealNode], enabled: &[Action], steps: &mut Vec<Action>) {
     // In a sandbox, the player's writes follow those of a client actor, outside the budget.
-    let has_late_writes = left.writes == 0 && left.has_writing_client() && left.is_sandbox();
+    let has_late_writes = left.writes == 0 && left.has_writing_client() && left.sandbox;
     let replicas = nodes.iter().map(|real| real.replica());
     for replica in replicas.filter(|replica| replica.serving()) {
         let id = replica.id();

@@ -88,9 +88,9 @@ impl Requests {
 impl Servers<'_> {
     /// A client actor has sent something to `node`, which has led to `state`. The actor's session must send the same request.
     pub(super) fn prepare_request(&mut self, node: NodeId, state: &State) -> anyhow::Result<()> {
-        let awaited = state.client.as_ref().and_then(|client| client.awaited);
+        let awaited = state.client().and_then(|client| client.awaited);
         let request = state
-            .network
+            .network()
             .envelopes()
             .find_map(|envelope| match &envelope.msg {
                 Msg::Request(request) if Some(request.id) == awaited && state.find(node).is_some() => {
@@ -180,7 +180,7 @@ impl Servers<'_> {
             real.push(format!("to request {}: {}", id.0, describe_reply(&reply)));
             // The actor's replies wait for a step of their own.
             if let ClientReply::Partition(response) = reply
-                && self.system.sender_of(id) != Some(CLIENT)
+                && self.system.scope.sender_of(id) != Some(CLIENT)
             {
                 gate.reply(&self.cluster, call, response.reply);
             }

@@ -179,7 +179,7 @@ fn no_guarantee_holds_whose_property_a_later_part_has_found_violated() {
         job.withdraw_violated_guarantees();
         Vec::from_iter(job.guarantees.iter().map(|row| row.safety.clone()))
     };
-    model::search(&[Scope::BASE], false, &mut job.report, false);
+    model::search(&[Scope::BASE], &mut job.report, false);
     assert_eq!(safety(&mut job), ["holds"; 3]);
     job.report.checked[0].violated = vec!["exactly once", "log matching"];
     assert_eq!(safety(&mut job), ["VIOLATED in base", "holds", "holds"]);

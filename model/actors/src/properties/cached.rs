@@ -79,7 +79,7 @@ mod tests {
     fn no_cached_property_reads_what_the_key_leaves_out() {
         let budgets = "spent crashes heartbeats pre_votes compactions transfers losses ticks expiries";
         let budgets = budgets.split(' ').map(|budget| format!("ledger.{budget}"));
-        let left_out = Vec::from_iter(budgets.chain([".network".into(), ".router".into()]));
+        let left_out = Vec::from_iter(budgets.chain([".network".into(), ".router".into(), ".actors".into()]));
         for module in MODULES.iter().chain(&["queries"]) {
             let file = format!("{}/src/properties/{module}.rs", env!("CARGO_MANIFEST_DIR"));
             let code = String::from_iter(std::fs::read_to_string(file).unwrap().split_whitespace());

@@ -1,8 +1,8 @@
 use super::queries::{MemNode, nodes};
 use super::steps::StepProperty;
 use crate::system::System;
+use crate::system::state::State;
 use crate::system::step::Step;
-use crate::world::state::State;
 use katakv_core::{AckLevel, Effect, EntryId, Log, Reply};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {

@@ -1,9 +1,9 @@
 use super::queries::is_member;
 use super::steps::StepProperty;
 use crate::system::System;
+use crate::system::state::State;
 use crate::system::step::Step;
 use crate::world::replica::Replica;
-use crate::world::state::State;
 use katakv_core::{EntryId, Epoch, HardState, Log, MemLog, Message, MessageClass, NodeId, Promise, Role};
 use std::sync::Arc;
 
@@ -90,7 +90,7 @@ fn is_vote_for_another_log(step: &Step<'_>) -> bool {
 pub(super) fn has_forgotten(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node).node();
     // A dismissed replica gives up what it had acknowledged.
-    (!replica.is_vacant() || state.newcomer.is_none())
+    (!replica.is_vacant() || !state.has_newcomers())
         && lacks_promise(state, node, replica.hard(), replica.log())
 }
 
@@ -123,7 +123,7 @@ fn lacked_promise(state: &State, node: NodeId, hard: HardState, log: &MemLog) ->
         // Where members change, a replica is promoted without some who know of a later campaign of its earlier life. That
         // campaign elects nobody (`specs/rebuild.md`), and nor does that of a node which has left.
         let is_void = || {
-            state.newcomer.is_some()
+            state.has_newcomers()
                 && (state.replica(node).is_promoted_anew() || !is_member(state, peer.node().id()))
         };
         let lacked = if lacks_entry {

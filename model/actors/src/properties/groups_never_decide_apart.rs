@@ -12,7 +12,7 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(system: &System, state: &State) -> Option<String> {
-    state.newcomer.as_ref()?;
+    state.has_newcomers().then_some(())?;
     let mut electable = nodes(state).filter(|node| can_win(system, state, node, node.log().last()));
     electable.find_map(|candidate| {
         nodes(state).find_map(|node| {

@@ -1,9 +1,9 @@
 use super::steps::StepProperty;
 use crate::system::System;
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::system::step::Step;
 use crate::world::network::Msg;
-use crate::world::state::State;
 use katakv_core::{Membership, Message, NodeId, Progress};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `steps.rs` | properties of steps, and how a search of states sees them |
 //! | `cached.rs` | the properties that a search need not evaluate in every state |
+//! | `listed.rs` | the properties as Stateright sees them |
 //! | `oracle.rs` | a second, naive implementation of applying a log, to compare the protocol's with |
 //! | `queries.rs` | what properties and witnesses ask of a state |
 //! | `wrong_value.rs` | what a reader notices of a violation |
@@ -33,6 +34,7 @@ mod learner_never_votes;
 mod level_status_correct;
 mod life_ids_unique;
 mod linearizable;
+pub mod listed;
 mod log_matching;
 mod log_time_monotonic;
 mod lost_writes_quarantined;
@@ -69,7 +71,7 @@ pub mod witnesses;
 mod wrong_value;
 
 use crate::system::System;
-use crate::world::state::State;
+use crate::system::state::State;
 pub(crate) use forgotten_promises_never_count::lacks_promise;
 pub use no_overdue_key_served::requests_on_overdue_keys;
 pub use queries::entry_at;
@@ -158,6 +160,9 @@ const _: () = assert!(
     "sets of properties are a `u64`, whose highest bit is taken"
 );
 
+/// The bit for a state that a watcher has flagged, because it violates a user's expression.
+const FLAGGED: u64 = 1 << 63;
+
 /// The properties that `state` violates, as bits in the order of [`ALL`].
 pub fn violated(system: &System, state: &State) -> u64 {
     let bit = |index: usize| u64::from(!ALL[index].holds(system, state)) << index;
@@ -174,11 +179,13 @@ pub fn violated(system: &System, state: &State) -> u64 {
 /// The same. It also records them with the system, and the witnesses that the state shows. The highest bit is for a flagged state.
 pub fn observe(system: &System, state: &State) -> u64 {
     let violated = violated(system, state);
-    for place in (0..ALL.len()).filter(|place| violated >> place & 1 == 1) {
-        system.observed.violated.set(place);
-    }
+    system.observed.violated.set_where(violated.into(), |_| true);
     witnesses::observe_state(system, state);
-    violated | u64::from(state.is_flagged()) << 63
+    if state.is_flagged() {
+        violated | FLAGGED
+    } else {
+        violated
+    }
 }
 
 /// Why these properties are violated, a sentence for each.
@@ -193,6 +200,12 @@ pub fn reasons(system: &System, state: &State, violated: u64) -> Vec<String> {
         .filter(is_violated)
         .filter_map(reason)
         .collect()
+}
+
+/// The bits of the properties with these names.
+pub fn bits(names: &[&str]) -> u64 {
+    let named = (0..ALL.len()).filter(|place| names.contains(&ALL[*place].name));
+    named.map(|place| 1 << place).sum()
 }
 
 /// The names behind such bits.

@@ -2,10 +2,10 @@
 //! and clock, so this property tries each kind of request at every replica, in every state.
 
 use super::{Property, State, System};
-use crate::world::protocol::{MemNode, NO_REQUESTER};
+use crate::world::protocol::{MemNode, NO_REQUESTER, step};
 use katakv_core::{
     AckLevel, Bytes, Condition, Effect, EntryId, Input, Op, Reply, Request, RequestBody, Role, Scan, Sound,
-    Store, Transaction, step,
+    Store, Transaction,
 };
 
 pub(super) const PROPERTY: Property = Property {

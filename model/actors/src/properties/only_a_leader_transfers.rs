@@ -1,7 +1,7 @@
 use super::steps::StepProperty;
 use crate::system::System;
+use crate::system::state::State;
 use crate::system::step::Step;
-use crate::world::state::State;
 use katakv_core::Message;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {

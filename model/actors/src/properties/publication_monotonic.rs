@@ -1,8 +1,8 @@
 use super::steps::StepProperty;
 use crate::system::System;
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::system::step::Step;
-use crate::world::state::State;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "publication is monotonic",
@@ -11,7 +11,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     source: "fencing by a number that grows with each leader: Burrows 2006, The Chubby lock service, §2.4",
     why,
     holds: |_, step| {
-        let epoch = |state: &State| Some(state.router.as_ref()?.directory.elected()?.epoch);
+        let epoch = |state: &State| Some(state.router()?.directory.elected()?.epoch);
         // They are sorted, so two results of one epoch are neighbours.
         let published = &step.transition.state.ledger.published;
         let is_unique = published
@@ -31,10 +31,7 @@ fn why(_: &System, step: &Step<'_>) -> Option<String> {
         ));
     }
     let known = |state: &State| {
-        let result = state
-            .router
-            .as_ref()
-            .and_then(|router| router.directory.elected());
+        let result = state.router().and_then(|router| router.directory.elected());
         result.map_or("none".to_owned(), |it| {
             format!("{} in epoch {}", it.leader, it.epoch.0)
         })

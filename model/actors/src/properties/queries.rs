@@ -1,10 +1,10 @@
 //! What properties and witnesses ask of a state, and how their reasons name entries and writes.
 
 use crate::system::System;
+use crate::system::state::State;
 use crate::world::ledger::Ack;
 use crate::world::nodes::MEMBERS;
 use crate::world::replica::Replica;
-use crate::world::state::State;
 use katakv_core::{
     AckLevel, Entry, Index, Leadership, Log, MemLog, MemStore, Members, Node, NodeId, Payload, Role,
     SessionRead,

@@ -129,7 +129,7 @@ mod tests {
         let mut state = states[9].clone();
         assert_eq!(why(&system, &state), None);
         // n2 forgets the write that it has acknowledged.
-        state.replicas[2] = Arc::clone(&states[6].replicas[2]);
+        state.actors.actor_states[2] = Arc::clone(&states[6].actors.actor_states[2]);
         assert!(why(&system, &state).is_some());
     }
 

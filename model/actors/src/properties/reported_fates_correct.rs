@@ -101,7 +101,7 @@ pub(super) fn votes_text(system: &System, state: &State, candidate: &MemNode, la
     let voters = listed(electors.all().filter(votes).map(name));
     let old = joined(electors.replicas, " ");
     match electors.moving {
-        _ if state.newcomer.is_none() => format!("with the votes of {voters}"),
+        _ if !state.has_newcomers() => format!("with the votes of {voters}"),
         _ if electors.is_joint() => {
             format!(
                 "with the votes of {voters}, a majority of both {old} and {}",
@@ -132,11 +132,11 @@ fn is_voter(state: &State, id: NodeId) -> bool {
     {
         return false;
     }
-    let may_start_over = state.ledger.has_gone_back(id) || state.newcomer.is_some();
+    let may_start_over = state.ledger.has_gone_back(id) || state.has_newcomers();
     let starts_over = may_start_over
         && ((node.is_new() && state.ledger.has_gone_back(id)) || !node.membership().is_voter());
     // A replica that lacks a promise for no such reason has made a false one, and that is no excuse.
-    let may_forget = state.ledger.has_lost_disk(id) || state.newcomer.is_some();
+    let may_forget = state.ledger.has_lost_disk(id) || state.has_newcomers();
     !(state.ledger.is_rebuilding(id) || (may_forget && has_forgotten(state, id)) || starts_over)
 }
 

@@ -11,8 +11,8 @@ use super::{
 };
 use crate::system::System;
 use crate::system::action::Action;
+use crate::system::state::{State, StepViolations};
 use crate::system::step::Step;
-use crate::world::state::{State, StepViolations};
 
 /// What must hold of every step.
 pub(super) struct StepProperty {
@@ -243,7 +243,7 @@ mod tests {
         };
         let system = System::new(scope, &Sound);
         let deliver = |state: &State, from: NodeId, to: NodeId| {
-            let mut envelopes = state.network.envelopes();
+            let mut envelopes = state.network().envelopes();
             let sent = envelopes.find(|envelope| (envelope.from, envelope.to) == (from, to));
             let msg = sent.expect("it is in flight").msg.clone();
             after(&system, state, Action::Deliver { from, to, msg })

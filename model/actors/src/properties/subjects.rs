@@ -123,7 +123,7 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
         subject(
             &["monotonic reads"],
             clients,
-            Seen::InState(|_, state| state.client.as_ref().is_some_and(|client| client.answered > 1)),
+            Seen::InState(|_, state| state.client().is_some_and(|client| client.answered > 1)),
         ),
         subject(
             &["publication is monotonic"],

@@ -11,7 +11,7 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &System, state: &State) -> Option<String> {
-    let client = state.second_client.as_deref()?;
+    let client = state.second_client()?;
     if client.was_refused_merge {
         return Some(format!(
             "the second client has seen {}, and its merge of the first client's token was refused",

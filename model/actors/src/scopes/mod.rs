@@ -171,6 +171,11 @@ pub fn with_value(scope: Scope, key: &str, value: &serde_json::Value) -> Result<
     with(scope, &format!("{key}={}", bounds::text(value)))
 }
 
+/// The scope with a name from which [`find`] makes it again, whichever fields a program has changed.
+pub fn with_full_name(scope: Scope) -> Scope {
+    bounds::renamed(scope, &root(&scope))
+}
+
 /// The built-in scope that this one comes from.
 fn root(scope: &Scope) -> Scope {
     among(&ALL, scope.root_name()).unwrap_or(Scope::BASE)

@@ -2,8 +2,10 @@
 //! searches it.
 
 use super::{bounds, file};
-use crate::world::scope::{SANDBOX, Scope};
+use crate::world::scope::Scope;
 use std::sync::LazyLock;
+
+const SANDBOX: &str = "sandbox";
 
 pub(super) static SCOPE: LazyLock<Scope> = LazyLock::new(|| {
     let named = Scope {
@@ -20,7 +22,7 @@ const FEATURE_BUDGET: u8 = 8;
 /// Combines the settings and features of `scope` with the sandbox's large budgets, so that a user can
 /// continue a path of `scope` in the sandbox.
 pub fn playable(scope: Scope) -> Scope {
-    if scope.is_sandbox() && scope.no_ops {
+    if scope.sandbox && scope.no_ops {
         return scope;
     }
     let raised = |budget: u8| {
@@ -38,6 +40,9 @@ pub fn playable(scope: Scope) -> Scope {
         crashes: SCOPE.crashes,
         heartbeats: SCOPE.heartbeats,
         pre_votes: SCOPE.pre_votes,
+        sandbox: true,
+        takes_turns: false,
+        older_cluster: false,
         unanswered: true,
         unsteady: &[],
         no_ops: true,

@@ -36,7 +36,7 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
         ),
         (
             "levels",
-            scope.writes + scope.transactions > 0 || scope.is_sandbox(),
+            scope.writes + scope.transactions > 0 || scope.sandbox,
             "`writes` or `transactions`. A client actor has its own levels, as in client={writes=[leader],reads=1}",
         ),
         (
@@ -86,6 +86,12 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
             "`recall_attempts`, and `crashes` or `losses`",
         ),
         ("transfers", scope.epochs > 1, "two `epochs`"),
+        ("takes_turns", scope.handovers > 0, "`handovers`"),
+        (
+            "sandbox",
+            scope.no_ops || writes > 8,
+            "`no_ops`, or more than 8 `writes`",
+        ),
         ("sick", scope.transfers > 0, "`transfers`"),
         (
             "leaving",

@@ -3,29 +3,34 @@
 //!
 //! | file | what it holds |
 //! |---|---|
+//! | `state` | one state of everything, and the digest that identifies it |
 //! | `action` | the actions |
 //! | `step` | a transition, and how properties and witnesses see it |
-//! | `step_cache`, `property_cache` | steps of single replicas, each computed once; where every property is known to hold |
+//! | `property_cache` | where every property is known to hold |
 //! | `observed` | what a search has seen so far, and how it watches |
+//! | `additions` | what a user of the library adds: properties and a history |
 
 pub(crate) mod action;
+pub(crate) mod additions;
 pub mod observed;
 pub(crate) mod property_cache;
+pub(crate) mod state;
 pub mod step;
-pub(crate) mod step_cache;
 
-use crate::world::client::{CLIENT, Client, FIRST_READ, SECOND_CLIENT, SECOND_CLIENTS_READS, Workload};
-use crate::world::history::READERS;
-use crate::world::network::{Msg, NetworkKind};
-use crate::world::nodes::MEMBERS;
+use crate::actors::{Actors, ReplicaActor};
+use crate::properties::listed::{Listed, NAMED};
+use crate::world::client::{Client, Workload};
+use crate::world::network::NetworkKind;
 use crate::world::replica::DynRules;
 use crate::world::scope::Scope;
 use crate::world::start::Starts;
-use crate::world::state::State;
-use katakv_core::{Bytes, NodeId, Op, Reply, RequestId};
+use additions::Additions;
+use katakv_core::{Bytes, Op, Reply, RequestId};
+use katakv_model_proof::refinement;
 use observed::{Observed, Watcher};
 use property_cache::PropertyCache;
-use step_cache::StepCache;
+use state::State;
+use std::sync::OnceLock;
 
 /// A second key, which some writes change besides the first one or instead of it.
 pub(crate) const OTHER_KEY: &str = "other";
@@ -44,7 +49,26 @@ pub struct System {
     /// The same for what the properties are about.
     pub(crate) possible_subjects: u128,
     /// Whether each step is checked against the proved protocol.
-    pub checks_refinement: bool,
+    pub(crate) checks_refinement: bool,
+    /// How the model differs from today's.
+    pub release: Release,
+    /// What a user of the library has added.
+    pub additions: Additions,
+    /// Made for the first step, when the settings are final.
+    pub(crate) actors: OnceLock<Actors>,
+    pub(crate) listed: OnceLock<Listed>,
+    pub(crate) property_cache: PropertyCache,
+    /// Each watcher sees every step of a search.
+    pub watchers: Vec<Box<dyn Watcher>>,
+    /// The steps after which a search begins. Every path that it reports begins with them.
+    pub prefix: Vec<action::Action>,
+    pub(crate) key: Bytes,
+    pub(crate) values: Vec<Bytes>,
+}
+
+/// The behaviour of an earlier release's model, in which its stored traces and vectors are possible.
+#[derive(Clone, Copy, Default)]
+pub struct Release {
     pub(crate) starts: Starts,
     /// Whether nodes are like those of 0.3.0, whatever the rules say: they refuse no late message, and know of no founders.
     /// A rollback also ends as early as in the model of that release.
@@ -57,39 +81,84 @@ pub struct System {
     /// Whether the setup steps before the initial state may deliver messages that change nothing. See
     /// [`System::with_drained_start`].
     pub(crate) has_drained_start: bool,
-    pub(crate) step_cache: StepCache,
-    pub(crate) property_cache: PropertyCache,
-    /// Each watcher sees every step of a search.
-    pub watchers: Vec<Box<dyn Watcher>>,
-    /// The steps after which a search begins. Every path that it reports begins with them.
-    pub prefix: Vec<action::Action>,
-    pub(crate) key: Bytes,
-    pub(crate) values: Vec<Bytes>,
 }
 
 impl System {
+    /// The replicas, clients and router of the scope.
+    pub fn actors(&self) -> &Actors {
+        self.actors.get_or_init(|| {
+            let replica = ReplicaActor::new(
+                self.scope,
+                self.rules,
+                self.release.starts,
+                self.checks_refinement,
+            );
+            let workload = self.scope.client.map(|script| Workload {
+                rules: self.rules,
+                script,
+                first_write: self.scope.first_client_write(),
+                key: self.key.clone(),
+                ops: (0..self.values.len())
+                    .map(|write| self.op(write as u8, 0))
+                    .collect(),
+                linearizable_reads: self.scope.linearizable_reads_of_client(),
+                has_router: self.scope.router.is_some(),
+                has_former_merges: self.release.has_former_crashes,
+            });
+            Actors::new(replica, workload)
+        })
+    }
+
+    /// The built-in properties as Stateright sees them.
+    pub fn listed(&self) -> &Listed {
+        self.listed.get_or_init(|| Listed::new(self, &NAMED))
+    }
+
+    /// The same system, which gives Stateright its built-in properties in another way.
+    pub fn with_listed(self, listed: Listed) -> System {
+        System {
+            listed: listed.into(),
+            ..self
+        }
+    }
+
     /// The same system, in which each step must refine the proved protocol. `check` searches such systems. Mutants are
     /// searched without it: it would catch many of them first, and no longer show which guarantee they break.
     pub fn with_refinement(self) -> System {
+        self.with_refinement_if(true)
+    }
+
+    /// The same system, with that check or without.
+    pub fn with_refinement_if(self, checks_refinement: bool) -> System {
         System {
-            checks_refinement: true,
-            step_cache: StepCache::default(),
+            checks_refinement,
+            actors: OnceLock::new(),
             ..self
         }
+    }
+
+    /// Whether each step is checked against the proved protocol.
+    pub fn checks_refinement(&self) -> bool {
+        self.checks_refinement
     }
 
     /// Makes the setup steps before the initial state also deliver messages that have no effect, unless the
     /// scope skips such deliveries. The released test vectors start from the resulting state.
-    pub fn with_drained_start(self) -> System {
-        System {
-            has_drained_start: true,
-            ..self
-        }
+    pub fn with_drained_start(mut self) -> System {
+        self.release.has_drained_start = true;
+        self
     }
 
     /// The actions of the proved protocol that its steps have been so far.
     pub fn refined_actions(&self) -> Vec<&'static str> {
-        self.observed.actions()
+        let refinement = self.actors().replica.refinement.as_ref();
+        refinement.map(|it| it.actions()).unwrap_or_default()
+    }
+
+    /// Whether the search can vouch for the property. After one step that the proof does not cover, it cannot for refinement.
+    pub fn vouches_for(&self, property: &str) -> bool {
+        let refinement = self.actors().replica.refinement.as_ref();
+        property != refinement::NAME || !refinement.is_some_and(|it| it.has_unchecked())
     }
 
     /// Shows a state to the watchers, which have a user's own properties and constraints. Returns whether a search enters it.
@@ -163,63 +232,19 @@ impl System {
         *op == self.op(write, op.since_ms().unwrap_or(0))
     }
 
-    /// What a client sends, and to whom, at a [`ClientRequest`](action::Action::ClientRequest) with this node.
-    pub(crate) fn client_sends(&self, client: &mut Client, node: NodeId) -> Vec<(NodeId, Msg)> {
-        let workload = self.workload();
-        match node {
-            CLIENT => client.hand_over().map(|token| (SECOND_CLIENT, token)).collect(),
-            SECOND_CLIENT => {
-                let read = Msg::Request(client.next_session_read(&workload, SECOND_CLIENTS_READS));
-                let replicas = MEMBERS.into_iter().chain(self.scope.newcomers());
-                replicas.map(|replica| (replica, read.clone())).collect()
-            }
-            replica => {
-                let request = client.next_request(&workload, |write| self.op(write, 0));
-                vec![(replica, Msg::Request(request))]
-            }
-        }
-    }
-
     /// The client actor takes a reply. If that ends an operation, returns what the application gets.
     pub fn give_reply(&self, client: &mut Client, request: RequestId, reply: &Reply) -> Option<Reply> {
-        let workload = self.workload();
-        client.receive(&workload, request, reply, &self.op(workload.first_write, 0))
+        client.receive(self.workload(), request, reply)
     }
 
     /// What the client actors do. The scope must have a client.
-    pub(crate) fn workload(&self) -> Workload<'_> {
-        Workload {
-            rules: self.rules,
-            script: self.scope.client.expect("a client has a script"),
-            first_write: self.scope.first_client_write(),
-            key: &self.key,
-            linearizable_reads: if self.scope.has_writing_client() {
-                self.scope.reads
-            } else {
-                0
-            },
-            has_router: self.scope.router.is_some(),
-            has_former_merges: self.has_former_crashes,
-        }
+    pub(crate) fn workload(&self) -> &Workload {
+        self.actors().workload.as_ref().expect("the scope has a client")
     }
 
     /// Whether a delivery without effect is left out. On an ordered network it makes room for the next
     /// message.
     pub(crate) fn skips_no_op_deliveries(&self) -> bool {
         self.scope.skip_no_op_deliveries && self.scope.network != NetworkKind::Ordered
-    }
-
-    /// The client actor that has sent the request, if one has. The first sends reads, and the writes if it has any.
-    pub fn sender_of(&self, request: RequestId) -> Option<NodeId> {
-        let script = self.scope.client.as_ref()?;
-        let is_read = |first: u64| (first..=first + u64::from(script.reads)).contains(&request.0);
-        let is_linearizable =
-            (READERS..READERS + u64::from(self.workload().linearizable_reads)).contains(&request.0);
-        let first_write = u64::from(self.scope.first_client_write());
-        let is_write = (first_write..first_write + script.writes.len() as u64).contains(&request.0);
-        if is_write || is_linearizable || is_read(FIRST_READ) {
-            return Some(CLIENT);
-        }
-        is_read(SECOND_CLIENTS_READS).then_some(SECOND_CLIENT)
     }
 }

@@ -3,11 +3,9 @@
 use super::System;
 use super::action::Action;
 use super::step::{Arrival, Step, Transition};
-use crate::world::state::State;
-use katakv_model_proof::refinement;
-use std::collections::BTreeSet;
+use crate::system::state::State;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Mutex, OnceLock};
 
 /// What looks on during a search, to learn more than whether properties hold.
 pub trait Watcher: Send + Sync {
@@ -42,10 +40,10 @@ pub struct Observed {
     pub witnessed: AtomicBits,
     /// The subjects of properties that have occurred.
     pub subjects: AtomicBits,
-    /// The actions of the proved protocol that were taken.
-    actions: Mutex<BTreeSet<&'static str>>,
-    /// Whether a step was taken that the proof does not cover.
-    has_unchecked: AtomicBool,
+    /// Set if the search is to end at its first violation. Stateright would go on for the other properties.
+    pub ends_at_violation: AtomicBool,
+    /// Set at that violation. The search neither judges nor expands its remaining states.
+    has_failed: AtomicBool,
     /// How many unique states were expanded: asked for their actions.
     pub expanded: AtomicUsize,
     /// Set when the search gives up. It expands no state any more.
@@ -59,27 +57,13 @@ pub struct Observed {
 }
 
 impl Observed {
-    pub(crate) fn note_actions(&self, taken: &[&'static str]) {
-        self.actions
-            .lock()
-            .expect("nothing panics while it is locked")
-            .extend(taken);
+    pub(crate) fn note_violation(&self) {
+        self.has_failed
+            .store(self.ends_at_violation.load(Ordering::Relaxed), Ordering::Relaxed);
     }
 
-    pub(crate) fn note_unchecked(&self) {
-        self.has_unchecked.store(true, Ordering::Relaxed);
-    }
-
-    /// Whether the search can vouch for the property. After one step that the proof does not cover, it cannot for refinement.
-    pub fn vouches_for(&self, property: &str) -> bool {
-        property != refinement::NAME || !self.has_unchecked.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn actions(&self) -> Vec<&'static str> {
-        let taken = self.actions.lock().expect("nothing panics while it is locked");
-        refinement::actions()
-            .filter(|name| taken.contains(name))
-            .collect()
+    pub(crate) fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::Relaxed)
     }
 
     /// Whether a state is to be expanded. Stateright asks once for each unique state, so the count tells how
@@ -89,7 +73,8 @@ impl Observed {
             return true;
         }
         let is_spent = |max: &usize| self.expanded.load(Ordering::Relaxed) >= *max;
-        let expands = !self.stop.load(Ordering::Relaxed) && !self.expanded_max.get().is_some_and(is_spent);
+        let is_over = self.stop.load(Ordering::Relaxed) || self.has_failed();
+        let expands = !is_over && !self.expanded_max.get().is_some_and(is_spent);
         self.expanded.fetch_add(usize::from(expands), Ordering::Relaxed);
         expands
     }

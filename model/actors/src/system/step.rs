@@ -1,9 +1,9 @@
 //! A transition, and how properties and witnesses see it.
 
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::world::network::Msg;
 use crate::world::replica::Replica;
-use crate::world::state::State;
 use katakv_core::{Base, Effect, Input, Membership, Message, NodeId, Reply, Role};
 use std::sync::Arc;
 

@@ -1,24 +1,21 @@
 //! A new system, and the state that it begins with.
 
 use crate::properties::{subjects, witnesses};
-use crate::system::System;
 use crate::system::action::Action;
+use crate::system::additions::Additions;
 use crate::system::observed::Observed;
 use crate::system::property_cache::PropertyCache;
+use crate::system::state::State;
 use crate::system::step::Transition;
-use crate::system::step_cache::StepCache;
+use crate::system::{Release, System};
 use crate::world::history::History;
 use crate::world::ledger::Ledger;
-use crate::world::losses::Loss;
-use crate::world::network::{Network, NetworkKind};
-use crate::world::nodes::MEMBERS;
+use crate::world::network::NetworkKind;
 use crate::world::replica::{DynRules, Replica};
-use crate::world::router::Router;
 use crate::world::scope::{Scope, Start};
 use crate::world::start::Starts;
-use crate::world::state::State;
-use katakv_core::{Bytes, Config, NodeId, Timer};
-use std::sync::Arc;
+use katakv_core::{Bytes, NodeId, Timer};
+use std::sync::{Arc, OnceLock};
 
 /// A wrong protocol may never get to where its scope begins.
 const PRELUDE_STEPS_MAX: usize = 400;
@@ -37,12 +34,13 @@ impl System {
             wanted_witnesses: witnesses::bits(scope.shows.iter().copied()),
             possible_subjects: subjects::possible(&scope),
             checks_refinement: false,
-            starts: Starts::of(&scope),
-            has_former_nodes: false,
-            has_former_crashes: false,
-            repeats_writes: false,
-            has_drained_start: false,
-            step_cache: StepCache::default(),
+            release: Release {
+                starts: Starts::of(&scope),
+                ..Release::default()
+            },
+            additions: Additions::default(),
+            actors: OnceLock::new(),
+            listed: OnceLock::new(),
             property_cache: PropertyCache::default(),
             watchers: Vec::new(),
             prefix: Vec::new(),
@@ -53,16 +51,19 @@ impl System {
         }
     }
 
-    /// `scope` under `rules`, in the model of the same release as this system.
+    /// `scope` under `rules`, in the model of the same release as this system, and with its additions.
     pub fn alike(&self, scope: Scope, rules: &'static DynRules) -> System {
         System {
-            starts: self.starts,
-            has_former_nodes: self.has_former_nodes,
-            has_former_crashes: self.has_former_crashes,
-            repeats_writes: self.repeats_writes,
-            has_drained_start: self.has_drained_start,
+            release: self.release,
+            additions: self.additions.clone(),
             ..System::new(scope, rules)
         }
+    }
+
+    /// The same system before any search: without watchers, a prefix, or anything in its caches.
+    pub fn fresh(&self) -> System {
+        self.alike(self.scope, self.rules)
+            .with_refinement_if(self.checks_refinement)
     }
 
     /// The same system, and a search of it looks for every witness.
@@ -90,7 +91,7 @@ impl System {
         if scope.network == NetworkKind::Duplicating && (scope.stage.is_some() || scope.moved > 0) {
             // Repeated messages would keep a move from ending. So each arrives once, and stays in flight.
             scope.network = NetworkKind::Unordered;
-        } else if !scope.skip_no_op_deliveries && !self.has_drained_start {
+        } else if !scope.skip_no_op_deliveries && !self.release.has_drained_start {
             // Always skip no-op deliveries during setup, so that the initial state does not depend on this
             // reduction. A vote that the election did not need thus stays in flight: it can matter after a
             // disk loss.
@@ -132,19 +133,13 @@ impl System {
 
     /// Three replicas with empty disks, before the prelude.
     pub fn empty(&self) -> State {
-        let mut newcomers = self.scope.newcomers().map(|id| Arc::new(self.first_start(id)));
         let mut state = State {
-            replicas: MEMBERS.map(|id| Arc::new(self.first_start(id))),
-            newcomer: newcomers.next(),
-            further: newcomers.collect(),
-            network: Network::new(self.scope.network),
+            actors: Box::new(self.actors().started()),
             ledger: Arc::new(Ledger {
                 history: (self.scope.reads > 0).then(History::new),
                 ..Ledger::default()
             }),
-            client: self.scope.client.map(|_| Box::default()),
-            second_client: (self.scope.handovers > 0).then(Box::default),
-            router: self.scope.router.map(|_| Router::default()),
+            own_history: self.additions.history.clone(),
             step_violations: None,
             milestones: 0,
             digest: 0,
@@ -155,25 +150,9 @@ impl System {
         state
     }
 
-    /// A replica at its first start.
-    pub(crate) fn first_start(&self, id: NodeId) -> Replica {
-        self.unstarted(id).started()
-    }
-
-    /// The same before its first inputs.
+    /// A replica before its first inputs.
     pub fn unstarted(&self, id: NodeId) -> Replica {
-        let mut losses = self.scope.losses.1.iter();
-        let corruptible = losses.any(|loss| ![Loss::Disk, Loss::ALL_RECORDS].contains(loss));
-        let members = if MEMBERS.contains(&id) {
-            MEMBERS
-        } else {
-            [MEMBERS[0], MEMBERS[1], id]
-        };
-        Replica::new(
-            Config::new(id, members, self.scope.limits),
-            corruptible,
-            self.starts,
-        )
+        self.actors().replica.unstarted(id)
     }
 
     /// A sync or a delivery that changes something, if one is possible, and the state after it. On a duplicating

@@ -1,7 +1,9 @@
 //! Which actions are possible. What would go beyond a budget of the scope is not.
 
+use crate::actors::Wakeup;
 use crate::system::System;
 use crate::system::action::{Action, Wish};
+use crate::system::state::State;
 use crate::world::client::{CLIENT, Client, RequestKind, SECOND_CLIENT};
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::history::READERS;
@@ -10,29 +12,21 @@ use crate::world::losses::Loss;
 use crate::world::network::Envelope;
 use crate::world::replica::Replica;
 use crate::world::scope::Start;
-use crate::world::state::State;
 use katakv_core::{EntryId, Log, Role, Store, Timer};
-
-/// The scope whose clients take turns. It is recognized by its name, because `Scope` can get no new field.
-const MERGE: &str = "merge";
 
 impl System {
     /// Adds every action that is possible in `state`. Equal states give the same order.
     pub fn enabled(&self, state: &State, actions: &mut Vec<Action>) {
-        for Envelope { from, to, msg, .. } in state.network.deliverable() {
+        for Envelope { from, to, msg, .. } in state.network().deliverable() {
             actions.push(Action::Deliver {
                 from: *from,
                 to: *to,
                 msg: msg.clone(),
             });
         }
-        self.enabled_besides_deliveries(state, actions);
-    }
-
-    pub(crate) fn enabled_besides_deliveries(&self, state: &State, actions: &mut Vec<Action>) {
         for replica in state.all() {
             let node = replica.node().id();
-            self.enabled_at_disk_and_timer(replica, &state.ledger, actions);
+            self.enabled_wakeups(replica, state, actions);
             self.enabled_requests(replica, &state.ledger, actions);
             self.enabled_faults(replica, &state.ledger, actions);
             self.enabled_moves(replica, state, actions);
@@ -54,7 +48,7 @@ impl System {
             }
         }
         if let (Some(first), Some(second), Some(script)) =
-            (&state.client, &state.second_client, &self.scope.client)
+            (state.client(), state.second_client(), &self.scope.client)
         {
             if first.handovers < self.scope.handovers && first.seen != EntryId::ZERO {
                 actions.push(Action::ClientRequest { node: CLIENT });
@@ -62,7 +56,7 @@ impl System {
             if sent_reads(state) < script.reads {
                 actions.push(Action::ClientRequest { node: SECOND_CLIENT });
             }
-            if self.scope.root_name() == MERGE {
+            if self.scope.takes_turns {
                 actions.retain(|action| leads_to_merge(state, first, second, action));
             }
         }
@@ -72,7 +66,7 @@ impl System {
         if self.scope.losses.0 > 0 {
             actions.retain(|action| self.assumes(state, action));
         }
-        if let (Some(router), Some(resets)) = (&state.router, self.scope.router) {
+        if let (Some(router), Some(resets)) = (state.router(), self.scope.router) {
             let published = state.ledger.published.iter();
             actions.extend(published.map(|result| Action::NotifyRouter { result: *result }));
             let has_something_to_forget = router.directory != Default::default();
@@ -112,15 +106,26 @@ impl System {
         let has_campaigned = node.hard().vote == Some(node.id());
         let may_be_dismissed = node.start_id().is_some() && !node.is_vacant();
         let is_learner = !node.membership().is_voter() && !node.is_recalling();
-        is_learner && (has_campaigned || may_be_dismissed) && !self.has_former_nodes
+        is_learner && (has_campaigned || may_be_dismissed) && !self.release.has_former_nodes
     }
 
-    fn enabled_at_disk_and_timer(&self, replica: &Replica, ledger: &Ledger, actions: &mut Vec<Action>) {
-        let (node, timer) = (replica.node().id(), replica.timer());
-        if !replica.disk().unsynced().is_empty() {
+    /// The timers that the replica has set.
+    fn enabled_wakeups(&self, replica: &Replica, state: &State, actions: &mut Vec<Action>) {
+        let node = replica.node().id();
+        if state.wakeups(node).any(|wakeup| wakeup == Wakeup::Sync) {
             actions.push(Action::Sync { node });
         }
-        let may_fire = match timer {
+        for wakeup in state.wakeups(node) {
+            if let Wakeup::Timer(timer) = wakeup
+                && self.may_fire(replica, timer, &state.ledger)
+            {
+                actions.push(Action::Timeout { node, timer });
+            }
+        }
+    }
+
+    fn may_fire(&self, replica: &Replica, timer: Timer, ledger: &Ledger) -> bool {
+        let has_budget = match timer {
             Timer::Election if self.only_asks(replica) => {
                 ledger.pre_votes < self.scope.pre_votes && !replica.node().is_vacant()
             }
@@ -136,9 +141,7 @@ impl System {
         };
         // A recalling replica asks again. That is bounded by the pre-votes, or by the time that it waits.
         let is_bounded = || self.scope.limits.pre_vote || replica.node().waits_out(self.rules.rules());
-        if may_fire && (!replica.node().is_recalling() || (self.scope.unanswered && is_bounded())) {
-            actions.push(Action::Timeout { node, timer });
-        }
+        has_budget && (!replica.node().is_recalling() || (self.scope.unanswered && is_bounded()))
     }
 
     /// What clients ask for where it is accepted. Elsewhere it is refused, and nothing changes.
@@ -230,10 +233,10 @@ impl System {
     /// Whether the client's next request may go to this replica. A write goes where the router sends it;
     /// without a router, to a leader. A session read goes to any replica.
     fn may_get_client_request(&self, state: &State, replica: &Replica) -> bool {
-        let (Some(client), Some(script)) = (&state.client, &self.scope.client) else {
+        let (Some(client), Some(script)) = (state.client(), &self.scope.client) else {
             return false;
         };
-        match (client.next_kind(&self.workload()), &state.router) {
+        match (client.next_kind(self.workload()), state.router()) {
             (None, _) => false,
             _ if state.ledger.writes() < self.scope.first_client_write().into() => false,
             (Some(RequestKind::SessionRead), _) => sent_reads(state) < script.reads,
@@ -247,7 +250,7 @@ fn sent_reads(state: &State) -> u8 {
     state.clients().map(|client| client.sent_reads).sum()
 }
 
-/// Whether `action` keeps to the order of the scope [`MERGE`]: the first client writes once in each of two epochs, the
+/// Whether `action` keeps to the order of `takes_turns`: the first client writes once in each of two epochs, the
 /// second one reads in a later epoch, and then gets the token. Clients in any order would take millions of states to get there.
 fn leads_to_merge(state: &State, first: &Client, second: &Client, action: &Action) -> bool {
     let is_later = |at: EntryId| first.in_doubt.is_some() && at.epoch > first.seen.epoch;

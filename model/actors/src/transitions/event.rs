@@ -1,31 +1,27 @@
-//! What an action gives to a replica.
+//! What an action gives to a replica, if that is neither a message nor a timer.
 
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::system::{OTHER_KEY, System};
 use crate::transitions::idempotent::FIRST_REGISTRATION;
 use crate::world::history::READERS;
 use crate::world::replica::Event;
-use crate::world::state::State;
 use katakv_core::{Condition, Input, Log, Op, Request, RequestBody, RequestId, Transaction};
 
 impl System {
-    /// What happens to the replica at which `action` happens; `None` if that is the client or the router.
-    pub(crate) fn event(&self, state: &State, action: &Action) -> Option<Event> {
+    /// What happens to the replica at which `action` happens.
+    pub(crate) fn event(&self, state: &State, action: &Action) -> Event {
         let node = action.node();
         let input = match action {
             Action::Crash { keep, store, .. } => {
                 let (keep, store) = (*keep, *store);
-                return Some(Event::Crash { keep, store });
+                return Event::Crash { keep, store };
             }
             Action::Lose { loss, .. } => {
                 let (loss, rebuild_id) = (*loss, u64::from(state.ledger.losses) + 1);
-                return Some(Event::Loss { loss, rebuild_id });
+                return Event::Loss { loss, rebuild_id };
             }
-            Action::Tick { .. } => return Some(Event::Tick),
-            Action::ClientRequest { .. } | Action::NotifyRouter { .. } | Action::ResetRouter => return None,
-            Action::Deliver { from, msg, .. } => msg.input(*from)?,
-            Action::Timeout { timer, .. } => Input::Timeout(*timer),
-            Action::Sync { .. } => Input::Synced(1),
+            Action::Tick { .. } => return Event::Tick,
             Action::Transfer { to, .. } => Input::Transfer { to: Some(*to) },
             Action::Ask { wish, .. } => wish.clone().into(),
             Action::StepDown { .. } => Input::StepDown,
@@ -39,7 +35,7 @@ impl System {
             },
             _ => Input::Requests(self.requests(state, action)),
         };
-        Some(Event::Input(input))
+        Event::Input(input)
     }
 
     /// The requests that reach a leader together. A write has the number of its request.

@@ -3,12 +3,12 @@
 use crate::properties::{is_member, is_recovering, lacks_promise};
 use crate::system::System;
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::world::losses::Loss;
 use crate::world::network::Msg;
 use crate::world::nodes::NEWCOMER;
 use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
-use crate::world::state::State;
 use katakv_core::{EntryId, Epoch, HardState, Index, Log, MemStore, NodeId, Timer};
 use katakv_policy::faults::{Mishap, survives};
 
@@ -47,14 +47,14 @@ impl System {
         let overlaps = |node: NodeId, next: Mishap| {
             state.all().any(|replica| {
                 // The traces of earlier releases are from a model in which a rollback ended sooner.
-                let is_open = || !self.has_former_nodes && may_find_out(state, replica, node);
+                let is_open = || !self.release.has_former_nodes && may_find_out(state, replica, node);
                 let lasting = mishap(state, replica).or_else(|| is_open().then_some(Mishap::LostDisk));
                 lasting.is_some_and(|lasting| !survives((replica.node().id(), lasting), (node, next)))
             })
         };
         match *action {
             Action::Crash { node, keep: 0, .. }
-                if !self.has_former_crashes
+                if !self.release.has_former_crashes
                     && is_replaced_and_empty(state, node)
                     && overlaps(node, Mishap::LostDisk) =>
             {
@@ -104,8 +104,9 @@ fn is_replaced_and_empty(state: &State, node: NodeId) -> bool {
 fn may_find_out(state: &State, replica: &Replica, failing: NodeId) -> bool {
     let asker = replica.node().id();
     let is_answered = || {
-        let mut envelopes = state.network.envelopes();
-        envelopes.any(|it| (it.from, it.to) == (failing, asker) && it.is_answer())
+        state
+            .network()
+            .has(|it| (it.from, it.to) == (failing, asker) && it.is_answer())
     };
     let mut asked = replica.node().unanswered();
     state.ledger.has_gone_back(asker) && asked.any(|peer| peer != failing || is_answered())
@@ -114,14 +115,11 @@ fn may_find_out(state: &State, replica: &Replica, failing: NodeId) -> bool {
 /// Whether the disk of `node` has gone back, and a message from before that is still on its way to `peer`. The peer does not
 /// remember that promise yet, so [`mishap`] does not see the rollback.
 fn may_get_forgotten_promise(state: &State, node: NodeId, peer: NodeId) -> bool {
-    let mut to_peer = state
-        .network
-        .envelopes()
-        .filter(|envelope| (envelope.from, envelope.to) == (node, peer));
     state.ledger.has_gone_back(node)
         && state.replica(node).node().membership().is_voter()
-        && to_peer.any(|envelope| {
-            envelope.late.restarts > 0
+        && state.network().has(|envelope| {
+            (envelope.from, envelope.to) == (node, peer)
+                && envelope.late.restarts > 0
                 && matches!(&envelope.msg, Msg::Peer(message) if !message.is_question())
         })
 }

@@ -3,9 +3,9 @@
 use crate::properties::entry_at;
 use crate::system::System;
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::world::client::FIRST_READ;
 use crate::world::history::{History, READERS};
-use crate::world::state::State;
 use katakv_core::{AckLevel, Effect, EntryId, Op, Reply};
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ impl System {
         for write in (before.ledger.levels.len() as u8..writes).filter(changes_key) {
             history(next).write_begins(write, matches!(self.op(write, 0), Op::Delete { .. }));
         }
-        let sent = |state: &State| state.client.as_ref().map(|client| client.sent_linearizable_reads);
+        let sent = |state: &State| state.client().map(|client| client.sent_linearizable_reads);
         match action {
             Action::ClientRequest { .. } if sent(next) > sent(before) => history(next).read_begins(),
             Action::Read { .. } => history(next).read_begins(),

@@ -9,7 +9,7 @@
 //! | `begin` | a new system, and its initial state |
 //! | `enabled`, `idempotent`, `no_op` | which actions are possible; of them, idempotent writes, and no-ops |
 //! | `moves`, `faults` | the same for moves; which faults may overlap |
-//! | `event` | what an action gives to a replica |
+//! | `event` | what a fault, a clock or a request gives to a replica |
 //! | `perform` | one transition |
 //! | `restarts` | which messages of an earlier start a replica may still get |
 //! | `record`, `history` | what a transition adds to the ledger; to its history of reads and writes |

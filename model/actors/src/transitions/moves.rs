@@ -2,10 +2,10 @@
 
 use crate::system::System;
 use crate::system::action::{Action, Wish};
+use crate::system::state::State;
 use crate::world::nodes::{MEMBERS, NEWCOMER};
 use crate::world::replica::Replica;
 use crate::world::scope::Stage;
-use crate::world::state::State;
 use katakv_core::{MembershipChange, NodeId, Role, Timer};
 use std::sync::Arc;
 

@@ -2,11 +2,11 @@
 //! timers. Each leads back to the same state, so a scope that has them (`Scope::no_ops`) has no more states.
 
 use crate::system::System;
+use crate::system::state::State;
 use crate::world::ledger::Ledger;
 use crate::world::protocol::NO_REQUESTER;
 use crate::world::replica::Replica;
 use crate::world::scope::Start;
-use crate::world::state::State;
 use katakv_core::{
     AckLevel, EntryId, IdempotentWrite, Index, Input, Log, Op, Request, RequestBody, Role, Scan, Timer,
     Transaction, WriteId,
@@ -73,7 +73,7 @@ impl System {
             no_ops.push(Input::Clock { now_ms });
         }
         no_ops.push(request(RequestBody::StaleRead { key: key() }));
-        if self.scope.is_sandbox() {
+        if self.scope.sandbox {
             let read = |seen| request(RequestBody::Read { key: key(), seen });
             no_ops.extend(read_positions(state).into_iter().map(read));
         }

@@ -1,7 +1,7 @@
 //! One transition: the state that an action leads to.
 //!
 //! Three reductions are built in. Each is argued here, and a test compares it with its absence.
-//! - *Renaming*: see `world/state.rs`.
+//! - *Renaming*: see `system/state.rs`.
 //! - *Dead messages*: a message is dropped if its receiver's disk has an epoch in which it ignores the
 //!   message. No crash takes back a synced epoch, so the message can never have an effect again. A lost disk
 //!   does take it back: while one may still be lost, no message is dropped.
@@ -12,68 +12,66 @@
 //! A client's write is atomic at the replica, and a crash and the restart are one action. Between them the
 //! others see only silence, which an undelivered message is, too.
 
+use crate::actors::{ActorAction, ActorStates, Wakeup};
 use crate::properties;
 use crate::system::System;
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::system::step::{Step, Transition};
-use crate::system::step_cache::ReplicaStep;
 use crate::world::client::{CLIENT, SECOND_CLIENT};
-use crate::world::network::{Envelope, Msg, Network, NetworkKind};
+use crate::world::network::{Envelope, Msg, NetworkKind, address};
 use crate::world::nodes::IDS;
-use crate::world::replica::{DynRules, Event};
-use crate::world::router::Router;
-use crate::world::state::State;
+use crate::world::replica::DynRules;
 use katakv_core::{Epoch, Message};
+use stateright::actor;
 use std::sync::Arc;
 
 impl System {
     /// The transition by `action` from `before`; `None` if the action changes nothing or is not possible.
     #[inline]
     pub fn perform(&self, before: &State, action: &Action) -> Option<Transition> {
-        self.perform_taking(before, action, action.place_in(&before.network))
+        let taken = match action {
+            Action::Deliver { from, to, msg } => Some(before.network().find(*from, *to, msg)?),
+            _ => None,
+        };
+        self.perform_taking(before, action, taken)
     }
 
-    /// The same, where a delivery takes the message at the place `taken`.
-    #[inline]
+    /// The same, where a delivery takes the message `taken`.
     pub(super) fn perform_taking(
         &self,
         before: &State,
         action: &Action,
-        taken: Option<usize>,
+        taken: Option<&Arc<Envelope>>,
     ) -> Option<Transition> {
-        let replica = || before.replica(action.node());
-        let (mut next, step);
-        let mut is_skippable = false;
-        if let Action::Deliver { from, msg, .. } = action {
-            let place = taken?;
-            let input = || Event::Input(msg.input(*from).expect("only the client gets replies"));
-            let digest = before.network.delivery_digest(place);
-            step = (action.node() != CLIENT).then(|| self.step_by_digest(replica(), digest, input));
-            is_skippable =
-                step.as_ref().is_some_and(|step| step.has_no_effect) && self.skips_no_op_deliveries();
-            // Many deliveries end here, so neither the state nor the message is copied yet.
-            if is_skippable && !properties::may_demand_effect(before, action) {
-                return None;
-            }
-            next = before.clone();
-            next.network.take(place);
-        } else {
-            step = self
-                .event(before, action)
-                .map(|event| self.step(replica(), &event));
-            next = before.clone();
+        let is_skippable =
+            self.skips_no_op_deliveries() && taken.is_some_and(|it| self.has_no_effect(before, it));
+        if is_skippable && !properties::may_demand_effect(before, action) {
+            return None;
         }
-        match &step {
-            Some(step) => {
-                for envelope in &step.sent {
-                    next.network.send(Arc::clone(envelope));
-                }
-                next.replace(Arc::clone(&step.replica));
-            }
-            None => self.perform_at_client(&mut next, action),
-        }
-        let transition = self.complete(before, next, action, taken, step.as_deref());
+        let next = before.with(self.actors_after(before, action, taken));
+        let transition = self.complete(before, next, action, taken);
         (!is_skippable || transition.state.step_violations.is_some()).then_some(transition)
+    }
+
+    fn has_no_effect(&self, state: &State, envelope: &Envelope) -> bool {
+        let receiver = state.find(envelope.to);
+        receiver.is_some_and(|replica| self.actors().replica.receive(replica, envelope).has_no_effect)
+    }
+
+    /// Lets the actors take their step.
+    fn actors_after(&self, before: &State, action: &Action, taken: Option<&Arc<Envelope>>) -> ActorStates {
+        let actors = self.actors();
+        let next = match (action.of_stateright(before, taken), action) {
+            (Some(action), _) => actors.after(&before.actors, action),
+            (None, Action::NotifyRouter { result }) => actors.after_election(&before.actors, *result),
+            (None, _) => actors.after_event(&before.actors, action.node(), &self.event(before, action)),
+        };
+        if self.scope.router.is_some() {
+            actors.relay(next)
+        } else {
+            next
+        }
     }
 
     /// The same as a search takes it: see [`System::judge`].
@@ -94,45 +92,19 @@ impl System {
         state
     }
 
-    /// The client and its router take their step together, as if they ran on one machine.
-    fn perform_at_client(&self, next: &mut State, action: &Action) {
-        let (name, client) = match action.is_at_second_client() {
-            true => (SECOND_CLIENT, &mut next.second_client),
-            false => (CLIENT, &mut next.client),
-        };
-        match (action, client, &mut next.router) {
-            (Action::ClientRequest { node }, Some(client), _) => {
-                for (to, msg) in self.client_sends(client, *node) {
-                    next.network.send(Envelope::new(name, to, msg));
-                }
-            }
-            (Action::Deliver { from, msg, .. }, Some(client), router) => {
-                if let Msg::Reply(request, reply) = msg {
-                    self.give_reply(client, *request, reply);
-                    router
-                        .iter_mut()
-                        .for_each(|router| router.learn(self.rules, *from, reply));
-                }
-            }
-            (Action::NotifyRouter { result }, _, Some(router)) => {
-                self.rules.hear(&mut router.directory, *result);
-            }
-            (Action::ResetRouter, _, Some(router)) => *router = Router::default(),
-            _ => unreachable!("{action} needs a client or a router"),
-        }
-    }
-
-    /// Completes a transition after the processes have taken their step and sent their messages: the ledger,
-    /// lost and dead messages, and what step properties say. The Stateright actors share this.
+    /// Completes a transition after the actors have taken their step: the ledger, lost and dead messages, and what step
+    /// properties say.
     #[inline]
-    pub(crate) fn complete(
+    fn complete(
         &self,
         before: &State,
         mut next: State,
         action: &Action,
-        taken: Option<usize>,
-        step: Option<&ReplicaStep>,
+        taken: Option<&Arc<Envelope>>,
     ) -> Transition {
+        let is_at_replica = !matches!(action, Action::ClientRequest { .. });
+        let step = next.last_step(action.node()).filter(|_| is_at_replica).cloned();
+        let step = step.as_deref();
         let effects = step.map_or_else(Arc::default, |step| Arc::clone(&step.effects));
         self.record(before, &mut next, action, &effects);
         if let Action::Deliver {
@@ -142,23 +114,22 @@ impl System {
         } = action
         {
             // The read has gone to this replica, and so to no other.
-            next.network
-                .drop_where(|envelope| envelope.msg == *msg && envelope.to != *to);
+            next.drop_messages(|envelope| envelope.msg == *msg && envelope.to != *to);
         }
         if let Action::Deliver { msg, .. } = action
             && self.scope.network == NetworkKind::Duplicating
             && msg.is_of_write()
-            && !self.repeats_writes
+            && !self.release.repeats_writes
         {
             // Each copy would be one more write, beyond every budget. `retries` repeat writes within one.
-            next.network.drop_where(|envelope| envelope.msg == *msg);
+            next.drop_messages(|envelope| envelope.msg == *msg);
         }
         if let Action::ClientRequest { .. } = action {
             drop_abandoned_reads(before, &mut next);
         }
         let sent = step.map_or(&[][..], |step| &step.sent);
-        if let Some(network) = self.network_across_starts(&before.network, action, taken, sent) {
-            next.network = network;
+        if let Some(network) = self.network_across_starts(before.network(), action, taken, sent) {
+            next.actors.network = network;
         }
         if self.scope.drop_dead_messages && next.ledger.losses == self.scope.losses.0 {
             drop_dead_messages(self.rules, &mut next);
@@ -174,7 +145,9 @@ impl System {
             transition: &transition,
         };
         self.watchers.iter().for_each(|watcher| watcher.stepped(&step));
-        if let Some(violations) = properties::violations_after(self, &step) {
+        let violations = properties::violations_after(self, &step);
+        transition.state.own_history = before.own_history.as_ref().map(|history| history.after(&step));
+        if let Some(violations) = violations {
             transition.state.record_step_violations(violations);
         }
         transition.state.update_digest_after(before, self.scope.symmetry);
@@ -183,12 +156,21 @@ impl System {
 }
 
 impl Action {
-    /// The place of the message that this action delivers. `None` if it is no delivery, or the message is not in flight.
-    pub(crate) fn place_in(&self, network: &Network) -> Option<usize> {
-        match self {
-            Action::Deliver { from, to, msg } => network.find(*from, *to, msg),
-            _ => None,
-        }
+    /// The same action in Stateright's terms, if it delivers the message `taken` or fires a timer.
+    pub fn of_stateright(&self, state: &State, taken: Option<&Arc<Envelope>>) -> Option<ActorAction> {
+        let (actor, wakeup) = match *self {
+            Action::Deliver { .. } => {
+                let actor::Envelope { src, dst, msg } = Arc::clone(taken?).addressed();
+                return Some(ActorAction::Deliver { src, dst, msg });
+            }
+            Action::Timeout { node, timer } => (node, Wakeup::Timer(timer)),
+            Action::Sync { node } => (node, Wakeup::Sync),
+            Action::ClientRequest { node: SECOND_CLIENT } => (SECOND_CLIENT, Wakeup::Request(SECOND_CLIENT)),
+            Action::ClientRequest { node } => (state.client_address(), Wakeup::Request(node)),
+            Action::ResetRouter => (CLIENT, Wakeup::Reset),
+            _ => return None,
+        };
+        Some(ActorAction::Timeout(address(actor), wakeup))
     }
 }
 
@@ -197,7 +179,7 @@ impl Action {
 fn drop_abandoned_reads(before: &State, next: &mut State) {
     let abandoned = (before.clients().zip(next.clients()))
         .find_map(|(old, new)| old.awaited.filter(|_| new.awaited != old.awaited));
-    next.network.drop_where(|envelope| match &envelope.msg {
+    next.drop_messages(|envelope| match &envelope.msg {
         Msg::Request(request) => Some(request.id) == abandoned,
         Msg::Reply(request, _) => Some(*request) == abandoned,
         Msg::Peer(_) => false,
@@ -205,7 +187,7 @@ fn drop_abandoned_reads(before: &State, next: &mut State) {
 }
 
 fn drop_dead_messages(rules: &DynRules, next: &mut State) {
-    let has_moves = next.newcomer.is_some();
+    let has_moves = next.has_newcomers();
     let mut answers_appends = [false; IDS];
     let mut durable = [Epoch::ZERO; IDS];
     for replica in next.all() {
@@ -213,7 +195,7 @@ fn drop_dead_messages(rules: &DynRules, next: &mut State) {
         durable[usize::from(node.id().0)] = replica.disk().hard().epoch;
         answers_appends[usize::from(node.id().0)] = node.is_vacant() && node.start_id().is_some();
     }
-    next.network.drop_where(|envelope| match &envelope.msg {
+    next.drop_messages(|envelope| match &envelope.msg {
         // A dismissed replica gets an answer in any epoch, and a vacant one gives one.
         Msg::Peer(Message::PreVote { .. } | Message::RequestVote { .. }) if has_moves => false,
         Msg::Peer(Message::Append { .. }) if answers_appends[usize::from(envelope.to.0)] => false,

@@ -2,6 +2,7 @@
 
 use crate::system::System;
 use crate::system::action::{Action, Wish};
+use crate::system::state::State;
 use crate::transitions::idempotent::FIRST_REGISTRATION;
 use crate::world::client::{CLIENT, Client};
 use crate::world::ledger::{Expects, Ledger};
@@ -9,7 +10,6 @@ use crate::world::network::Msg;
 use crate::world::protocol::NO_REQUESTER;
 use crate::world::replica::Replica;
 use crate::world::scope::{Scope, Start};
-use crate::world::state::State;
 use katakv_core::{
     Effect, Epoch, Log, Membership, MembershipChange, Message, NodeId, Outcome, Payload, Reply, RequestId,
     Timer,
@@ -40,8 +40,8 @@ impl System {
             acks.filter(|ack| ack.node == node)
                 .for_each(|ack| ack.is_disk_lost = true);
         }
-        if next.router.is_some() {
-            let results = next.replicas.each_ref().map(|replica| replica.node().elected());
+        if next.router().is_some() {
+            let results = next.replicas().map(|replica| replica.node().elected());
             for result in results.into_iter().flatten() {
                 if let Err(place) = next.ledger.published.binary_search(&result) {
                     next.ledger_mut().published.insert(place, result);
@@ -66,7 +66,7 @@ impl System {
         }
         let group = |state: &State| Some(state.find(node)?.node().group()?.at);
         let regroups = group(next) > group(before);
-        let sent_writes = next.client.as_deref().map_or(0, Client::sent_writes);
+        let sent_writes = next.client().map_or(0, Client::sent_writes);
         let ledger = next.ledger_mut();
         if suspects_leader {
             ledger.suspecting |= 1 << node.0;
@@ -123,7 +123,7 @@ impl System {
             },
             Action::ResetRouter => {
                 ledger.router_resets += 1;
-                let client = before.client.as_deref();
+                let client = before.client();
                 ledger.reset_within_session |= client.is_some_and(Client::is_between_write_and_read);
             }
             _ => {}

@@ -6,93 +6,98 @@
 use crate::system::System;
 use crate::system::action::Action;
 use crate::world::late::Late;
-use crate::world::network::{Envelope, Msg, Network, NetworkKind};
+use crate::world::network::{Envelope, InFlight, Msg, Network, NetworkKind};
 use katakv_core::{Message, NodeId};
 use katakv_policy::incarnation::Incarnations;
 use std::sync::Arc;
 
 impl System {
-    /// The network after `action`, which has `taken` the message at that place and has sent `sent`.
+    /// The network after `action`, which has `taken` one message and has sent `sent`.
     /// `None` if the action has nothing to do with earlier starts.
     pub(crate) fn network_across_starts(
         &self,
-        before: &Network,
+        before: Network<'_>,
         action: &Action,
-        taken: Option<usize>,
+        taken: Option<&Arc<Envelope>>,
         sent: &[Arc<Envelope>],
-    ) -> Option<Network> {
-        match action {
-            Action::Crash { node, .. } | Action::Lose { node, .. } => {
-                Some(self.restarted(before, *node, sent))
-            }
+    ) -> Option<InFlight> {
+        let envelopes = match action {
+            Action::Crash { node, .. } | Action::Lose { node, .. } => self.restarted(before, *node, sent),
             Action::Deliver {
                 msg: Msg::Peer(message),
                 ..
-            } if message.is_question() && before.has_late() => {
-                Some(self.asked(before, taken?, message, sent))
+            } if message.is_question() && before.has(|it| it.late != Late::default()) => {
+                self.asked(before, taken?, message, sent)
             }
-            _ => None,
-        }
+            _ => return None,
+        };
+        Some(Network::of(before.kind(), envelopes))
     }
 
-    fn restarted(&self, before: &Network, node: NodeId, sent: &[Arc<Envelope>]) -> Network {
-        let mut network = before.clone();
-        if network.kind() == NetworkKind::Ordered {
+    fn restarted(&self, before: Network<'_>, node: NodeId, sent: &[Arc<Envelope>]) -> Vec<Arc<Envelope>> {
+        let mut envelopes = Vec::from_iter(before.sorted().into_iter().cloned());
+        if before.kind() == NetworkKind::Ordered {
             // The connections to the node break. The next ones cannot deliver what was on them.
-            network.drop_where(|envelope| envelope.to == node);
+            envelopes.retain(|envelope| envelope.to != node);
         }
         // Without questions, the rules admit everything, so the start of a message does not matter.
         if self.scope.limits.recall_attempts > 0 {
-            network.delay(|envelope| {
+            // Clients know nothing of starts.
+            for envelope in envelopes.iter_mut().filter(|it| matches!(it.msg, Msg::Peer(_))) {
                 let mut late = envelope.late;
-                // Clients know nothing of starts.
-                if !matches!(envelope.msg, Msg::Peer(_)) {
-                    return late;
-                }
                 late.restarts = late.restarts.saturating_add((envelope.from == node).into());
                 late.is_for_earlier_start |= envelope.to == node && envelope.is_answer();
-                late
-            });
-            self.drop_refused(&mut network, node, &Incarnations::new(Late::PRESENT));
+                if late != envelope.late {
+                    *envelope = envelope.delayed(late);
+                }
+            }
+            self.drop_refused(&mut envelopes, node, &Incarnations::new(Late::PRESENT));
         }
-        for envelope in sent {
-            network.send(Arc::clone(envelope));
-        }
-        network
+        envelopes.extend_from_slice(sent);
+        envelopes
     }
 
-    /// The `question` at `place` is delivered. The answer is for the start that has asked.
-    fn asked(&self, before: &Network, place: usize, question: &Message, sent: &[Arc<Envelope>]) -> Network {
-        let Envelope { from, to, late, .. } = *before.at(place);
+    /// The `question` in `taken` is delivered. The answer is for the start that has asked.
+    fn asked(
+        &self,
+        before: Network<'_>,
+        taken: &Arc<Envelope>,
+        question: &Message,
+        sent: &[Arc<Envelope>],
+    ) -> Vec<Arc<Envelope>> {
+        let Envelope { from, to, late, .. } = **taken;
         let mut receiver = Incarnations::new(Late::PRESENT);
         receiver.deliver(from, late.envelope(), question);
-        let mut network = before.clone();
-        network.take(place);
-        self.drop_refused(&mut network, to, &receiver);
+        let mut envelopes = Vec::from_iter(before.sorted().into_iter().cloned());
+        if before.kind() != NetworkKind::Duplicating {
+            let place = envelopes.iter().position(|envelope| envelope == taken);
+            envelopes.remove(place.expect("it was in flight"));
+        }
+        self.drop_refused(&mut envelopes, to, &receiver);
         let is_from_earlier_start = receiver.addressee(from) != Some(Late::PRESENT);
-        for envelope in sent {
-            network.send(envelope.delayed(Late {
+        envelopes.extend(sent.iter().map(|envelope| {
+            envelope.delayed(Late {
                 restarts: 0,
                 is_for_earlier_start: is_from_earlier_start && envelope.is_answer(),
-            }));
-        }
-        self.drop_refused(&mut network, from, &Incarnations::new(Late::PRESENT));
-        network
+            })
+        }));
+        self.drop_refused(&mut envelopes, from, &Incarnations::new(Late::PRESENT));
+        envelopes
     }
 
     /// Drops the messages to `node` that its `incarnations` refuse.
-    fn drop_refused(&self, network: &mut Network, node: NodeId, incarnations: &Incarnations) {
-        if self.has_former_nodes {
+    fn drop_refused(&self, envelopes: &mut Vec<Arc<Envelope>>, node: NodeId, incarnations: &Incarnations) {
+        if self.release.has_former_nodes {
             return;
         }
-        network.drop_where(|envelope| match &envelope.msg {
-            Msg::Peer(message) if envelope.to == node => !incarnations.admits(
+        envelopes.retain(|envelope| match &envelope.msg {
+            Msg::Peer(message) if envelope.to == node => incarnations.admits(
                 self.rules.rules(),
                 envelope.from,
                 envelope.late.envelope(),
                 message,
             ),
-            _ => false,
+            _ => true,
         });
     }
 }
@@ -107,27 +112,33 @@ impl Envelope {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scopes;
+    use crate::{State, scopes};
     use katakv_core::Sound;
     use std::collections::HashSet;
 
-    /// The places of all messages that `action` could mean.
-    fn equal_messages(network: &Network, action: &Action) -> Vec<Option<usize>> {
+    /// What a delivery may take. Any other action takes `None`.
+    type Takes = for<'a> fn(&'a State, &Action) -> Vec<Option<&'a Arc<Envelope>>>;
+
+    fn any_equal_message<'a>(state: &'a State, action: &Action) -> Vec<Option<&'a Arc<Envelope>>> {
         let Action::Deliver { from, to, msg } = action else {
             return vec![None];
         };
-        let is_meant = |place: &usize| {
-            let envelope = network.at(*place);
-            network.is_first(*place) && (envelope.from, envelope.to, &envelope.msg) == (*from, *to, msg)
-        };
-        (0..network.envelopes().len())
-            .filter(is_meant)
+        let offered = state.actors.network.iter_deliverable().map(|it| it.msg);
+        offered
+            .filter(|it| (it.from, it.to, &it.msg) == (*from, *to, msg))
             .map(Some)
             .collect()
     }
 
-    /// How often there was a choice, and what properties can read in all states, if a delivery may take any of `places`.
-    fn search(system: &System, places: fn(&Network, &Action) -> Vec<Option<usize>>) -> (usize, HashSet<u64>) {
+    fn one_message<'a>(state: &'a State, action: &Action) -> Vec<Option<&'a Arc<Envelope>>> {
+        match action {
+            Action::Deliver { from, to, msg } => vec![state.network().find(*from, *to, msg)],
+            _ => vec![None],
+        }
+    }
+
+    /// How often there was a choice, and what properties can read in all states.
+    fn search(system: &System, takes: Takes) -> (usize, HashSet<u64>) {
         let mut choices = 0;
         let mut open = vec![system.initial()];
         let mut seen = HashSet::from([open[0].digest()]);
@@ -137,9 +148,9 @@ mod tests {
             let mut actions = Vec::new();
             system.enabled(&state, &mut actions);
             for action in &actions {
-                let places = places(&state.network, action).into_iter();
-                choices += usize::from(places.len() > 1);
-                let transitions = places.filter_map(|taken| system.perform_taking(&state, action, taken));
+                let messages = takes(&state, action).into_iter();
+                choices += usize::from(messages.len() > 1);
+                let transitions = messages.filter_map(|taken| system.perform_taking(&state, action, taken));
                 let states = transitions.map(|transition| transition.state);
                 open.extend(states.filter(|state| seen.insert(state.digest())));
             }
@@ -152,8 +163,8 @@ mod tests {
         for network in ["Unordered", "Ordered"] {
             let scope = scopes::by_name(&format!("restored-late with network={network}")).unwrap();
             let system = System::new(scope, &Sound);
-            let (_, reduced) = search(&system, |network, action| vec![action.place_in(network)]);
-            let (choices, whole) = search(&system, equal_messages);
+            let (_, reduced) = search(&system, one_message);
+            let (choices, whole) = search(&system, any_equal_message);
             assert!(choices > 100, "{network}: {choices}");
             assert!(
                 reduced == whole,

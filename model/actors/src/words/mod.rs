@@ -11,9 +11,9 @@ pub mod state_table;
 
 use crate::process::text::joined;
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::world::client::CLIENT;
 use crate::world::protocol::MemNode;
-use crate::world::state::State;
 use katakv_core::{Input, Role, Timer};
 use records::record_text;
 

@@ -4,12 +4,12 @@
 use super::leadership;
 use super::records::{log_text, record_text};
 use crate::process::text::joined;
+use crate::system::state::State;
 use crate::world::client::Client;
 use crate::world::ledger::Ack;
 use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
-use crate::world::state::State;
 use katakv_core::{
     ClientRecord, Elected, EntryId, HardState, Log, Membership, Promise, Role, Store, Timer, WriteResult,
 };
@@ -159,13 +159,14 @@ impl StateTable {
                 history.reads, history.answered
             ));
         }
-        clients.extend(state.client.as_deref().map(client));
-        let other = state.second_client.as_deref();
+        clients.extend(state.client().map(client));
+        let other = state.second_client();
         clients.extend(other.map(|other| client(other).replacen("client", "second client", 1)));
-        clients.extend(state.router.as_ref().map(|it| router(it, &ledger.published)));
+        clients.extend(state.router().map(|it| router(it, &ledger.published)));
+        clients.extend(state.own_history.as_ref().map(|it| format!("your history: {it}")));
         StateTable {
             rows: ROWS.map(|(_, cell)| cells(cell)).into(),
-            network: state.network.envelopes().map(ToString::to_string).collect(),
+            network: state.network().envelopes().map(ToString::to_string).collect(),
             clients,
         }
     }
@@ -319,7 +320,7 @@ mod tests {
     fn every_field_of_a_node_is_shown() {
         let system = System::new(scopes::find("tiny").expect("it is a scope"), &Sound);
         let state = system.initial();
-        let node = serde_json::to_value(state.replicas[0].node()).expect("a node is JSON");
+        let node = serde_json::to_value(state.replicas()[0].node()).expect("a node is JSON");
         for (part, shown) in [
             // `config` and `lives` are what the replica was given at its start.
             (

@@ -64,7 +64,7 @@ mod tests {
     #[test]
     fn a_checkpoint_that_lacks_any_record_is_noticed() {
         let state = System::new(scopes::find("server").unwrap(), &Sound).initial();
-        let (node, disk) = (state.replicas[0].node(), state.replicas[0].disk());
+        let (node, disk) = (state.replicas()[0].node(), state.replicas()[0].disk());
         assert_eq!(disk.synced().state(), (node.hard(), node.log()));
         assert_eq!(check(node, disk), Ok(()));
         for missing in 0..3 {

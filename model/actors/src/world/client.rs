@@ -1,6 +1,6 @@
-//! The client actor: an application with one session. It sends its writes, and then reads one key.
+//! A client: an application with one session. It sends its writes, and then reads one key.
 //!
-//! The actor runs [`katakv_core::session`], as the real client does. The search supplies what the real client
+//! The client runs [`katakv_core::session`], as the real client does. The search supplies what the real client
 //! decides by timeouts and latencies:
 //!
 //! - A session read may go to any replica.
@@ -20,6 +20,7 @@ mod oracle;
 use crate::world::history::READERS;
 use crate::world::nodes::IDS;
 use crate::world::replica::DynRules;
+use crate::world::scope::Scope;
 use katakv_core::session::{self, Next, Read, Token};
 use katakv_core::{
     AckLevel, Bytes, EntryId, LostRange, NodeId, Op, REPLICAS, Reply, Request, RequestBody, RequestId,
@@ -55,18 +56,41 @@ pub struct Script {
 }
 
 /// What a client needs to know of its system.
-pub(crate) struct Workload<'a> {
-    pub(crate) rules: &'a DynRules,
+pub(crate) struct Workload {
+    pub(crate) rules: &'static DynRules,
     pub(crate) script: Script,
     /// The number of the client's first write, which is the last write of `key`.
     pub(crate) first_write: u8,
     /// The key that the client reads.
-    pub(crate) key: &'a Bytes,
+    pub(crate) key: Bytes,
+    /// What each write changes, by its number.
+    pub(crate) ops: Vec<Op>,
     /// How many reads ask the leader first, as a `GET` at the Redis port does.
     pub(crate) linearizable_reads: u8,
     pub(crate) has_router: bool,
     /// Whether a merge of three epochs just fails, as in the traces that releases up to 0.6.0 have stored.
     pub(crate) has_former_merges: bool,
+}
+
+impl Scope {
+    /// How many of the client actor's reads ask the leader first.
+    pub(crate) fn linearizable_reads_of_client(&self) -> u8 {
+        if self.has_writing_client() { self.reads } else { 0 }
+    }
+
+    /// The client actor that has sent the request, if one has. The first sends reads, and the writes if it has any.
+    pub fn sender_of(&self, request: RequestId) -> Option<NodeId> {
+        let script = self.client.as_ref()?;
+        let is_read = |first: u64| (first..=first + u64::from(script.reads)).contains(&request.0);
+        let is_linearizable =
+            (READERS..READERS + u64::from(self.linearizable_reads_of_client())).contains(&request.0);
+        let first_write = u64::from(self.first_client_write());
+        let is_write = (first_write..first_write + script.writes.len() as u64).contains(&request.0);
+        if is_write || is_linearizable || is_read(FIRST_READ) {
+            return Some(CLIENT);
+        }
+        is_read(SECOND_CLIENTS_READS).then_some(SECOND_CLIENT)
+    }
 }
 
 /// The kind of a client's next request.
@@ -156,7 +180,7 @@ impl Client {
     }
 
     /// What the client sends next, or `None` if it has to wait or is done.
-    pub(crate) fn next_kind(&self, workload: &Workload<'_>) -> Option<RequestKind> {
+    pub(crate) fn next_kind(&self, workload: &Workload) -> Option<RequestKind> {
         let awaits_leader = self.awaited.is_some_and(|request| request.0 < FIRST_READ);
         if awaits_leader {
             return None;
@@ -174,8 +198,8 @@ impl Client {
         }
     }
 
-    /// Makes the first client's next request. `op` gives the operation of a write, by the write's number.
-    pub(crate) fn next_request(&mut self, workload: &Workload<'_>, op: impl Fn(u8) -> Op) -> Request {
+    /// Makes the first client's next request.
+    pub(crate) fn next_request(&mut self, workload: &Workload) -> Request {
         match self.next_kind(workload) {
             Some(RequestKind::Write) => {
                 self.accept_loss(workload.rules);
@@ -183,7 +207,8 @@ impl Client {
                 let level = workload.script.writes[self.sent_writes()];
                 let write = workload.first_write + self.sent_writes;
                 self.sent_writes += 1;
-                self.send(write.into(), RequestBody::Write { op: op(write), level })
+                let op = workload.ops[usize::from(write)].clone();
+                self.send(write.into(), RequestBody::Write { op, level })
             }
             Some(RequestKind::LinearizableRead) => {
                 let id = READERS + u64::from(self.sent_linearizable_reads);
@@ -195,7 +220,7 @@ impl Client {
     }
 
     /// Makes the next session read request. These requests are numbered from `first_id`.
-    pub(crate) fn next_session_read(&mut self, workload: &Workload<'_>, first_id: u64) -> Request {
+    pub(crate) fn next_session_read(&mut self, workload: &Workload, first_id: u64) -> Request {
         self.sent_reads += 1;
         let id = first_id + u64::from(self.sent_reads);
         match &self.merging {
@@ -205,7 +230,7 @@ impl Client {
     }
 
     /// Sends the next request of the read in progress. If there is none, begins `read`.
-    fn send_read(&mut self, workload: &Workload<'_>, id: u64, read: Read) -> Request {
+    fn send_read(&mut self, workload: &Workload, id: u64, read: Read) -> Request {
         self.accept_loss(workload.rules);
         let token = self.token();
         let reading = self.reading.get_or_insert(Reading {
@@ -235,14 +260,8 @@ impl Client {
     }
 
     /// Handles the reply to the request `id`. If the reply ends an operation, returns the result that the
-    /// application gets. `write` is the last write to the key, and reads are checked against it.
-    pub(crate) fn receive(
-        &mut self,
-        workload: &Workload<'_>,
-        id: RequestId,
-        reply: &Reply,
-        write: &Op,
-    ) -> Option<Reply> {
+    /// application gets.
+    pub(crate) fn receive(&mut self, workload: &Workload, id: RequestId, reply: &Reply) -> Option<Reply> {
         if id == TOKEN {
             self.receive_token(workload, reply);
             return None;
@@ -255,6 +274,8 @@ impl Client {
             return None;
         }
         if let Some(reading) = self.reading.take() {
+            // Reads are checked against the last write of the key.
+            let write = &workload.ops[usize::from(workload.first_write)];
             return self.receive_read(workload.rules, reading, reply, write);
         }
         match reply {
@@ -344,7 +365,8 @@ mod tests {
                 reads: 2,
             },
             first_write: 0,
-            key: &key,
+            key: key.clone(),
+            ops: vec![Op::Delete { key }],
             linearizable_reads: 0,
             has_router: false,
             has_former_merges: false,
@@ -355,16 +377,15 @@ mod tests {
             at: EntryId::ZERO,
             expires_ms: None,
         };
-        let write = Op::Delete { key: key.clone() };
         let mut client = Client::default();
         let first = client.next_session_read(&workload, FIRST_READ).id;
         for _ in 0..2 {
-            client.receive(&workload, first, &reply, &write);
+            client.receive(&workload, first, &reply);
         }
         assert_eq!(client.answered, 1);
         client.next_session_read(&workload, FIRST_READ);
         let waiting = client.clone();
-        client.receive(&workload, first, &reply, &write);
+        client.receive(&workload, first, &reply);
         assert_eq!(client, waiting);
     }
 }

@@ -31,12 +31,4 @@ impl Late {
     pub(crate) fn code(self) -> u16 {
         2 * u16::from(self.restarts) + u16::from(self.is_for_earlier_start)
     }
-
-    /// The other way round.
-    pub(crate) fn of_code(code: u16) -> Late {
-        Late {
-            restarts: (code / 2) as u8,
-            is_for_earlier_start: code % 2 == 1,
-        }
-    }
 }

@@ -2,14 +2,13 @@
 //!
 //! | file | what it holds |
 //! |---|---|
-//! | `state` | one state of everything, and the digest that identifies it |
 //! | `replica`, `disk`, `past` | the protocol's node with its disk, timer and clock; what is known of its earlier starts |
 //! | `checkpoint` | recovery from a checkpoint, which each crash tries |
 //! | `start` | what a replica is told when it starts |
 //! | `nodes`, `losses` | the ids of the replicas; what a fault takes from one |
 //! | `protocol` | the rules that a replica runs: the sound ones, or a mutant's |
 //! | `network`, `late` | messages in flight; how many restarts each has outlived |
-//! | `client`, `router` | the client actor, and the router between it and the replicas |
+//! | `client`, `router` | what a client knows and does, and the router between it and the replicas |
 //! | `ledger`, `history` | what clients were answered, and how much of the scope's budgets is spent |
 //! | `scope`, `scope_rules`, `scope_set` | what bounds a search |
 //! | `renaming` | new names for the replicas |
@@ -34,4 +33,3 @@ pub(crate) mod scope;
 mod scope_rules;
 pub(crate) mod scope_set;
 pub(crate) mod start;
-pub(crate) mod state;

@@ -1,4 +1,4 @@
-//! The network between the replicas, of three kinds.
+//! The network between the actors, which is Stateright's, in each of its three kinds.
 //!
 //! No action loses a message. On an unordered network, a message that is never delivered is a lost one, and
 //! every property is about replicas and disks, not about what is in flight.
@@ -8,8 +8,10 @@
 use crate::world::digest::{digest, mix};
 use crate::world::history::READERS;
 use crate::world::late::Late;
-use katakv_core::{Input, Message, NodeId, REPLICAS, Refusal, Reply, Request, RequestId};
+use katakv_core::{Input, Message, NodeId, Refusal, Reply, Request, RequestId};
 use serde::{Deserialize, Serialize};
+use stateright::actor::{self, Id};
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 /// A message.
@@ -42,8 +44,8 @@ impl Msg {
     }
 }
 
-/// A message in flight.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A message in flight, as actors send it. It is shared and has its digest, because each step copies and hashes the network.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Envelope {
     /// The sender.
     pub from: NodeId,
@@ -87,13 +89,31 @@ impl Envelope {
         (self.from, self.to, self.late)
     }
 
-    fn key(&self) -> ((NodeId, NodeId, Late), u64, Option<NodeId>) {
-        (self.channel(), self.digest, self.named)
+    /// The digest of what a replica gets from it.
+    pub(crate) fn delivery_digest(&self) -> u64 {
+        mix([self.from.0.into(), self.digest])
     }
 
-    fn carries(&self, from: NodeId, to: NodeId, msg: &Msg) -> bool {
-        (self.from, self.to) == (from, to) && self.msg == *msg
+    /// The same as Stateright addresses it. Stateright has one connection for each pair of addresses, so each earlier start of a
+    /// node is a source of its own, above the addresses of the actors.
+    pub(crate) fn addressed(self: Arc<Self>) -> actor::Envelope<Arc<Envelope>> {
+        actor::Envelope {
+            src: Id::from(usize::from(self.late.code()) << u8::BITS | usize::from(self.from.0)),
+            dst: address(self.to),
+            msg: self,
+        }
     }
+}
+
+impl Hash for Envelope {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.digest);
+    }
+}
+
+/// The address of an actor.
+pub(crate) fn address(node: NodeId) -> Id {
+    Id::from(usize::from(node.0))
 }
 
 /// How messages travel.
@@ -108,169 +128,132 @@ pub enum NetworkKind {
     Duplicating,
 }
 
-/// The messages in flight.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Network {
-    kind: NetworkKind,
-    /// Sorted by channel, and within a channel by age if the network is ordered, else by content.
-    envelopes: Vec<Arc<Envelope>>,
-}
+/// Stateright's network.
+pub(crate) type InFlight = actor::Network<Arc<Envelope>>;
 
-impl Clone for Network {
-    /// A step works on a clone, and mostly sends something. So there is room for that.
-    fn clone(&self) -> Network {
-        let mut envelopes = Vec::with_capacity(self.envelopes.len() + REPLICAS);
-        envelopes.extend_from_slice(&self.envelopes);
-        Network {
-            kind: self.kind,
-            envelopes,
-        }
+/// A view of the messages in flight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Network<'a>(&'a InFlight);
+
+impl<'a> From<&'a InFlight> for Network<'a> {
+    fn from(network: &'a InFlight) -> Network<'a> {
+        Network(network)
     }
 }
 
-impl Network {
-    /// One without messages.
-    pub fn new(kind: NetworkKind) -> Network {
-        Network {
-            kind,
-            envelopes: Vec::new(),
+impl<'a> Network<'a> {
+    /// A network on which these messages were sent, in this order.
+    pub(crate) fn of(kind: NetworkKind, envelopes: impl IntoIterator<Item = Arc<Envelope>>) -> InFlight {
+        let envelopes = envelopes.into_iter().map(Envelope::addressed);
+        match kind {
+            NetworkKind::Ordered => InFlight::new_ordered(envelopes),
+            NetworkKind::Unordered => InFlight::new_unordered_nonduplicating(envelopes),
+            NetworkKind::Duplicating => InFlight::new_unordered_duplicating(envelopes),
         }
+    }
+
+    /// The same network after `sent` was sent.
+    pub(crate) fn with(self, sent: &[Arc<Envelope>]) -> InFlight {
+        Network::of(self.kind(), self.sorted().into_iter().chain(sent).cloned())
     }
 
     /// How messages travel.
-    pub fn kind(&self) -> NetworkKind {
-        self.kind
+    pub fn kind(self) -> NetworkKind {
+        match self.0 {
+            InFlight::Ordered(_) => NetworkKind::Ordered,
+            InFlight::UnorderedNonDuplicating(_) => NetworkKind::Unordered,
+            InFlight::UnorderedDuplicating(..) => NetworkKind::Duplicating,
+        }
     }
 
-    /// Every message in flight.
-    pub fn envelopes(&self) -> impl DoubleEndedIterator<Item = &Envelope> + ExactSizeIterator {
-        self.envelopes.iter().map(|envelope| &**envelope)
+    /// Visits each message, with the number of those that must arrive before it. Only the messages of one connection come in
+    /// a certain order. Stateright's `iter_all` repeats messages in 0.31.
+    #[inline]
+    fn visit(self, mut visit: impl FnMut(&'a Arc<Envelope>, usize)) {
+        match self.0 {
+            InFlight::Ordered(connections) => {
+                for connection in connections.values() {
+                    for (ahead, envelope) in connection.iter().enumerate() {
+                        visit(envelope, ahead);
+                    }
+                }
+            }
+            InFlight::UnorderedNonDuplicating(envelopes) => {
+                for (envelope, copies) in envelopes.iter() {
+                    (0..*copies).for_each(|_| visit(&envelope.msg, 0));
+                }
+            }
+            InFlight::UnorderedDuplicating(envelopes, _) => envelopes.iter().for_each(|it| visit(&it.msg, 0)),
+        }
     }
 
-    /// The messages that can be delivered next, each once.
-    pub fn deliverable(&self) -> impl Iterator<Item = &Envelope> {
-        let has_late = self.has_late();
-        let is_offered = move |place: usize, envelope: &Envelope| {
-            // Of equal messages from several starts, a delivery takes one.
-            self.is_first(place)
-                && (!has_late || self.find(envelope.from, envelope.to, &envelope.msg) == Some(place))
-        };
-        let envelopes = self.envelopes().enumerate();
+    /// Whether such a message is in flight.
+    #[inline]
+    pub fn has(self, is_it: impl Fn(&Envelope) -> bool) -> bool {
+        let mut found = false;
+        self.visit(|envelope, _| found = found || is_it(envelope));
+        found
+    }
+
+    /// Every message in flight: by connection, and within one by age if the network is ordered, else by content.
+    pub fn envelopes(self) -> impl DoubleEndedIterator<Item = &'a Envelope> + ExactSizeIterator {
+        self.sorted().into_iter().map(|envelope| &**envelope)
+    }
+
+    pub(crate) fn sorted(self) -> Vec<&'a Arc<Envelope>> {
+        let mut envelopes = Vec::with_capacity(self.0.len());
+        self.visit(|envelope, _| envelopes.push(envelope));
+        self.sort(&mut envelopes);
         envelopes
-            .filter(move |(place, envelope)| is_offered(*place, envelope))
-            .map(|(_, envelope)| envelope)
     }
 
-    /// Whether the message at `place` is the first of its connection, or on other networks the first of its copies.
-    pub(crate) fn is_first(&self, place: usize) -> bool {
-        let envelope = &self.envelopes[place];
-        match place.checked_sub(1) {
-            None => true,
-            Some(before) if self.kind == NetworkKind::Ordered => {
-                self.envelopes[before].channel() != envelope.channel()
-            }
-            Some(before) => self.envelopes[before] != *envelope,
+    /// Explorer addresses and random walks number the possible steps, so their order must not be that of a hash table.
+    fn sort(self, envelopes: &mut [&Arc<Envelope>]) {
+        let is_unordered = self.kind() != NetworkKind::Ordered;
+        envelopes.sort_by_key(|it| (it.channel(), is_unordered.then_some((it.digest, it.named))));
+    }
+
+    /// The messages that Stateright offers to deliver next, in the same order. Of equal messages from several starts, there is
+    /// only the one that a delivery [takes](Network::find).
+    pub fn deliverable(self) -> impl Iterator<Item = &'a Envelope> {
+        let mut offered = Vec::from_iter(self.0.iter_deliverable().map(|it| it.msg));
+        self.sort(&mut offered);
+        if offered.iter().any(|it| it.late != Late::default()) {
+            offered.retain(|it| self.find(it.from, it.to, &it.msg) == Some(it));
         }
+        offered.into_iter().map(|envelope| &**envelope)
     }
 
-    /// Whether a message from or to an earlier start is in flight.
-    pub(crate) fn has_late(&self) -> bool {
-        self.envelopes().any(|envelope| envelope.late != Late::default())
-    }
-
-    /// Changes how late the messages are.
-    pub(crate) fn delay(&mut self, late: impl Fn(&Envelope) -> Late) {
-        for envelope in std::mem::take(&mut self.envelopes) {
-            match late(&envelope) {
-                same if same == envelope.late => self.send(envelope),
-                later => self.send(envelope.delayed(later)),
-            }
-        }
-    }
-
-    pub(crate) fn send(&mut self, envelope: Arc<Envelope>) {
-        let envelopes = &mut self.envelopes;
-        let place = match self.kind {
-            NetworkKind::Ordered => envelopes.partition_point(|other| other.channel() <= envelope.channel()),
-            _ => envelopes.partition_point(|other| other.key() < envelope.key()),
-        };
-        if self.kind != NetworkKind::Duplicating || envelopes.get(place) != Some(&envelope) {
-            envelopes.insert(place, envelope);
-        }
-    }
-
-    /// The place of the message that a delivery takes; `None` if it is not in flight.
+    /// The message that a delivery takes; `None` if it is not in flight.
     ///
     /// An action cannot say which start has sent a message. Of equal ones it takes the oldest, since the others stay admitted for
     /// at least as long. Of equal questions it takes the newest, since the answers to the others reach nobody.
-    pub(crate) fn find(&self, from: NodeId, to: NodeId, msg: &Msg) -> Option<usize> {
-        let carries = |place: &usize| self.envelopes[*place].carries(from, to, msg);
-        let first = (0..self.envelopes.len()).find(carries)?;
-        let connections = self.envelopes[first..]
-            .iter()
-            .take_while(|other| (other.from, other.to) == (from, to));
-        let end = first + connections.count();
-        if self.envelopes[end - 1].late == self.envelopes[first].late {
-            return Some(first);
-        }
-        let mut offered = (first..end).filter(carries).filter(|place| self.is_first(*place));
-        let taken = match msg {
-            Msg::Peer(message) if message.is_question() => offered.next(),
-            _ => offered.next_back(),
-        };
-        taken.or(Some(first))
-    }
-
-    /// The message at this place.
-    pub(crate) fn at(&self, place: usize) -> &Envelope {
-        &self.envelopes[place]
-    }
-
-    /// The digest of what a replica gets from the message at this place.
-    pub(crate) fn delivery_digest(&self, place: usize) -> u64 {
-        let Envelope { from, digest, .. } = *self.envelopes[place];
-        mix([from.0.into(), digest])
-    }
-
-    /// Takes out the message at this place, if its delivery does that.
-    pub(crate) fn take(&mut self, place: usize) {
-        if self.kind != NetworkKind::Duplicating {
-            self.envelopes.remove(place);
-        }
-    }
-
-    /// Only the messages that `stays` selects, on a network that repeats nothing.
-    pub fn keep_once(&mut self, stays: impl Fn(&Envelope) -> bool) {
-        self.drop_where(|envelope| !stays(envelope));
-        if self.kind == NetworkKind::Duplicating {
-            self.kind = NetworkKind::Unordered;
-        }
-    }
-
-    /// Drops the messages that `is_dead` selects.
-    pub(crate) fn drop_where(&mut self, is_dead: impl Fn(&Envelope) -> bool) {
-        // Mostly there is none.
-        if self.envelopes.iter().any(|envelope| is_dead(envelope)) {
-            self.envelopes.retain(|envelope| !is_dead(envelope));
-        }
+    pub(crate) fn find(self, from: NodeId, to: NodeId, msg: &Msg) -> Option<&'a Arc<Envelope>> {
+        let is_question = matches!(msg, Msg::Peer(message) if message.is_question());
+        let mut best = None;
+        self.visit(|envelope, ahead| {
+            if (envelope.from, envelope.to) == (from, to) && envelope.msg == *msg {
+                let age = i32::from(envelope.late.code());
+                let rank = (ahead == 0, if is_question { -age } else { age });
+                if best.is_none_or(|(_, best)| rank > best) {
+                    best = Some((envelope, rank));
+                }
+            }
+        });
+        best.map(|(envelope, _)| envelope)
     }
 
     /// The digest with the replicas renamed.
-    pub(crate) fn digest_renamed(&self, name: impl Fn(NodeId) -> NodeId) -> u64 {
+    pub(crate) fn digest_renamed(self, name: impl Fn(NodeId) -> NodeId) -> u64 {
         let mut sum = 0u64;
-        let (mut channel, mut age) = (None, 0);
-        for envelope in &self.envelopes {
-            if self.kind == NetworkKind::Ordered {
-                let continues = channel.replace(envelope.channel()) == Some(envelope.channel());
-                age = if continues { age + 1 } else { 0 };
-            }
+        self.visit(|envelope, ahead| {
             let named = envelope.named.map_or(0, |node| 1 + u64::from(name(node).0));
             let (from, to) = (u64::from(name(envelope.from).0), u64::from(name(envelope.to).0));
             let late = u64::from(envelope.late.code());
-            let ends = late << 56 | named << 48 | from << 32 | to << 16 | age;
-            // A sum, because the messages are sorted by the old names.
+            let ends = late << 56 | named << 48 | from << 32 | to << 16 | ahead as u64;
+            // A sum, because the messages come in no order.
             sum = sum.wrapping_add(mix([ends, envelope.digest]));
-        }
+        });
         sum
     }
 }

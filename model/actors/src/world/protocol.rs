@@ -8,7 +8,6 @@ use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{
     Absences, AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, MemStore,
     Node, NodeId, Recovery, Refusal, Reply, RequestBody, RequestId, Rules, SessionRead, SnapshotData, Sound,
-    step,
 };
 
 /// The id of a request that must change nothing. Its reply goes to no actor.
@@ -16,6 +15,12 @@ pub(crate) const NO_REQUESTER: RequestId = RequestId(u64::MAX);
 
 /// A replica with log and store in memory.
 pub type MemNode = Node<MemLog, MemStore>;
+
+/// [`katakv_core::step`]. That one is generic, so each crate with rules of its own would compile the whole protocol again.
+#[inline(never)]
+pub(crate) fn step(rules: &dyn Rules, node: &mut MemNode, input: Input, effects: &mut Vec<Effect>) {
+    katakv_core::step(rules, node, input, effects);
+}
 
 /// The protocol of a run. Each method is sound by default; a mutant overrides one of them, or two that belong
 /// together.

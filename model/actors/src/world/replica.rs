@@ -7,11 +7,11 @@ use crate::world::disk::{DAMAGE_DEPTH, Disk};
 use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::nodes::MEMBERS;
 use crate::world::past::Past;
-use crate::world::protocol::Protocol;
+use crate::world::protocol::{Protocol, step};
 use crate::world::start::Starts;
 use katakv_core::{
     Base, Config, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership, Message, Node,
-    NodeId, Promise, Record, Recovery, SnapshotData, Sound, Timer, rebuild, recover, step,
+    NodeId, Promise, Record, Recovery, SnapshotData, Sound, Timer, rebuild, recover,
 };
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;

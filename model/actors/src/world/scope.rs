@@ -9,10 +9,6 @@ use katakv_core::{AckLevel, Limits, NodeId};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-/// The name of the scope of the Explorer's sandbox. Code recognizes the sandbox by this name, because a new
-/// field in `Scope` would break the public API.
-pub(crate) const SANDBOX: &str = "sandbox";
-
 /// The bounds of one search. Within them a search leaves out only what the reductions argue away
 /// (`specs/model.md`).
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -120,6 +116,15 @@ pub struct Scope {
     /// How often the client sends its token to a second one, which only reads. With 0 there is none.
     #[serde(default)]
     pub handovers: u8,
+    /// Whether the two clients take turns: two writes in two epochs, a read in the third, and then the handover.
+    #[serde(default)]
+    pub takes_turns: bool,
+    /// Whether the cluster has a node of an older release, so that no bootstrap names its founders.
+    #[serde(default)]
+    pub older_cluster: bool,
+    /// Whether a person plays in it. Then it may have more writes, and its session reads may carry any position.
+    #[serde(default)]
+    pub sandbox: bool,
     /// If there is a router: how often it forgets everything.
     pub router: Option<u8>,
     /// Whether a state and its renamings count as one.
@@ -264,6 +269,9 @@ impl Scope {
         registrations: 0,
         client: None,
         handovers: 0,
+        takes_turns: false,
+        older_cluster: false,
+        sandbox: false,
         router: None,
         symmetry: true,
         drop_dead_messages: true,
@@ -311,17 +319,11 @@ impl Scope {
         self.name.split(' ').next().unwrap_or_default()
     }
 
-    /// Whether this is the sandbox, or extends it. Such a scope may have more writes, and its session reads
-    /// may carry any position.
-    pub fn is_sandbox(&self) -> bool {
-        self.root_name() == SANDBOX
-    }
-
     /// The numbers of the plain writes that may follow those of the client actor. Only a sandbox has any, so
     /// that its player can put after a path on which the actor has written.
     pub(crate) fn late_writes(&self) -> std::ops::Range<usize> {
         let first = self.all_writes();
-        if self.has_writing_client() && self.is_sandbox() {
+        if self.has_writing_client() && self.sandbox {
             first..self.writes_max().into()
         } else {
             first..first
@@ -332,7 +334,7 @@ impl Scope {
     /// and idempotent writes are tracked with one bit each, and the linearizability tester tries every order.
     pub(crate) fn writes_max(&self) -> u8 {
         let are_plain = !self.increments && self.start != Start::Registered && self.reads == 0;
-        if self.is_sandbox() && are_plain { 200 } else { 8 }
+        if self.sandbox && are_plain { 200 } else { 8 }
     }
 
     /// The bounds: every field that differs from [`Scope::BASE`].

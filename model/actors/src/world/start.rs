@@ -12,9 +12,6 @@ pub fn first_start_id(node: NodeId) -> u64 {
     (u64::from(node.0) + 1) * 1000
 }
 
-/// The scope whose cluster an older release founds. It is known by its name, because `Scope` can get no further field.
-const OF_OLDER_CLUSTER: &str = "first-start";
-
 /// How the replicas of a system start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Starts {
@@ -38,7 +35,7 @@ impl Starts {
     pub(crate) fn of(scope: &Scope) -> Starts {
         Starts {
             has_moves: scope.moves > 0,
-            is_older_cluster: scope.root_name() == OF_OLDER_CLUSTER,
+            is_older_cluster: scope.older_cluster,
             former: None,
         }
     }

@@ -31,7 +31,6 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let trigger = prefix.mutant.map(Trigger::watch);
     prefix.mutant = trigger.map(|it| it.mutant);
     let mut selection = args.selection(&prefix)?;
-    let actors = args.actors || !selection.guarantees.is_empty();
     if args.shard.is_some() {
         for Guarantee { name, .. } in selection.guarantees.drain(..) {
             note(format_args!(
@@ -48,7 +47,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let liveness = args.liveness.properties(&scopes)?;
     let options = SearchOptions {
         threads: usize::from(args.threads),
-        actors,
+        exhausts_deep_scopes: args.actors,
         seed: args.seed,
         from: args
             .shard

@@ -15,12 +15,14 @@ use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::own::Own;
 use katakv_model_search::{mutant_search, shortest};
 use katakv_model_trace::{Claimed, Trace};
-use katakv_model_ui::explore::{Divergence, ExploreError, Setting, Test, server::Server};
+use katakv_model_ui::explore::{
+    Divergence, ExploreError, Setting, Test,
+    server::{STATES_MAX, Server},
+};
 use katakv_model_ui::trace_source;
 use std::process::ExitCode;
 
 pub(super) const PORT: u16 = 3000;
-pub(super) const STATES: usize = 500_000;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -38,7 +40,6 @@ Examples:
   katakv-model explore tiny                           a scope; every possible action is a link
   katakv-model explore --guarantee failover           the page of a guarantee
   katakv-model explore failover::logs_diverge         a generated test
-  katakv-model explore tiny --actors                  with Stateright's actors, network and timers
   katakv-model explore --mutant vote-not-persisted    a mutant, at the end of its counterexample
   katakv-model explore tiny --always 'n1.epoch == 0'  with a property of your own
 
@@ -54,7 +55,7 @@ pub(crate) struct Args {
     /// The name of a scope or of a generated test, or a scope's TOML file. Without a scope, a mutant or a trace, the start page opens.
     scope: Option<String>,
     /// Open a guarantee's page: replication, failover or read-your-writes. With a mutant, bounds, expressions or
-    /// --actors, explore the guarantee's actors instead.
+    /// --actors, explore one of its scopes instead.
     #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with_all = ["scope", "trace"])]
     guarantee: Option<&'static Guarantee>,
     #[command(flatten)]
@@ -69,14 +70,14 @@ pub(crate) struct Args {
     /// Which trace of the file, counted from 0.
     #[arg(long, value_name = "N", default_value_t = 0, requires = "trace")]
     number: usize,
-    /// Explore the Stateright actors instead of the faster model. Both have the same states.
+    /// With a guarantee: open the actors of its first scope, and not its page.
     #[arg(long)]
     actors: bool,
     /// The port on the loopback interface.
     #[arg(long, default_value_t = PORT)]
     port: u16,
     /// "Run to completion" ends after so many states of this scope. It keeps its queue in memory.
-    #[arg(long, value_name = "N", default_value_t = STATES)]
+    #[arg(long, value_name = "N", default_value_t = STATES_MAX)]
     states: usize,
     #[command(flatten)]
     own: OwnArgs,
@@ -151,7 +152,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let (path, mut about) = target(args, test)?;
     interrupt::ends_with("the Explorer is stopped");
     let own = args.own.own(&[path.explainer.system().scope])?;
-    let mut setting = Setting::new(&own, args.actors || args.guarantee().is_some());
+    let mut setting = Setting::new(&own);
     setting.test = test.map(|test| test.name.to_owned());
     setting.divergence = args.divergence();
     let expressions = own.always.len() + own.only.len() + path.explained.claimed.claim.shown.len();

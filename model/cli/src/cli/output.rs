@@ -51,9 +51,7 @@ impl Path {
     fn drawn(&self) -> TraceSteps {
         // Draw with a temporary `System`. Drawing fills its caches, which each of a thousand paths would
         // otherwise keep alive.
-        let explained = self.explainer.system();
-        let mut system = explained.alike(explained.scope, explained.rules);
-        system.checks_refinement = explained.checks_refinement;
+        let system = self.explainer.system().fresh();
         TraceSteps::drawn(&system, &self.explained, true)
     }
 }
@@ -151,9 +149,9 @@ impl Then {
             path,
             &own,
             "It shows the end of this path.",
-            katakv_model_ui::explore::Setting::new(&own, false),
+            katakv_model_ui::explore::Setting::new(&own),
             self.port,
-            explore::STATES,
+            katakv_model_ui::explore::server::STATES_MAX,
         )
     }
 

@@ -198,7 +198,7 @@ impl Expression {
                 // The digest of a flagged state says nothing about it.
                 let whole = state
                     .is_flagged()
-                    .then(|| Vec::from_iter(state.network.envelopes().map(ToString::to_string)));
+                    .then(|| Vec::from_iter(state.network().envelopes().map(ToString::to_string)));
                 digest(&(state.digest(), whole))
             });
             let away = away.map(|away| state.canonical_renaming(system.scope.symmetry).name(away));

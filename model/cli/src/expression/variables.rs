@@ -231,7 +231,7 @@ pub(super) fn value(name: &str, at: &Moment<'_>, is_wanted: &impl Fn(&str) -> bo
             .collect(),
         "messages" => at
             .state
-            .network
+            .network()
             .envelopes()
             .map(|it| message(Some((it.from, it.to, &it.msg))))
             .collect(),

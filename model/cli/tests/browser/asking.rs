@@ -52,7 +52,7 @@ impl Page<'_> {
     fn works(&self) {
         self.a_test_leads_to_its_bug_and_its_guarantee(390, 844);
         self.a_test_leads_to_its_bug_and_its_guarantee(1366, 768);
-        self.the_printed_addresses_of_actors_open();
+        self.the_printed_addresses_open();
         self.names_in_an_address_need_no_quotes();
         self.the_guarantees_and_a_verdict_fit_the_first_screen();
         self.a_mutant_leads_to_both_futures();
@@ -90,16 +90,17 @@ impl Page<'_> {
     }
 
     /// The first is README's address. The second has an unordered network.
-    fn the_printed_addresses_of_actors_open(&self) {
+    fn the_printed_addresses_open(&self) {
         for (scope, mutant) in [
             ("replication", "append-acknowledged-before-sync"),
             ("replication-unordered", "commit-on-one-copy"),
             ("main", "early-vote-request"),
         ] {
-            let printed = Explorer::start(&[scope, "--actors", "--mutant", mutant]);
+            let printed = Explorer::start(&[scope, "--mutant", mutant]);
             self.open(&printed.address[printed.address.find('#').expect("it has a path")..]);
             assert_ne!(self.count(".banner .broken"), 0, "{mutant}");
         }
+        // Up to 0.9.0 an address could also have the key `actors`.
         self.open("#/steps/0?scope=server&mutant=append-acknowledged-before-sync&actors=true");
         self.browser.click("nav button");
         self.shows("nav", "Counterexample found");

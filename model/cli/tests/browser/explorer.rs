@@ -267,13 +267,13 @@ fn story_nodes_and_five_steps_fit_a_small_screen() {
 #[test]
 fn a_link_names_its_scope_and_mutant_and_the_start_page_offers_what_was_asked_for() {
     let Some(browser) = Browser::start() else { return };
-    let explorer = Explorer::start(&["reader", "--actors"]);
+    let explorer = Explorer::start(&["reader"]);
     browser.open(&explorer.address);
     let heartbeat =
         "[...document.querySelectorAll('nav a')].find((link) => link.textContent === 'n0 sends heartbeats')";
     browser.wait_for(&format!("{heartbeat} !== undefined"));
     browser.value(&format!("{heartbeat}.click()"));
-    browser.wait_for(r"/^#.steps.0.\d+\?scope=reader&actors=true$/.test(location.hash)");
+    browser.wait_for(r"/^#.steps.0.\d+\?scope=reader$/.test(location.hash)");
     assert_eq!(
         browser.value("document.querySelector('.broken, .cycle')"),
         json!(null)

@@ -172,7 +172,6 @@ fn what_never_applied_is_not_said_to_hold() {
 fn every_search_has_ones_own_properties_and_gives_the_path_to_an_error() {
     for search in [
         "check base",
-        "check base --actors",
         "check storm --seconds 30",
         "mix --shard 999/999 --scopes 2",
     ] {
@@ -227,7 +226,7 @@ fn every_search_has_ones_own_properties_and_gives_the_path_to_an_error() {
 
 #[test]
 fn a_constraint_restricts_the_search_and_its_verdict() {
-    for search in ["--threads=1", "--actors"] {
+    for search in ["--threads=1", "--threads=2"] {
         let printed = run(
             &[
                 "check",

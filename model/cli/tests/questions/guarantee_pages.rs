@@ -45,10 +45,7 @@ fn a_guarantee_has_its_own_scopes_lessons_and_bugs() {
         let page = page(guarantee.name);
         assert!(page.contains(guarantee.says));
         for scope in guarantee.scope_names() {
-            assert!(
-                page.contains(&format!("?scope={scope}&amp;actors=true")),
-                "{scope}"
-            );
+            assert!(page.contains(&format!("?scope={scope}\"")), "{scope}");
         }
         for lesson in 1..=7 {
             assert_eq!(

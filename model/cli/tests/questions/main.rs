@@ -6,6 +6,7 @@ mod expressions;
 mod files;
 mod games;
 mod guarantee_pages;
+mod library;
 mod limits;
 mod liveness;
 mod naive_liveness;
@@ -28,10 +29,9 @@ mod phrases;
 #[path = "../support/playing.rs"]
 mod playing;
 
-use katakv_core::Sound;
 use katakv_allocator as _;
+use katakv_core::Sound;
 use katakv_model::question::{Answer, Question};
-use katakv_model_actors::actors::Actors;
 use katakv_model_actors::{Scope, State, System, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::check::ScopeReport;

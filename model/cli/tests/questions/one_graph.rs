@@ -14,9 +14,9 @@ fn no_reduction_changes_the_first_state() {
         let reduced = first(scope);
         assert!(reduced == first(scope.with_no_op_deliveries()), "{}", scope.name);
         let whole = first(scope.with_no_op_deliveries().with_dead_messages());
-        let is_kept = |message| whole.network.envelopes().any(|it| it == message);
+        let is_kept = |message| whole.network().envelopes().any(|it| it == message);
         assert!(
-            reduced.all().eq(whole.all()) && reduced.network.envelopes().all(is_kept),
+            reduced.all().eq(whole.all()) && reduced.network().envelopes().all(is_kept),
             "{}",
             scope.name
         );
@@ -47,7 +47,6 @@ fn no_true_property_and_no_flag_changes_a_verdict() {
     ] {
         for more in [
             "--threads=1",
-            "--actors",
             "--always=losses >= before.losses",
             "--show=before.messages",
         ] {

@@ -99,12 +99,7 @@ fn the_first_walk_has_a_flag_of_its_own() {
 fn every_search_goes_on_from_a_trace_and_gives_the_whole_path() {
     let first = "scope: base with disks=immediate\nn2 hears no leader\nn2 -> n1: RequestVote e1 last e0:0";
     let property = "nodes.all(n, !n.serves)";
-    for search in [&["check"][..], &["check", "--actors"]] {
-        whole(
-            &from(first, &[search, &["--always", property]].concat(), 1),
-            first,
-        );
-    }
+    whole(&from(first, &["check", "--always", property], 1), first);
     let storm = "scope: storm\nn2 hears no leader";
     whole(
         &from(

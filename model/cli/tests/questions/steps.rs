@@ -93,7 +93,7 @@ fn a_search_with_before_finds_what_one_without_reductions_and_caches_finds() {
         (
             lossy,
             "messages.size() + 1 == before.messages.size()",
-            |before, _, after| after.network.envelopes().len() + 1 == before.network.envelopes().len(),
+            |before, _, after| after.network().envelopes().len() + 1 == before.network().envelopes().len(),
             true,
         ),
     ];
@@ -142,12 +142,10 @@ fn every_search_sees_the_state_before() {
         "n0.disk.epoch >= before.n0.disk.epoch",
         "n0.commit >= before.n0.commit",
     );
-    for search in [&["check", scope][..], &["check", scope, "--actors"]] {
-        run(&[search, &["--always", kept]].concat(), 0);
-        let printed = run(&[search, &["--always", lost]].concat(), 1);
-        let why = format!("`{lost}` does not hold: n0.commit 0 < before.n0.commit 1.");
-        assert_eq!(explained(&printed).failure(), Some(&*why));
-    }
+    run(&["check", scope, "--always", kept], 0);
+    let printed = run(&["check", scope, "--always", lost], 1);
+    let why = format!("`{lost}` does not hold: n0.commit 0 < before.n0.commit 1.");
+    assert_eq!(explained(&printed).failure(), Some(&*why));
     for [whenever, eventually, code] in rows(
         r#"
         n0.commit < before.n0.commit ¦ n0.commit > before.n0.commit ¦ 0

@@ -1,8 +1,6 @@
 //! Two client actors, and a token that goes from one to the other.
 
 use super::*;
-use katakv_model_actors::actors::ProcessState;
-use stateright::Model;
 
 #[test]
 fn each_client_is_an_actor_of_its_own() {
@@ -14,18 +12,9 @@ fn each_client_is_an_actor_of_its_own() {
         let small = scope(&format!(
             "two-clients with client={{writes=[Leader],reads=1}},epochs=1,{more}"
         ));
-        let actors = Actors::new(System::new(small, &Sound));
-        let processes = actors.init_states().remove(0).actors.actor_states;
-        let clients = processes
-            .iter()
-            .filter(|process| matches!(***process, ProcessState::Client(_)));
-        assert_eq!(clients.count(), 2);
+        assert_eq!(System::new(small, &Sound).initial().clients().count(), 2);
         if small.moves == 0 {
-            let plain = checked(small);
-            assert!(
-                plain.passes() && plain.unique == check::exhaust(actors, 1, |_| {}).unique,
-                "{more}"
-            );
+            assert!(checked(small).passes(), "{more}");
         }
     }
 }

@@ -79,7 +79,11 @@ fn every_mutants_trace_ends_with_the_first_violation() {
         // A search does not evaluate cached properties again where only the network, the router or what is spent
         // of budgets differs.
         let (initial, mut elsewhere) = (system.initial(), last.clone());
-        (elsewhere.network, elsewhere.router) = (initial.network, initial.router);
+        if initial.router().is_some() {
+            let router = usize::from(katakv_model_actors::CLIENT.0);
+            elsewhere.actors.actor_states[router] = Arc::clone(&initial.actors.actor_states[router]);
+        }
+        elsewhere.actors.network = initial.actors.network;
         let ledger = Arc::make_mut(&mut elsewhere.ledger);
         for spent in [
             &mut ledger.crashes,

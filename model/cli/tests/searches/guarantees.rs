@@ -1,18 +1,16 @@
 //! The three guarantees: the bugs that they catch, their scenarios, and what `check` says of them.
 
 use crate::cli::{output, run};
-use katakv_model_actors::actors::Actors;
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_actors::{System, properties, scopes};
 use katakv_model_mutants as mutants;
-use katakv_model_search::check::{SystemModel, Verdict};
+use katakv_model_search::check::Verdict;
 use katakv_model_search::guarantee::GuaranteeReport;
-use katakv_model_search::named::Named;
 use katakv_model_search::trigger::Trigger;
-use katakv_model_search::{check, scenarios};
+use katakv_model_search::{check, mutant_search, scenarios};
 use katakv_model_ui::trace_source;
 use serde_json::Value;
-use stateright::{Checker, Model};
+use stateright::{Checker, HasDiscoveries, Model};
 
 /// Checks `guarantee` in only those of its scopes that are `kept`.
 pub(crate) fn check_in(guarantee: &str, kept: &[&str], flags: &str, code: i32) -> String {
@@ -62,28 +60,25 @@ fn watching_a_mutant_changes_no_step_of_its_counterexample_and_notices_the_bug()
 
 #[test]
 fn stateright_discovers_violations_and_witnesses_by_name() {
-    let check = |rules, names: &[&'static str]| {
-        let actors = Actors::new(System::new(scopes::find("reordered").unwrap(), rules));
-        Named::new(actors, names).checker().spawn_dfs().join()
-    };
-    let sound = check(&katakv_core::Sound, GUARANTEES[0].properties);
+    let scope = scopes::find("reordered").unwrap();
+    let sound = System::new(scope, &katakv_core::Sound)
+        .checker()
+        .spawn_dfs()
+        .join();
     sound.assert_properties();
     sound.assert_any_discovery(Guarantee::FAILOVER);
-    let plain = check::exhaust(
-        System::new(sound.model().system().scope, &katakv_core::Sound),
-        1,
-        |_| {},
-    );
-    assert_eq!(sound.unique_state_count(), plain.unique);
-    let rules = mutants::find("commit-on-one-copy").unwrap().rules;
-    for (names, expected) in [
-        (GUARANTEES[0].properties, "quorum acknowledgements durable"),
-        (GUARANTEES[2].properties, "every other property"),
+    for name in GUARANTEES.iter().flat_map(|it| it.properties) {
+        assert!(sound.model().listed().bits_of(name).is_some(), "{name}");
+    }
+    for (mutant, expected) in [
+        ("commit-on-one-copy", "quorum acknowledgements durable"),
+        ("fate-committed-from-log", "every other property"),
     ] {
-        let checker = check(rules, names);
-        let mut failures = Vec::from_iter(checker.discoveries().into_keys());
-        failures.retain(|name| !plain.scope.shows.contains(name));
-        assert_eq!(failures, [expected]);
+        let system = mutant_search::system(mutants::find(mutant).unwrap());
+        let checker = system.checker().finish_when(HasDiscoveries::AnyFailures);
+        let checker = checker.spawn_bfs().join();
+        checker.assert_any_discovery(expected);
+        assert!(checker.discovery("election safety").is_none(), "{mutant}");
     }
 }
 

@@ -110,7 +110,7 @@ fn a_wrong_step_of_an_added_node_is_reported_too() {
     let rules = mutants::find("append-acknowledged-before-sync").unwrap().rules;
     let mut state = System::new(scope, &Sound).initial();
     let (system, mut actions) = (System::new(scope, rules).with_refinement(), Vec::new());
-    let newcomer = state.newcomer.as_ref().unwrap().node().id();
+    let newcomer = katakv_model_actors::NEWCOMER;
     while state.replica(newcomer).departure().is_none() {
         actions.clear();
         system.enabled(&state, &mut actions);

@@ -3,7 +3,6 @@
 use crate::cli::run;
 use crate::guarantees::{assert_says, check_in};
 use katakv_core::Sound;
-use katakv_model_actors::actors::Actors;
 use katakv_model_actors::{Action, Msg, System, scopes};
 use katakv_model_search::check;
 use katakv_model_trace::Trace;
@@ -36,12 +35,7 @@ fn a_duplicating_network_repeats_a_write_only_in_a_stored_trace() {
     let mut scope = scopes::chosen("overwrite", "network=duplicating,crashes=0,writes=0").unwrap();
     scope.stop.states_max = 5_000;
     let system = || System::new(scope, &Sound);
-    let plain = check::exhaust(system(), 1, |_| {});
-    assert!(plain.passes());
-    assert_eq!(
-        check::exhaust(Actors::new(system()), 1, |_| {}).unique,
-        plain.unique
-    );
+    assert!(check::exhaust(system(), 1, |_| {}).passes());
 
     let request = Action::ClientRequest {
         node: katakv_core::NodeId(0),

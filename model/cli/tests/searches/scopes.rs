@@ -190,9 +190,9 @@ fn a_crash_loses_only_what_was_sent_to_the_replica() {
             of: 0,
             store: StoreAfterCrash::Kept,
         };
-        after(&written, crash).network.envelopes().len()
+        after(&written, crash).network().envelopes().len()
     };
-    assert_eq!(written.network.envelopes().len(), 2);
+    assert_eq!(written.network().envelopes().len(), 2);
     assert_eq!(in_flight_after_crash_of(NodeId(0)), 2);
     assert_eq!(in_flight_after_crash_of(NodeId(1)), 1);
 }

@@ -19,7 +19,7 @@ fn compare(scope: &str, rules: &'static DynRules) -> usize {
                 [&System::new(scope, rules), &cached].map(|system| system.perform(&state, action));
             let parts = |next: &katakv_model_actors::Transition| {
                 (
-                    next.state.replicas.clone(),
+                    next.state.replicas().map(std::sync::Arc::clone),
                     next.state.digest(),
                     next.effects.clone(),
                 )

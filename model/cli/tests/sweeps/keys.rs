@@ -34,6 +34,9 @@ counts=true                 | start=registered writes=1               | start=re
 CLIENT                      | -                                       | start=registered
 client={writes=[],reads=1}  | writes=1                                | -
 handovers=1                 | CLIENT                                  | -
+takes_turns=true            | CLIENT handovers=1                      | CLIENT
+older_cluster=true          | start=fresh crashes=1 recall_attempts=1
+sandbox=true                | no_ops=true                             | -
 router=1                    | CLIENT                                  | -
 ttl=1                       | writes=2                                | -
 ttl=1                       | client={writes=[all,all],reads=0}       | writes=1 increments=true

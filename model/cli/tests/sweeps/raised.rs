@@ -1,7 +1,6 @@
 //! Raising any bound of any guarantee is safe.
 
 use katakv_core::Sound;
-use katakv_model_actors::actors::Actors;
 use katakv_model_actors::scopes::{GUARANTEES, Selection};
 use katakv_model_actors::world::digest::mix;
 use katakv_model_actors::{Scope, System};
@@ -15,6 +14,7 @@ use std::collections::BTreeSet;
 const BOUNDS: &str = "network=duplicating disks=deferred start=fresh epochs=4,pre_votes=6 pre_vote=true \
     heartbeats=2,quorum_heartbeats=1 writes=2,deletes=true,batches=[1,2] levels=[leader,all],leader_acks_max=1 \
     increments=true transactions=1 reads=2,reads_waiting_max=1 handovers=1 router=1 \
+    handovers=1,takes_turns=true older_cluster=true sandbox=true,no_ops=true \
     start=registered,retries=1,registrations=1,counts=true,clients_max=1 client={writes=[all],reads=1} \
     ttl=1,ticks=2,expiries=1,expired_max=1 crashes=2,stores=[kept,lost],unanswered=true \
     losses=[1,[disk,record]],losses_at_once=false losses=[1,[{latest=255}]] \
@@ -39,8 +39,8 @@ fn no_key_makes_a_guarantee_fail_or_hang_in_its_first_states() {
             let scopes = selection.with(bounds, |scope| scope).expect(bounds).scopes;
             for mut scope in scopes.into_iter().filter(|it| searched.insert(it.name)) {
                 scope.stop.states_max = 50;
-                let actors = Actors::new(System::new(scope, &Sound).with_refinement());
-                let violated = check::exhaust(actors, 1, |_| {}).violated;
+                let system = System::new(scope, &Sound).with_refinement();
+                let violated = check::exhaust(system, 1, |_| {}).violated;
                 violations.extend(
                     violated
                         .iter()

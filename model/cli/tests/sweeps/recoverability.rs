@@ -80,7 +80,7 @@ fn the_path_to_a_stuck_state_can_be_replayed() {
     let system = trace.system().expect("scope and mutant exist");
     let states = trace.replay(&system).expect("every step is possible");
     let last = states.last().expect("there is an initial state");
-    let epochs = last.replicas.each_ref().map(|replica| replica.node().epoch().0);
+    let epochs = last.replicas().map(|replica| replica.node().epoch().0);
     // The replica that has crashed stays ahead of the others for ever.
     assert_eq!(epochs, [1, 2, 1]);
 }

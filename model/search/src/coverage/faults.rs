@@ -46,13 +46,13 @@ pub(super) const ALL: &[Fault] = &[
     fault("a connection breaks and loses messages", |step| {
         let is_lost = |envelope: &Envelope| envelope.to == step.action.node();
         matches!(step.action, Action::Crash { .. })
-            && step.before.network.kind() == NetworkKind::Ordered
-            && step.before.network.envelopes().any(is_lost)
+            && step.before.network().kind() == NetworkKind::Ordered
+            && step.before.network().envelopes().any(is_lost)
     }),
     fault(
         "a message is lost: its receiver enters a later epoch without it",
         |step| {
-            let (before, after) = (&step.before.network, &step.transition.state.network);
+            let (before, after) = (step.before.network(), step.transition.state.network());
             let delivered = usize::from(matches!(step.action, Action::Deliver { .. }));
             before.kind() == NetworkKind::Unordered
                 && before
@@ -69,24 +69,20 @@ pub(super) const ALL: &[Fault] = &[
         let overtaken = |envelope: &Envelope| {
             (envelope.from, envelope.to) == (*from, *to) && is_earlier_append(&envelope.msg, msg)
         };
-        step.before.network.envelopes().any(overtaken)
+        step.before.network().envelopes().any(overtaken)
     }),
     fault("a message is duplicated", |step| {
         let Action::Deliver { from, to, msg } = step.action else {
             return false;
         };
         let stays = |envelope: &Envelope| (envelope.from, envelope.to, &envelope.msg) == (*from, *to, msg);
-        step.before.network.kind() == NetworkKind::Duplicating
-            && step.transition.state.network.envelopes().any(stays)
+        step.before.network().kind() == NetworkKind::Duplicating
+            && step.transition.state.network().envelopes().any(stays)
     }),
     fault(
         "the result of an election arrives after that of a later one",
         |step| {
-            let latest = step
-                .before
-                .router
-                .as_ref()
-                .and_then(|router| router.directory.elected());
+            let latest = step.before.router().and_then(|router| router.directory.elected());
             matches!(step.action, Action::NotifyRouter { result }
                 if latest.is_some_and(|latest| result.epoch < latest.epoch))
         },

@@ -147,6 +147,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         stop: _,
         recoverability: _,
         no_ops: _,
+        sandbox: _,
         symmetry: _,
         drop_dead_messages: _,
         skip_no_op_deliveries: _,
@@ -154,6 +155,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         // every replica.
         client: _,
         handovers: _,
+        takes_turns: _,
         router: _,
         // Clocks matter to TTLs alone.
         ticks: _,
@@ -162,8 +164,9 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         disks: _,
         epochs: _,
         heartbeats: _,
-        // An answer that comes late is part of recall.
+        // An answer that comes late is part of recall, and so is a start without founders.
         unanswered: _,
+        older_cluster: _,
         pre_votes: _,
         writes: _,
         network,

@@ -255,7 +255,7 @@ impl Runs {
             // still has the messages that are dropped below.
             calm.before.get_or_insert_with(|| Box::new(point.state.clone()));
         }
-        calm.state.network.keep_once(is_repeated);
+        calm.state.keep_messages_once(is_repeated);
         self.tidy(calm)
     }
 
@@ -324,9 +324,9 @@ impl Runs {
     /// The point without the count of its timeouts, and without messages of or for the node that stays away.
     fn tidy(&self, mut point: Point) -> Point {
         let (away, state) = (point.away(), &mut point.state);
-        state
-            .network
-            .keep_once(|envelope| away.is_none_or(|away| ![envelope.from, envelope.to].contains(&away)));
+        state.keep_messages_once(|envelope| {
+            away.is_none_or(|away| ![envelope.from, envelope.to].contains(&away))
+        });
         if (
             state.ledger.heartbeats,
             state.ledger.pre_votes,
@@ -353,7 +353,7 @@ pub fn is_repeated(envelope: &Envelope) -> bool {
 }
 
 fn deliveries(state: &State) -> impl Iterator<Item = Action> {
-    state.network.deliverable().map(|envelope| Action::Deliver {
+    state.network().deliverable().map(|envelope| Action::Deliver {
         from: envelope.from,
         to: envelope.to,
         msg: envelope.msg.clone(),

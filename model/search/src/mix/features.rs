@@ -47,7 +47,7 @@ pub const FEATURES: &[Feature] = &[
     feature("TTL", "ttl=1,ticks=#,expiries=#", expires),
     feature("retry", "start=Registered,retries=#", |step| grows(step, |state| state.ledger.idempotent_writes.retries)),
     feature("transaction", "transactions=#", answers_transaction),
-    feature("client", "client={writes=[],reads=#}", |step| grows(step, |state| state.client.as_ref().map(|client| client.answered))),
+    feature("client", "client={writes=[],reads=#}", |step| grows(step, |state| state.client().map(|client| client.answered))),
 ];
 
 /// What else a walked scope may have: in how many of a hundred scopes, and the bounds of which one is then drawn. Bounds that do

@@ -240,7 +240,7 @@ impl Plan {
             pairs: Vec::new(),
             scopes: 1,
             steps: walked.steps,
-            unrefined: (self.mutant.is_some() || !system.observed.vouches_for(refinement::NAME)).into(),
+            unrefined: (self.mutant.is_some() || !system.vouches_for(refinement::NAME)).into(),
             findings: Vec::from_iter(walked.fails.then(|| self.finding(&scope, walked.path.clone()))),
             samples: vec![self.trace(&scope, walked.path)],
             together: walked.together,

@@ -43,7 +43,7 @@ impl Schedule {
             .min_by_key(|node| node.epoch())
             .map_or(0, |node| 1 << node.id().0);
         let sides = [0, 0, leader, 1 << dice.one_of(&nodes).id().0, dice.word()];
-        let mut in_flight = state.network.envelopes();
+        let mut in_flight = state.network().envelopes();
         let late = in_flight.nth(dice.below(in_flight.len() * 3 / 2 + 1));
         let outlived = outlived
             .filter(|_| dice.below(4) > 0)
@@ -97,7 +97,7 @@ impl Schedule {
         let side = |node: NodeId| self.side >> node.0 & 1;
         let awaits_decision = || {
             state
-                .network
+                .network()
                 .envelopes()
                 .any(|late| late.to == node && decisive(&late.msg, state.replica(node)) != 0)
         };

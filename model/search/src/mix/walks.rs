@@ -127,7 +127,7 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
                     )),
                     &end,
                 ),
-                None => archive.add(digest(&end.state.client), &end),
+                None => archive.add(digest(&end.state.client()), &end),
             }
         }
         if !walked.fails
@@ -181,7 +181,7 @@ fn situation(state: &State, replica: &Replica) -> u64 {
         others().filter(|other| other.serving()).count(),
     );
     let coming = state
-        .network
+        .network()
         .envelopes()
         .filter(|envelope| envelope.to == node.id());
     let coming = coming.fold(0, |kinds, envelope| kinds | decisive(&envelope.msg, replica));
@@ -208,7 +208,7 @@ fn outlived(step: &Step<'_>) -> Option<Action> {
     let (before, _) = step
         .replica()
         .filter(|(before, after)| is_voter(before) && !is_voter(after))?;
-    let mut in_flight = step.transition.state.network.envelopes();
+    let mut in_flight = step.transition.state.network().envelopes();
     let late = in_flight.find(|late| late.to == before.node().id() && decisive(&late.msg, before) != 0)?;
     let (from, to, msg) = (late.from, late.to, late.msg.clone());
     Some(Action::Deliver { from, to, msg })

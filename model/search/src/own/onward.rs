@@ -61,11 +61,11 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
             // A sandbox's budgets are close to the limits of any scope, so they rise only as far as they can.
             let values = (bound.into()..=wanted).rev();
             let mut texts = values.map(|value| format!("{key}={value}"));
-            raised.extend(texts.find(|text| !scope.is_sandbox() || scopes::with(scope, text).is_ok()));
+            raised.extend(texts.find(|text| !scope.sandbox || scopes::with(scope, text).is_ok()));
         }
     }
     // In a sandbox, the player's writes have the numbers that follow the script's.
-    raised.extend(longer_script(&scope, end).filter(|_| !scope.is_sandbox()));
+    raised.extend(longer_script(&scope, end).filter(|_| !scope.sandbox));
     // The trace may have steps that a reduction leaves out.
     if !original.scope.drop_dead_messages {
         raised.push("drop_dead_messages=false".to_owned());
@@ -101,7 +101,7 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
 /// The bound of the client actor: the requests that it has sent up to `end`, and then its whole script. A
 /// client writes before it reads, so one that has read gets only more reads.
 fn longer_script(scope: &Scope, end: &State) -> Option<String> {
-    let (script, client) = (scope.client?, end.client.as_ref()?);
+    let (script, client) = (scope.client?, end.client()?);
     let own = end.ledger.levels.iter().skip(scope.first_client_write().into());
     let sent = own.take(client.sent_writes());
     let has_asked_leader = end
@@ -127,7 +127,7 @@ fn longer_script(scope: &Scope, end: &State) -> Option<String> {
 /// The number of a step that is not possible.
 pub(super) fn begin_with(system: &mut System, steps: &[Action]) -> Result<(), usize> {
     system.prefix = taken(system, steps).or_else(|step| {
-        system.repeats_writes = true;
+        system.release.repeats_writes = true;
         taken(system, steps).map_err(|_| step)
     })?;
     Ok(())
@@ -171,6 +171,6 @@ fn towards(system: &System, state: &State, wanted: &Action) -> Option<(Action, S
         .into_iter()
         .find(|action| connection(action) == Some(needed))?;
     let next = system.perform(state, &ahead)?.state;
-    let is_shorter = next.network.envelopes().len() < state.network.envelopes().len();
+    let is_shorter = next.network().envelopes().len() < state.network().envelopes().len();
     (is_shorter && next.all().eq(state.all())).then_some((ahead, next))
 }

@@ -126,12 +126,12 @@ impl Client {
             let Some(mut exchange) = self.take_answered(node, id, reply, is_immediate) else {
                 continue;
             };
-            let sender = system.sender_of(id);
+            let sender = system.scope.sender_of(id);
             if let Reply::Written { at, .. } = reply {
                 self.note_write(sender, *at);
             }
             if let (RequestBody::LinearizableRead { .. }, Some(CLIENT), Some(actor)) =
-                (&exchange.request, sender, &state.client)
+                (&exchange.request, sender, state.client())
                 && system
                     .rules
                     .receive(&mut Read::leader_first(), &mut actor.token(), reply)
@@ -171,7 +171,7 @@ impl Client {
 
     /// Takes over what the model has made of a read: the client actor's token, and the verdict.
     fn check_model_read(&mut self, system: &System, state: &State) {
-        let actor = state.client.as_ref().filter(|it| it.seen > self.token.newest);
+        let actor = state.client().filter(|it| it.seen > self.token.newest);
         self.token = actor.map_or(self.token, |it| it.token());
         if let Some(why) = stale_read(system, state).filter(|_| !self.has_unrecorded_write) {
             self.suffer(Harm::WrongAnswer(format!("A read is stale: {why}.")));
@@ -199,7 +199,7 @@ impl Client {
     }
 
     fn purpose(&self, system: &System, state: &State, request: &Request) -> Purpose {
-        let Some(sender) = system.sender_of(request.id) else {
+        let Some(sender) = system.scope.sender_of(request.id) else {
             return self.own_purpose(system, &request.body);
         };
         let actor = state.clients().nth(usize::from(sender != CLIENT));
@@ -355,7 +355,7 @@ impl Client {
 
 /// The request with this id, or its reply, if the network has one.
 fn in_flight(state: &State, id: RequestId) -> Option<&Msg> {
-    let mut messages = state.network.envelopes().map(|envelope| &envelope.msg);
+    let mut messages = state.network().envelopes().map(|envelope| &envelope.msg);
     messages.find(
         |msg| matches!(msg, Msg::Request(Request { id: other, .. }) | Msg::Reply(other, _) if *other == id),
     )
@@ -366,11 +366,7 @@ fn sent_requests<'a>(step: &Action, transition: &'a Transition) -> &'a [Request]
     let state = &transition.state;
     match (step, transition.input.as_deref()) {
         (Action::ClientRequest { .. }, _) if step.node() != CLIENT => {
-            match state
-                .client
-                .as_ref()
-                .and_then(|actor| in_flight(state, actor.awaited?))
-            {
+            match state.client().and_then(|actor| in_flight(state, actor.awaited?)) {
                 Some(Msg::Request(request)) => std::slice::from_ref(request),
                 _ => &[],
             }
@@ -396,7 +392,7 @@ pub(super) fn delivered_replies<'a>(
         return vec![(*from, *id, reply)];
     }
     Vec::from_iter(transition.effects.iter().filter_map(|effect| match effect {
-        Effect::Reply { request, reply } if system.sender_of(*request).is_none() => {
+        Effect::Reply { request, reply } if system.scope.sender_of(*request).is_none() => {
             Some((step.node(), *request, reply))
         }
         _ => None,

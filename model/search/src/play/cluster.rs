@@ -89,7 +89,7 @@ impl Cluster {
                 due.push(Action::Sync { node });
             }
         }
-        let mut envelopes = Vec::from_iter(self.state.network.deliverable());
+        let mut envelopes = Vec::from_iter(self.state.network().deliverable());
         envelopes.retain(|envelope| self.connects(envelope.from, envelope.to));
         // Deliver appends in log order. An append that overtook another would make the leader retransmit.
         envelopes.sort_by_key(|envelope| match &envelope.msg {

@@ -32,7 +32,7 @@ pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
     // the path uses it, and otherwise the writes that the path does not send.
     if let Some(mut script) = scope
         .client
-        .filter(|_| scope.has_writing_client() && !scope.is_sandbox())
+        .filter(|_| scope.has_writing_client() && !scope.sandbox)
     {
         let needs_script =
             |step: &Action| step.node() == CLIENT || matches!(step, Action::ClientRequest { .. });

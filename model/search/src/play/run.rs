@@ -42,7 +42,7 @@ impl Cluster {
             visit(&cluster.state);
         }
         // Deliver each message only once from here on. A duplicating network would never become quiet.
-        cluster.state.network.keep_once(|_| true);
+        cluster.state.keep_messages_once(|_| true);
         cluster
     }
 
@@ -135,10 +135,10 @@ impl Run<'_> {
                 };
                 (self.observer)(None, cluster, 0);
             }
-            Verb::Drop if cluster.state.network.kind() == NetworkKind::Ordered => return Err(IMPOSSIBLE),
+            Verb::Drop if cluster.state.network().kind() == NetworkKind::Ordered => return Err(IMPOSSIBLE),
             // Dropping messages adds no step to the trace: in the model, a lost message is one that is never
             // delivered.
-            Verb::Drop => cluster.state.network.keep_once(|_| false),
+            Verb::Drop => cluster.state.keep_messages_once(|_| false),
             Verb::ResetRouter => {
                 let step = cluster.step_for(self.system, verb, CLIENT).ok_or(IMPOSSIBLE)?;
                 self.take(&step);
@@ -237,7 +237,7 @@ impl Run<'_> {
     fn check_awaited_writes(&mut self) {
         let awaited = self.cluster.client.exchanges.iter().find(|exchange| {
             // The network may have lost a client actor's request, or its reply.
-            matches!(exchange.answer, Answer::Awaited(id) if self.system.sender_of(id).is_none())
+            matches!(exchange.answer, Answer::Awaited(id) if self.system.scope.sender_of(id).is_none())
                 && exchange.request.write_level() == Some(AckLevel::Quorum)
         });
         if let Some(awaited) = awaited

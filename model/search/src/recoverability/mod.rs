@@ -127,7 +127,7 @@ pub(crate) fn steps_until_stuck(system: &System, state: &State) -> Option<Vec<Ac
 
 /// Deliveries and syncs from `state` after which no repair is found, in any scope.
 pub fn without_repair(system: &System, state: &State) -> Option<Vec<Action>> {
-    let (steps, state) = match state.network.kind() {
+    let (steps, state) = match state.network().kind() {
         NetworkKind::Duplicating => (Vec::new(), state.clone()),
         _ => drained(system, state.clone()),
     };

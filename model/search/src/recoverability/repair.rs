@@ -3,7 +3,7 @@
 use super::TIMERS_MAX;
 use katakv_core::{AckLevel, Index, Log, Message, StartFact, Timer};
 use katakv_model_actors::world::digest::mix;
-use katakv_model_actors::{Action, Ledger, Msg, Network, NetworkKind, State, System, Wish, properties};
+use katakv_model_actors::{Action, Ledger, Msg, NetworkKind, State, System, Wish, properties};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -76,13 +76,13 @@ impl Repair<'_> {
 
     /// Where a repair begins, unless a message or a sync has to come first.
     fn at_rest(&self, state: &State) -> Option<State> {
-        if state.network.kind() != NetworkKind::Duplicating {
+        if state.network().kind() != NetworkKind::Duplicating {
             let is_drained = self.system.next_drain_step(state).is_none();
             return is_drained.then(|| self.without_budgets(state));
         }
         // Such a network is never drained. So it loses all that it has, and repeats nothing from then on.
         let mut state = self.without_budgets(state);
-        state.network = Network::new(NetworkKind::Unordered);
+        state.keep_messages_once(|_| false);
         self.drain(state)
     }
 
@@ -236,9 +236,9 @@ mod tests {
         let system = trace.system().unwrap();
         let mut stuck = trace.replay(&system).unwrap().pop().unwrap();
         for (kind, has_steps) in [(NetworkKind::Unordered, true), (NetworkKind::Duplicating, false)] {
-            stuck.network = Network::new(kind);
+            stuck.keep_messages(kind, |_| false);
             let sends = |timer| {
-                Some(system.perform(&stuck, timer)?.state).filter(|next| next.network.envelopes().len() > 0)
+                Some(system.perform(&stuck, timer)?.state).filter(|next| next.network().envelopes().len() > 0)
             };
             let timers = timers(&stuck);
             let steps = steps_until_stuck(&system, &timers.iter().find_map(sends).unwrap());

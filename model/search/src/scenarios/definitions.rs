@@ -257,7 +257,7 @@ const fn step(says: &'static str, is_passed_by: fn(&Edge<'_>) -> bool) -> Milest
 /// Whether n2 must first refuse the read, and then catch up with a new leader. That takes three reads and a second
 /// epoch. A server's switches alone do not promise those budgets.
 fn falls_back_across_a_failover(scope: &Scope) -> bool {
-    scope.has_server_switches() && (scope.root_name() == "fallback" || scope.is_sandbox())
+    scope.has_server_switches() && (scope.root_name() == "fallback" || scope.sandbox)
 }
 
 fn value_of(write: u64) -> Bytes {

@@ -247,7 +247,7 @@ impl SentMessages {
                     self.send(number, node, *to, vec![Msg::Peer(message.clone())], false);
                 }
                 Effect::Reply { request, reply } => {
-                    let actor = system.sender_of(*request);
+                    let actor = system.scope.sender_of(*request);
                     // Use id 0 if no actor sent the request. The original id may be `NO_REQUESTER`, which
                     // equals `TOKEN`, so the reply would be labelled as a session token passed between
                     // clients.
@@ -268,7 +268,7 @@ impl SentMessages {
             && node != CLIENT
         {
             let is_request = |envelope: &&Envelope| (envelope.from, envelope.to) == (CLIENT, node);
-            let mut in_flight = step.transition.state.network.envelopes();
+            let mut in_flight = step.transition.state.network().envelopes();
             let request = in_flight.rfind(is_request).map(|request| request.msg.clone());
             self.send(number, CLIENT, node, Vec::from_iter(request), false);
         }

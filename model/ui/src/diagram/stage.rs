@@ -197,7 +197,7 @@ impl<'a> Stage<'a> {
     /// What is drawn of each node: its disk, and what else changes on the path or is in the `story`.
     fn details(&self, story: &str) -> Vec<Detail> {
         let (states, scope) = (&self.path.states, &self.system.scope);
-        let votes = |state: &State| state.replicas.each_ref().map(|it| it.node().hard().vote);
+        let votes = |state: &State| state.replicas().map(|it| it.node().hard().vote);
         let has_votes = states.iter().any(|state| votes(state) != votes(&states[0]));
         let may_say = |words: &[&str]| story.is_empty() || words.iter().any(|word| story.contains(word));
         let is_crowded = states[0].all().count() > 3;
@@ -255,7 +255,7 @@ impl<'a> Stage<'a> {
             .claim
             .run
             .is_some_and(|run| run.faulty_steps < now);
-        for envelope in self.path.states[now].network.envelopes().rev() {
+        for envelope in self.path.states[now].network().envelopes().rev() {
             let (ends, delivery) = ([envelope.from, envelope.to], envelope_text(envelope));
             // The model keeps lost messages, and the idle ones of the election before the start.
             let is_sent = || all().any(|it| it.sent < now && it.delivery() == delivery);
@@ -301,7 +301,7 @@ impl<'a> Stage<'a> {
         };
         let acks = self.path.states[now].ledger.acks.iter().filter(has_arrived);
         Vec::from_iter(acks.map(|ack| {
-            let client = self.system.sender_of(RequestId(ack.write.into()));
+            let client = self.system.scope.sender_of(RequestId(ack.write.into()));
             let verb = figure::verb_of(ack, &self.path.states);
             (
                 client.or(self.system.scope.client.is_none().then_some(CLIENT)),

@@ -288,8 +288,8 @@ fn state_after(system: &System, explained: &Explained, number: usize, has_grid: 
 
 /// The model keeps a lost message in flight. `lines` are those of the messages of `state`, and the faults have ended at `end`.
 fn mark_lost(lines: &mut [String], state: &State, end: &State, run: FairRun) {
-    let mut lost = Vec::from_iter(end.network.envelopes().filter(|it| !liveness::is_repeated(it)));
-    for (line, envelope) in lines.iter_mut().zip(state.network.envelopes()) {
+    let mut lost = Vec::from_iter(end.network().envelopes().filter(|it| !liveness::is_repeated(it)));
+    for (line, envelope) in lines.iter_mut().zip(state.network().envelopes()) {
         let was_in_flight = lost.extract_if(.., |it| *it == envelope).next().is_some();
         if was_in_flight
             || run

@@ -29,7 +29,7 @@ fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
     let is_ignored =
         |it: &Action| outline(it) == outline(&taken.action) && attempt(sound, state, it).is_none();
     let is_in_flight = |state: &State| {
-        let mut envelopes = state.network.envelopes();
+        let mut envelopes = state.network().envelopes();
         envelopes.any(|it| {
             let (from, to, msg) = (it.from, it.to, it.msg.clone());
             Action::Deliver { from, to, msg } == taken.action

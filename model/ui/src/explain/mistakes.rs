@@ -149,7 +149,7 @@ pub(super) fn enabled(system: &System, state: &State) -> Vec<Action> {
 
 /// Whether every replica, client and router has the same in both.
 fn are_alike(one: &State, other: &State) -> bool {
-    one.all().eq(other.all()) && one.clients().eq(other.clients()) && one.router == other.router
+    one.all().eq(other.all()) && one.clients().eq(other.clients()) && one.router() == other.router()
 }
 
 /// What the sentence of a violation is about: its first word, which is usually a replica or a write, and its first entry.
@@ -187,7 +187,7 @@ impl Trial<'_> {
         match (wrong, right) {
             _ if is_allowed(self.mutant) != is_allowed(self.sound) => true,
             (Some(wrong), Some(right)) => {
-                let admits_others = wrong.state.network != right.state.network;
+                let admits_others = wrong.state.network() != right.state.network();
                 admits_others || wrong.effects != right.effects || !are_alike(&wrong.state, &right.state)
             }
             (wrong, right) => wrong.is_some() != right.is_some(),
@@ -286,7 +286,7 @@ impl Trial<'_> {
     fn withholds(&self, place: usize, state: &State, action: &Action) -> bool {
         let copies = |state: &State| {
             state
-                .network
+                .network()
                 .envelopes()
                 .filter(|it| delivery(it) == *action)
                 .count()

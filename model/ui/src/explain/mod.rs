@@ -115,7 +115,9 @@ impl Explainer {
             Some(Question::Always(text)) => Test::Always(language.condition(text, &[])?),
             Some(Question::Find(text)) => match Goal::named(text) {
                 Some(goal @ Goal::ViolationOf(property)) => {
-                    system.checks_refinement |= goal.needs_refinement();
+                    if goal.needs_refinement() {
+                        system = system.with_refinement();
+                    }
                     Test::Violates(property)
                 }
                 Some(Goal::Scenario(scenario)) => Test::Scenario(scenario),
@@ -164,9 +166,12 @@ impl Explainer {
         };
         // Replicas keep their names here, whatever an expression says about them.
         let runs = |rules| {
-            let mut named = system.alike(system.scope.without_symmetry(), rules);
-            named.checks_refinement = system.checks_refinement;
-            Runs::new(named, false, conditions.clone())
+            let named = system.alike(system.scope.without_symmetry(), rules);
+            Runs::new(
+                named.with_refinement_if(system.checks_refinement()),
+                false,
+                conditions.clone(),
+            )
         };
         Explainer {
             claimed,

@@ -217,14 +217,14 @@ impl Trial<'_> {
             .iter()
             .find_map(|difference| contrast::sentences(&subject, difference));
         // A message that a replica refuses because of a restart is dropped at once.
-        let is_refused = |late: &&Envelope| right.0.network.envelopes().all(|kept| kept != *late);
-        match wrong.0.network.envelopes().find(is_refused) {
+        let is_refused = |late: &&Envelope| right.0.network().envelopes().all(|kept| kept != *late);
+        match wrong.0.network().envelopes().find(is_refused) {
             Some(Envelope {
                 msg: request @ Msg::Request(_),
                 ..
             }) if matches!(action, Action::ClientRequest { .. }) => {
-                let is_sound = |sent: &&Envelope| wrong.0.network.envelopes().all(|other| other != *sent);
-                let told = right.0.network.envelopes().find(is_sound).map(|sound| {
+                let is_sound = |sent: &&Envelope| wrong.0.network().envelopes().all(|other| other != *sent);
+                let told = right.0.network().envelopes().find(is_sound).map(|sound| {
                     let right = format!("instead sends “{}”", sound.msg);
                     pair("the client", &format!("sends “{request}”"), &right)
                 });

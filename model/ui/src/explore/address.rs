@@ -7,8 +7,6 @@ use super::ExploreError;
 use super::divergence::Divergence;
 use crate::diagram::escape;
 use katakv_core::NodeId;
-use katakv_model_actors::actors::Actors;
-use katakv_model_actors::model::SystemModel;
 use katakv_model_actors::process::text::joined;
 use katakv_model_actors::{Action, State, System, scopes};
 use katakv_model_search::own::{Language, Own};
@@ -17,6 +15,7 @@ use katakv_model_trace::{Claim, Claimed, FairRun, Question, Trace, short_text};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use stateright::Model;
 
 /// The most expressions in a URL. Every request parses each of them again, and evaluates it at every step.
 const EXPRESSIONS_MAX: usize = 64;
@@ -29,7 +28,6 @@ pub struct Setting {
     pub(super) scope: String,
     #[serde(skip_serializing)]
     pub(super) mutant: Option<String>,
-    pub(super) actors: bool,
     /// The place in [`System::RELEASES`].
     release: usize,
     always: Vec<String>,
@@ -64,10 +62,9 @@ pub(super) fn link_by_name(name: &str, text: &str) -> String {
 }
 
 impl Setting {
-    /// What a trace does not say: a user's own conditions, and whether the Stateright actors take the steps.
-    pub fn new(own: &Own, actors: bool) -> Setting {
+    /// What a trace does not say: a user's own conditions.
+    pub fn new(own: &Own) -> Setting {
         Setting {
-            actors,
             always: own.always.iter().map(|it| it.text().to_owned()).collect(),
             only: own.only.iter().map(|it| it.text().to_owned()).collect(),
             ..Setting::default()
@@ -130,7 +127,7 @@ impl Setting {
                 ..self.clone()
             };
             let mut world = World::new(setting, language)?;
-            if let Some(path) = world.model()?.path(&trace.steps) {
+            if let Some(path) = path(&world.system(&world.own)?, &trace.steps) {
                 if let Some(divergence) = &mut world.setting.divergence
                     && divergence.path.is_empty()
                 {
@@ -195,25 +192,15 @@ impl World<'_> {
 
     /// The system that `own` watches.
     pub(super) fn system(&self, own: &Own) -> Result<System, String> {
-        let mut system = self.plain.alike(self.plain.scope, self.plain.rules);
-        system.checks_refinement = self.plain.checks_refinement;
-        own.watch(system, None)
-    }
-
-    fn model(&self) -> Result<Box<dyn Choices>, String> {
-        let system = self.system(&self.own)?;
-        Ok(if self.setting.actors {
-            Box::new(Actors::new(system))
-        } else {
-            Box::new(system)
-        })
+        own.watch(self.plain.fresh(), None)
     }
 
     pub(super) fn walk(&self, path: &[usize]) -> Result<Walk, String> {
         match path {
-            [0, choices @ ..] if choices.len() <= STEPS_MAX => self.model()?.walk(choices).map_err(|step| {
-                format!("step {step} of this address is not possible: it may be of another version")
-            }),
+            [0, choices @ ..] if choices.len() <= STEPS_MAX => walk(&self.system(&self.own)?, choices)
+                .map_err(|step| {
+                    format!("step {step} of this address is not possible: it may be of another version")
+                }),
             _ => Err(format!("a path begins with 0, and has at most {STEPS_MAX} steps")),
         }
     }
@@ -280,50 +267,45 @@ impl Walk {
     }
 }
 
-/// A model without the type of its states.
-trait Choices {
-    /// The error is the number of a step that is not possible.
-    fn walk(&self, choices: &[usize]) -> Result<Walk, usize>;
-
-    fn path(&self, steps: &[Action]) -> Option<Vec<usize>>;
-}
-
-fn possible<M: SystemModel>(model: &M, state: &M::State) -> Vec<Action> {
+fn possible(system: &System, state: &State) -> Vec<Action> {
     let mut actions = Vec::new();
-    model.actions(state, &mut actions);
+    system.actions(state, &mut actions);
     actions
 }
 
-impl<M: SystemModel> Choices for M {
-    fn walk(&self, choices: &[usize]) -> Result<Walk, usize> {
-        let mut state = self.init_states().remove(0);
-        let mut steps = Vec::new();
-        let mut states = vec![M::view(&state).clone()];
-        for (number, choice) in (1_usize..).zip(choices) {
-            let action = possible(self, &state).into_iter().nth(*choice).ok_or(number)?;
-            state = self.next_state(&state, action.clone()).ok_or(number)?;
-            steps.push(action);
-            states.push(M::view(&state).clone());
-        }
-        let next = possible(self, &state).into_iter().map(|action| {
-            let after = self.next_state(&state, action.clone());
-            (action, after.map(|after| format!("{after:#?}")))
-        });
-        Ok(Walk {
-            steps,
-            states,
-            state: format!("{state:#?}"),
-            next: next.collect(),
-        })
+/// The error is the number of a step that is not possible.
+fn walk(system: &System, choices: &[usize]) -> Result<Walk, usize> {
+    let mut state = system.outset();
+    let mut steps = Vec::new();
+    let mut states = vec![state.clone()];
+    for (number, choice) in (1_usize..).zip(choices) {
+        let action = possible(system, &state).into_iter().nth(*choice).ok_or(number)?;
+        state = system.next_state(&state, action.clone()).ok_or(number)?;
+        steps.push(action);
+        states.push(state.clone());
     }
+    let next = possible(system, &state).into_iter().map(|action| {
+        let after = system.next_state(&state, action.clone());
+        (action, after.map(|after| format!("{after:#?}")))
+    });
+    Ok(Walk {
+        steps,
+        states,
+        state: format!("{state:#?}"),
+        next: next.collect(),
+    })
+}
 
-    fn path(&self, steps: &[Action]) -> Option<Vec<usize>> {
-        let mut state = self.init_states().remove(0);
-        let mut path = vec![0];
-        for step in steps {
-            path.push(possible(self, &state).iter().position(|action| action == step)?);
-            state = self.next_state(&state, step.clone())?;
-        }
-        Some(path)
+fn path(system: &System, steps: &[Action]) -> Option<Vec<usize>> {
+    let mut state = system.outset();
+    let mut path = vec![0];
+    for step in steps {
+        path.push(
+            possible(system, &state)
+                .iter()
+                .position(|action| action == step)?,
+        );
+        state = system.next_state(&state, step.clone())?;
     }
+    Some(path)
 }

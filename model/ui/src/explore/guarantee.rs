@@ -57,7 +57,7 @@ pub(super) fn page(guarantee: &Guarantee) -> String {
         tabs = String::from_iter(GUARANTEES.iter().map(tab)),
         name = guarantee.name,
         says = escape(guarantee.says),
-        steps = href_of_actors(&scopes[0]),
+        steps = href_of_scope(&scopes[0]),
         scenarios = String::from_iter(lessons.map(|(lesson, it)| scenario_tile(lesson, it))),
         bug_count = bugs(guarantee).count(),
         bugs = String::from_iter(bugs(guarantee).map(|mutant| bug_row(guarantee, mutant))),
@@ -70,10 +70,8 @@ pub(super) fn page(guarantee: &Guarantee) -> String {
     )
 }
 
-fn href_of_actors(scope: &Scope) -> String {
-    let mut setting = Setting::of(scope.name, None);
-    setting.actors = true;
-    escape(&setting.address(&[0]))
+fn href_of_scope(scope: &Scope) -> String {
+    escape(&Setting::of(scope.name, None).address(&[0]))
 }
 
 fn scenario_tile(lesson: usize, scenario: &Scenario) -> String {
@@ -108,7 +106,7 @@ fn scope_row(scope: &Scope) -> String {
     format!(
         "<tr><th><a href=\"{}\">{}</a></th><td>{}<br /><small>{}</small></td>\
          <td>start: {}<br /><span class=\"searched\"></span></td></tr>",
-        href_of_actors(scope),
+        href_of_scope(scope),
         scope.name,
         escape(&bounds(scope, None)),
         escape(scope.description),

@@ -62,7 +62,9 @@ impl Wanted {
         }
         let mut system = world.system(&own)?;
         // As in `find`, only a search for violations checks each step against the proof.
-        system.checks_refinement &= text.is_empty();
+        if !text.is_empty() {
+            system = system.with_refinement_if(false);
+        }
         system = goal.prepare(system);
         system.scope.stop = watchdog::within_free_memory(system.scope.stop);
         let (unique_max, states_max) = match self.states {

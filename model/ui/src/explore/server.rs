@@ -9,8 +9,7 @@ use super::{ExploreError, Explorer, Setting, listed};
 use crate::diagram::Sight;
 use crate::trace_source;
 use katakv_model_actors::Scope;
-use katakv_model_actors::actors::Actors;
-use katakv_model_search::named::{Explored, Picture};
+use katakv_model_search::explored::{Explored, Picture};
 use katakv_model_search::own::Language;
 use katakv_model_trace::{Claimed, Trace};
 use serde_json::json;
@@ -24,6 +23,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{env, fs, thread};
+
+/// The default of [`Server::states_max`].
+pub const STATES_MAX: usize = 500_000;
 
 /// [`ADDITIONS`] stand before this part of Stateright's page.
 const STATERIGHTS_SCRIPT: &str = "<script src=\"app.js\">";
@@ -89,16 +91,9 @@ impl<F: FnOnce(&str)> Server<F> {
         let banner = Banner::new(&world, &path).map_err(impossible)?;
         let picture: Picture = Box::new(move |steps, next| banner.page(steps, next, Sight::WIDTH));
         let system = world.system(&world.own).map_err(impossible)?;
-        let page = |stop_flag| Page::Protocol(Explorer { language, saved }, stop_flag);
-        if world.setting.actors {
-            let model = Explored::new(Actors::new(system), &names, world.own, self.states_max, picture);
-            let page = page(model.stop_flag());
-            self.serve(model, &address, page)
-        } else {
-            let model = Explored::new(system, &names, world.own, self.states_max, picture);
-            let page = page(model.stop_flag());
-            self.serve(model, &address, page)
-        }
+        let model = Explored::new(system, &names, world.own, self.states_max, picture);
+        let page = Page::Protocol(Explorer { language, saved }, model.stop_flag());
+        self.serve(model, &address, page)
     }
 
     /// Serves any model, opened at `address`, which begins with `#`.
@@ -159,17 +154,17 @@ impl<F: FnOnce(&str)> Server<F> {
                     }
                 },
             });
+        }
+        Ok(())
+    }
+}
+
 /// Where Stateright's server may listen. It checks neither `Host` nor `Origin`, so it gets a random loopback address, which a web
 /// page cannot guess. macOS has only the second one.
 fn hidden_addresses() -> [SocketAddr; 2] {
     let [first, second, third, ..] = RandomState::new().hash_one(()).to_le_bytes();
     let random = Ipv4Addr::new(127, first.clamp(1, 254), second, third);
     [random, Ipv4Addr::LOCALHOST].map(|address| (address, 0).into())
-}
-
-        }
-        Ok(())
-    }
 }
 
 /// Sends each line at once. A page stops a search by closing the connection.

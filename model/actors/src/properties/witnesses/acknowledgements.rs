@@ -5,7 +5,7 @@ use crate::properties::deposed_never_acknowledges::{acknowledged, successors};
 use crate::properties::queries::{leader_acks, leaders, nodes};
 use crate::system::System;
 use crate::system::action::Action;
-use crate::world::state::State;
+use crate::system::state::State;
 use katakv_core::{AckLevel, Effect, Message, NodeId, Reply};
 
 pub(super) const WITNESSES: &[Witness] = &[

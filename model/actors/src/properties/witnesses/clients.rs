@@ -2,8 +2,8 @@
 
 use super::{Step, Witness};
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::world::client::Client;
-use crate::world::state::State;
 use katakv_core::{Effect, Input, Refusal, RequestBody};
 
 pub(super) const WITNESSES: &[Witness] = &[
@@ -83,7 +83,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a stale election result is ignored",
         "publication is monotonic",
         |step| {
-            let latest = |state: &State| state.router.as_ref()?.directory.elected();
+            let latest = |state: &State| state.router()?.directory.elected();
             let (before, after) = (latest(step.before), latest(&step.transition.state));
             matches!(step.action, Action::NotifyRouter { result }
             if before == after && before.is_some_and(|latest| result.epoch < latest.epoch))
@@ -93,11 +93,11 @@ pub(super) const WITNESSES: &[Witness] = &[
         "the router learns the leader from a reply",
         "client reads its writes",
         |step| {
-            let (Action::ClientRequest { node }, Some(router)) = (step.action, &step.before.router) else {
+            let (Action::ClientRequest { node }, Some(router)) = (step.action, step.before.router()) else {
                 return false;
             };
             let asked = step.before.replica(*node).node();
-            let sent = |state: &State| state.client.as_deref().map(Client::sent_writes);
+            let sent = |state: &State| state.client().map(Client::sent_writes);
             let is_write = sent(&step.transition.state) > sent(step.before);
             // The last election result that it knows is an older one. So a reply has named this leader.
             let elected = router.directory.elected();
@@ -113,7 +113,7 @@ pub(super) const WITNESSES: &[Witness] = &[
 ];
 
 fn is_client(state: &State, is_so: impl Fn(&Client) -> bool) -> bool {
-    state.client.as_deref().is_some_and(is_so)
+    state.client().is_some_and(is_so)
 }
 
 /// Whether `is_so` holds of the client before and after the step.

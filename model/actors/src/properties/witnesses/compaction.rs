@@ -4,8 +4,8 @@ use super::{Step, Witness};
 use crate::properties::queries::{nodes, session_answer};
 use crate::system::System;
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::world::losses::StoreAfterCrash;
-use crate::world::state::State;
 use katakv_core::{Base, Log, Message, SessionRead, Store};
 
 pub(super) const WITNESSES: &[Witness] = &[

@@ -5,8 +5,8 @@ use super::{Step, Witness};
 use crate::properties::queries::nodes;
 use crate::system::System;
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::world::losses::StoreAfterCrash;
-use crate::world::state::State;
 use katakv_core::{EntryId, Fate, Log, MemLog, Op};
 
 pub(super) const WITNESSES: &[Witness] = &[

@@ -19,8 +19,8 @@ mod transactions;
 mod transfers;
 
 use crate::system::System;
+use crate::system::state::State;
 use crate::system::step::Step;
-use crate::world::state::State;
 use std::sync::LazyLock;
 
 /// Something that a state or a step can show.

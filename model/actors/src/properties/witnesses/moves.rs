@@ -55,8 +55,8 @@ pub(super) const WITNESSES: &[Witness] = &[
         LOSES,
         |system, state| {
             let is_new = |ack| holds_write(system, state, state.replica(NEWCOMER).disk().log(), ack);
-            let has_left = state.replicas.iter().any(|replica| replica.node().is_vacant());
-            state.newcomer.is_some() && has_left && quorum_acks(state).any(is_new)
+            let has_left = state.replicas().iter().any(|replica| replica.node().is_vacant());
+            state.has_newcomers() && has_left && quorum_acks(state).any(is_new)
         },
     ),
     Witness::in_step("a dismissed replica removes its data", DISMISSED, |step| {

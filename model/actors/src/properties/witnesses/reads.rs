@@ -4,8 +4,8 @@ use super::Witness;
 use crate::properties::queries::{leaders, nodes};
 use crate::system::System;
 use crate::system::action::Action;
+use crate::system::state::State;
 use crate::world::network::Msg;
-use crate::world::state::State;
 use katakv_core::{Leadership, Message, Refusal, Reply};
 
 pub(super) const WITNESSES: &[Witness] = &[
@@ -67,7 +67,7 @@ pub(super) const WITNESSES: &[Witness] = &[
             let epoch_in = |state: &State| state.replica(*node).node().epoch();
             let forgotten = epoch_in(step.before);
             // The confirmation may still arrive.
-            let mut envelopes = step.before.network.envelopes();
+            let mut envelopes = step.before.network().envelopes();
             epoch_in(&step.transition.state) < forgotten
                 && envelopes.any(|envelope| {
                     envelope.from == *node

@@ -3,7 +3,7 @@
 use super::Witness;
 use crate::properties::queries::{MemNode, nodes, session_answer};
 use crate::system::System;
-use crate::world::state::State;
+use crate::system::state::State;
 use katakv_core::{Role, SessionRead};
 
 pub(super) const WITNESSES: &[Witness] = &[

@@ -22,7 +22,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a stale TimeoutNow is in flight",
         "only the leader transfers leadership",
         |_, state| {
-            state.network.envelopes().any(|envelope| {
+            state.network().envelopes().any(|envelope| {
                 matches!(&envelope.msg, Msg::Peer(Message::TimeoutNow { epoch })
                     if *epoch < state.replica(envelope.to).node().epoch())
             })

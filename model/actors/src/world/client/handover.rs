@@ -46,7 +46,7 @@ impl Client {
     }
 
     /// Begins to merge a position of the first client. That cancels the read or the merge in progress.
-    pub(super) fn receive_token(&mut self, workload: &Workload<'_>, message: &Reply) {
+    pub(super) fn receive_token(&mut self, workload: &Workload, message: &Reply) {
         let (Reply::Written { at, .. } | Reply::Value { at, .. }) = message else {
             return;
         };

@@ -34,7 +34,6 @@ Examples:
   katakv-model check --from lost.trace                what can follow this trace, with fresh budgets
   katakv-model check votes --always 'n0.disk.epoch >= before.n0.disk.epoch'
                                                       a property of each step
-  katakv-model check --actors                         as Stateright actors: twice as long
   katakv-model check full --seconds 60                every exhaustive scope, a minute each at most
   katakv-model check full --shard 2/8                 the second of eight shares
   katakv-model check full --except standard           only the largest scopes
@@ -55,7 +54,7 @@ pub(crate) struct Args {
     /// [default: quick, or the scope of the trace of --from].
     #[arg(value_name = "SET|SCOPE")]
     pub(super) what: Vec<String>,
-    /// Check the scopes of a guarantee, as Stateright actors: replication, failover or read-your-writes.
+    /// Check the scopes of a guarantee: replication, failover or read-your-writes.
     #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with_all = ["what"])]
     pub(super) guarantee: Option<&'static Guarantee>,
     #[command(flatten)]
@@ -70,7 +69,7 @@ pub(crate) struct Args {
     /// Check this wrong protocol, to see whether a property catches it.
     #[arg(long, value_name = "NAME", conflicts_with = "coverage")]
     pub(super) mutant: Option<String>,
-    /// Search the Stateright actors instead of the faster model. Both have the same states and properties.
+    /// Have Stateright search the actors of a deep scope exhaustively, as it does those of every other scope, in place of random walks.
     #[arg(long)]
     pub(super) actors: bool,
     /// Threads to search with. Scopes of the sets quick and standard are searched side by side, and share them.

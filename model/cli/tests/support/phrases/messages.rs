@@ -29,7 +29,7 @@ impl Run<'_> {
         {
             return vec![reply.clone()];
         }
-        let is_in_flight = |msg| self.after.network.envelopes().any(|it| it.msg == msg);
+        let is_in_flight = |msg| self.after.network().envelopes().any(|it| it.msg == msg);
         Vec::from_iter(self.effects.iter().cloned().filter_map(|effect| match effect {
             Effect::Reply { request, reply } if !is_in_flight(Msg::Reply(request, reply.clone())) => {
                 Some(reply)

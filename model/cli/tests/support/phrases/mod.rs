@@ -64,7 +64,7 @@ impl<'a> Run<'a> {
     pub fn does(&self, phrase: &str) -> Option<bool> {
         let quoted = Vec::from_iter(phrase.split(['“', '”']).skip(1).step_by(2));
         if let (Action::ClientRequest { .. }, [request]) = (self.action, &quoted[..]) {
-            let mut in_flight = self.after.network.envelopes();
+            let mut in_flight = self.after.network().envelopes();
             return Some(in_flight.any(|sent| sent.msg.to_string() == *request));
         }
         let (Some(old), Some(new)) = (
@@ -361,11 +361,7 @@ impl<'a> Run<'a> {
 
     fn client_does(&self, phrase: &str) -> Option<bool> {
         let says = |words: String| phrase.contains(&words);
-        let leader = self
-            .after
-            .router
-            .as_ref()
-            .and_then(|router| router.directory.leader());
+        let leader = self.after.router().and_then(|router| router.directory.leader());
         let names_leader = says(
             leader
                 .as_ref()

@@ -342,7 +342,7 @@ fn no_harm_rests_on_the_clients_own_delete_or_on_a_node_that_has_panicked() {
 fn a_message_that_the_mutant_loses_does_not_reach_the_correct_protocol() {
     for trace in counterexamples() {
         let both = futures(trace, "");
-        for lost in both.wrong.cluster.state.network.envelopes() {
+        for lost in both.wrong.cluster.state.network().envelopes() {
             let delivery = Action::Deliver {
                 from: lost.from,
                 to: lost.to,

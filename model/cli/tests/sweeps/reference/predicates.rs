@@ -73,9 +73,9 @@ const OF_STATE: Table<fn(&State) -> usize> = &[
     ("@members.size()", |it| {
         it.all().filter(|one| is_member(it, one.node().id())).count()
     }),
-    ("@messages.size()", |it| it.network.envelopes().len()),
+    ("@messages.size()", |it| it.network().envelopes().len()),
     ("@messages.filter(m, m.to == 'n0').size()", |it| {
-        it.network.envelopes().filter(|one| one.to == NodeId(0)).count()
+        it.network().envelopes().filter(|one| one.to == NodeId(0)).count()
     }),
 ];
 
@@ -134,7 +134,7 @@ fn number(dice: &mut Dice) -> (String, Number) {
                 .to_owned();
             (
                 field.replace('$', &node),
-                Box::new(move |state| of_node(&state.replicas[small])),
+                Box::new(move |state| of_node(&state.replicas()[small])),
             )
         }
         _ => (

@@ -185,7 +185,6 @@ impl Case<'_> {
         let mut texts = Vec::from_iter(invariants.iter().map(String::as_str));
         texts.extend(TRUE.get(dice.below(2 * TRUE.len())));
         let options = SearchOptions {
-            actors: dice.below(3) == 0,
             ..SearchOptions::with_threads(1 + dice.below(3))
         };
         let about = self.about((&texts, options));

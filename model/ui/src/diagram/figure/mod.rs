@@ -126,7 +126,7 @@ impl<'a> Figure<'a> {
 
     fn router(&self) -> Option<String> {
         let memory_in = |state: &State| {
-            let leader = state.router.as_ref()?.directory.leader();
+            let leader = state.router()?.directory.leader();
             Some(leader.map_or("nothing".to_owned(), |id| format!("{id} leads")))
         };
         let memory = memory_in(self.state)?;

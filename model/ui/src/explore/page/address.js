@@ -1,7 +1,7 @@
 // The address of the page, and requests about it. `address.rs` says what an address means.
 
 /** With other values for these keys, a path means other steps, or a search has another result. */
-const MODEL_KEYS = ["scope", "mutant", "actors", "release", "always", "only", "question"];
+const MODEL_KEYS = ["scope", "mutant", "release", "always", "only", "question"];
 
 class Address {
   /** @param {string} hash */

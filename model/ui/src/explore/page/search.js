@@ -246,7 +246,7 @@ async function checkGuarantee(page) {
     for (const [count, row] of rows.entries()) {
       if (row.dataset.unique) continue;
       const link = row.querySelector("a");
-      const scope = new Address(link?.hash ?? "").with("actors", false);
+      const scope = new Address(link?.hash ?? "");
       const soFar = count ? ` No violation in the ${total()} states so far.` : "";
       result.textContent = `Checking now: scope ${count + 1} of ${rows.length}.${soFar}`;
       /** @type {Searched} */

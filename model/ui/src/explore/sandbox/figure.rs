@@ -31,7 +31,7 @@ pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
             format!("arrived: {}", label(msg)),
         ));
     }
-    let mut in_flight = Vec::from_iter(cluster.state.network.envelopes());
+    let mut in_flight = Vec::from_iter(cluster.state.network().envelopes());
     in_flight.retain(|it| matches!(it.msg, Msg::Peer(_)));
     in_flight.sort_by_key(|it| it.from < it.to);
     figure.notes.extend(
@@ -68,7 +68,7 @@ fn exchange(cluster: &Cluster, id: NodeId) -> Option<Vec<Note>> {
     let is_on_its_way = || {
         cluster
             .state
-            .network
+            .network()
             .envelopes()
             .any(|it| (it.from, it.to) == (CLIENT, id))
     };

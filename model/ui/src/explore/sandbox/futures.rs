@@ -41,7 +41,8 @@ fn first_difference(Futures { wrong, sound, .. }: &Futures) -> usize {
     let outcome = |game: &Game, place: usize| {
         let step = game.trace.steps.get(place)?;
         let transition = game.system.perform(&game.states[place], step)?;
-        Some((step.clone(), transition.effects, transition.state.replicas))
+        let replicas = transition.state.replicas().map(std::sync::Arc::clone);
+        Some((step.clone(), transition.effects, replicas))
     };
     let places = 0..wrong.trace.steps.len();
     1 + places

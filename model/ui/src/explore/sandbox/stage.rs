@@ -99,12 +99,12 @@ fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
             .to_owned()
     };
     let before = step.map_or(&cluster.state, |step| &game.states[step - 1]);
-    let mut envelopes = Vec::from_iter(cluster.state.network.envelopes());
+    let mut envelopes = Vec::from_iter(cluster.state.network().envelopes());
     envelopes.retain(|it| !cluster.is_down(it.from) && !cluster.is_down(it.to));
     let mut markup = String::new();
     for queue in envelopes.chunk_by(|one, next| (one.from, one.to) == (next.from, next.to)) {
         let last = queue[queue.len() - 1];
-        let is_new = before.network.envelopes().all(|old| old != last);
+        let is_new = before.network().envelopes().all(|old| old != last);
         markup += &if cluster.connects(last.from, last.to) {
             mark(
                 if is_new { "leaves" } else { "" },
@@ -137,7 +137,7 @@ fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
         .ledger
         .acks
         .iter()
-        .filter(|ack| game.system.sender_of(RequestId(ack.write.into())).is_none());
+        .filter(|ack| game.system.scope.sender_of(RequestId(ack.write.into())).is_none());
     if direct.any(|ack| {
         before
             .ledger
@@ -227,7 +227,7 @@ fn internals(game: &Game, cluster: &Cluster) -> String {
     if !votes.is_empty() {
         markup += &format!("<p><b>Votes in {epoch}:</b> {votes}</p>");
     }
-    if let Some(router) = &cluster.state.router {
+    if let Some(router) = cluster.state.router() {
         let known = router
             .directory
             .leader()

@@ -1,18 +1,19 @@
-//! The model that Stateright's Explorer gets: named properties, and a boundary for its checker.
+//! What Stateright's Explorer needs around a [`System`]: pictures, and a boundary for its checker.
 //!
 //! That checker takes the newest states of a long queue first, so it is not breadth-first, and it looks at its limit only
 //! after 1,500 states. So a breadth-first search goes ahead of it. If that search finds a violation, the boundary
 //! admits no deeper state, and admits the states on the way there only by a shortest path.
 
-use super::{Judge, Judged, Named};
 use crate::find::{self, Answer, Goal, Tally};
 use crate::own::Own;
 use crate::watchdog::{self, Deadline};
-use katakv_model_actors::model::SystemModel;
 use katakv_model_actors::process::panic_guard::guard_panic;
+use katakv_model_actors::properties::listed::{Judge, Listed};
 use katakv_model_actors::system::step::Arrival;
-use katakv_model_actors::{Action, State, properties};
+use katakv_model_actors::{Action, State, System, properties};
 use stateright::{Model, Path, Property};
+use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -26,9 +27,12 @@ const LOOK_AHEAD_SHARE: u32 = 4;
 /// Draws the end of a path. It also gets the steps that can follow, of which `None` is one that the model ignores.
 pub type Picture = Box<dyn Fn(&[Action], &[Option<Action>]) -> Option<String> + Send + Sync>;
 
-/// Wraps a model for the Explorer's checker, which has one thread.
-pub struct Explored<M: Model> {
-    named: Named<M>,
+/// Wraps a system for the Explorer's checker, which has one thread.
+pub struct Explored {
+    system: System,
+    listed: Listed,
+    /// After a violation, the checker's remaining states are neither judged nor expanded.
+    has_failed: AtomicBool,
     own: Own,
     picture: Picture,
     /// The most states that the checker counts, repetitions included.
@@ -36,7 +40,18 @@ pub struct Explored<M: Model> {
     is_stopped: Arc<AtomicBool>,
     search: Mutex<Search>,
     /// The Explorer rebuilds the whole path to each state that it checks, and a first state takes an election to compute.
-    first: OnceLock<Vec<Judged<M::State>>>,
+    first: OnceLock<Vec<Judged>>,
+}
+
+/// A state, and the properties that it violates once the checker has asked.
+#[derive(Clone)]
+pub struct Judged {
+    state: State,
+    violated: OnceLock<u64>,
+    /// The number of steps that have led here.
+    depth: u32,
+    /// Whether a user's expression cannot be evaluated here.
+    lacks_value: bool,
 }
 
 #[derive(Default)]
@@ -51,17 +66,19 @@ struct Search {
     reached: usize,
 }
 
-impl<M: SystemModel> Explored<M> {
-    /// `own` watches the model's system. With a `states_max` of 0, only time and memory limit the search.
+impl Explored {
+    /// `own` watches `system`. With a `states_max` of 0, only time and memory limit the search.
     pub fn new(
-        model: M,
+        system: System,
         names: &[&'static str],
         own: Own,
         states_max: usize,
         picture: Picture,
-    ) -> Explored<M> {
+    ) -> Explored {
         Explored {
-            named: Named::new(model, names),
+            listed: Listed::new(&system, names),
+            system,
+            has_failed: AtomicBool::default(),
             own,
             picture,
             states_max: if states_max == 0 { usize::MAX } else { states_max },
@@ -83,10 +100,8 @@ impl<M: SystemModel> Explored<M> {
     /// The digests along a shortest counterexample, or none. `None` if the search ends early for another reason than
     /// `states_max` or its share of the time.
     fn look_ahead(&self) -> Option<Vec<u64>> {
-        let watched = self.named.system();
-        let mut system = watched.alike(watched.scope, watched.rules);
-        system.checks_refinement = watched.checks_refinement;
-        system = self.own.watch(system, None).ok()?;
+        let watched = &self.system;
+        let mut system = self.own.watch(watched.fresh(), None).ok()?;
         system.scope.stop = watchdog::within_free_memory(system.scope.stop);
         system.scope.stop.states_max = self.states_max;
         let time_max = Duration::from_secs(system.scope.stop.seconds_max) / LOOK_AHEAD_SHARE;
@@ -105,20 +120,20 @@ impl<M: SystemModel> Explored<M> {
         }
     }
 
-    /// Judges `state` unless that is done. `Named` then finds the result in the state.
-    fn violated(&self, state: &Judged<M::State>) -> u64 {
+    /// Judges `state` unless that is done.
+    fn violated(&self, state: &Judged) -> u64 {
         *state.violated.get_or_init(|| {
-            if self.named.has_stopped.load(Ordering::Relaxed) {
+            if self.has_failed.load(Ordering::Relaxed) {
                 return 0;
             }
             let violated = guard_panic(|| self.judge(state)).flatten().unwrap_or(UNKNOWN);
-            self.named.has_stopped.store(violated != 0, Ordering::Relaxed);
+            self.has_failed.store(violated != 0, Ordering::Relaxed);
             violated
         })
     }
 
-    fn judge(&self, state: &Judged<M::State>) -> Option<u64> {
-        let (system, mut search) = (self.named.system(), self.search());
+    fn judge(&self, state: &Judged) -> Option<u64> {
+        let (system, mut search) = (&self.system, self.search());
         if search.deadline.is_none() {
             search.deadline = Some(Deadline::new(system.scope.stop));
             search.shortest = self.look_ahead()?;
@@ -126,65 +141,70 @@ impl<M: SystemModel> Explored<M> {
         if state.lacks_value || self.is_stopped.load(Ordering::Relaxed) {
             return None;
         }
-        let violated = properties::observe(system, M::view(&state.state));
+        let violated = properties::observe(system, &state.state);
         if violated != 0 {
             return Some(violated);
         }
         search.deadline.as_mut()?.check().ok()?;
         // A step that fails shows only when it is taken.
-        self.named.model.next_states(&state.state);
+        system.next_states(&state.state);
         (!system.observed.has_gaps.load(Ordering::Relaxed)).then_some(0)
     }
 
-    /// A state is flagged both where an expression is false and where it has no value.
-    fn lacks_value(&self, state: &State, arrival: Arrival<'_>) -> bool {
-        state.is_flagged() && self.own.violated_in(self.named.system(), state, arrival).is_err()
+    /// Judges `state` unless that is done, and returns whether the search goes on from there.
+    fn goes_on_from(&self, state: &Judged) -> bool {
+        self.violated(state) == 0 && !self.has_failed.load(Ordering::Relaxed)
+    }
+
+    fn unjudged(&self, state: State, arrival: Arrival<'_>, depth: u32) -> Judged {
+        Judged {
+            // A state is flagged both where an expression is false and where it has no value.
+            lacks_value: state.is_flagged() && self.own.violated_in(&self.system, &state, arrival).is_err(),
+            state,
+            violated: OnceLock::new(),
+            depth,
+        }
     }
 }
 
-impl<M: SystemModel> Judge for Explored<M> {
-    fn holds(&self, index: usize, state: &Judged<M::State>) -> bool {
-        self.violated(state) == UNKNOWN || self.named.holds(index, state)
+impl Judge for Explored {
+    fn holds(&self, index: usize, state: &Judged) -> bool {
+        let violated = self.violated(state);
+        violated == UNKNOWN || violated & self.listed.always[index].1 == 0
     }
 
-    fn is_first_example(&self, index: usize, state: &Judged<M::State>) -> bool {
-        self.violated(state) == 0 && self.named.is_first_example(index, state)
+    fn is_first_example(&self, index: usize, state: &Judged) -> bool {
+        self.goes_on_from(state) && self.listed.is_first_example(index, &self.system, &state.state)
     }
 }
 
-impl<M: SystemModel> Model for Explored<M> {
-    type State = Judged<M::State>;
+impl Model for Explored {
+    type State = Judged;
     type Action = Action;
 
     fn init_states(&self) -> Vec<Self::State> {
-        let first = || {
-            let mut states = self.named.init_states();
-            for first in &mut states {
-                first.lacks_value = self.lacks_value(M::view(&first.state), None);
-            }
-            states
-        };
+        let first = || vec![self.unjudged(self.system.outset(), None, 0)];
         self.first.get_or_init(first).clone()
     }
 
+    /// Only the checker's states are judged. So a path can still be followed after the search has stopped.
     fn actions(&self, state: &Self::State, actions: &mut Vec<Action>) {
-        guard_panic(|| self.named.actions(state, actions));
+        if state.violated.get().is_none() || self.goes_on_from(state) {
+            guard_panic(|| self.system.actions(&state.state, actions));
+        }
     }
 
     fn next_state(&self, state: &Self::State, action: Action) -> Option<Self::State> {
         guard_panic(|| {
-            let mut next = self.named.next_state(state, action.clone())?;
-            let arrival = Some((M::view(&state.state), &action));
-            next.lacks_value = self.lacks_value(M::view(&next.state), arrival);
-            next.depth = state.depth + 1;
-            Some(next)
+            let next = self.system.next_state(&state.state, action.clone())?;
+            Some(self.unjudged(next, Some((&state.state, &action)), state.depth + 1))
         })?
     }
 
     /// Only the checker asks, once for each state that it would count.
     fn within_boundary(&self, state: &Self::State) -> bool {
         let (mut search, depth) = (self.search(), state.depth as usize);
-        let digest = M::view(&state.state).digest();
+        let digest = state.state.digest();
         let steps = search.shortest.len().checked_sub(1);
         let is_within = match (steps, search.shortest.iter().position(|it| *it == digest)) {
             (None, _) => search.admitted < self.states_max,
@@ -204,17 +224,17 @@ impl<M: SystemModel> Model for Explored<M> {
 
     /// Without the last `always` property, Stateright would report a search with a gap as complete.
     fn properties(&self) -> Vec<Property<Self>> {
-        let mut listed = self.named.listed();
+        let mut listed = self.listed.properties();
         let goes_on = |model: &Self, state: &Self::State| model.violated(state) != UNKNOWN;
         listed.insert(
-            self.named.always.len(),
+            self.listed.always.len(),
             Property::always("the search can go on", goes_on),
         );
         listed
     }
 
     fn format_action(&self, action: &Action) -> String {
-        self.named.model.format_action(action)
+        self.system.format_action(action)
     }
 
     /// Any markup may stand where the Explorer expects a picture.
@@ -229,12 +249,30 @@ impl<M: SystemModel> Model for Explored<M> {
     }
 }
 
+impl PartialEq for Judged {
+    fn eq(&self, other: &Judged) -> bool {
+        self.state == other.state
+    }
+}
+
+impl Hash for Judged {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.state.hash(hasher);
+    }
+}
+
+impl fmt::Debug for Judged {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.state.fmt(f)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use katakv_core::Sound;
+    use katakv_model_actors::Scope;
     use katakv_model_actors::system::observed::Watcher;
-    use katakv_model_actors::{Scope, System};
     use stateright::Checker;
 
     struct PanicsInEachStep;

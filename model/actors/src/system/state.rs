@@ -7,11 +7,13 @@
 //! Only those renamings are tried that sort the replicas by a signature without names. Mostly that is a
 //! single one.
 
-use crate::world::client::Client;
+use crate::actors::{ActorStates, BEHIND_ROUTER, ProcessState, ReplicaStep, Wakeup};
+use crate::system::additions::OwnHistory;
+use crate::world::client::{CLIENT, Client, SECOND_CLIENT};
 use crate::world::digest::{digest, mix};
 use crate::world::ledger::Ledger;
-use crate::world::network::Network;
-use crate::world::nodes::NEWCOMER;
+use crate::world::network::{Envelope, Network, NetworkKind};
+use crate::world::nodes::{MEMBERS, NEWCOMER};
 use crate::world::renaming::Renaming;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
@@ -29,22 +31,13 @@ pub(crate) type StepViolations = BTreeMap<usize, String>;
 /// Everything at one moment. Clones share what a step does not change.
 #[derive(Clone, PartialEq, Eq)]
 pub struct State {
-    /// The three replicas, by id.
-    pub replicas: [Arc<Replica>; REPLICAS],
-    /// The replica on [`NEWCOMER`], in scopes with moves.
-    pub newcomer: Option<Arc<Replica>>,
-    /// Those on the nodes after it.
-    pub(crate) further: Vec<Arc<Replica>>,
-    /// The messages in flight.
-    pub network: Network,
+    /// Stateright's state of the replicas, the clients, the router and the network. In a box, because a search moves each state
+    /// several times.
+    pub actors: Box<ActorStates>,
     /// What clients were answered, and the budgets.
     pub ledger: Arc<Ledger>,
-    /// The client actor, in scopes that have one. In a box, because a search moves each state several times.
-    pub client: Option<Box<Client>>,
-    /// The one to which it hands its token, in scopes with `handovers`.
-    pub(crate) second_client: Option<Box<Client>>,
-    /// The router, in scopes that have one.
-    pub router: Option<Router>,
+    /// See [`State::history`].
+    pub(crate) own_history: Option<OwnHistory>,
     /// The step properties that were violated on the way here. The digest leaves out the reasons.
     pub(crate) step_violations: Option<Arc<StepViolations>>,
     /// In a search for a scenario: how many of its milestones the path to this state has passed.
@@ -57,39 +50,138 @@ pub struct State {
 }
 
 impl State {
+    /// The same state with other `actors`. The caller updates the digest.
+    pub(crate) fn with(&self, actors: ActorStates) -> State {
+        State {
+            actors: Box::new(actors),
+            ledger: Arc::clone(&self.ledger),
+            own_history: self.own_history.clone(),
+            step_violations: self.step_violations.clone(),
+            ..*self
+        }
+    }
+
+    fn process(&self, node: NodeId) -> Option<&ProcessState> {
+        self.actors.actor_states.get(usize::from(node.0)).map(|it| &**it)
+    }
+
     /// One replica.
+    #[inline]
     pub fn replica(&self, node: NodeId) -> &Replica {
         self.find(node).expect("it is a replica")
     }
 
     /// The same, if `node` is a replica.
+    #[inline]
     pub fn find(&self, node: NodeId) -> Option<&Arc<Replica>> {
-        match node {
-            NEWCOMER => self.newcomer.as_ref(),
-            NodeId(later) if node > NEWCOMER => self.further.get(usize::from(later - NEWCOMER.0 - 1)),
-            initial => self.replicas.get(usize::from(initial.0)),
+        self.last_step(node).map(|step| &step.replica)
+    }
+
+    #[inline]
+    pub(crate) fn last_step(&self, node: NodeId) -> Option<&Arc<ReplicaStep>> {
+        match self.process(node)? {
+            ProcessState::Replica(step) => Some(step),
+            _ => None,
         }
     }
 
+    /// The three first members, by id.
+    #[inline]
+    pub fn replicas(&self) -> [&Arc<Replica>; REPLICAS] {
+        MEMBERS.map(|node| self.find(node).expect("each member is a replica"))
+    }
+
     /// Every replica, in the order of their ids.
+    #[inline]
     pub fn all(&self) -> impl Iterator<Item = &Arc<Replica>> + Clone {
-        self.replicas.iter().chain(&self.newcomer).chain(&self.further)
+        self.actors
+            .actor_states
+            .iter()
+            .filter_map(|process| match &**process {
+                ProcessState::Replica(step) => Some(&step.replica),
+                _ => None,
+            })
+    }
+
+    /// Whether there are nodes to which replicas can move, from [`NEWCOMER`] on.
+    pub fn has_newcomers(&self) -> bool {
+        self.find(NEWCOMER).is_some()
+    }
+
+    /// The address of the first client, if there is one.
+    pub(crate) fn client_address(&self) -> NodeId {
+        if self.router().is_some() {
+            BEHIND_ROUTER
+        } else {
+            CLIENT
+        }
+    }
+
+    fn client_at(&self, address: NodeId) -> Option<&Client> {
+        match self.process(address)? {
+            ProcessState::Client(client) => Some(client),
+            _ => None,
+        }
+    }
+
+    /// The client actor, in scopes that have one.
+    pub fn client(&self) -> Option<&Client> {
+        self.client_at(self.client_address())
+    }
+
+    /// The one to which it hands its token, in scopes with `handovers`.
+    pub fn second_client(&self) -> Option<&Client> {
+        self.client_at(SECOND_CLIENT)
     }
 
     /// The client actors: none, one or two.
     pub fn clients(&self) -> impl Iterator<Item = &Client> {
-        self.client
-            .as_deref()
-            .into_iter()
-            .chain(self.second_client.as_deref())
+        self.client().into_iter().chain(self.second_client())
     }
 
-    pub(crate) fn replace(&mut self, replica: Arc<Replica>) {
-        match replica.node().id() {
-            NEWCOMER => self.newcomer = Some(replica),
-            later if later > NEWCOMER => self.further[usize::from(later.0 - NEWCOMER.0 - 1)] = replica,
-            initial => self.replicas[usize::from(initial.0)] = replica,
+    /// The router, in scopes that have one.
+    pub fn router(&self) -> Option<&Router> {
+        match self.process(CLIENT)? {
+            ProcessState::Router(router) => Some(router),
+            _ => None,
         }
+    }
+
+    /// The timers that the actor at `address` has set, in no order.
+    pub(crate) fn wakeups(&self, address: NodeId) -> impl Iterator<Item = Wakeup> {
+        self.actors.timers_set[usize::from(address.0)].iter().copied()
+    }
+
+    /// The messages in flight.
+    pub fn network(&self) -> Network<'_> {
+        Network::from(&self.actors.network)
+    }
+
+    /// Drops the messages that `is_dead` selects.
+    #[inline]
+    pub(crate) fn drop_messages(&mut self, is_dead: impl Fn(&Envelope) -> bool) {
+        // Mostly there is none.
+        if self.network().has(&is_dead) {
+            self.keep_messages(self.network().kind(), |envelope| !is_dead(envelope));
+        }
+    }
+
+    /// Keeps only the messages that `stays` selects, on a network that repeats nothing.
+    pub fn keep_messages_once(&mut self, stays: impl Fn(&Envelope) -> bool) {
+        match self.network().kind() {
+            NetworkKind::Duplicating => self.keep_messages(NetworkKind::Unordered, stays),
+            _ => self.drop_messages(|envelope| !stays(envelope)),
+        }
+    }
+
+    /// Keeps only the messages that `stays` selects, on a network of this `kind`.
+    pub fn keep_messages(&mut self, kind: NetworkKind, stays: impl Fn(&Envelope) -> bool) {
+        let kept = self
+            .network()
+            .sorted()
+            .into_iter()
+            .filter(|envelope| stays(envelope));
+        self.actors.network = Network::of(kind, kept.cloned());
     }
 
     pub(crate) fn ledger_mut(&mut self) -> &mut Ledger {
@@ -155,7 +247,7 @@ impl State {
 
     /// The renamings that are tried. `symmetry` is that of the scope.
     fn renamings(&self, symmetry: bool) -> impl Iterator<Item = Renaming> {
-        let signatures = self.replicas.each_ref().map(|replica| replica.signature());
+        let signatures = self.replicas().map(|replica| replica.signature());
         // Different signatures in ascending order leave every name as it is.
         Renaming::sorting(if symmetry { signatures } else { [0, 1, 2] })
     }
@@ -185,30 +277,31 @@ impl State {
     fn digests_renamed(&self, renaming: Renaming) -> (u64, u64) {
         let name = |id: NodeId| renaming.name(id);
         let mut replicas = [0; REPLICAS];
-        for replica in &self.replicas {
+        for replica in self.replicas() {
             let config = replica.node().config();
             let [first, second] = config.peers;
             let exchanged = usize::from(name(first) > name(second));
             replicas[usize::from(name(config.id).0)] = replica.digests()[exchanged];
         }
-        let newcomer = self.newcomer.as_ref().map_or(0, |replica| replica.digests()[0]);
-        let newcomers =
-            (self.further.iter()).fold(newcomer, |others, replica| mix([others, replica.digests()[0]]));
+        let newcomers = self.all().skip(REPLICAS).map(|replica| replica.digests()[0]);
+        let newcomers = newcomers.reduce(|others, last| mix([others, last])).unwrap_or(0);
         let read_by_properties = mix([
             mix(replicas) ^ newcomers,
             self.ledger_digest,
             self.ledger.digest_renamed(name),
-            self.client
-                .as_ref()
-                .map_or(0, |client| digest(&(client, &self.second_client))),
+            self.client()
+                .map_or(0, |client| digest(&(client, self.second_client()))),
         ]);
-        let router = self.router.as_ref();
         let whole = mix([
             read_by_properties,
             self.ledger.spent(),
-            self.network.digest_renamed(name),
-            router.map_or(0, |router| router.digest_renamed(name)),
+            self.network().digest_renamed(name),
+            self.router().map_or(0, |router| router.digest_renamed(name)),
         ]);
+        let whole = self
+            .own_history
+            .as_ref()
+            .map_or(whole, |history| mix([whole, history.digest]));
         (whole, read_by_properties)
     }
 }

@@ -1,0 +1,141 @@
+//! The built-in properties as Stateright sees them: invariants as `always`, and witnesses as `sometimes`.
+//!
+//! Each name costs Stateright a look-up in every state, which is about 1 % of a search. So it gets a few invariants by name, and all others as one.
+
+use super::witnesses::{self, Seen};
+use super::{FLAGGED, bits, observe, violated};
+use crate::system::System;
+use crate::system::state::State;
+use stateright::{Model, Property};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// The invariants that have a name by default: those that state the three guarantees.
+pub(crate) const NAMED: [&str; NAMED_MAX] = [
+    super::log_matching::PROPERTY.name,
+    super::state_machine_safety::PROPERTY.name,
+    super::leader_acks_durable::PROPERTY.name,
+    super::quorum_acks_durable::PROPERTY.name,
+    super::election_safety::PROPERTY.name,
+    super::leader_completeness::PROPERTY.name,
+    super::read_your_writes::PROPERTY.name,
+    super::no_silent_loss::PROPERTY.name,
+    super::client_reads_its_writes::PROPERTY.name,
+    super::monotonic_reads::PROPERTY.name,
+];
+
+const NAMED_MAX: usize = 10;
+const SOMETIMES_MAX: usize = 8;
+
+/// Stateright takes plain function pointers, so each property needs a function of its own.
+macro_rules! conditions {
+    ($condition:ident: $($index:literal)*) => {
+        [$(|model, state| model.$condition($index, state)),*]
+    };
+}
+
+type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
+
+/// A model that decides the properties of a [`Listed`], each by its index.
+pub trait Judge: Model {
+    /// Whether the invariant holds.
+    fn holds(&self, index: usize, state: &Self::State) -> bool;
+
+    /// See [`Listed::is_first_example`].
+    fn is_first_example(&self, index: usize, state: &Self::State) -> bool;
+}
+
+/// The built-in properties of one system.
+pub struct Listed {
+    /// Each name, and the bits of [`observe`] that it stands for.
+    pub always: Vec<(&'static str, u64)>,
+    sometimes: Vec<Example>,
+}
+
+/// A witness that one state can show.
+struct Example {
+    name: &'static str,
+    is_shown_by: fn(&System, &State) -> bool,
+    is_found: AtomicBool,
+}
+
+impl Listed {
+    /// Lists these groups of invariants, each as a name and its [`bits`], and one more for all the others. Only ten groups count.
+    pub fn of_groups(system: &System, groups: impl IntoIterator<Item = (&'static str, u64)>) -> Listed {
+        let mut always = Vec::from_iter(groups.into_iter().filter(|(_, bits)| *bits != 0).take(NAMED_MAX));
+        let own = (!system.watchers.is_empty()).then_some(("your own properties", FLAGGED));
+        let listed = always.iter().chain(&own).fold(0, |all, (_, bits)| all | bits);
+        always.push(("every other property", !listed));
+        always.extend(own);
+        Listed {
+            always,
+            sometimes: Vec::new(),
+        }
+    }
+
+    /// Lists the invariants with these names one by one, and the witnesses of the scope too.
+    pub fn new(system: &System, names: &[&'static str]) -> Listed {
+        let required = witnesses::all().filter(|it| system.scope.shows.contains(&it.name));
+        let examples = required.filter_map(|witness| match witness.seen {
+            Seen::InState(is_shown_by) => Some(Example {
+                name: witness.name,
+                is_shown_by,
+                is_found: AtomicBool::new(false),
+            }),
+            // Stateright's properties see no steps.
+            Seen::InStep(_) => None,
+        });
+        Listed {
+            sometimes: examples.take(SOMETIMES_MAX).collect(),
+            ..Listed::of_groups(system, names.iter().map(|name| (*name, bits(&[name]))))
+        }
+    }
+
+    /// The bits of [`observe`] that the invariant called `name` stands for.
+    pub fn bits_of(&self, name: &str) -> Option<u64> {
+        self.always.iter().find(|it| it.0 == name).map(|it| it.1)
+    }
+
+    /// The properties, for a system or for a model that wraps one.
+    pub fn properties<J: Judge>(&self) -> Vec<Property<J>> {
+        let holds: [Condition<J>; NAMED_MAX + 2] = conditions!(holds: 0 1 2 3 4 5 6 7 8 9 10 11);
+        let shows: [Condition<J>; SOMETIMES_MAX] = conditions!(is_first_example: 0 1 2 3 4 5 6 7);
+        let always = self.always.iter().zip(holds);
+        let sometimes = self.sometimes.iter().zip(shows);
+        always
+            .map(|((name, _), holds)| Property::always(name, holds))
+            .chain(sometimes.map(|(example, shows)| Property::sometimes(example.name, shows)))
+            .collect()
+    }
+
+    /// Whether `state` is the first that shows a witness. Stateright would replace an example by each later one, whose path is
+    /// usually longer.
+    pub fn is_first_example(&self, index: usize, system: &System, state: &State) -> bool {
+        let example = &self.sometimes[index];
+        !example.is_found.load(Ordering::Relaxed)
+            && (example.is_shown_by)(system, state)
+            && !example.is_found.swap(true, Ordering::Relaxed)
+    }
+}
+
+impl Judge for System {
+    /// The first call for a state evaluates all invariants, and the others find the result in the cache. The last call also records
+    /// what the state shows, and may end the search.
+    fn holds(&self, index: usize, state: &State) -> bool {
+        if self.observed.has_failed() {
+            return true;
+        }
+        let always = &self.listed().always;
+        if index + 1 < always.len() {
+            return violated(self, state) & always[index].1 == 0;
+        }
+        let violated = observe(self, state);
+        if violated != 0 {
+            self.observed.note_violation();
+        }
+        violated & always[index].1 == 0
+    }
+
+    fn is_first_example(&self, index: usize, state: &State) -> bool {
+        !self.observed.has_failed() && self.listed().is_first_example(index, self, state)
+    }
+}

@@ -1,0 +1,111 @@
+//! Shows what a user's own checker has found in the Explorer.
+
+use crate::expression::Cel;
+use katakv_model_actors::process::terminal::say;
+use katakv_model_actors::{Action, State, System, properties, scopes};
+use katakv_model_search::own::{Condition, Language, Moment, Shown, Trouble};
+use katakv_model_search::shortest;
+use katakv_model_trace::{Claimed, Question, Trace, own_model};
+use katakv_model_ui::explore::server::{STATES_MAX, Server};
+use katakv_model_ui::explore::{ExploreError, Setting};
+use stateright::{Checker, Expectation, Property};
+use std::sync::Arc;
+
+/// Serves the Explorer at `port` of the loopback interface until the process ends, and prints its address. Port 0 is any free one.
+///
+/// The page opens at the end of the counterexample or the example that `checker` has for `property`. Stateright keeps the last
+/// one that it finds, so this looks for a shortest one first.
+///
+/// # Errors
+/// If the checker has no such discovery, or the port cannot be used.
+pub fn explore(
+    checker: &impl Checker<System>,
+    property: &'static str,
+    port: u16,
+) -> Result<(), ExploreError> {
+    let found = checker
+        .discovery(property)
+        .ok_or(ExploreError::NoDiscovery(property))?;
+    let mut system = checker.model().fresh();
+    system.scope = scopes::with_full_name(system.scope);
+    let mut own = system.additions.properties.iter();
+    let question = own
+        .find(|it| it.name == property)
+        .and_then(|it| match it.expectation {
+            Expectation::Always => Some(Question::Always(property.to_owned())),
+            Expectation::Sometimes => Some(Question::Find(property.to_owned())),
+            Expectation::Eventually => None,
+        });
+    let steps = shortest_path(&system, property).unwrap_or_else(|| found.into_actions());
+    let language = Box::leak(Box::new(OwnProperties(system.additions.properties.clone())));
+    let scope = system.scope.name;
+    let mut claimed = Claimed::from(Trace::new(scope, Some(&own_model::register(system)), steps));
+    claimed.claim.question = question;
+    let server = Server {
+        port,
+        states_max: STATES_MAX,
+        ready: |address: &str| say(format_args!("Open {address}\nEnd it with Ctrl-C.")),
+    };
+    server.of_protocol(Some((&claimed, Setting::default())), language)
+}
+
+/// A shortest path to a discovery for the property called `name`. `None` if the search gives up, or no single state decides it.
+fn shortest_path(system: &System, name: &str) -> Option<Vec<Action>> {
+    let search = |is_goal: &dyn Fn(&State) -> bool| {
+        Some(shortest::search(system, shortest::UNIQUE_MAX, is_goal).found?.0)
+    };
+    if let Some(own) = system.additions.properties.iter().find(|it| it.name == name) {
+        return match own.expectation {
+            Expectation::Always => search(&|state| !(own.condition)(system, state)),
+            Expectation::Sometimes => search(&|state| (own.condition)(system, state)),
+            Expectation::Eventually => None,
+        };
+    }
+    let bits = system.listed().bits_of(name)?;
+    search(&|state| properties::violated(system, state) & bits != 0)
+}
+
+/// Expressions, and the names of a user's properties.
+struct OwnProperties(Vec<Property<System>>);
+
+impl OwnProperties {
+    fn named(&self, name: &str, is_negated: bool) -> Option<Arc<dyn Condition>> {
+        let property = self.0.iter().find(|it| it.name == name)?.clone();
+        Some(Arc::new(OwnProperty { property, is_negated }))
+    }
+}
+
+impl Language for OwnProperties {
+    fn condition(&self, text: &str, names: &[&str]) -> Result<Arc<dyn Condition>, String> {
+        self.named(text, false)
+            .map_or_else(|| Cel(&[]).condition(text, names), Ok)
+    }
+
+    fn negation(&self, text: &str, names: &[&str]) -> Result<Arc<dyn Condition>, String> {
+        self.named(text, true)
+            .map_or_else(|| Cel(&[]).negation(text, names), Ok)
+    }
+
+    fn value(&self, text: &str) -> Result<Shown, String> {
+        let Some(condition) = self.named(text, false) else {
+            return Cel(&[]).value(text);
+        };
+        Ok(Arc::new(move |moment| Ok(condition.is_true(moment)?.to_string())))
+    }
+}
+
+/// It switches off no reduction, because the user's scope says which ones are on.
+struct OwnProperty {
+    property: Property<System>,
+    is_negated: bool,
+}
+
+impl Condition for OwnProperty {
+    fn text(&self) -> &str {
+        self.property.name
+    }
+
+    fn is_true(&self, moment: &Moment<'_>) -> Result<bool, Trouble> {
+        Ok((self.property.condition)(moment.system, moment.state) != self.is_negated)
+    }
+}
