@@ -8,6 +8,7 @@
 //! | `guarantee.rs` | one of the three guarantees: checked in the model, with its generated tests |
 //! | `model.rs` | `check` and `mutants`, which need the model alone |
 //! | `replay.rs` | `generate` and `replay` |
+//! | `endings.rs` | how the traces of a file end, and `replay --expect` |
 //! | `server_steps.rs`, `servers.rs` | `replay` with server steps, and on whole servers |
 //! | `server_page.rs` | a failure on whole servers as a page |
 //! | `generated.rs` | `generate --guarantee` and `replay --generated` |
@@ -16,10 +17,10 @@
 //! | `simulate.rs` | `simulate`: whole clusters, each from one seed |
 //! | `recorded.rs` | `failover`, `lifecycle`, `validate` and `show`, which validate what nodes have recorded |
 //! | `wrong_code.rs` | `matrix` and `mutate`, which need the sources |
-//! | `former.rs` | names from before 0.1.0 |
 //! | `visited_edges.rs` | how much of the model real nodes have visited |
 
 pub mod args;
+mod endings;
 mod generated;
 mod guarantee;
 mod main_job;

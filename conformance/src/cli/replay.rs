@@ -3,7 +3,7 @@
 use super::args::{REPLAYED, TraceSelection};
 use super::model::threads;
 use super::part::{Part, counted, next_steps, number};
-use super::{generated, server_steps, servers};
+use super::{endings, generated, server_steps, servers};
 use crate::machine::{self, ensure_no_trouble};
 use anyhow::{Context, ensure};
 use katakv_model_actors::process::terminal::{ParallelProgress, note};
@@ -12,7 +12,7 @@ use katakv_model_actors::{Scope, scopes};
 use katakv_model_search::watchdog;
 use katakv_model_trace::{Claimed, Question, Trace};
 use katakv_model_ui::report::{Edges, Report};
-use katakv_replay::harness::{Coverage, Divergence, Harness};
+use katakv_replay::harness::{Coverage, Divergence};
 use katakv_replay::real::Process;
 use katakv_replay::saved::Saved;
 use katakv_replay::servers::ServerTrace;
@@ -115,15 +115,27 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     if let Some(shard) = selection.shard {
         traces = shard.of(traces)?;
     }
+    if let Some(expected) = selection.expect {
+        ensure!(
+            saved.on_servers.is_empty() && saved.schedules.is_empty(),
+            "--expect takes only traces of the model, and no saved failure of servers"
+        );
+        return endings::expect(expected, &traces, binary, data_dir);
+    }
+    let violated = endings::violated(if is_from_file { &traces } else { &[] })?;
     let on_servers = server_traces(&selection, &traces, &mut saved)?;
     if on_servers.len() == traces.len() {
-        return servers::replay(&on_servers, Path::new(DIVERGENCE_FILE));
+        return Ok(failing_if(
+            &violated,
+            servers::replay(&on_servers, Path::new(DIVERGENCE_FILE))?,
+        ));
     }
-    let ends = match is_from_file && traces.len() < GENERATED_MIN {
-        true => bad_ends(&traces, &data_dir.join("mistakes"))?,
+    let mistakes = match is_from_file && traces.len() < GENERATED_MIN {
+        true => endings::with_mistakes(&traces, &data_dir.join("mistakes"))?,
         false => Vec::new(),
     };
-    let told = claims.iter().chain(&ends);
+    let ends = [&mistakes[..], &violated].concat();
+    let told = claims.iter().chain(&mistakes);
     let mut text: String = told.map(|sentence| format!("{sentence}\n")).collect();
     let started = Instant::now();
     let progress = ParallelProgress::new(traces.len(), "traces");
@@ -168,7 +180,21 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     }
     part.text.insert_str(0, &text);
     part.json["counterexamples"] = json!(ends);
-    Ok(part)
+    Ok(failing_if(&violated, part))
+}
+
+/// Nodes that agree with the model do not pass if the model has `violated` a property.
+fn failing_if(violated: &[String], mut part: Part) -> Part {
+    if part.holds && !violated.is_empty() {
+        part.holds = false;
+        part.summary = format!("VIOLATED at the end of {}", counted(violated.len(), "trace"));
+        part.text = format!("{}\n{}", violated.join("\n"), part.text);
+        part.text += &format!(
+            "{}. If that is what they are to show, add --expect violation.\n",
+            part.summary
+        );
+    }
+    part
 }
 
 /// Returns the `traces` that were saved with a setup for whole servers. With `--servers`, the others get one.
@@ -246,39 +272,6 @@ fn counted_scopes(traces: &[Trace]) -> anyhow::Result<Vec<Scope>> {
         counted.extend((REPLAYED.contains(&name) || traces >= GENERATED_MIN).then_some(scope));
     }
     Ok(counted)
-}
-
-/// For each trace of a mutant, what real nodes do with its mistake. For other traces, what is violated at their end.
-fn bad_ends(traces: &[Trace], data_dir: &Path) -> anyhow::Result<Vec<String>> {
-    let mut ends = Vec::new();
-    for (number, trace) in traces.iter().enumerate() {
-        // The replay names a step that is not possible.
-        let violations = trace.violations(&trace.system()?).unwrap_or_default();
-        let violations: String = violations
-            .iter()
-            .map(|violation| format!("\n  {violation}"))
-            .collect();
-        let Some(mutant) = &trace.mutant else {
-            ends.extend((!violations.is_empty()).then(|| format!("Trace {number} ends badly:{violations}")));
-            continue;
-        };
-        let steps = trace.steps.len();
-        let replayed = Harness::with_mistakes(data_dir.to_owned()).replay(number, trace);
-        if let Err(left) = &replayed {
-            ensure_no_trouble(left, data_dir)?;
-        }
-        ends.push(match replayed {
-            Ok(()) => format!(
-                "Real nodes with the mistake {mutant} take all {steps} steps as the model does.{violations}"
-            ),
-            Err(left) => format!(
-                "Real nodes cannot be given all of the mistake {mutant}. They leave the trace at step {}: {}",
-                left.step,
-                left.mismatch.to_string().lines().next().unwrap_or_default()
-            ),
-        });
-    }
-    Ok(ends)
 }
 
 fn result(

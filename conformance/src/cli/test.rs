@@ -39,6 +39,7 @@ Examples:
 JSON:
   {holds, stages: [{stage, result, cases, passed, edges, walks, seconds, failure}]},
   or {holds, error}
+  holds    null after --export, which runs nothing
   result   passed, failed, not run, or exported
   failure  null, or {summary, node, steps, expected, came, rule, reproducible, stderr, trace, files}
 
@@ -47,7 +48,7 @@ JSON with --promises or --replay:
    walks, diverged, crashes, changes, scenarios: [{scenario, played, reached}], settings,
    longest_path, replayed, finding, findings}, or {result, error}
   result    nothing found, failed, or error. Of a guarantee: nothing found, broken, or not tested
-  replayed  null, or {unchanged, saved}: steps of the file
+  replayed  null, or {unchanged, saved, skipped}: steps of the file
   finding   null, or {kind, summary, steps, steps_before_shrinking, reproducible,
             replays: {tried, repeated}, answers, stderr, path, files}
   findings  all of them, with --keep-going. `finding` is the first
@@ -112,7 +113,7 @@ impl Test {
             results.push(result);
             tests.push(Case { name, verdict, text });
         }
-        self.print_json(&json!({"holds": holds, "stages": results}));
+        self.print_json(&json!({"holds": self.export.is_none().then_some(holds), "stages": results}));
         junit::write(junit, "test", &tests).map_err(anyhow::Error::msg)?;
         Ok(holds)
     }

@@ -191,6 +191,45 @@ fn a_counterexample_is_replayed_with_its_mistake_and_without() {
 }
 
 #[test]
+fn a_saved_counterexample_passes_only_with_the_ending_that_is_expected() {
+    let dir = tempfile::tempdir().unwrap();
+    let scope = "base with start=leading,writes=1,losses=2,losses_at_once=true";
+    let system = katakv_model_actors::System::new(
+        katakv_model_actors::scopes::find(scope).unwrap(),
+        &katakv_core::Sound,
+    );
+    let lost = katakv_model_search::shortest::counterexample(&system, None, |_| {}).unwrap();
+    std::fs::write(dir.path().join("lost"), serde_json::to_string(&lost).unwrap()).unwrap();
+    std::fs::write(dir.path().join("harmless"), "scope: base\nn0 hears no leader\n").unwrap();
+    let idle = "scope: base\nmutant: commit-on-one-copy\nn0 hears no leader\n";
+    std::fs::write(dir.path().join("idle"), idle).unwrap();
+    let mutant = include_str!("../../../specs/traces/mutants/vote-not-persisted.trace");
+    std::fs::write(dir.path().join("mutant"), mutant).unwrap();
+    for (args, expected, said) in [
+        ("lost", 1, "add --expect violation"),
+        ("lost --expect violation", 0, "quorum acknowledgements durable"),
+        ("lost --expect divergence", 1, "no mutant's"),
+        (
+            "harmless --expect violation",
+            1,
+            "no built-in property is violated",
+        ),
+        ("mutant --expect violation", 0, "both lead"),
+        ("mutant --expect divergence", 0, "leave it at step"),
+        ("idle --expect divergence", 1, "every step of the mutant"),
+    ] {
+        let mut replay = program();
+        replay
+            .args(["replay", "--junit", "replay.xml", "--traces"])
+            .args(args.split(' '));
+        let (code, out, err) = output(replay.current_dir(dir.path()));
+        assert!(code == expected && out.contains(said), "{args}: {out}{err}");
+        let junit = std::fs::read_to_string(dir.path().join("replay.xml")).unwrap();
+        assert_eq!(junit.contains("<failure"), expected == 1, "{args}: {junit}");
+    }
+}
+
+#[test]
 fn a_replay_says_what_its_trace_claims() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("cycle.trace");

@@ -36,6 +36,8 @@ fn a_stage_that_fails_ends_the_test_of_a_node() {
     assert!(code == 1 && out.contains(r#""error": "cannot start"#), "{out}");
     assert_eq!(test("--stage 1").0, 2);
 
+    let (_, out, _) = test("--stage 1 --shard 1/50 --export vectors --json");
+    assert!(out.contains(r#""holds": null"#), "{out}");
     let (code, out, _) = test("--stage 1 --shard 1/50 --export vectors");
     let count = read("vectors/durable-writes.jsonl").lines().count();
     assert_eq!(

@@ -175,6 +175,7 @@ fn outcome(property: &dyn Condition, own: &Own, report: &ScopeReport, end: End) 
     };
     let path = trace.map(|trace| Claimed::new(trace, Question::Always(property.text().to_owned())));
     Outcome {
+        property: property.text().to_owned(),
         name: format!("`{}` in {}", property.text(), report.scope.name),
         verdict,
         is_exercised: verdict != Verdict::Holds || idle.is_none(),

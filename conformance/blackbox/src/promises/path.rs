@@ -70,6 +70,8 @@ pub struct Replayed {
     pub taken: Path,
     /// How many steps were taken as they stand in the path.
     pub unchanged: usize,
+    /// The steps that were not possible in any form, each with its number.
+    pub skipped: Vec<String>,
     pub alarm: Option<Alarm>,
 }
 
@@ -135,8 +137,9 @@ impl Path {
         let mut world = self.world(offers);
         let mut taken = Path::new(&world.setup, Vec::new());
         let mut unchanged = 0;
+        let mut skipped = Vec::new();
         let mut outcome = world.start(nodes);
-        for step in &self.steps {
+        for (number, step) in (1..).zip(&self.steps) {
             if outcome.is_err() {
                 break;
             }
@@ -144,6 +147,8 @@ impl Path {
                 unchanged += usize::from(action == *step);
                 outcome = world.take(nodes, &action);
                 taken.steps.push(action);
+            } else {
+                skipped.push(printable(&format!("{number}. {step}")));
             }
         }
         if let (Ok(()), Some(level)) = (&outcome, self.recovery) {
@@ -158,6 +163,7 @@ impl Path {
             world,
             taken,
             unchanged,
+            skipped,
             alarm: outcome.err(),
         }
     }

@@ -56,6 +56,8 @@ pub struct Effort {
     pub judged: [usize; Guarantee::ALL.len()],
     /// How many steps of a replay were taken as they were saved, and how many were saved.
     pub replayed: Option<(usize, usize)>,
+    /// The steps that a replay could not take in any form.
+    pub skipped: Vec<String>,
     /// How well the finding replayed when it was saved.
     pub saved_replays: Option<Replays>,
 }
@@ -217,7 +219,18 @@ impl Verdict {
         if !self.effort.is_cut_short {
             text += &self.missed_goals();
         }
-        text
+        text + &self.skipped()
+    }
+
+    /// The steps that a replay without a finding has left out. Empty if there are none.
+    fn skipped(&self) -> String {
+        if self.effort.skipped.is_empty() || !self.findings.is_empty() {
+            return String::new();
+        }
+        format!(
+            "These steps have become impossible, and were SKIPPED. Unless your fix explains that, the bug may still be there:\n  {}\n",
+            self.effort.skipped.join("\n  ")
+        )
     }
 
     fn searched(&self) -> String {
@@ -309,7 +322,8 @@ impl Verdict {
             let name = scenario.name();
             json!({"scenario": name, "played": played, "reached": reached})
         });
-        let replayed = |(unchanged, saved)| json!({"unchanged": unchanged, "saved": saved});
+        let replayed =
+            |(unchanged, saved)| json!({"unchanged": unchanged, "saved": saved, "skipped": effort.skipped});
         let result = match (&self.findings[..], &effort.undecided) {
             ([], None) => "nothing found",
             ([], Some(_)) => "undecided",
@@ -357,7 +371,12 @@ impl Verdict {
             .guarantees()
             .map(|guarantee| case(Some(guarantee), self.standing(guarantee), self.words(guarantee)));
         let lines = case(None, lines, "each input has got an answer".to_owned());
-        guarantees.chain([lines]).collect()
+        let skipped = (!self.skipped().is_empty()).then(|| Case {
+            name: "saved steps".to_owned(),
+            verdict: check::Verdict::NotExhausted,
+            text: self.skipped().replace('\n', " "),
+        });
+        guarantees.chain([lines]).chain(skipped).collect()
     }
 }
 

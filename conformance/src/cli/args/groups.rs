@@ -65,6 +65,10 @@ pub struct TraceSelection {
     /// Replay the traces in FILE, as text or JSON, or those in a folder. A mutant's is replayed with its mistake, too.
     #[arg(long, value_name = "FILE", conflicts_with = "scopes")]
     pub traces: Option<PathBuf>,
+    /// Pass only if each trace of the file ends like this, so that a saved counterexample can guard your CI. Without it, the nodes
+    /// must follow each trace, and no property may be violated at its end.
+    #[arg(long, value_name = "ENDING", requires = "traces", conflicts_with = "servers")]
+    pub expect: Option<Expected>,
     /// Replay only trace N, counted from 0.
     #[arg(long, value_name = "N")]
     pub trace: Option<usize>,
@@ -86,6 +90,15 @@ pub struct TraceSelection {
     /// In place of the usual tests, run outages that cover every feasible pair of fault, work and workload.
     #[arg(long, requires = "generated")]
     pub all_pairs: bool,
+}
+
+/// How a trace must end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Expected {
+    /// The nodes follow it into the violation of a built-in property. For a mutant's trace, they get its mistake.
+    Violation,
+    /// It is a mutant's, and the correct nodes do not follow it.
+    Divergence,
 }
 
 /// Which steps of a recording are shown.

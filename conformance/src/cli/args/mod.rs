@@ -2,7 +2,7 @@
 
 mod groups;
 
-pub use groups::{COMPARED, Excerpt, JobFlags, Output, REPLAYED, SeedSelection, TraceSelection};
+pub use groups::{COMPARED, Excerpt, Expected, JobFlags, Output, REPLAYED, SeedSelection, TraceSelection};
 
 use crate::seeded_bugs::layers::Layer;
 use clap::builder::ArgPredicate;

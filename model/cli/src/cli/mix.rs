@@ -115,8 +115,13 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         }
         let explained = paths.iter().map(|path| &path.explained);
         let told = Vec::from_iter(explained.map(|it| (it.claimed.clone(), it.text())));
+        let is_idle = plan.own.always.iter().any(|own| own.never_applied().is_some());
         (
-            mixed.verdict(),
+            mixed.verdict().max(if is_idle {
+                Verdict::NotExhausted
+            } else {
+                Verdict::Holds
+            }),
             show::text_with(&mixed, &told),
             show::json_with(&mixed, &told),
         )

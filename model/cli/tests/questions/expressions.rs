@@ -130,8 +130,10 @@ fn what_never_applied_is_not_said_to_hold() {
         [{"a": acks.all(a, a.copies > 7)}.a] == [true] ¦ not exercised ¦ `a.copies > 7` never applied
     "#,
     ) {
+        let code = if verdict == "holds" { 0 } else { 3 };
         let found: Value =
-            serde_json::from_str(&run(&["check", "base", "--json", "--always", text], 0)).unwrap();
+            serde_json::from_str(&run(&["check", "base", "--json", "--always", text], code)).unwrap();
+        assert_eq!(found["verdict"] == "holds", verdict == "holds", "{text}");
         assert_eq!(found["always"][0]["verdict"], verdict, "{text}");
         assert!(found["always"][0]["text"].to_string().contains(said), "{found}");
     }
@@ -145,11 +147,16 @@ fn what_never_applied_is_not_said_to_hold() {
                 "--junit",
                 &file.to_string_lossy(),
             ],
-            0,
+            3,
         );
         std::fs::read_to_string(file).unwrap()
     });
     assert!(junit.contains("in base\"><skipped"), "{junit}");
+    // One scope with an acknowledgement is enough.
+    run(
+        &["check", "base", "tiny", "--always", "acks.all(a, a.copies > 0)"],
+        0,
+    );
     let printed = run(
         &[
             "check",

@@ -91,6 +91,15 @@ fn a_search_that_is_not_exhausted_has_an_exit_code_and_proves_nothing() {
 }
 
 #[test]
+fn a_deep_scope_gets_random_walks_unless_its_actors_are_asked_for() {
+    for (more, has_walks) in [("--seed=1", true), ("--actors", false)] {
+        let printed = run(&["check", "storm", "--seconds", "0", "--json", more], 3);
+        let found: serde_json::Value = serde_json::from_str(&printed).unwrap();
+        assert_eq!(!found["scopes"][0]["walks"].is_null(), has_walks, "{more}");
+    }
+}
+
+#[test]
 fn mutants_prints_counterexamples() {
     let text = run(&["mutants", "acknowledge-before-sync", "--trace"], 0);
     let lines: Vec<&str> = text.lines().collect();

@@ -39,6 +39,8 @@ pub static NONE: Own = Own {
 
 /// What is known of one property in one scope.
 pub struct Outcome {
+    /// The property.
+    pub property: String,
     /// The property and the scope.
     pub name: String,
     /// It may hold although it was not exercised.

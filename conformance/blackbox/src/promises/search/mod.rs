@@ -198,11 +198,13 @@ impl<'a> Search<'a> {
             mut world,
             taken,
             unchanged,
+            skipped,
             alarm,
         } = path.replay(&mut self.nodes, offers, TIME_LIMIT);
         self.effort.collect(&mut world);
         if let Some((count, _)) = &mut self.effort.replayed {
             *count = unchanged;
+            self.effort.skipped = skipped;
         }
         alarm.map_or(Ok(world), |alarm| Err(Box::new((taken, alarm))))
     }

@@ -89,6 +89,8 @@ fn a_saved_finding_is_a_regression_test() {
         json["replayed"]["unchanged"].as_u64() < json["replayed"]["saved"].as_u64(),
         "{text}"
     );
+    let skipped = json["replayed"]["skipped"][0].as_str().unwrap();
+    assert!(text.contains("SKIPPED") && text.contains(skipped), "{text}");
     assert!(
         text.contains("progress    nothing found; recoveries: 1"),
         "{text}"

@@ -46,8 +46,8 @@ Exit codes:
        no failover at all
   2    wrong usage, or an expression cannot be evaluated
   3    nothing was found, but not every state was seen, or --whenever was never true, or no node had
-       to stay away, or the mutant was never triggered, or a guarantee's own property was not
-       exercised
+       to stay away, or the mutant was never triggered, or a guarantee's own property or one of
+       yours was not exercised
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
     /// What to check: a guarantee, a set (quick, standard, full, deep), scopes by name, or TOML files

@@ -40,9 +40,19 @@ impl Results<'_> {
     pub(super) fn verdict(&self) -> Verdict {
         let scopes = self.reports.iter().map(|report| self.verdict_on(report));
         scopes
-            .chain(self.outcomes.iter().map(|outcome| outcome.verdict))
+            .chain(self.outcomes.iter().map(|outcome| self.verdict_on_own(outcome)))
             .chain(self.guarantees.iter().map(GuaranteeReport::verdict))
             .fold(Verdict::Holds, Ord::max)
+    }
+
+    /// A user's property must be exercised in at least one of the scopes.
+    fn verdict_on_own(&self, outcome: &Outcome) -> Verdict {
+        let mut in_all_scopes = self.outcomes.iter().filter(|it| it.property == outcome.property);
+        if in_all_scopes.any(|it| it.is_exercised) {
+            outcome.verdict
+        } else {
+            outcome.verdict.max(Verdict::NotExhausted)
+        }
     }
 
     fn verdict_on(&self, report: &ScopeReport) -> Verdict {

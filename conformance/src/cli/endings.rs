@@ -1,0 +1,141 @@
+//! How the traces of a file end on real nodes, and whether that is what the user expects.
+
+use super::args::Expected;
+use super::part::{Part, counted};
+use crate::machine::ensure_no_trouble;
+use katakv_model_actors::System;
+use katakv_model_trace::Trace;
+use katakv_replay::harness::{self, Divergence, Harness};
+use serde_json::{Map, json};
+use std::collections::btree_map::{BTreeMap, Entry};
+use std::path::Path;
+
+/// What the model says is violated at the end of `trace`, a line for each property. The replay names a step that is not possible.
+fn violations(trace: &Trace, system: &System) -> Option<String> {
+    let violations = trace.violations(system).ok()?;
+    Some(violations.iter().map(|it| format!("\n  {it}")).collect())
+}
+
+/// A paragraph for each trace of the correct protocol that ends in a violation. Real nodes that follow it have that violation too.
+pub(super) fn violated(traces: &[Trace]) -> anyhow::Result<Vec<String>> {
+    // The traces of one scope share the steps that its system has computed.
+    let mut systems = BTreeMap::new();
+    let mut endings = Vec::new();
+    for (number, trace) in traces.iter().enumerate().filter(|(_, it)| it.mutant.is_none()) {
+        let system = match systems.entry(&trace.scope) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => place.insert(trace.system()?),
+        };
+        let found = match violations(trace, system) {
+            Some(found) => found,
+            // It may be of another release.
+            None => violations(trace, &trace.system()?).unwrap_or_default(),
+        };
+        endings.extend((!found.is_empty()).then(|| format!("Trace {number} ends badly:{found}")));
+    }
+    Ok(endings)
+}
+
+/// For each trace of a mutant, what real nodes do with its mistake.
+pub(super) fn with_mistakes(traces: &[Trace], data_dir: &Path) -> anyhow::Result<Vec<String>> {
+    let mut endings = Vec::new();
+    for (number, trace) in traces.iter().enumerate() {
+        let Some(mutant) = &trace.mutant else { continue };
+        let replayed = Harness::with_mistakes(data_dir.to_owned()).replay(number, trace);
+        endings.push(match departure(replayed, data_dir)? {
+            None => format!(
+                "Real nodes with the mistake {mutant} take all {} steps as the model does.{}",
+                trace.steps.len(),
+                violations(trace, &trace.system()?).unwrap_or_default()
+            ),
+            Some(left) => {
+                format!("Real nodes cannot be given all of the mistake {mutant}. They leave the trace {left}")
+            }
+        });
+    }
+    Ok(endings)
+}
+
+/// Where the nodes have left a trace, if they have. Trouble with the machine is an error.
+fn departure<T>(replayed: Result<T, Box<Divergence>>, data_dir: &Path) -> anyhow::Result<Option<String>> {
+    let Err(left) = replayed else { return Ok(None) };
+    ensure_no_trouble(&left, data_dir)?;
+    let mismatch = left.mismatch.to_string();
+    let what = mismatch.lines().next().unwrap_or_default();
+    Ok(Some(format!("at step {}: {what}", left.step)))
+}
+
+/// Replays each trace by itself, and requires the `expected` ending of each.
+pub(super) fn expect(
+    expected: Expected,
+    traces: &[Trace],
+    binary: Option<&Path>,
+    data_dir: &Path,
+) -> anyhow::Result<Part> {
+    let mut text = String::new();
+    let mut tests = Map::new();
+    let mut unexpected = 0;
+    for (number, trace) in traces.iter().enumerate() {
+        let (holds, ending) = ending(expected, trace, binary, &data_dir.join(number.to_string()))?;
+        let verdict = if holds { "as expected" } else { "NOT AS EXPECTED" };
+        text += &format!("Trace {number} is {verdict}: {ending}\n");
+        let failure = (!holds).then_some(ending);
+        tests.insert(
+            format!("trace {number}"),
+            json!({"holds": holds, "failure": failure}),
+        );
+        unexpected += usize::from(!holds);
+    }
+    let summary = format!("{}, {unexpected} not as expected", counted(traces.len(), "trace"));
+    Ok(Part {
+        text: text + &summary,
+        summary,
+        holds: !traces.is_empty() && unexpected == 0,
+        json: json!({"tests": tests}),
+        ..Part::default()
+    })
+}
+
+/// Whether `trace` ends as `expected`, and how it ends.
+fn ending(
+    expected: Expected,
+    trace: &Trace,
+    binary: Option<&Path>,
+    data_dir: &Path,
+) -> anyhow::Result<(bool, String)> {
+    // An outdated trace would also make the nodes leave it, and then guard nothing.
+    let system = trace.system()?;
+    let Some(violated) = violations(trace, &system) else {
+        return Ok((false, "the model cannot take its steps any more".to_owned()));
+    };
+    let left = match (expected, &trace.mutant) {
+        (Expected::Divergence, None) => {
+            return Ok((false, "it is no mutant's, so the nodes must follow it".to_owned()));
+        }
+        (Expected::Violation, Some(_)) => {
+            anyhow::ensure!(
+                binary.is_none(),
+                "another program cannot be given a mutant's mistake: leave out --binary"
+            );
+            departure(
+                Harness::with_mistakes(data_dir.to_owned()).replay(0, trace),
+                data_dir,
+            )?
+        }
+        _ => departure(
+            harness::replay_on(binary, std::slice::from_ref(trace), data_dir, 1, |_| {}),
+            data_dir,
+        )?,
+    };
+    Ok(match left {
+        Some(left) => (
+            expected == Expected::Divergence,
+            format!("the nodes leave it {left}"),
+        ),
+        None if expected == Expected::Divergence => {
+            (false, "the nodes take every step of the mutant".to_owned())
+        }
+        None if violated.is_empty() => (false, "no built-in property is violated at its end".to_owned()),
+        None => (true, format!("the nodes follow it into a violation:{violated}")),
+    })
+}
