@@ -4,7 +4,11 @@
 //! - **budgets**, without which there would be no end of states: [`System::enabled`];
 //! - **disks that lose records**, and other events that are neither a message nor a timer: [`System::perform`];
 //! - **a history** of what clients were answered: the [`Ledger`](crate::Ledger);
-//! - **reductions**: see [`Reduction`](crate::Reduction).
+//! - **reductions**: see [`Reduction`](crate::Reduction). Symmetry is in the `Hash` of a [`State`], so Stateright's own is not needed.
+//!
+//! Stateright has no way to end a search, or to look at a step. So the methods below also have side effects: they count states and note
+//! witnesses in [`Observed`](crate::system::observed::Observed), and call the [watchers](crate::system::observed::Watcher) of a command
+//! such as `check --always`. A system of the library has no watchers.
 
 use crate::properties::witnesses;
 use crate::system::System;
@@ -18,6 +22,7 @@ impl Model for System {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
+        self.assert_suspended();
         vec![self.outset()]
     }
 

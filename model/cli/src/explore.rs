@@ -3,12 +3,12 @@
 use crate::expression::Cel;
 use katakv_model_actors::process::terminal::say;
 use katakv_model_actors::{Action, State, System, properties, scopes};
-use katakv_model_search::own::{Condition, Language, Moment, Shown, Trouble};
+use katakv_model_search::own::{Condition, Language, Moment, Own, Shown, Trouble};
 use katakv_model_search::shortest;
 use katakv_model_trace::{Claimed, Question, Trace, own_model};
+use katakv_model_ui::explore::Setting;
 use katakv_model_ui::explore::server::{STATES_MAX, Server};
-use katakv_model_ui::explore::{ExploreError, Setting};
-use stateright::{Checker, Expectation, Property};
+use stateright::{Checker, Expectation, Model, Property};
 use std::sync::Arc;
 
 /// Serves the Explorer at `port` of the loopback interface until the process ends, and prints its address. Port 0 is any free one.
@@ -17,15 +17,18 @@ use std::sync::Arc;
 /// one that it finds, so this looks for a shortest one first.
 ///
 /// # Errors
-/// If the checker has no such discovery, or the port cannot be used.
-pub fn explore(
-    checker: &impl Checker<System>,
-    property: &'static str,
-    port: u16,
-) -> Result<(), ExploreError> {
+/// If there is no such property, the checker has no discovery for it, or the port cannot be used.
+pub fn explore(checker: &impl Checker<System>, property: &'static str, port: u16) -> Result<(), String> {
+    let names = Vec::from_iter(checker.model().properties().iter().map(|it| it.name));
+    if !names.contains(&property) {
+        return Err(format!(
+            "there is no property “{property}”, but only: {}",
+            names.join(", ")
+        ));
+    }
     let found = checker
         .discovery(property)
-        .ok_or(ExploreError::NoDiscovery(property))?;
+        .ok_or_else(|| format!("the checker has found no counterexample or example for “{property}”"))?;
     let mut system = checker.model().fresh();
     system.scope = scopes::with_full_name(system.scope);
     let mut own = system.additions.properties.iter();
@@ -38,15 +41,22 @@ pub fn explore(
         });
     let steps = shortest_path(&system, property).unwrap_or_else(|| found.into_actions());
     let language = Box::leak(Box::new(OwnProperties(system.additions.properties.clone())));
+    let setting = Setting::new(&language.invariants());
     let scope = system.scope.name;
-    let mut claimed = Claimed::from(Trace::new(scope, Some(&own_model::register(system)), steps));
+    let rules = system
+        .additions
+        .changes_steps()
+        .then(|| own_model::register(system));
+    let mut claimed = Claimed::from(Trace::new(scope, rules.as_deref(), steps));
     claimed.claim.question = question;
     let server = Server {
         port,
         states_max: STATES_MAX,
         ready: |address: &str| say(format_args!("Open {address}\nEnd it with Ctrl-C.")),
     };
-    server.of_protocol(Some((&claimed, Setting::default())), language)
+    server
+        .of_protocol(Some((&claimed, setting)), language)
+        .map_err(|error| error.to_string())
 }
 
 /// A shortest path to a discovery for the property called `name`. `None` if the search gives up, or no single state decides it.
@@ -69,6 +79,15 @@ fn shortest_path(system: &System, name: &str) -> Option<Vec<Action>> {
 struct OwnProperties(Vec<Property<System>>);
 
 impl OwnProperties {
+    /// The Explorer must check all of them, or it would say "Safety holds" in spite of one.
+    fn invariants(&self) -> Own {
+        let invariants = self.0.iter().filter(|it| it.expectation == Expectation::Always);
+        Own {
+            always: invariants.filter_map(|it| self.named(it.name, false)).collect(),
+            ..Own::default()
+        }
+    }
+
     fn named(&self, name: &str, is_negated: bool) -> Option<Arc<dyn Condition>> {
         let property = self.0.iter().find(|it| it.name == name)?.clone();
         Some(Arc::new(OwnProperty { property, is_negated }))

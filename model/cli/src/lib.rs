@@ -1,5 +1,5 @@
-//! The model checker of KataKV as a library. A [`Scope`] bounds a world of three replicas, their disks, a network and clients. A
-//! [`System`] is a scope with the rules of the protocol, and is a Stateright `Model`. `specs/library.md` has an example.
+//! The model checker of KataKV as a library. A [`Scope`] bounds a world of three replicas, their disks, a network and clients.
+//! [`model()`] runs a scope under the rules of a protocol, as a [`System`], which is a Stateright `Model`. `specs/library.md` has an example.
 //!
 //! The program and the Explorer's single file also share two modules: [`expression`] compiles a condition in CEL, and
 //! [`question`] searches for a state that meets it.
@@ -7,11 +7,16 @@
 #[cfg(not(target_family = "wasm"))]
 mod explore;
 pub mod expression;
+mod model;
 pub mod question;
 
 #[cfg(not(target_family = "wasm"))]
 pub use explore::explore;
-pub use katakv_model_actors::{Action, Msg, Reduction, Scope, State, Step, System, scopes};
+pub use katakv_model_actors::{
+    Ack, Action, CLIENT, Client, Disks, Envelope, Ledger, Msg, Network, NetworkKind, Reduction, Replica,
+    Scope, Start, State, Step, System, scopes,
+};
+pub use model::model;
 
 #[cfg(doctest)]
 #[doc = include_str!("../../../specs/library.md")]

@@ -148,7 +148,7 @@ mod tests {
             ),
             (r#"{"key":"a","value_base64":"?"}"#, "not Base64"),
             (r#"{"key":"a","value":"1","expires_ms":1800000000}"#, "too small"),
-            (r#"{"key":"a","value":"1"#, "EOF"),
+            (r#"{"key":"a","value":"1"#, "ends within a record"),
         ] {
             let error = Record::from_line(line).unwrap_err();
             assert!(error.contains(why), "{line}: {error}");

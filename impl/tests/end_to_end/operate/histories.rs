@@ -137,7 +137,7 @@ async fn a_redis_connection_does_not_outlive_its_cluster() {
     let mut plain = RedisClient::connect(address).await;
     let mut shared = RedisClient::connect(address).await;
     assert_eq!(plain.ask("SET {a}1 v").await, "OK");
-    let token = plain.ask("KATAKV SESSION").await;
+    let token = plain.ask("KATAKV TOKEN").await;
     let written = shared.ask(&format!("KATAKV WITH {token} SET {{a}}2 v")).await;
     assert!(written.contains("OK"), "{written}");
 

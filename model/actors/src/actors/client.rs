@@ -51,12 +51,13 @@ impl Actor for ClientActor {
     fn on_timeout(&self, _: Id, client: &mut Cow<'_, Box<Client>>, wakeup: &Wakeup, out: &mut Out<Self>) {
         let client = client.to_mut();
         match *wakeup {
+            // A timer with the client's own name is for what goes to no chosen replica. The first client hands its token over.
             Wakeup::Request(CLIENT) => {
                 for token in client.hand_over() {
                     self.send(SECOND_CLIENT, token, out);
                 }
             }
-            // The first replica that gets this read answers it.
+            // The second client sends its read to all replicas, and the first one that gets it answers.
             Wakeup::Request(SECOND_CLIENT) => {
                 let read = client.next_session_read(&self.workload, SECOND_CLIENTS_READS);
                 for replica in &self.replicas {

@@ -11,6 +11,9 @@
 //! | `process` | the one type that an `ActorModel` needs for all three | |
 //! | `step_cache` | steps of single replicas, each computed once | |
 //!
+//! Stateright takes each step, but [`System::enabled`](crate::System::enabled) says which steps there are, in place of
+//! `ActorModel::actions`: that one knows no budgets, and would offer a timer for ever.
+//!
 //! An actor's address is its [`NodeId`]. A router takes the address [`CLIENT`], since replicas see only the router, and its client
 //! comes next.
 
@@ -45,7 +48,7 @@ pub type ActorAction = ActorModelAction<Arc<Envelope>, Wakeup, ()>;
 
 /// The actors of one scope.
 pub struct Actors {
-    /// The actors by their addresses.
+    /// The actors by their addresses. This model alone has no bounds, so a search of it would not end.
     pub model: ActorModel<Process>,
     pub(crate) replica: Arc<ReplicaActor>,
     pub(crate) workload: Option<Arc<Workload>>,

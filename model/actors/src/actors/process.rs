@@ -32,7 +32,8 @@ pub enum ProcessState {
     Absent,
 }
 
-/// A Stateright timer: something that an actor does by itself, at any time after it has set the timer.
+/// A Stateright timer: something that an actor does by itself, at any time after it has set the timer, if the scope has a budget
+/// left for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Wakeup {
     /// A replica's timer fires.
@@ -45,7 +46,8 @@ pub enum Wakeup {
     Reset,
 }
 
-/// Calls a `$handler` of the actor in `$process`, with that actor's own types of state and commands.
+/// Calls a `$handler` of the actor in `$process`, with that actor's own types of state and commands. The state always
+/// counts as changed: the scope decides whether a step without effect is left out, and not Stateright.
 macro_rules! dispatch {
     ($process:expr, $state:expr, $out:expr, $handler:ident($id:expr, $($argument:expr),*)) => {
         dispatch!(Replica Client Router: $process, $state, $out, |actor, state, out| {

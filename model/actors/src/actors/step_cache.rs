@@ -19,8 +19,8 @@ const SHARDS: usize = 64;
 /// A shard that is full forgets everything.
 const SHARD_ENTRIES_MAX: usize = 1 << 12;
 
-/// Replica, its state, and the event. The digests of the state are 128 bits long, so the cache does not mix
-/// up two states that the 64-bit fingerprints of a search tell apart.
+/// A replica's id, two 64-bit digests of its state, and the digest of the event. With two, the cache is far less likely to mix up
+/// two states than a search is with its one fingerprint.
 type Key = (NodeId, [u64; 2], u64);
 
 type Shard = Mutex<HashMap<Key, Arc<ReplicaStep>, BuildHasherDefault<Digest>>>;

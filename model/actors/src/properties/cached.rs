@@ -82,7 +82,9 @@ mod tests {
         let left_out = Vec::from_iter(budgets.chain([".network".into(), ".router".into(), ".actors".into()]));
         for module in MODULES.iter().chain(&["queries"]) {
             let file = format!("{}/src/properties/{module}.rs", env!("CARGO_MANIFEST_DIR"));
-            let code = String::from_iter(std::fs::read_to_string(file).unwrap().split_whitespace());
+            let text = std::fs::read_to_string(file).unwrap();
+            let before_tests = text.lines().take_while(|line| *line != "mod tests {");
+            let code = String::from_iter(before_tests.flat_map(str::split_whitespace));
             for field in &left_out {
                 assert!(
                     !code.contains(field),

@@ -3,14 +3,15 @@
 //! Each name costs Stateright a look-up in every state, which is about 1 % of a search. So it gets a few invariants by name, and all others as one.
 
 use super::witnesses::{self, Seen};
-use super::{FLAGGED, bits, observe, violated};
+use super::{FLAGGED, bits, observe, reasons, violated};
 use crate::system::System;
+use crate::system::listed::{Example, Listed};
 use crate::system::state::State;
 use stateright::{Model, Property};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The invariants that have a name by default: those that state the three guarantees.
-pub(crate) const NAMED: [&str; NAMED_MAX] = [
+const NAMED: [&str; NAMED_MAX] = [
     super::log_matching::PROPERTY.name,
     super::state_machine_safety::PROPERTY.name,
     super::leader_acks_durable::PROPERTY.name,
@@ -42,20 +43,6 @@ pub trait Judge: Model {
 
     /// See [`Listed::is_first_example`].
     fn is_first_example(&self, index: usize, state: &Self::State) -> bool;
-}
-
-/// The built-in properties of one system.
-pub struct Listed {
-    /// Each name, and the bits of [`observe`] that it stands for.
-    pub always: Vec<(&'static str, u64)>,
-    sometimes: Vec<Example>,
-}
-
-/// A witness that one state can show.
-struct Example {
-    name: &'static str,
-    is_shown_by: fn(&System, &State) -> bool,
-    is_found: AtomicBool,
 }
 
 impl Listed {
@@ -114,6 +101,26 @@ impl Listed {
         !example.is_found.load(Ordering::Relaxed)
             && (example.is_shown_by)(system, state)
             && !example.is_found.swap(true, Ordering::Relaxed)
+    }
+}
+
+impl System {
+    /// The built-in properties as Stateright sees them.
+    pub fn listed(&self) -> &Listed {
+        self.listed.get_or_init(|| Listed::new(self, &NAMED))
+    }
+
+    /// The same system, which gives Stateright its built-in properties in another way.
+    pub fn with_listed(self, listed: Listed) -> System {
+        System {
+            listed: listed.into(),
+            ..self
+        }
+    }
+
+    /// A sentence for each built-in property that `state` violates. It tells what is behind "every other property".
+    pub fn violations(&self, state: &State) -> Vec<String> {
+        reasons(self, state, violated(self, state))
     }
 }
 

@@ -171,6 +171,19 @@ pub fn with_value(scope: Scope, key: &str, value: &serde_json::Value) -> Result<
     with(scope, &format!("{key}={}", bounds::text(value)))
 }
 
+/// A scope whose fields a program may have changed. It then no longer claims that a search reaches certain situations.
+pub fn of_program(scope: Scope) -> Result<Scope, ScopeError> {
+    if let Some(why) = scope.contradiction() {
+        return Err(ScopeError(why.to_owned()));
+    }
+    let is_as_named = find(scope.name).is_some_and(|named| named.fields() == scope.fields());
+    Ok(if is_as_named {
+        scope
+    } else {
+        file::without_claims(scope, &scope)
+    })
+}
+
 /// The scope with a name from which [`find`] makes it again, whichever fields a program has changed.
 pub fn with_full_name(scope: Scope) -> Scope {
     bounds::renamed(scope, &root(&scope))

@@ -1,4 +1,4 @@
-//! What a user of the library adds to a [`System`]: properties, and a history variable.
+//! What a user of the library adds to a [`System`]: rules, properties, and a history variable.
 
 use crate::system::System;
 use crate::system::state::State;
@@ -11,13 +11,15 @@ use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
 
-/// A way in which a search skips states. No reduction changes the verdict on a built-in property, but each can hide the
-/// violation of yours. So [`System::property`] switches them off, and [`System::reduce`] lets you have one back.
+/// A way in which a search skips states. None changes a verdict on the built-in rules and properties, but each can hide a violation
+/// that involves yours. So a system switches those off, and [`System::reduce`] lets you have one back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reduction {
-    /// States that differ only in the names of the replicas count as one. Safe if you treat all replicas alike.
+    /// States that differ only in the names of the replicas count as one. Safe if your rules and properties treat all replicas
+    /// alike, and your history names none.
     Symmetry,
-    /// A message is dropped once its receiver would always ignore it. Safe if you look at no message, in flight or delivered.
+    /// A message is dropped once its receiver would always ignore it. Safe if you look at no message, in flight or delivered,
+    /// and a step that changes nothing leaves your history as it is.
     DeadMessages,
     /// A message stays in flight while its delivery would change nothing. Safe under the same condition.
     NoOpDeliveries,
@@ -45,6 +47,8 @@ impl Reduction {
 pub struct Additions {
     /// The user's properties.
     pub properties: Vec<Property<System>>,
+    /// Whether the rules are the user's.
+    pub has_own_rules: bool,
     /// The first value of the user's history.
     pub(crate) history: Option<OwnHistory>,
     /// The reductions that the user has asked for.
@@ -53,7 +57,21 @@ pub struct Additions {
     suspended: Vec<Reduction>,
 }
 
+impl Additions {
+    /// Whether the system takes steps that the built-in model cannot repeat.
+    pub fn changes_steps(&self) -> bool {
+        self.has_own_rules || self.history.is_some()
+    }
+}
+
 impl System {
+    /// Marks the rules as a user's. They may treat one replica unlike the others, so this switches [`Reduction::Symmetry`] off.
+    #[must_use]
+    pub fn with_own_rules(mut self) -> System {
+        self.additions.has_own_rules = true;
+        self.suspend(&[Reduction::Symmetry])
+    }
+
     /// Adds a property, as `ActorModel::property` does. That switches off every [`Reduction`] that you have not asked for.
     ///
     /// # Panics
@@ -74,7 +92,7 @@ impl System {
             name,
             condition,
         });
-        self.suspend_reductions()
+        self.suspend(&Reduction::ALL)
     }
 
     /// Adds a variable to each state, which [`State::history`] reads. It begins as `initial`, on empty disks, and `record`
@@ -99,19 +117,21 @@ impl System {
             }
             .shared(),
         );
-        self.suspend_reductions()
+        self.suspend(&Reduction::ALL)
     }
 
-    /// Keeps a reduction of the scope on in spite of your properties. It is up to you that it hides nothing from them.
+    /// Keeps a reduction of the scope on in spite of what you have added. It is up to you that it hides nothing.
     #[must_use]
     pub fn reduce(mut self, reduction: Reduction) -> System {
         self.additions.allowed.push(reduction);
-        *reduction.switch(&mut self.scope) |= self.additions.suspended.contains(&reduction);
+        for _ in self.additions.suspended.extract_if(.., |it| *it == reduction) {
+            *reduction.switch(&mut self.scope) = true;
+        }
         self
     }
 
-    fn suspend_reductions(mut self) -> System {
-        for reduction in Reduction::ALL {
+    fn suspend(mut self, reductions: &[Reduction]) -> System {
+        for &reduction in reductions {
             if !self.additions.allowed.contains(&reduction)
                 && std::mem::take(reduction.switch(&mut self.scope))
             {
@@ -119,6 +139,17 @@ impl System {
             }
         }
         self
+    }
+
+    /// A search would pass silently if a program had replaced [`System::scope`], and so switched a reduction on again.
+    pub(crate) fn assert_suspended(&self) {
+        let mut scope = self.scope;
+        for reduction in &self.additions.suspended {
+            assert!(
+                !*reduction.switch(&mut scope),
+                "the scope was changed after the system was made, and {reduction:?} is on again: change the scope first"
+            );
+        }
     }
 }
 

@@ -7,18 +7,19 @@
 //! | `action` | the actions |
 //! | `step` | a transition, and how properties and witnesses see it |
 //! | `property_cache` | where every property is known to hold |
+//! | `listed` | which properties Stateright sees by name |
 //! | `observed` | what a search has seen so far, and how it watches |
 //! | `additions` | what a user of the library adds: properties and a history |
 
 pub(crate) mod action;
 pub(crate) mod additions;
+pub mod listed;
 pub mod observed;
 pub(crate) mod property_cache;
 pub(crate) mod state;
 pub mod step;
 
 use crate::actors::{Actors, ReplicaActor};
-use crate::properties::listed::{Listed, NAMED};
 use crate::world::client::{Client, Workload};
 use crate::world::network::NetworkKind;
 use crate::world::replica::DynRules;
@@ -27,6 +28,7 @@ use crate::world::start::Starts;
 use additions::Additions;
 use katakv_core::{Bytes, Op, Reply, RequestId};
 use katakv_model_proof::refinement;
+use listed::Listed;
 use observed::{Observed, Watcher};
 use property_cache::PropertyCache;
 use state::State;
@@ -37,7 +39,7 @@ pub(crate) const OTHER_KEY: &str = "other";
 
 /// A scope with the rules that it runs under.
 pub struct System {
-    /// The bounds.
+    /// The bounds. Other parts are derived from them, so make another system for other bounds.
     pub scope: Scope,
     /// The decisions of the protocol.
     pub rules: &'static DynRules,
@@ -107,19 +109,6 @@ impl System {
             });
             Actors::new(replica, workload)
         })
-    }
-
-    /// The built-in properties as Stateright sees them.
-    pub fn listed(&self) -> &Listed {
-        self.listed.get_or_init(|| Listed::new(self, &NAMED))
-    }
-
-    /// The same system, which gives Stateright its built-in properties in another way.
-    pub fn with_listed(self, listed: Listed) -> System {
-        System {
-            listed: listed.into(),
-            ..self
-        }
     }
 
     /// The same system, in which each step must refine the proved protocol. `check` searches such systems. Mutants are

@@ -21,7 +21,7 @@ use std::sync::{Arc, OnceLock};
 const PRELUDE_STEPS_MAX: usize = 400;
 
 impl System {
-    /// `scope` under `rules`.
+    /// `scope` under `rules`, which must treat all replicas alike. For rules of your own, use `katakv_model::model`.
     ///
     /// # Panics
     /// If the scope contradicts itself.

@@ -45,6 +45,7 @@ impl Msg {
 }
 
 /// A message in flight, as actors send it. It is shared and has its digest, because each step copies and hashes the network.
+/// It names its sender and receiver itself, because a router passes it on: Stateright's addresses are those of one hop.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Envelope {
     /// The sender.

@@ -2,7 +2,7 @@
 
 use super::*;
 use katakv_core::{Message, NodeId, Role, Rules};
-use katakv_model::{Action, Msg, Reduction, Step};
+use katakv_model::{Action, Msg, Reduction, Step, model};
 use stateright::{Checker, Expectation, Model};
 
 type Condition = fn(&System, &State) -> bool;
@@ -168,9 +168,69 @@ fn a_history_tells_apart_paths_that_end_in_the_same_state() {
     assert!(end.contains("your history: [1, 0]"), "{end}");
 }
 
+/// A replica that has voted for n1 also votes for n2.
+struct FavoursOne;
+
+impl Rules for FavoursOne {
+    fn may_vote(&self, vote: Option<NodeId>, candidate: NodeId) -> bool {
+        vote.is_none_or(|vote| vote == candidate || (vote.0, candidate.0) == (1, 2))
+    }
+}
+
+#[test]
+fn symmetry_hides_no_violation_by_rules_that_name_a_node() {
+    let system = || model(Scope::BASE, FavoursOne).unwrap();
+    let checker = system().checker().spawn_bfs().join();
+    let path = checker.assert_any_discovery("election safety");
+    let violations = checker.model().violations(path.last_state());
+    assert!(violations.concat().contains("election safety"), "{violations:?}");
+    let reduced = system().reduce(Reduction::Symmetry).checker().spawn_bfs().join();
+    reduced.assert_no_discovery("election safety");
+    assert!(model(Scope::BASE, Sound).unwrap().scope.symmetry);
+}
+
+#[test]
+#[should_panic(expected = "change the scope first")]
+fn a_new_scope_switches_no_reduction_on_unnoticed() {
+    let mut system = model(Scope::BASE, FavoursOne).unwrap();
+    system.scope = Scope::BASE;
+    system.init_states();
+}
+
+#[test]
+fn a_scope_with_changed_fields_is_checked_and_claims_nothing() {
+    let mut tiny = scope("tiny");
+    assert!(!model(tiny, Sound).unwrap().scope.shows.is_empty());
+    tiny.writes = 0;
+    let checker = model(tiny, Sound).unwrap().checker().spawn_bfs().join();
+    checker.assert_properties();
+    tiny.limits.window = 0;
+    assert!(model(tiny, Sound).is_err());
+}
+
+#[test]
+fn rules_must_reach_the_start_of_the_scope() {
+    struct NeverVotes;
+    impl Rules for NeverVotes {
+        fn may_vote(&self, _: Option<NodeId>, _: NodeId) -> bool {
+            false
+        }
+    }
+    let error = model(scope("base with start=leading"), NeverVotes).err().unwrap();
+    assert!(error.contains("none serves"), "{error}");
+    for scope in katakv_model::scopes::all() {
+        assert_eq!(model(scope, Sound).err(), None, "{}", scope.name);
+    }
+}
+
 #[test]
 fn the_explorer_needs_a_discovery() {
     let checker = System::new(Scope::BASE, &Sound).checker().spawn_dfs().join();
+    let typo = katakv_model::explore(&checker, "log machting", 0).unwrap_err();
+    assert!(
+        typo.contains("no property") && typo.contains("log matching"),
+        "{typo}"
+    );
     let error = katakv_model::explore(&checker, "log matching", 0).unwrap_err();
-    assert!(error.to_string().contains("no counterexample"), "{error}");
+    assert!(error.contains("no counterexample"), "{error}");
 }

@@ -120,9 +120,13 @@ mod tests {
         let fields = Vec::from_iter(drawn.iter().map(Scope::fields));
         let is_constant = |key: &&String| fields.iter().all(|other| other[*key] == fields[0][*key]);
         // A reduction of the search, the way beyond the fault model, and a check that every scope has.
+        let general = ["drop_dead_messages", "losses_at_once", "recoverability"];
+        let of_one_scope = ["older_cluster", "sandbox", "takes_turns"];
+        let mut undrawn = [general, of_one_scope].concat();
+        undrawn.sort_unstable();
         assert_eq!(
             Vec::from_iter(fields[0].keys().filter(is_constant)),
-            ["drop_dead_messages", "losses_at_once", "recoverability"],
+            undrawn,
             "a new key needs a line in features.rs"
         );
         for bounds in VARIATIONS

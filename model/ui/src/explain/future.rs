@@ -150,7 +150,7 @@ impl Explainer {
             sound: &self.sound,
             steps: &trace.steps,
             states: &explained.states,
-            harm: self.mutant.and(self.harm(explained))?,
+            harm: self.harm(explained)?,
         };
         let nowhere = Wrong::new();
         let everywhere = Wrong::from_iter(0..trial.afterwards());

@@ -58,7 +58,7 @@ pub(super) struct Trial<'a> {
 impl Explainer {
     /// Fills in the mistakes.
     pub(super) fn blame(&self, explained: &mut Explained) {
-        let Some(harm) = self.mutant.and_then(|_| self.harm(explained)) else {
+        let Some(harm) = self.harm(explained) else {
             return;
         };
         let mut trial = Trial {
@@ -98,7 +98,16 @@ impl Explainer {
         }
     }
 
+    /// Whether the rules are a mutant's or a user's, and so can be compared with the sound ones.
+    fn has_other_rules(&self) -> bool {
+        self.mutant.is_some() || self.system().additions.has_own_rules
+    }
+
+    /// What goes wrong at the end of the path, if other rules may be to blame.
     pub(super) fn harm<'a>(&'a self, explained: &Explained) -> Option<Harm<'a>> {
+        if !self.has_other_rules() {
+            return None;
+        }
         let end = self.moment(explained, explained.claimed.trace.steps.len());
         match (&self.test, explained.failure()) {
             (Test::Always(property), Some(_)) => return Some(Harm::Is(&**property, false)),
@@ -116,16 +125,15 @@ impl Explainer {
 
     /// A built-in property that the mutant violates at the end: the expected one, if there are several.
     pub(crate) fn violated(&self, explained: &Explained) -> Option<&'static Property> {
-        let killer = self.mutant?.killed_by.name();
         let expected = match self.test {
-            Test::Violates(property) => property.name,
-            _ => killer,
+            Test::Violates(property) => Some(property.name),
+            _ => self.mutant.map(|it| it.killed_by.name()),
         };
-        let end = explained.states.last()?;
+        let end = explained.states.last().filter(|_| self.has_other_rules())?;
         let violated = properties::ALL
             .iter()
             .filter(|property| !property.holds(self.system(), end));
-        violated.min_by_key(|property| property.name != expected)
+        violated.min_by_key(|property| Some(property.name) != expected)
     }
 }
 

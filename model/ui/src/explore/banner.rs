@@ -87,8 +87,14 @@ impl Banner {
             }
             None => {
                 let question = claim.question.as_ref().map(Question::to_string);
+                let has_own_rules = world.plain.additions.has_own_rules;
+                let protocol = if has_own_rules {
+                    "Your rules"
+                } else {
+                    "The protocol"
+                };
                 (
-                    format!("The protocol in the scope {}", scope.root_name()),
+                    format!("{protocol} in the scope {}", scope.root_name()),
                     question.unwrap_or_else(|| crate::guarantee::bounds(&scope, None)),
                     format!("The scope is {}. {}", scope.name, scope.description),
                 )

@@ -62,9 +62,6 @@ pub enum ExploreError {
     /// It may come from another version of the model.
     #[error("the trace is not possible in this version of the model")]
     Replay,
-    /// A user's checker has found nothing for this property.
-    #[error("the checker has no counterexample or example for “{0}”")]
-    NoDiscovery(&'static str),
 }
 
 /// Answers the page.

@@ -98,15 +98,9 @@ fn a_connection_of_an_earlier_cluster_fails_once_and_its_successor_counts_again(
             assert_eq!(ask(connection, "KATAKV LEVEL leader; SET a 1").await, "+OK +OK");
         }
         sleep(10 * SECOND).await;
-        expect(
-            &writer,
-            &[(
-                "SET a 2".to_owned(),
-                "-ERR the session belongs to another cluster",
-            )],
-        )
-        .await;
-        expect(&waiter, &[("WAIT 2 1000".to_owned(), "-LOST")]).await;
+        let refusal = "-ERR the session belongs to another cluster";
+        expect(&writer, &[("SET a 2".to_owned(), refusal)]).await;
+        expect(&waiter, &[("WAIT 2 1000".to_owned(), refusal)]).await;
         for closed in [writer, waiter] {
             assert!(
                 closed

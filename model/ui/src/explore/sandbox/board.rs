@@ -131,7 +131,7 @@ fn markup(game: &Game, paused_at: Option<u16>, note: &str) -> String {
         note = note,
         resumed = with_limit(&commands, None),
         stepped = stepped,
-        bugs = bug_menu(mutant),
+        bugs = bug_menu(mutant, game.system.additions.has_own_rules),
         bug = bug.unwrap_or_default(),
         end = game.trace.steps.len() + 1,
         network = network,
@@ -226,7 +226,7 @@ fn needs_more(scope: Scope) -> bool {
 }
 
 /// Renders the menu of mutants. The value of each option is the URL of a new game with that mutant.
-fn bug_menu(chosen: Option<&Mutant>) -> String {
+fn bug_menu(chosen: Option<&Mutant>, has_own_rules: bool) -> String {
     static MENU: LazyLock<String> = LazyLock::new(|| {
         let option = |scope, name: Option<&str>| {
             let address = escape(&Setting::of(scope, name).game(""));
@@ -248,6 +248,7 @@ fn bug_menu(chosen: Option<&Mutant>) -> String {
     });
     match chosen {
         Some(Mutant { name, .. }) => MENU.replace(&format!(">{name}<"), &format!(" selected>{name}<")),
+        None if has_own_rules => format!("<option selected disabled>Your rules</option>{}", *MENU),
         None => MENU.clone(),
     }
 }

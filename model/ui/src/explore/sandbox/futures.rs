@@ -54,7 +54,11 @@ fn first_difference(Futures { wrong, sound, .. }: &Futures) -> usize {
 pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
     let Futures { wrong, sound, .. } = futures;
     let mutant = wrong.trace.mutant.as_deref().and_then(mutants::find);
-    let mutant = mutant.ok_or("this game has no bug, so it has only one future")?;
+    let bug = match mutant {
+        Some(mutant) => mutant.description,
+        None if wrong.system.additions.has_own_rules => "your rules",
+        None => return Err("this game has no bug, so it has only one future".to_owned()),
+    };
     if wrong.trace.steps.len() > STEPS_MAX {
         return Err(format!(
             "both futures are drawn only for games of at most {STEPS_MAX} steps"
@@ -112,7 +116,7 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
     };
     Ok(format!(
         include_str!("futures.html"),
-        bug = escape(mutant.description),
+        bug = escape(bug),
         harm = board::harm(wrong),
         path = paragraphs("path", futures.path_summary().as_deref()),
         actions = String::from_iter(
