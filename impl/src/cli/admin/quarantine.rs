@@ -8,9 +8,10 @@ use katakv_client::client::{Client, Error, Reapplied, Reapply};
 use katakv_core::{Entry, EntryId, NodeId, Partition, Payload};
 use katakv_storage::disk::directory;
 use katakv_wire::text::{self, Lines};
+use katakv_wire::wire::HistoryId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::fs::File;
 use std::io::Write;
@@ -107,6 +108,9 @@ struct Line {
     node: NodeId,
     partition: Partition,
     entry: Entry,
+    /// The [`HistoryId`] in which the entry's id has a meaning. 0.9.0 did not export it.
+    #[serde(default)]
+    cluster: Option<String>,
 }
 
 pub(crate) async fn run(command: Command) -> Result<Code, CliError> {
@@ -149,6 +153,7 @@ async fn each(
         code = Code::Unavailable;
     };
     let status = client.status().await?;
+    let mut history = None;
     status.failures.iter().for_each(|error| failed(error));
     for status in status.nodes.into_iter().flatten() {
         let node = status.node;
@@ -170,10 +175,16 @@ async fn each(
                     .into_iter()
                     .filter(|entry| !entry.payload.ops().is_empty());
                 for entry in operations {
+                    if history.is_none() {
+                        // The operations are worth saving even if no replica is fit to answer.
+                        let asked = client.history(None, partition).await;
+                        history = Some(asked.unwrap_or(status.cluster.into()).to_string());
+                    }
                     print(Line {
                         node,
                         partition,
                         entry,
+                        cluster: history.clone(),
                     })?;
                 }
                 next = page.next;
@@ -187,6 +198,7 @@ async fn apply(file: &Path, recreates: bool, client: &Client) -> Result<Code, Cl
     let mut lines: Vec<Line> = read_lines(file)?;
     // Different nodes may have lost operations of different failovers.
     lines.sort_by_key(|line| (line.partition, line.entry.id));
+    check_origin(file, &lines, client).await?;
     let mut reapply = Reapply::default().recreating(recreates);
     let mut applied = AppliedFile::open(file, client, &mut reapply).await?;
     let (mut code, mut printed) = (Code::Ok, Ok(Code::Ok));
@@ -203,7 +215,9 @@ async fn apply(file: &Path, recreates: bool, client: &Client) -> Result<Code, Cl
                 match version {
                     Some(version) => format!("skipped, since {key} has changed and is at {version} now"),
                     None => {
-                        format!("skipped, since {key} may have been deleted. If it was not, use --recreate")
+                        format!(
+                            "skipped, since {key} may have been deleted. --recreate writes all such keys of the file"
+                        )
                     }
                 }
             }
@@ -225,6 +239,24 @@ async fn apply(file: &Path, recreates: bool, client: &Client) -> Result<Code, Cl
         Code::Ok => printed,
         skipped => Ok(skipped),
     }
+}
+
+/// Versions tell which keys have changed since an operation only in the cluster that has lost it.
+async fn check_origin(file: &Path, lines: &[Line], client: &Client) -> Result<(), CliError> {
+    let origins = lines
+        .iter()
+        .filter_map(|it| Some((it.cluster.as_ref()?, it.partition)));
+    for (origin, partition) in BTreeMap::from_iter(origins) {
+        let origin: HistoryId = origin.parse().map_err(failed_at(file))?;
+        let own = client.history(None, partition).await?;
+        if origin.merge(own).is_err() {
+            return Err(failed_at(file)(format!(
+                "it is from the cluster {origin}, and this is {own}, so nothing tells which keys have changed since. \
+                 Nothing was applied. Write the values that you still need with `katakv put`"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// A file with JSON in each line.
@@ -275,6 +307,7 @@ mod tests {
             node: NodeId(1),
             partition: Partition(3),
             entry: Entry { id, payload },
+            cluster: Some("00000000000000a7.5d0c31aa".to_owned()),
         };
         let text = serde_json::to_string(&line).unwrap();
         assert!(!text.contains('\n'));

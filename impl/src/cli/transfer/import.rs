@@ -95,7 +95,7 @@ fn read(file: &Path, parts: &Sender<Vec<Record>>) -> Result<(), CliError> {
             Err(why) => {
                 let name = input::name(file);
                 let why = format!(
-                    "{name}: {why}\nThe lines before it are imported. Correct it, and run the import again"
+                    "{name}: {why}\nThe lines before it are imported. Correct it or export anew, and run the import again"
                 );
                 result = Err(CliError::new(Code::Usage, why));
                 break;

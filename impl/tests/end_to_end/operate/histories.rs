@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 /// Gives each of these nodes an empty disk, and starts it as a start script would.
-async fn start_anew(nodes: &mut Nodes, which: &[NodeId]) {
+pub async fn start_anew(nodes: &mut Nodes, which: &[NodeId]) {
     for node in which.iter().copied() {
         fs::remove_dir_all(nodes.data(node)).unwrap();
         Cli::new("").run(&nodes.command("init", node), 0).await;

@@ -1,6 +1,7 @@
 //! A failover truncates writes that only the old leader had. It comes back and keeps them in quarantine.
 
-use crate::support::cluster::settled;
+use super::histories::start_anew;
+use crate::support::cluster::{FOUNDERS, settled};
 use crate::{id, k, key_elsewhere, long_timeout, short_timeout};
 use katakv::client::{Client, Reapplied, Reapply};
 use katakv::session::Session;
@@ -130,6 +131,26 @@ async fn a_key_that_was_deleted_after_the_failover_is_brought_back_only_on_reque
     assert_eq!(read(&client, "k").await.0, None);
     cli.run(&format!("{apply} --recreate"), 0).await;
     assert_eq!(read(&client, "k").await.0.as_deref(), Some("lost"));
+}
+
+#[tokio::test]
+async fn a_cluster_that_was_made_anew_refuses_the_operations_of_the_former_one() {
+    let mut nodes = Nodes::start().await;
+    let (old_leader, [put_at, _]) = lose_writes(&mut nodes, &keys_beside_k().next().unwrap()).await;
+    nodes.put("k", "after the failover").await;
+    nodes.restart(old_leader);
+    quarantined_at(&nodes.client(long_timeout()), put_at).await;
+    let file = nodes.file().with_file_name("lost.jsonl");
+    std::fs::write(&file, nodes.cli().ask_all("quarantine export").await.stdout).unwrap();
+
+    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    start_anew(&mut nodes, &FOUNDERS).await;
+    // Its version is below that of the lost write.
+    nodes.put("k", "newer").await;
+    let apply = format!("quarantine apply {}", file.display());
+    nodes.cli().run(&apply, 1).await.notes("Nothing was applied");
+    let client = nodes.client(long_timeout());
+    assert_eq!(read(&client, "k").await.0.as_deref(), Some("newer"));
 }
 
 /// The export has a delete and then a put of `k`, or the other way round.

@@ -229,12 +229,23 @@ impl Client {
         history.bootstrap.is_none() || history.bootstrap == self.bootstrap()
     }
 
-    /// Asks a replica of `partition` whether the cluster has this `history`.
-    async fn check_history(&self, history: HistoryId, partition: Partition) -> Result<(), Error> {
+    /// Asks a replica of `partition` for the history of its cluster, which must have the id `cluster` if that is given.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub async fn history(
+        &self,
+        cluster: Option<ClusterId>,
+        partition: Partition,
+    ) -> Result<HistoryId, Error> {
         // Any replica answers this.
         let body = RequestBody::Fate { at: EntryId::ZERO };
-        let response = self.exchange(Some(history.cluster), partition, &body).await?;
-        history.merge(response.history())?;
+        Ok(self.exchange(cluster, partition, &body).await?.history())
+    }
+
+    /// Fails unless the cluster has this `history`.
+    async fn check_history(&self, history: HistoryId, partition: Partition) -> Result<(), Error> {
+        history.merge(self.history(Some(history.cluster), partition).await?)?;
         Ok(())
     }
 
