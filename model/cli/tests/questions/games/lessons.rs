@@ -6,6 +6,7 @@ use katakv_core::NodeId;
 use katakv_model_actors::Action;
 use katakv_model_search::play::Game;
 use katakv_model_search::scenarios;
+use katakv_model_ui::explore::Test;
 use serde_json::{Value, json};
 use std::assert_matches;
 use std::collections::HashMap;
@@ -267,4 +268,29 @@ fn a_packet_is_named_after_its_request() {
 fn the_start_page_links_to_each_lesson() {
     let page = explorer(json!({"ask": "start"})).to_string();
     assert_eq!(page.matches("#/play?lesson=").count(), 7);
+}
+
+#[test]
+fn the_manual_leads_from_each_lesson_to_its_mutant_and_what_catches_that() {
+    let page = include_str!("../../../../../specs/protocol.md");
+    let table = page
+        .lines()
+        .skip_while(|line| !line.starts_with("| lesson | mutant |"));
+    let rows = Vec::from_iter(table.skip(2).take_while(|line| !line.is_empty()));
+    assert_eq!(rows.len(), scenarios::ALL.len());
+    for (number, row) in (1..).zip(rows) {
+        let names = Vec::from_iter(row.split('`').skip(1).step_by(2));
+        let [mutant, catcher, test] = names[..] else {
+            panic!("{row}")
+        };
+        assert!(row.starts_with(&format!("| {number} |")), "{row}");
+        assert_eq!(query(scenes(number).last().unwrap())["mutant"], mutant);
+        assert_eq!(
+            katakv_model_mutants::find(mutant).unwrap().killed_by.name(),
+            catcher
+        );
+        let is_named_after = |name: &str| test.ends_with(&name.replace(['-', ' '], "_"));
+        assert!(is_named_after(mutant) || is_named_after(catcher), "{row}");
+        assert_eq!(Test::named(test).map(|it| it.name), Ok(test));
+    }
 }
