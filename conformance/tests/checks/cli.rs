@@ -227,6 +227,8 @@ fn a_saved_counterexample_passes_only_with_the_ending_that_is_expected() {
         let junit = std::fs::read_to_string(dir.path().join("replay.xml")).unwrap();
         assert_eq!(junit.contains("<failure"), expected == 1, "{args}: {junit}");
     }
+    let (code, _, err) = output(program().args(["replay", "--generated", "--expect", "violation"]));
+    assert_eq!(code, 2, "{err}");
 }
 
 #[test]

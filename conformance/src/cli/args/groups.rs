@@ -62,11 +62,12 @@ pub struct TraceSelection {
     /// Other bounds for them, such as writes=2,crashes=0.
     #[arg(long, value_name = "KEY=VALUE,...", conflicts_with = "traces")]
     pub with: Vec<String>,
-    /// Replay the traces in FILE, as text or JSON, or those in a folder. A mutant's is replayed with its mistake, too.
+    /// Replay the traces in FILE, as text or JSON, or those in a folder, without its subfolders. A mutant's is replayed with its
+    /// mistake, too.
     #[arg(long, value_name = "FILE", conflicts_with = "scopes")]
     pub traces: Option<PathBuf>,
     /// Pass only if each trace of the file ends like this, so that a saved counterexample can guard your CI. Without it, the nodes
-    /// must follow each trace, and no property may be violated at its end.
+    /// must follow each trace, and no built-in property may be violated at its end.
     #[arg(long, value_name = "ENDING", requires = "traces", conflicts_with = "servers")]
     pub expect: Option<Expected>,
     /// Replay only trace N, counted from 0.
@@ -85,7 +86,7 @@ pub struct TraceSelection {
     /// Run the generated tests of the guarantees, or those that have TEXT in their names. --data keeps only the
     /// files of a test that fails on Lockstep.
     #[arg(long, value_name = "TEXT", num_args = 0..=1, default_missing_value = "")]
-    #[arg(conflicts_with_all = ["scopes", "with", "traces", "trace", "binary", "servers"])]
+    #[arg(conflicts_with_all = ["scopes", "with", "traces", "expect", "trace", "binary", "servers"])]
     pub generated: Option<String>,
     /// In place of the usual tests, run outages that cover every feasible pair of fault, work and workload.
     #[arg(long, requires = "generated")]
