@@ -215,7 +215,7 @@ impl<'a> Network<'a> {
     }
 
     /// The messages that Stateright offers to deliver next, in the same order. Of equal messages from several starts, there is
-    /// only the one that a delivery [takes](Network::find).
+    /// only the one that a delivery takes.
     pub fn deliverable(self) -> impl Iterator<Item = &'a Envelope> {
         let mut offered = Vec::from_iter(self.0.iter_deliverable().map(|it| it.msg));
         self.sort(&mut offered);

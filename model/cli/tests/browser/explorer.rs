@@ -66,6 +66,11 @@ fn the_explorers_address_shows_the_counterexample() {
     // One step back, the property still holds.
     browser.press('\u{e013}');
     browser.wait_for("/Holds here:\\s+election safety/.test(document.querySelector('nav').innerText)");
+    // The keyboard follows a link of the story, which then still has the focus.
+    browser.value("document.querySelector('.story a').focus()");
+    browser.press('\u{e007}');
+    browser.wait_for("document.querySelector('#place').textContent === 'step 3 of 11'");
+    assert_eq!(browser.value("document.activeElement.textContent"), "step 3");
     // Nothing is loaded from elsewhere.
     let elsewhere = browser.value(
         "performance.getEntriesByType('resource').map((entry) => entry.name).filter((name) => !name.startsWith(location.origin))",

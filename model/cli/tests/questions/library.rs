@@ -3,9 +3,19 @@
 use super::*;
 use katakv_core::{Message, NodeId, Role, Rules};
 use katakv_model::{Action, Msg, Reduction, Step, model};
+use katakv_model_trace::own_model;
+use serde_json::json;
 use stateright::{Checker, Expectation, Model};
 
 type Condition = fn(&System, &State) -> bool;
+
+struct CommitsAlone;
+
+impl Rules for CommitsAlone {
+    fn commit_quorum(&self) -> usize {
+        1
+    }
+}
 
 fn is_violated(system: System) -> bool {
     system.checker().spawn_dfs().join().discovery("mine").is_some()
@@ -114,12 +124,6 @@ fn a_reduction_is_on_only_if_the_scope_has_it_and_the_user_asks_in_either_order(
 
 #[test]
 fn each_false_property_gets_a_counterexample_although_a_built_in_one_fails_first() {
-    struct CommitsAlone;
-    impl Rules for CommitsAlone {
-        fn commit_quorum(&self) -> usize {
-            1
-        }
-    }
     let name = "base with disks=immediate,start=leading,network=ordered,writes=1";
     let checker = System::new(scope(name), &CommitsAlone)
         .property(Expectation::Always, "n1 stores nothing", |_, it| {
@@ -233,4 +237,27 @@ fn the_explorer_needs_a_discovery() {
     );
     let error = katakv_model::explore(&checker, "log matching", 0).unwrap_err();
     assert!(error.contains("no counterexample"), "{error}");
+}
+
+#[test]
+fn the_explorer_compares_a_users_rules_with_the_correct_ones() {
+    let system = model(
+        scope("base with start=leading,network=ordered,writes=1"),
+        CommitsAlone,
+    )
+    .unwrap();
+    let scope = katakv_model::scopes::with_full_name(system.scope).name;
+    let setting = json!({"scope": scope, "mutant": own_model::register(system)});
+    for (ask, want, words) in [
+        ("view", "", "Your rules in the scope base"),
+        ("futures", "", "The correct answer is 2."),
+        ("play", "board", "<option selected disabled>Your rules"),
+        ("play", "futures", "The bug: your rules."),
+    ] {
+        // A client writes, and the leader syncs.
+        let request =
+            json!({"ask": ask, "want": want, "setting": setting, "path": [0, 0, 2], "now": 2, "width": 900});
+        let answer = explorer::explorer(request).to_string();
+        assert!(answer.contains(words), "{ask} {want}: {answer}");
+    }
 }

@@ -44,7 +44,10 @@ pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
             scope.client = Some(script);
         }
     }
-    Ok(Arc::new(System::new(scopes::playable(scope), original.rules)))
+    // A user's properties and history stay out of a game.
+    let mut system = System::new(scopes::playable(scope), original.rules);
+    system.additions.has_own_rules = original.additions.has_own_rules;
+    Ok(Arc::new(system))
 }
 
 /// A command that was played.

@@ -278,7 +278,7 @@ impl Banner {
                 _ => "",
             },
             file: "path.trace",
-            saved: &shown.text(),
+            saved: &path.text(),
             replay: "katakv-conformance replay --traces path.trace",
             next: &next,
         };

@@ -198,7 +198,7 @@ pub(super) fn of_lacked(lacked: &Lacked, path: &Explained, correct: &str) -> Str
 }
 
 fn link(step: usize) -> String {
-    format!("<a data-step=\"{step}\">step {step}</a>")
+    format!("<a role=\"link\" tabindex=\"0\" data-step=\"{step}\">step {step}</a>")
 }
 
 /// The markup of a story. `promised` and `wrong` are markup, and `class` is that of the latter.

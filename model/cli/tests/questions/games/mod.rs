@@ -174,6 +174,24 @@ fn a_limit_says_what_it_counts() {
 }
 
 #[test]
+fn the_saved_path_is_whole_whichever_step_is_selected() {
+    let opened = explorer(json!({"ask": "open", "name": "commit-on-one-copy"}));
+    let (scope, path) = address(&opened["answer"]);
+    let setting = json!({"scope": scope, "mutant": "commit-on-one-copy"});
+    let saved = |now: usize| {
+        let view =
+            explorer(json!({"ask": "view", "setting": setting, "path": path, "now": now, "width": 900}));
+        let (_, link) = view["answer"]
+            .as_str()
+            .unwrap()
+            .split_once("href=\"data:")
+            .unwrap();
+        link.split_once('"').unwrap().0.to_owned()
+    };
+    assert_eq!(saved(1), saved(path.len() - 1));
+}
+
+#[test]
 fn a_counterexample_explains_its_words_and_shows_no_ids() {
     let text = include_str!("../../../../../specs/traces/mutants/promoted-when-appended.trace");
     let opened = explorer(json!({"ask": "read", "name": "", "text": text}));

@@ -134,7 +134,7 @@ fn number(dice: &mut Dice) -> (String, Number) {
                 .to_owned();
             (
                 field.replace('$', &node),
-                Box::new(move |state| of_node(&state.replicas()[small])),
+                Box::new(move |state| of_node(state.replicas()[small])),
             )
         }
         _ => (

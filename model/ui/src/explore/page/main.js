@@ -178,6 +178,7 @@ function takeKey(event) {
   // Stateright's handler would take `j` and `k` out of an expression.
   event.stopPropagation();
   if (event.key === "Escape") stopSearch();
+  if (event.key === "Enter" && event.target instanceof HTMLElement && event.target.dataset.step) event.target.click();
   const isTaken = event.ctrlKey || event.metaKey || event.altKey || event.target === element("#expression");
   const keys = { ArrowDown: 1, ArrowRight: 1, j: 1, ArrowUp: -1, ArrowLeft: -1, k: -1, Home: -Infinity, End: Infinity };
   const steps = new Map(Object.entries(keys)).get(event.key);

@@ -41,7 +41,7 @@ async function showView() {
   const view = element("#view");
   const unfolded = [...view.querySelectorAll("details[class][open]")].map((details) => details.className);
   const scrolled = view.querySelector(".picture")?.scrollTop ?? 0;
-  view.innerHTML = markup;
+  keepFocus(view, () => (view.innerHTML = markup));
   for (const details of view.querySelectorAll("details")) details.open = unfolded.includes(details.className);
   element("#place").textContent = `step ${here.now} of ${here.end}`;
   showExpressions();
@@ -50,6 +50,20 @@ async function showView() {
   markUnfair();
   fitStage();
   scrollToStep(scrolled);
+}
+
+/**
+ * If a control in `view` has the focus, then after `redraw` the control with the same text has it, or else the first one.
+ * @param {HTMLElement} view
+ * @param {() => unknown} redraw
+ */
+function keepFocus(view, redraw) {
+  const focused = view.querySelector(":focus");
+  redraw();
+  if (!focused) return;
+  const controls = [...view.querySelectorAll("a, button, summary")].filter((control) => control instanceof HTMLElement);
+  const same = controls.find((control) => control.textContent === focused.textContent);
+  (same ?? controls[0])?.focus({ preventScroll: true });
 }
 
 /** A button for each expression whose values are shown, which removes that expression. */
