@@ -28,7 +28,7 @@ pub(super) fn violated(traces: &[Trace]) -> anyhow::Result<Vec<String>> {
         };
         let found = match violations(trace, system) {
             Some(found) => found,
-            // It may be of another release.
+            // The trace may be of another release.
             None => violations(trace, &trace.system()?).unwrap_or_default(),
         };
         endings.extend((!found.is_empty()).then(|| format!("Trace {number} ends badly:{found}")));

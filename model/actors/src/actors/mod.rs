@@ -109,7 +109,7 @@ impl Actors {
         let next = self.model.next_state(before, action);
         let mut next = next.expect("each handler replaces its actor's state");
         if let actor::Network::UnorderedDuplicating(_, last_delivery) = &mut next.network {
-            // It would tell equal states apart.
+            // The last delivery would tell equal states apart.
             *last_delivery = None;
         }
         next
