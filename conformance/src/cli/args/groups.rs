@@ -96,9 +96,9 @@ pub struct TraceSelection {
 /// How a trace must end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Expected {
-    /// The nodes follow it into the violation of a built-in property. For a mutant's trace, they get its mistake.
+    /// The nodes follow the trace into the violation of a built-in property. For a mutant's trace, they get its mistake.
     Violation,
-    /// It is a mutant's, and the correct nodes do not follow it.
+    /// The trace is a mutant's, and the correct nodes do not follow it.
     Divergence,
 }
 

@@ -152,7 +152,7 @@ impl Actors {
         next
     }
 
-    /// The same for the router, which hears the result of an election.
+    /// Tells the router the result of an election, which also comes without a message.
     pub(crate) fn after_election(&self, before: &ActorStates, result: Elected) -> ActorStates {
         let mut next = before.clone();
         let ProcessState::Router(router) = Arc::make_mut(&mut next.actor_states[usize::from(CLIENT.0)])

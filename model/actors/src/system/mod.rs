@@ -117,7 +117,7 @@ impl System {
         self.with_refinement_if(true)
     }
 
-    /// The same system, with that check or without.
+    /// The same system, with or without the check against the proved protocol.
     pub fn with_refinement_if(self, checks_refinement: bool) -> System {
         System {
             checks_refinement,

@@ -31,7 +31,7 @@ pub enum Reapplied {
         /// Its version; `None` if the key does not exist, and may have been deleted since the failover.
         version: Option<EntryId>,
     },
-    /// It was not, because it must come after this lost entry, which has one of its keys and may still be executed.
+    /// The operation was not executed, because it must come after this lost entry, which has one of its keys and may still be executed.
     WaitsFor(EntryId),
 }
 
