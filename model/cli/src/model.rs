@@ -22,6 +22,6 @@ pub fn model<R: Rules + Send + Sync + 'static>(scope: Scope, rules: R) -> Result
             scope.name
         ));
     }
-    // That look at the first state has made the actors, which must wait until the user's settings are final.
+    // `initial` has made the actors. They must be made again, when the user's settings are final.
     Ok(system.fresh())
 }

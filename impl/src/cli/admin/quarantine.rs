@@ -116,7 +116,7 @@ struct Line {
 pub(crate) async fn run(command: Command) -> Result<Code, CliError> {
     match command {
         Command::List { target } => {
-            let list = |line: Line| {
+            let list = async |line: Line| {
                 let (entry, operation) = (line.entry.id, summary(&line.entry.payload));
                 print::result(format_args!(
                     "{} {} {entry} {operation}",
@@ -125,15 +125,7 @@ pub(crate) async fn run(command: Command) -> Result<Code, CliError> {
             };
             each(&target.client(None)?, list).await
         }
-        Command::Export { target } => {
-            // Followers may have had the same operation.
-            let mut exported = BTreeSet::new();
-            let export = |line: Line| match exported.insert((line.partition, line.entry.id)) {
-                true => print::result(serde_json::to_string(&line).map_err(CliError::failed)?),
-                false => Ok(Code::Ok),
-            };
-            each(&target.client(None)?, export).await
-        }
+        Command::Export { target } => export(&target.client(None)?).await,
         Command::Apply {
             file,
             recreate,
@@ -142,10 +134,38 @@ pub(crate) async fn run(command: Command) -> Result<Code, CliError> {
     }
 }
 
-/// Calls `print` with every operation in quarantine, node by node.
+async fn export(client: &Client) -> Result<Code, CliError> {
+    // Followers may have had the same operation.
+    let mut exported = BTreeSet::new();
+    let mut history = None;
+    let code = each(client, async |mut line: Line| {
+        if !exported.insert((line.partition, line.entry.id)) {
+            return Ok(Code::Ok);
+        }
+        if history.is_none() {
+            history = Some(client.history(None, line.partition).await);
+        }
+        // The operations are worth saving even if no replica is fit to answer.
+        if let Some(Ok(history)) = history {
+            line.cluster = Some(history.to_string());
+        }
+        print::result(serde_json::to_string(&line).map_err(CliError::failed)?)
+    })
+    .await?;
+    let Some(Err(error)) = history else {
+        return Ok(code);
+    };
+    print::note(format_args!(
+        "no replica has named the cluster's bootstrap: {error}\nSo `apply` cannot tell this cluster from a later one with its id, \
+         and could overwrite newer values there. Export again when the replicas answer"
+    ));
+    Ok(Code::Unavailable)
+}
+
+/// Calls `print` with every operation in quarantine, node by node. Each line names only the id of the cluster.
 async fn each(
     client: &Client,
-    mut print: impl FnMut(Line) -> Result<Code, CliError>,
+    mut print: impl AsyncFnMut(Line) -> Result<Code, CliError>,
 ) -> Result<Code, CliError> {
     let mut code = Code::Ok;
     let mut failed = |error: &dyn Display| {
@@ -153,7 +173,6 @@ async fn each(
         code = Code::Unavailable;
     };
     let status = client.status().await?;
-    let mut history = None;
     status.failures.iter().for_each(|error| failed(error));
     for status in status.nodes.into_iter().flatten() {
         let node = status.node;
@@ -175,17 +194,13 @@ async fn each(
                     .into_iter()
                     .filter(|entry| !entry.payload.ops().is_empty());
                 for entry in operations {
-                    if history.is_none() {
-                        // The operations are worth saving even if no replica is fit to answer.
-                        let asked = client.history(None, partition).await;
-                        history = Some(asked.unwrap_or(status.cluster.into()).to_string());
-                    }
                     print(Line {
                         node,
                         partition,
                         entry,
-                        cluster: history.clone(),
-                    })?;
+                        cluster: Some(status.cluster.to_string()),
+                    })
+                    .await?;
                 }
                 next = page.next;
             }

@@ -6,8 +6,8 @@ use crate::{id, k, key_elsewhere, long_timeout, short_timeout};
 use katakv::client::{Client, Reapplied, Reapply};
 use katakv::session::Session;
 use katakv_core::{
-    AckLevel, Bytes, Condition, Entry, EntryId, Epoch, Index, NodeId, Op, Outcome, Partition, Payload, Reply,
-    RequestBody, Transaction,
+    AckLevel, Bytes, Condition, Entry, EntryId, Epoch, Fate, Index, NodeId, Op, Outcome, Partition, Payload,
+    Refusal, Reply, RequestBody, Transaction,
 };
 use katakv_testkit::cli::{Cli, full_file};
 use katakv_testkit::fake_node::{FakeNode, Reaction, value, written};
@@ -285,11 +285,33 @@ async fn a_lost_transaction_whose_conditions_do_not_hold_now_is_skipped() {
     assert_eq!(applied, Ok(Reapplied::Changed { key, version }));
 }
 
+/// What a replica answers when it is asked for the history of its cluster.
+const HISTORY_ANSWER: Reply = Reply::Fate {
+    at: EntryId::ZERO,
+    fate: Fate::Committed,
+    lost: None,
+};
+
+#[tokio::test]
+async fn an_export_that_cannot_name_its_bootstrap_saves_the_operations_and_fails() {
+    let mut nodes = Vec::new();
+    for number in 0..3 {
+        let node = FakeNode::replying(number, [Reply::Refused(Refusal::NotServing)]).await;
+        node.has_lost(k(), lost("k", 5));
+        nodes.push(node);
+    }
+    let cli = Cli::with_nodes([0, 1, 2].map(|id: usize| nodes[id].address));
+    let export = cli.run("quarantine export --timeout-ms 1000", 5).await;
+    assert_eq!(export.stdout.lines().count(), 1, "{}", export.stdout);
+    export.notes("Export again");
+    cli.run("quarantine list", 0).await.prints("put k=");
+}
+
 #[tokio::test]
 async fn an_export_has_each_operation_once_from_every_page_and_partition() {
     let mut nodes = Vec::new();
     for number in 0..3 {
-        let node = FakeNode::replying(number, [written(1, 5)]).await;
+        let node = FakeNode::replying(number, [HISTORY_ANSWER]).await;
         for (partition, index) in [(1, 5), (1, 6), (2, 5)] {
             node.has_lost(Partition(partition), lost("k", index));
         }
