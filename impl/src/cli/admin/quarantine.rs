@@ -4,7 +4,7 @@ use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::Subcommand;
-use katakv_client::client::{Client, Error, Reapplied, Reapply};
+use katakv_client::client::{Client, Error, Reapplied, Reapply, Session, any_key_in};
 use katakv_core::{Entry, EntryId, NodeId, Partition, Payload};
 use katakv_storage::disk::directory;
 use katakv_wire::text::{self, Lines};
@@ -16,6 +16,10 @@ use std::fmt::Display;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+
+/// Half of the least number of epochs that `restore` skips. Elections do not get a cluster so far ahead of a lost operation, so all
+/// that such a cluster has written itself has a later version.
+const RESTORED_EPOCHS_AHEAD: u64 = 1 << 15;
 
 /// Show writes that a failover truncated, and apply them again
 ///
@@ -256,15 +260,21 @@ async fn apply(file: &Path, recreates: bool, client: &Client) -> Result<Code, Cl
     }
 }
 
-/// Versions tell which keys have changed since an operation only in the cluster that has lost it.
+/// Versions tell which keys have changed since an operation only in the cluster that has lost it, or in one that was restored
+/// later. The `lines` are sorted, so each partition's last one has the latest epoch.
 async fn check_origin(file: &Path, lines: &[Line], client: &Client) -> Result<(), CliError> {
     let origins = lines
         .iter()
-        .filter_map(|it| Some((it.cluster.as_ref()?, it.partition)));
-    for (origin, partition) in BTreeMap::from_iter(origins) {
+        .filter_map(|it| Some(((it.cluster.as_ref()?, it.partition), it.entry.id.epoch)));
+    for ((origin, partition), lost_in) in BTreeMap::from_iter(origins) {
         let origin: HistoryId = origin.parse().map_err(failed_at(file))?;
+        let mut session = Session::default();
+        let now = client
+            .get_linearizable(&mut session, any_key_in(partition))
+            .await?;
         let own = client.history(None, partition).await?;
-        if origin.merge(own).is_err() {
+        let is_restored = now.at.epoch.0.saturating_sub(lost_in.0) >= RESTORED_EPOCHS_AHEAD;
+        if origin.merge(own).is_err() && !is_restored {
             return Err(failed_at(file)(format!(
                 "it is from the cluster {origin}, and this is {own}, so nothing tells which keys have changed since. \
                  Nothing was applied. Write the values that you still need with `katakv put`"

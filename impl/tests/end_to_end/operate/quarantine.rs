@@ -12,6 +12,7 @@ use katakv_core::{
 use katakv_testkit::cli::{Cli, full_file};
 use katakv_testkit::fake_node::{FakeNode, Reaction, value, written};
 use katakv_testkit::nodes::{Nodes, put, read};
+use katakv_testkit::samples;
 use katakv_wire::wire::ClusterId;
 use std::assert_matches;
 use std::time::Duration;
@@ -151,6 +152,36 @@ async fn a_cluster_that_was_made_anew_refuses_the_operations_of_the_former_one()
     nodes.cli().run(&apply, 1).await.notes("Nothing was applied");
     let client = nodes.client(long_timeout());
     assert_eq!(read(&client, "k").await.0.as_deref(), Some("newer"));
+}
+
+#[tokio::test]
+async fn a_restored_cluster_takes_the_operations_of_the_saved_one_and_keeps_its_own_writes() {
+    let (mut nodes, dir) = (Nodes::start().await, tempfile::tempdir().unwrap());
+    let other = keys_beside_k().next().unwrap();
+    let (old_leader, [_, delete_at]) = lose_writes(&mut nodes, &other).await;
+    nodes.put(&key_elsewhere(), "after the failover").await;
+    nodes.restart(old_leader);
+    quarantined_at(&nodes.client(long_timeout()), delete_at).await;
+    let (cli, to) = (nodes.cli(), dir.path().display());
+    let export = cli.ask_all("quarantine export").await.stdout;
+    std::fs::write(dir.path().join("lost.jsonl"), export).unwrap();
+    cli.run(&format!("backup {to}/backup"), 0).await;
+
+    for id in 0..3 {
+        let restore = format!("restore {to}/backup --cluster 2 --id {id} --data {to}/node{id}");
+        Cli::new("").run(&restore, 0).await;
+    }
+    let restored = samples::Nodes::serve(dir.path(), ClusterId(2), |_| {});
+    let client = restored.client();
+    put(&client, &other, "after the restore").await;
+    let apply = format!("quarantine apply {to}/lost.jsonl --timeout-ms 60000");
+    let applied = Cli::with_nodes(restored.addresses).run(&apply, 1).await;
+    applied.prints("put k=lost: applied as e");
+    assert_eq!(read(&client, "k").await.0.as_deref(), Some("lost"));
+    assert_eq!(
+        read(&client, &other).await.0.as_deref(),
+        Some("after the restore")
+    );
 }
 
 /// The export has a delete and then a put of `k`, or the other way round.
