@@ -268,13 +268,16 @@ async fn check_origin(file: &Path, lines: &[Line], client: &Client) -> Result<()
         .filter_map(|it| Some(((it.cluster.as_ref()?, it.partition), it.entry.id.epoch)));
     for ((origin, partition), lost_in) in BTreeMap::from_iter(origins) {
         let origin: HistoryId = origin.parse().map_err(failed_at(file))?;
+        let own = client.history(None, partition).await?;
+        if origin.merge(own).is_ok() {
+            continue;
+        }
         let mut session = Session::default();
         let now = client
             .get_linearizable(&mut session, any_key_in(partition))
             .await?;
-        let own = client.history(None, partition).await?;
         let is_restored = now.at.epoch.0.saturating_sub(lost_in.0) >= RESTORED_EPOCHS_AHEAD;
-        if origin.merge(own).is_err() && !is_restored {
+        if !is_restored {
             return Err(failed_at(file)(format!(
                 "it is from the cluster {origin}, and this is {own}, so nothing tells which keys have changed since. \
                  Nothing was applied. Write the values that you still need with `katakv put`"
