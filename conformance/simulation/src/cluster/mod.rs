@@ -22,7 +22,7 @@ use super::plan::{Fault, FaultKind, Plan};
 use super::workload::Habits;
 use host::{Host, Role};
 use katakv_client::client::{AckLevel, Partition};
-use katakv_machines::{Network, Power};
+use katakv_machines::{Fate, Network, Power};
 use katakv_platform::Mechanism;
 use katakv_server::server::ServerConfig;
 use katakv_wire::placement::Nodes;
@@ -53,6 +53,8 @@ pub struct Cluster<'a> {
     network: Network,
     rng: StdRng,
     pub now: Duration,
+    /// How long a packet between the router and a node takes, if they are far apart.
+    pub router_distance: Option<Duration>,
     /// When which machine has reached a mechanism.
     pub reached: Vec<(Duration, usize, Mechanism)>,
     /// Which faults have begun, and which of them have ended.
@@ -103,6 +105,7 @@ impl<'a> Cluster<'a> {
             hosts: hosts.collect(),
             rng,
             now: Duration::ZERO,
+            router_distance: None,
             reached: Vec::new(),
             begun: vec![false; plan.faults.len()],
             ended: vec![false; plan.faults.len()],
@@ -207,7 +210,11 @@ impl<'a> Cluster<'a> {
     fn step(&mut self) {
         self.begin_and_end_faults();
         (0..self.hosts.len()).for_each(|number| self.start_if_due(number));
-        let began = self.now;
+        let (began, router, distance) = (self.now, self.plan.nodes, self.router_distance);
+        let link = |from: usize, to: usize, _: &mut StdRng| {
+            let is_far = from != to && from.max(to) == router;
+            distance.filter(|_| is_far).map(Fate::Arrives)
+        };
         let step = Step {
             hosts: &mut self.hosts,
             nodes: self.plan.nodes,
@@ -217,7 +224,7 @@ impl<'a> Cluster<'a> {
             now: &mut self.now,
             history: &self.history,
         };
-        for (number, incident) in step.take(|_, _, _| None) {
+        for (number, incident) in step.take(link) {
             self.handle(number, incident, began);
         }
         for (number, host) in self.hosts.iter_mut().enumerate() {

@@ -13,7 +13,7 @@ use katakv_policy::connection::{ConnectionRules, FOLLOWERS, Observation};
 use std::pin::pin;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, timeout_at};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command {
@@ -43,8 +43,8 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// How long the leaders get to answer, however short the timeout is.
 const ANSWER_TIME: Duration = Duration::from_millis(300);
-/// How long the leaders get to say where their logs end, however short the timeout is. That takes three round trips.
-const LOG_END_TIME: Duration = Duration::from_secs(2);
+/// How long the search for a leader may take, however short the timeout is.
+const SEARCH_TIME: Duration = Duration::from_secs(2);
 /// How much longer `WAIT` waits for copies once the server has begun to stop.
 const STOP_TIME: Duration = Duration::from_millis(200);
 /// How long one count may take. `WAIT 0` takes no longer: it waits for no copy, and so for no election either.
@@ -123,7 +123,7 @@ async fn wait(
         if followers >= wanted || wait.is_over() {
             return Ok(followers);
         }
-        wait.until_over(wait.end, sleep(pause)).await;
+        wait.until_over(sleep(pause)).await;
         pause = PAUSE_MAX.min(2 * pause);
     }
 }
@@ -143,14 +143,14 @@ impl Wait<'_> {
     /// Counts the followers. If they are too few, waits until the entries have been on enough disks or the wait is over,
     /// and counts again.
     async fn round(&self) -> Result<u8, Error> {
-        let answered_by = self.end.max(Instant::now() + LOG_END_TIME);
-        let client = self.connection.client.with_timeout(answered_by - Instant::now());
+        let left = self.end.saturating_duration_since(Instant::now());
+        let client = self.connection.client.with_timeout(left.max(SEARCH_TIME));
         let client = &client.checking_positions();
         let (began, mut awaited) = (Instant::now(), self.writes.clone());
         if awaited.is_empty() {
             let ends =
                 Partition::all().map(|it| async move { Ok::<_, Error>((it, client.log_end(it).await?)) });
-            let Some(ends) = self.until_over(answered_by, try_join_all(ends)).await else {
+            let Some(ends) = self.unless_ended(try_join_all(ends)).await else {
                 return Ok(0);
             };
             awaited = ends?;
@@ -176,7 +176,7 @@ impl Wait<'_> {
                 }
                 Ok(())
             };
-            match self.until_over(self.end, reach).await {
+            match self.until_over(reach).await {
                 None | Some(Ok(()) | Err(Error::NotYet { .. } | Error::Unavailable { .. })) => {}
                 Some(Err(error)) => return Err(error),
             }
@@ -228,8 +228,13 @@ impl Wait<'_> {
             || self.writes.is_empty() && self.connection.may_have_left.load(Ordering::Relaxed)
     }
 
-    /// The result of `work`, unless the wait ends early, or the time is `end`.
-    async fn until_over<T>(&self, end: Instant, work: impl Future<Output = T>) -> Option<T> {
+    /// The result of `work`, unless the wait is over first.
+    async fn until_over<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        timeout_at(self.end, self.unless_ended(work)).await.ok()?
+    }
+
+    /// The result of `work`, unless the wait ends early.
+    async fn unless_ended<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         let early = async {
             while !self.ends_early() {
                 sleep(PAUSE_MIN).await;
@@ -238,7 +243,6 @@ impl Wait<'_> {
         tokio::select! {
             biased;
             done = work => Some(done),
-            () = sleep_until(end) => None,
             () = early => None,
         }
     }

@@ -9,7 +9,6 @@ use super::packets::fate;
 use super::*;
 use crate::data_dir::DataDir;
 use crate::plan::{LeftOut, Seed};
-use katakv_machines::Fate;
 
 const NODES: usize = 3;
 const LASTS: Duration = Duration::from_millis(100);

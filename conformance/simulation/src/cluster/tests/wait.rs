@@ -36,6 +36,24 @@ fn wait_without_writes_counts_the_followers_that_are_connected() {
 }
 
 #[test]
+fn wait_counts_the_followers_of_leaders_that_are_far_away() {
+    let client = async |router| {
+        let connection = SharedConnection::open(router);
+        // The router learns who leads.
+        assert_eq!(ask(&connection, "DBSIZE").await, ":0");
+        for command in ["WAIT 1 100", "WAIT 2 1000"] {
+            assert_eq!(ask(&connection, command).await, ":2", "{command}");
+        }
+        assert_eq!(ask(&connection, "SET a 1; WAIT 2 1000").await, "+OK :2");
+    };
+    for distance in [300, 400].map(Duration::from_millis) {
+        run_beside(NODES, &[], client, |cluster| {
+            cluster.router_distance = Some(distance)
+        });
+    }
+}
+
+#[test]
 fn wait_does_not_count_a_follower_that_has_gone_since_it_synced_the_write() {
     for reset in ["PING", "RESET"] {
         let client = async move |router| {

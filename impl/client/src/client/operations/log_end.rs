@@ -7,21 +7,23 @@ use katakv_policy::connection::ConnectionRules;
 use katakv_wire::session::Session;
 use katakv_wire::wire::Error;
 use std::time::Duration;
-use tokio::time::timeout;
+
+/// How long a leader that has been found gets for each further question.
+const QUESTION_TIME: Duration = Duration::from_secs(2);
 
 impl Client {
     /// An entry of the leader's log that is no older than any write which this leader has acknowledged, at whichever level.
+    ///
+    /// The client's timeout bounds only the search for the leader. The questions that follow take several round trips, however
+    /// long those are.
     pub async fn log_end(&self, partition: Partition) -> Result<EntryId, Error> {
-        let found = timeout(self.timeout(), self.search_log_end(partition)).await;
-        found.unwrap_or_else(|_| Err(Error::unanswered("no leader has said where its log ends", false)))
-    }
-
-    async fn search_log_end(&self, partition: Partition) -> Result<EntryId, Error> {
-        let client = self.waiting_at_most(Duration::ZERO);
+        let patient = self.with_timeout(QUESTION_TIME);
+        let (mut finder, client) = (self, patient.waiting_at_most(Duration::ZERO));
         'leader: loop {
-            let committed = self
+            let committed = finder
                 .get_newest(&mut Session::default(), any_key_in(partition))
                 .await?;
+            finder = &patient;
             let mut search = Sound.log_end(committed.at);
             while let Some(at) = search.question() {
                 let level = AckLevel::Leader;
