@@ -60,7 +60,7 @@ impl Searched {
             "To open it: katakv-model serving {} --explore",
             self.subject.name()
         );
-        format!("\n{}{}{open}\n", found.text, self.summary())
+        format!("\n{}{}{open}\n", self.subject.tell(found), self.summary())
     }
 
     pub fn json(&self) -> Value {

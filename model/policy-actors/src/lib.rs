@@ -3,10 +3,14 @@
 pub mod connection;
 pub mod replica;
 mod search;
+pub mod tour;
 
 pub use search::{Counterexample, Finding, Outcome};
 
 use katakv_core::Sound;
+use std::iter::repeat_n;
+use std::sync::Arc;
+use tour::{Promise, Stop};
 
 /// A deliberate bug in the rules `R`, which the model must find.
 pub struct Mutant<R: ?Sized + 'static> {
@@ -57,6 +61,38 @@ impl Subject {
         }
     }
 
+    /// The actors whose steps are shown.
+    pub fn lanes(self) -> &'static [&'static str] {
+        match self {
+            Subject::Replica => &["n0", "n1", "n2"],
+            Subject::Connection => &["the application", "the Redis port", "the partition"],
+        }
+    }
+
+    /// What a reader must know of the model to follow a path.
+    pub fn terms(self) -> &'static str {
+        match self {
+            Subject::Replica => {
+                "A leader with a fault should hand its leadership over. The balancer prefers n0. In each second, the \
+                 timers of n0, n1 and n2 fire in turn, and all messages arrive in between."
+            }
+            Subject::Connection => {
+                "Ann sends her session token with each command, and Bob uses the connection's own session. e1:2 is the log \
+                 entry of epoch 1 at index 2. A read asks for a state that includes the entry that it has “seen”. The floor is \
+                 the oldest state that the connection's next read may return. A write at level leader is acknowledged before it \
+                 is committed."
+            }
+        }
+    }
+
+    /// The properties that must be true in every state.
+    pub fn promises(self) -> &'static [Promise] {
+        match self {
+            Subject::Replica => replica::PROMISES,
+            Subject::Connection => connection::PROMISES,
+        }
+    }
+
     /// The names of the model's liveness properties.
     pub fn liveness(self) -> &'static [&'static str] {
         match self {
@@ -81,13 +117,44 @@ impl Subject {
         match self {
             Subject::Replica => {
                 let rules = rules(replica::MUTANTS, mutant, &Sound);
-                search::check(|| replica::model(rules), &replica::SIMPLER, only, progress)
+                let sound = mutant.map(|_| replica::model(&Sound));
+                search::check(|| replica::model(rules), sound, &replica::SIMPLER, only, progress)
             }
             Subject::Connection => {
                 let rules = rules(connection::MUTANTS, mutant, &Sound);
-                search::check(|| connection::model(rules), &[], only, progress)
+                let sound = mutant.map(|_| connection::model(&Sound));
+                search::check(|| connection::model(rules), sound, &[], only, progress)
             }
         }
+    }
+
+    /// The first stop of the model under the correct rules, or under those of a `mutant`.
+    pub fn start(self, mutant: Option<&str>) -> Arc<Stop> {
+        match self {
+            Subject::Replica => {
+                let model = replica::model(rules(replica::MUTANTS, mutant, &Sound));
+                tour::start(model, None, &[], "")
+            }
+            Subject::Connection => {
+                let model = connection::model(rules(connection::MUTANTS, mutant, &Sound));
+                tour::start(model, None, &[], "")
+            }
+        }
+    }
+
+    /// A counterexample of this model: its strides, what is wrong at its end, and what a client would notice.
+    pub fn tell(self, found: &Counterexample) -> String {
+        let path = found.start.follow(repeat_n(0, found.steps));
+        let end = path.last().map_or(&found.start, |stride| &stride.to);
+        let mut text = "The counterexample:\n".to_owned();
+        text += &tour::text(self.lanes(), &path);
+        if let Some((Promise { says, notice, .. }, why)) = &end.violation {
+            text += &format!("Promised: {says}\nWhat went wrong: {why}.\nFor a client: {notice}\n");
+        }
+        if found.may_be_long {
+            text += "A shorter path may exist: the search for one has reached its limit.\n";
+        }
+        text
     }
 }
 
@@ -106,7 +173,7 @@ impl<R: ?Sized> Mutant<R> {
 ///
 /// # Panics
 /// If there is no such mutant.
-pub fn rules<R: ?Sized>(mutants: &[Mutant<R>], name: Option<&str>, sound: &'static R) -> &'static R {
+fn rules<R: ?Sized>(mutants: &[Mutant<R>], name: Option<&str>, sound: &'static R) -> &'static R {
     let find = |name| mutants.iter().find(|mutant| mutant.name == name);
     name.map_or(sound, |name| {
         find(name).expect("the mutant is of this model").rules

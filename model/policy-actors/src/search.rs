@@ -1,9 +1,11 @@
-//! Runs Stateright's checker on an actor model, and puts the result into words.
+//! Runs Stateright's checker on an actor model.
 
+use crate::tour::{self, Stop, Told};
 use stateright::actor::{Actor, ActorModel, ActorModelState};
-use stateright::{Checker, Expectation, HasDiscoveries, Model, Path};
-use std::fmt::{self, Debug, Write};
+use stateright::{Checker, Expectation, HasDiscoveries, Model};
+use std::fmt::{self, Debug};
 use std::hash::Hash;
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
@@ -38,12 +40,12 @@ pub enum Finding {
 pub struct Counterexample {
     /// The violated property.
     pub property: &'static str,
-    /// How many steps the path has.
+    /// How many strides the path has.
     pub steps: usize,
-    /// The steps that visibly change an actor, and the state at the end.
-    pub text: String,
-    /// The address of the last state in Stateright's Explorer.
-    pub address: String,
+    /// The first stop. The path takes the first stride from each stop.
+    pub start: Arc<Stop>,
+    /// Whether the search for a shorter path has reached its limit.
+    pub may_be_long: bool,
 }
 
 impl fmt::Display for Finding {
@@ -60,15 +62,15 @@ impl fmt::Display for Finding {
     }
 }
 
-type PathOf<M> = Path<<M as Model>::State, <M as Model>::Action>;
-
 /// Says which states of a model are searched.
 type Boundary<A, C, H> = fn(&C, &ActorModelState<A, H>) -> bool;
 
 /// Searches the model that `model` builds, for all properties or `only` one. A counterexample is a shortest one within the
-/// first of the `simpler` boundaries that has any, or else within the model's own.
+/// first of the `simpler` boundaries that has any, or else within the model's own. A mutant's counterexample is compared with the `sound`
+/// model.
 pub(crate) fn check<A, C, H>(
     model: impl Fn() -> ActorModel<A, C, H>,
+    sound: Option<ActorModel<A, C, H>>,
     simpler: &[Boundary<A, C, H>],
     only: Option<&str>,
     progress: &mut dyn FnMut(usize),
@@ -76,9 +78,7 @@ pub(crate) fn check<A, C, H>(
 where
     A: Actor<Msg: Ord, Timer: Ord>,
     H: Clone + Debug + Hash + PartialEq,
-    ActorModel<A, C, H>: Send + Sync + 'static,
-    ActorModelState<A, H>: Send + Sync,
-    <ActorModel<A, C, H> as Model>::Action: Send + Sync,
+    ActorModel<A, C, H>: Told<State: Hash + PartialEq + Sync, Action: Sync>,
 {
     let checker_of = |mut model: ActorModel<A, C, H>, only: Option<&str>| {
         model
@@ -109,12 +109,15 @@ where
             wait(&mut checker, progress);
             checker.discovery(property)
         });
-        let has_given_up = shortest.is_none();
-        let mut found = describe(checker.model(), property, shortest.unwrap_or(path));
-        if has_given_up {
-            found.text += "A shorter path may exist: the search for one has reached its limit.\n";
-        }
-        Finding::Violated(found)
+        let may_be_long = shortest.is_none();
+        let actions = shortest.unwrap_or(path).into_actions();
+        let choices = actions.iter().filter_map(<ActorModel<A, C, H>>::choice);
+        Finding::Violated(Counterexample {
+            property,
+            steps: choices.count(),
+            start: tour::start(model(), sound, &actions, property),
+            may_be_long,
+        })
     } else if checker.state_count() >= TRANSITIONS_MAX {
         Finding::NotExhausted
     } else {
@@ -137,49 +140,4 @@ fn wait<M: Model>(checker: &mut impl Checker<M>, progress: &mut dyn FnMut(usize)
         }
         handle.join().is_ok()
     })
-}
-
-fn describe<A, C, H>(
-    model: &ActorModel<A, C, H>,
-    property: &'static str,
-    path: PathOf<ActorModel<A, C, H>>,
-) -> Counterexample
-where
-    A: Actor<Msg: Ord, Timer: Ord>,
-    H: Clone + Debug + Hash + PartialEq,
-{
-    let address = format!("#/steps/{}", path.encode(model));
-    let (mut text, mut actors) = (String::new(), Vec::new());
-    let mut last_action = None;
-    let path = path.into_vec();
-    for (number, (state, action)) in path.iter().enumerate() {
-        let now = Vec::from_iter(state.actor_states.iter().map(|actor| format!("{actor:?}")));
-        let changed = now.iter().zip(&actors).find(|(now, before)| now != before);
-        if let Some(action) = last_action.filter(|_| changed.is_some() || action.is_none()) {
-            let _ = writeln!(text, "{number:>4}  {}", model.format_action(action));
-            text.extend(changed.map(|(actor, _)| format!("        {actor}\n")));
-        }
-        (actors, last_action) = (now, action.as_ref());
-    }
-    text += "At the end:\n";
-    for (id, actor) in actors.iter().enumerate() {
-        let _ = writeln!(text, "  Id({id})  {actor}");
-    }
-    for sent in path
-        .last()
-        .iter()
-        .flat_map(|(state, _)| state.network.iter_deliverable())
-    {
-        let _ = writeln!(
-            text,
-            "  in flight: {:?} → {:?} → {:?}",
-            sent.src, sent.msg, sent.dst
-        );
-    }
-    Counterexample {
-        property,
-        steps: path.len() - 1,
-        text,
-        address,
-    }
 }

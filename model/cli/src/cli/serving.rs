@@ -1,16 +1,19 @@
 //! `serving`.
 
+mod page;
+
 use super::explore::PORT;
-use super::{FAILURE, USAGE, code, error, interrupt, success};
+use super::{FAILURE, USAGE, error, interrupt};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use katakv_core::Sound;
 use katakv_model_actors::process::suggest;
 use katakv_model_actors::process::terminal::{Progress, say};
 use katakv_model_actors::process::text::grouped;
-use katakv_model_policy::{Finding, Mutant, Outcome, Subject, connection, replica, rules};
-use katakv_model_search::check::Verdict;
+use katakv_model_policy::{Finding, Mutant, Outcome, Subject};
+use katakv_model_search::check::{Verdict, exit_code};
 use katakv_model_ui::explore::server::{Page, Server};
+use page::Serving;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -70,18 +73,19 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     }
     if args.mutants {
         let mutants = (subjects.iter()).flat_map(|it| it.mutants().into_iter().map(move |one| (*it, one)));
-        let missed = mutants.filter(|(subject, mutant)| !is_caught(*subject, mutant));
-        return Ok(success(missed.count() == 0));
+        return Ok(exit_code(
+            mutants.map(|(subject, it)| Verdict::of(is_caught(subject, &it))),
+        ));
     }
-    let mut worst = Verdict::Holds;
+    let mut verdicts = Vec::new();
     for subject in subjects {
         let outcome = search(subject, mutant);
-        worst = worst.max(print(subject, mutant, &outcome, args.explore));
+        verdicts.push(print(subject, mutant, &outcome, args.explore));
         if args.explore {
             return explore(subject, mutant, &outcome.finding, args.port);
         }
     }
-    Ok(code(worst))
+    Ok(exit_code(verdicts))
 }
 
 fn search(subject: Subject, mutant: Option<&str>) -> Outcome {
@@ -123,8 +127,7 @@ fn print(subject: Subject, mutant: Option<&str>, outcome: &Outcome, explores: bo
             (outcome.properties.iter()).for_each(|property| say(format_args!("  {property}")));
         }
         Finding::Violated(found) => {
-            say("The counterexample. Steps that make no visible change to an actor are left out.");
-            say(format_args!("{}\n{about}: {finding}", found.text));
+            say(format_args!("{}\n{about}: {finding}", subject.tell(found)));
             if !explores {
                 let mutant = mutant.map(|it| format!(" --mutant {it}")).unwrap_or_default();
                 say(format_args!(
@@ -147,26 +150,22 @@ fn explore(
     finding: &Finding,
     port: u16,
 ) -> Result<ExitCode, ExitCode> {
-    let address = match finding {
-        Finding::Violated(found) => &found.address,
-        _ => "",
+    let (start, steps) = match finding {
+        Finding::Violated(found) => (Arc::clone(&found.start), found.steps),
+        _ => (subject.start(mutant), 0),
+    };
+    let model = Serving {
+        subject,
+        mutant: subject.mutants().into_iter().find(|it| Some(it.name) == mutant),
+        start,
     };
     let server = Server {
         port,
-        // With a limit, Stateright would call an unfinished search safe.
-        states_max: 0,
+        // The page offers no search, because the command has just made one.
+        states_max: 1,
         ready: |address: &str| say(format_args!("Open {address}\nEnd it with Ctrl-C.")),
     };
-    let served = match subject {
-        Subject::Replica => {
-            let model = replica::model(rules(replica::MUTANTS, mutant, &Sound));
-            server.serve(model, address, Page::Plain)
-        }
-        Subject::Connection => {
-            let model = connection::model(rules(connection::MUTANTS, mutant, &Sound));
-            server.serve(model, address, Page::Plain)
-        }
-    };
+    let served = server.serve(model, &format!("#/steps/0{}", "/0".repeat(steps)), Page::Pictures);
     served
         .map(|()| ExitCode::SUCCESS)
         .map_err(|problem| error(FAILURE, problem))

@@ -16,16 +16,22 @@ pub struct Explorer {
 
 impl Explorer {
     pub fn start(arguments: &[&str]) -> Explorer {
+        Explorer::of(&["explore"], arguments)
+    }
+
+    /// The Explorer that `command` opens.
+    pub fn of(command: &[&str], arguments: &[&str]) -> Explorer {
         let mut child = Command::new(env!("CARGO_BIN_EXE_katakv-model"))
-            .args(["explore", "--port", "0"])
+            .args(command)
+            .args(["--port", "0"])
             .args(arguments)
             .stdout(Stdio::piped())
             .spawn()
             .expect("the binary runs");
         // The pipe stays open: the program ends if nobody reads its output.
         let mut lines = BufReader::new(child.stdout.as_mut().expect("it is piped")).lines();
-        let first = lines.next().expect("it says its address").expect("in a line");
-        let address = first.strip_prefix("Open ").expect("that begins so").to_owned();
+        let address = lines.find_map(|line| Some(line.ok()?.strip_prefix("Open ")?.to_owned()));
+        let address = address.expect("it says its address");
         Explorer { child, address }
     }
 }

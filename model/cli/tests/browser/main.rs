@@ -5,6 +5,7 @@ mod driver;
 mod explorer;
 mod playing;
 mod report;
+mod serving;
 
 use driver::{ARROW_DOWN, ARROW_LEFT, Browser, END, HOME};
 use katakv_model_trace::Trace;

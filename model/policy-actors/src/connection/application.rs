@@ -6,7 +6,6 @@ use katakv_core::AckLevel::{Leader, Quorum};
 use katakv_core::session::Token;
 use katakv_core::{EntryId, Epoch, Index};
 use std::collections::BTreeSet;
-use std::fmt;
 
 /// The application follows one of these scripts. Either user may send each command, the script may be cut into pipelines
 /// anywhere, and each pipeline reads at the leader or at any replica. `GETSET` comes only last, because the port
@@ -33,17 +32,17 @@ pub(super) const SCRIPTS: [&[Command]; 17] = [
 ];
 
 /// The application's state.
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Application {
     pub(super) history: Vec<Finished>,
     /// The calls that wait for their answers.
     sent: Vec<Call>,
     /// Ann's token.
-    token: Token,
+    pub(super) token: Token,
 }
 
 /// A call and its answer.
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub(super) struct Finished {
     pub call: Call,
     pub answer: Answer,
@@ -124,20 +123,4 @@ fn with_settings(calls: &[Call]) -> Vec<Pipeline> {
         reads_at_leader,
     };
     modes.iter().map(pipeline).collect()
-}
-
-impl fmt::Debug for Application {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Application")
-            .field("history", &self.history)
-            .field("sent", &self.sent)
-            .field("token", &Seen::of(self.token))
-            .finish()
-    }
-}
-
-impl fmt::Debug for Finished {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} → {:?}", self.call, self.answer)
-    }
 }

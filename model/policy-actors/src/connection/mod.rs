@@ -18,15 +18,18 @@ mod port;
 mod properties;
 pub mod traces;
 mod vocabulary;
+mod words;
 
 pub use mutants::MUTANTS;
 pub use vocabulary::{Answer, Call, Command, Msg, Pipeline, Seen, Who};
+pub(crate) use words::PROMISES;
 
 use application::Application;
 use katakv_policy::connection::ConnectionRules;
 use partition::{Event, Partition};
 use port::Port;
-use properties::PROPERTIES;
+use properties::{ALWAYS, EXAMPLES};
+use stateright::Expectation;
 use stateright::actor::{Actor, ActorModel, Id, Network, Out};
 use std::borrow::Cow;
 
@@ -39,8 +42,11 @@ pub fn model(rules: &'static (dyn ConnectionRules + Sync)) -> ActorModel<Process
     let mut model = ActorModel::new((), ())
         .actors([Process::Application, Process::Port(rules), Process::Partition])
         .init_network(Network::new_ordered([]));
-    for (expectation, name, condition) in PROPERTIES {
-        model = model.property(expectation, name, condition);
+    for (name, condition) in ALWAYS {
+        model = model.property(Expectation::Always, name, condition);
+    }
+    for (name, condition) in EXAMPLES {
+        model = model.property(Expectation::Sometimes, name, condition);
     }
     model
 }

@@ -20,7 +20,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "token-read-ignores-watch",
         NO_LOST_UPDATE,
-        "as in 0.7.0, a read does not raise the floor, so a read with a token may be older than the WATCH before it",
+        "a read does not raise the floor, so a read with a token may be older than the WATCH before it",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             match observation {
                 Observation::Read(at) => user.seen.record_read(at),
@@ -31,7 +31,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "token-replaces-the-connection",
         READS_ITS_WRITES,
-        "as in 0.7.0, a read with a token has no floor, so it misses the write before it in a pipeline",
+        "a read with a token has no floor, so it misses the write before it in a pipeline",
         fn floor(&self, positions: &Positions, user: &User, key: Option<&Bytes>) -> EntryId {
             match user.identity {
                 Identity::Connection => Sound.floor(positions, user, key),
@@ -133,7 +133,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "wait-trusts-a-deposed-leader",
         WAIT_COVERS,
-        "as in 0.8.0, a write that a deposed leader acknowledges makes WAIT forget the newer write before it",
+        "a write that a deposed leader acknowledges makes WAIT forget the newer write before it",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             Sound.observe(positions, user, observation);
             match (observation, user.identity) {
@@ -146,7 +146,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "reset-keeps-the-writes",
         OWN_LOSS,
-        "as in 0.9.0, WAIT covers the writes from before RESET, so a pool's next user gets LOST for a stranger's write",
+        "WAIT covers the writes from before RESET, so a pool's next user gets LOST for a stranger's write",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             match observation {
                 Observation::Reset => *user = User::default(),

@@ -25,7 +25,7 @@ pub enum Event {
 }
 
 /// The partition's state.
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Partition {
     /// The leader's log. An entry with a value writes it. To keep the log small, all keys have that value.
     log: Vec<(EntryId, Option<Bytes>)>,
@@ -190,16 +190,33 @@ fn written(at: EntryId, copies: u8, outcome: Outcome) -> Reply {
     Reply::Written { at, copies, outcome }
 }
 
-impl fmt::Debug for Partition {
+impl fmt::Display for Partition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let entries = self.log.iter().map(|(at, value)| match value {
             Some(value) => format!("{at} a={value}"),
             None => at.to_string(),
         });
-        f.debug_struct("Partition")
-            .field("log", &format_args!("{}", list(entries)))
-            .field("committed", &format_args!("{}", self.commit()))
-            .field("request", &format_args!("{}", list(&self.request)))
-            .finish()
+        write!(
+            f,
+            "has the log {}, committed up to {}",
+            list(entries),
+            self.commit()
+        )
+    }
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Event::Commit => f.write_str("the next entry is committed"),
+            Event::Failover => f.write_str("a failover drops the uncommitted entries"),
+            Event::LeaderAnswers => f.write_str("the leader answers"),
+            Event::FollowerAnswersAt(index) => {
+                write!(f, "a follower answers that has applied only index {index}")
+            }
+            Event::DeposedLeaderAnswers => {
+                f.write_str("the deposed leader acknowledges the write, and loses it")
+            }
+        }
     }
 }

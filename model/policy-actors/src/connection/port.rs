@@ -9,10 +9,10 @@ use katakv_core::{
     AckLevel, Bytes, Condition, EntryId, LostRange, Op, Outcome, Reply, RequestBody, Transaction,
 };
 use katakv_policy::connection::{ConnectionRules, FOLLOWERS, Identity, Name, Observation, Positions, User};
-use std::{fmt, slice};
+use std::slice;
 
 /// The port's state.
-#[derive(Clone, Default, PartialEq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct Port {
     /// As it was before the present pipeline.
     connection: Connection,
@@ -20,7 +20,7 @@ pub struct Port {
     running: Option<(Pipeline, Seen, Vec<Reply>)>,
 }
 
-#[derive(Clone, Default, PartialEq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Hash)]
 struct Connection {
     positions: Positions,
     /// The user of the requests without a token.
@@ -420,26 +420,21 @@ fn condition(found: &Found) -> Condition {
     }
 }
 
-impl fmt::Debug for Port {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Connection {
-            positions,
-            own,
-            watched,
-            ..
-        } = &self.connection;
-        let floors = [A, B].map(|key| format!("{key} {}", positions.floor.of(None, &key.into())));
-        let replies = self.running.iter().flat_map(|(.., replies)| replies);
-        f.debug_struct("Port")
-            .field("floor", &format_args!("{}", list(floors)))
-            .field("session", &Seen::of(own.seen))
-            .field("written", &format_args!("{}", list(&positions.written)))
-            .field(
-                "written_by_others",
-                &format_args!("{}", list(&positions.written_by_others)),
-            )
-            .field("is_watching", &watched.is_some())
-            .field("replies_since", &format_args!("{}", list(replies)))
-            .finish()
+impl Port {
+    /// What the port remembers from the pipelines so far, in a clause for each thing.
+    pub(super) fn memory(&self) -> [String; 3] {
+        let Connection { positions, own, .. } = &self.connection;
+        let floor = match [A, B].map(|key| positions.floor.of(None, &key.into())) {
+            [of_a, EntryId::ZERO] if of_a != EntryId::ZERO => format!("has the floor {of_a} for a"),
+            [of_a, of_b] if of_a != of_b => format!("has the floor {of_a} for a, and {of_b} for b"),
+            [EntryId::ZERO, _] => "has no floor".to_owned(),
+            [floor, _] => format!("has the floor {floor}"),
+        };
+        let writes = list(positions.written.iter().chain(&positions.written_by_others));
+        [
+            floor,
+            format!("has {:?} in Bob's session", Seen::of(own.seen)),
+            format!("keeps {writes} for WAIT"),
+        ]
     }
 }

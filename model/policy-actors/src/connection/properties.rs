@@ -5,7 +5,6 @@ use super::partition::Partition;
 use super::vocabulary::{A, Answer, Command, Who};
 use super::{APPLICATION, PARTITION, Process, State};
 use katakv_core::{AckLevel, EntryId};
-use stateright::Expectation::{self, Always, Sometimes};
 use stateright::actor::{ActorModel, ActorModelState};
 
 pub(super) const READS_ITS_WRITES: &str = "a read includes the connection's writes";
@@ -19,131 +18,141 @@ pub(super) const WAIT_COVERS: &str = "WAIT covers every write";
 pub(super) type ModelState = ActorModelState<Process>;
 type Condition = fn(&ActorModel<Process>, &ModelState) -> bool;
 
-pub(super) const PROPERTIES: [(Expectation, &str, Condition); 15] = [
-    // A write at level `leader` counts only for its own key and its own user, and only unless it is lost.
-    (Always, READS_ITS_WRITES, |_, state| {
-        pairs(state).all(|(write, read)| match (write.written(), read.read()) {
-            (Some(written), Some(at)) => {
-                let counts = write.call.command != Command::Set(AckLevel::Leader)
-                    || write.call.key() == read.call.key()
-                    || write.call.who == read.call.who;
-                !counts || written <= at || partition(state).is_lost(written)
-            }
-            _ => true,
-        })
-    }),
-    (Always, MONOTONIC, |_, state| {
-        pairs(state).all(|(earlier, later)| {
-            earlier
-                .read()
-                .zip(later.read())
-                .is_none_or(|(from, to)| from <= to)
-        })
-    }),
-    // If `EXEC` succeeds, it replaces the very value that was read after `WATCH`.
-    (Always, NO_LOST_UPDATE, |_, state| match history(state) {
-        [.., watch, get, exec]
-            if watch.call.command == Command::Watch && get.call.command == Command::Get(A) =>
-        {
-            match (watch.read(), &get.answer, exec.written()) {
-                (Some(_), Answer::Done(_, read), Some(at)) => {
-                    let replaced = partition(state).last_write(at.index.0 as usize - 1);
-                    *read == replaced.map(|(_, value)| value)
-                }
-                _ => true,
-            }
-        }
-        _ => true,
-    }),
-    // A user gets a value only if each write in the user's session is committed, or was reported as lost. Only a
-    // `GETSET` that returns what an earlier command has written in the same entry is not checked.
-    (Always, LOSS_IS_REPORTED, |_, state| {
-        pairs(state).all(|(write, read)| {
-            let before = &history(state)[read.call.number - 2];
-            let is_exempt = read.written().is_some() && read.written() == before.written();
-            read.read().is_none()
-                || is_exempt
-                || !read.has_in_session(write)
-                || is_settled(state, write, read)
-        })
-    }),
-    // One write may cross into a new epoch before the loss is known, with those that share its entry. The next one fails.
-    (Always, WRITE_FINDS_LOSS, |_, state| {
-        history(state).iter().all(|last| {
-            let is_earlier = |it: &&Finished| last.has_in_session(it) && it.written() != last.written();
-            let earlier = || history(state).iter().filter(is_earlier);
-            let mut epochs = earlier().filter_map(|it| Some(it.written()?.epoch));
-            let has_crossed = epochs
-                .next()
-                .is_some_and(|first| epochs.any(|epoch| epoch != first));
-            let is_silently_lost = |it: &Finished| {
-                it.written().is_some_and(|at| partition(state).is_lost(at)) && !is_settled(state, it, last)
-            };
-            last.written().is_none() || !has_crossed || !earlier().any(is_silently_lost)
-        })
-    }),
-    // `WAIT` speaks for the whole connection, back to the last `RESET`.
-    (Always, OWN_LOSS, |_, state| {
-        let mut failed = history(state)
+pub(super) const ALWAYS: [(&str, Condition); 7] = [
+    (READS_ITS_WRITES, |_, state| missed_write(state).is_none()),
+    (MONOTONIC, |_, state| older_read(state).is_none()),
+    (NO_LOST_UPDATE, |_, state| lost_update(state).is_none()),
+    (LOSS_IS_REPORTED, |_, state| hidden_loss(state).is_none()),
+    (WRITE_FINDS_LOSS, |_, state| passed_loss(state).is_none()),
+    (OWN_LOSS, |_, state| foreign_loss(state).is_none()),
+    (WAIT_COVERS, |_, state| uncovered_write(state).is_none()),
+];
+
+/// The two calls that together break a promise, the earlier one first.
+type Breach<'a> = Option<(&'a Finished, &'a Finished)>;
+
+/// A write at level `leader` counts only for its own key and its own user, and only unless it is lost.
+pub(super) fn missed_write(state: &ModelState) -> Breach<'_> {
+    pairs(state).find(|(write, read)| {
+        let counts = write.call.command != Command::Set(AckLevel::Leader)
+            || write.call.key() == read.call.key()
+            || write.call.who == read.call.who;
+        let misses = |(written, at)| written > at && !partition(state).is_lost(written);
+        counts && write.written().zip(read.read()).is_some_and(misses)
+    })
+}
+
+pub(super) fn older_read(state: &ModelState) -> Breach<'_> {
+    pairs(state).find(|(earlier, later)| {
+        earlier
+            .read()
+            .zip(later.read())
+            .is_some_and(|(from, to)| from > to)
+    })
+}
+
+/// If `EXEC` succeeds, it replaces the very value that was read after `WATCH`.
+pub(super) fn lost_update(state: &ModelState) -> Breach<'_> {
+    let [.., watch, get, exec] = history(state) else {
+        return None;
+    };
+    let (Command::Watch, Command::Get(A), Answer::Done(_, read)) =
+        (watch.call.command, get.call.command, &get.answer)
+    else {
+        return None;
+    };
+    let at = watch.read().and(exec.written())?;
+    let replaced = partition(state).last_write(at.index.0 as usize - 1);
+    (*read != replaced.map(|(_, value)| value)).then_some((get, exec))
+}
+
+/// A user gets a value only if each write in the user's session is committed, or was reported as lost. Only a `GETSET` that
+/// returns what an earlier command has written in the same entry is not checked.
+pub(super) fn hidden_loss(state: &ModelState) -> Breach<'_> {
+    pairs(state).find(|(write, read)| {
+        let before = &history(state)[read.call.number - 2];
+        let is_exempt = read.written().is_some() && read.written() == before.written();
+        read.read().is_some() && !is_exempt && read.has_in_session(write) && !is_settled(state, write, read)
+    })
+}
+
+/// One write may cross into a new epoch before the loss is known, with those that share its entry. The next one fails.
+pub(super) fn passed_loss(state: &ModelState) -> Breach<'_> {
+    history(state).iter().find_map(|last| {
+        let is_earlier = |it: &&Finished| last.has_in_session(it) && it.written() != last.written();
+        let earlier = || history(state).iter().filter(is_earlier);
+        let mut epochs = earlier().filter_map(|it| Some(it.written()?.epoch));
+        let first = last.written().and(epochs.next())?;
+        let is_silently_lost = |it: &&Finished| {
+            it.written().is_some_and(|at| partition(state).is_lost(at)) && !is_settled(state, it, last)
+        };
+        let has_crossed = epochs.any(|epoch| epoch != first);
+        Some((earlier().find(is_silently_lost).filter(|_| has_crossed)?, last))
+    })
+}
+
+/// A call that has failed with `LOST`, although its user has lost nothing. `WAIT` speaks for the whole connection, back to the
+/// last `RESET`.
+pub(super) fn foreign_loss(state: &ModelState) -> Option<&Finished> {
+    let mut failed = history(state)
+        .iter()
+        .filter(|it| matches!(it.answer, Answer::Lost(_)));
+    failed.find(|it| {
+        !since_reset(state, it)
             .iter()
-            .filter(|it| matches!(it.answer, Answer::Lost(_)));
-        failed.all(|it| {
-            since_reset(state, it)
-                .iter()
-                .any(|write| it.reports_loss_of(write))
-        })
-    }),
-    // `WAIT` counts a follower only if each write before it is committed, or was reported as lost. A write from before
-    // `RESET` is another user's. It counts only if `WAIT` has no other write to cover, and only unless it is lost.
-    (Always, WAIT_COVERS, |_, state| {
-        let mut waits = pairs(state).filter(|(_, wait)| matches!(wait.answer, Answer::Followers(1..)));
-        waits.all(|(write, wait)| {
-            let own = since_reset(state, wait);
-            if own.contains(write) {
-                return is_settled(state, write, wait);
-            }
-            own.iter().any(|it| it.written().is_some())
-                || write.written().is_none_or(|at| !partition(state).is_pending(at))
-        })
-    }),
-    // The examples show that the properties do not hold merely because nothing happens.
-    (Sometimes, "a lagging follower answers", |_, state| {
+            .any(|write| it.reports_loss_of(write))
+    })
+}
+
+/// `WAIT` counts a follower only if each write before it is committed, or was reported as lost. A write from before `RESET` is
+/// another user's. It counts only if `WAIT` has no other write to cover, and only unless it is lost.
+pub(super) fn uncovered_write(state: &ModelState) -> Breach<'_> {
+    let mut waits = pairs(state).filter(|(_, wait)| matches!(wait.answer, Answer::Followers(1..)));
+    waits.find(|(write, wait)| {
+        let own = since_reset(state, wait);
+        if own.contains(write) {
+            return !is_settled(state, write, wait);
+        }
+        own.iter().all(|it| it.written().is_none())
+            && write.written().is_some_and(|at| partition(state).is_pending(at))
+    })
+}
+
+/// The examples show that the properties do not hold merely because nothing happens.
+pub(super) const EXAMPLES: [(&str, Condition); 8] = [
+    ("a lagging follower answers", |_, state| {
         history(state).first().is_some_and(|it| it.written().is_some())
             && history(state)
                 .iter()
                 .any(|it| matches!(it.answer, Answer::Done(at, None) if it.read() == Some(at)))
     }),
-    (
-        Sometimes,
-        "a read does not wait for another user's write",
-        |_, state| {
-            pairs(state).any(|(write, read)| {
-                read.read().is_some() && write.written().is_some_and(|at| partition(state).is_pending(at))
-            })
-        },
-    ),
-    (Sometimes, "two users share an entry", |_, state| {
+    ("a read does not wait for another user's write", |_, state| {
+        pairs(state).any(|(write, read)| {
+            read.read().is_some() && write.written().is_some_and(|at| partition(state).is_pending(at))
+        })
+    }),
+    ("two users share an entry", |_, state| {
         pairs(state).any(|(one, other)| {
             one.call.who != other.call.who && one.written().is_some() && one.written() == other.written()
         })
     }),
-    (Sometimes, "a read reports a lost write", |_, state| {
+    ("a read reports a lost write", |_, state| {
         pairs(state).any(|(write, read)| read.call.command == Command::Get(A) && read.reports_loss_of(write))
     }),
-    (Sometimes, "EXEC succeeds", |_, state| {
+    ("EXEC succeeds", |_, state| {
         history(state)
             .iter()
             .any(|it| it.call.command == Command::Exec && it.written().is_some())
     }),
-    (Sometimes, "EXEC finds the watched key changed", |_, state| {
+    ("EXEC finds the watched key changed", |_, state| {
         history(state)
             .iter()
             .any(|it| it.call.command == Command::Exec && it.answer == Answer::Aborted)
     }),
-    (Sometimes, "WAIT counts a follower", |_, state| {
+    ("WAIT counts a follower", |_, state| {
         history(state).iter().any(|it| it.answer == Answer::Followers(1))
     }),
-    (Sometimes, "WAIT reports a lost write with a token", |_, state| {
+    ("WAIT reports a lost write with a token", |_, state| {
         pairs(state).any(|(write, wait)| {
             write.call.who == Who::Ann && wait.call.command == Command::Wait && wait.reports_loss_of(write)
         })
@@ -180,7 +189,7 @@ impl Finished {
         })
     }
 
-    fn at(&self) -> Option<EntryId> {
+    pub(super) fn at(&self) -> Option<EntryId> {
         match self.answer {
             Answer::Done(at, _) => Some(at),
             _ => None,
@@ -213,14 +222,14 @@ fn pairs(state: &ModelState) -> impl Iterator<Item = (&Finished, &Finished)> {
     })
 }
 
-fn history(state: &ModelState) -> &[Finished] {
+pub(super) fn history(state: &ModelState) -> &[Finished] {
     match &*state.actor_states[APPLICATION] {
         State::Application(application) => &application.history,
         _ => unreachable!("this actor is the application"),
     }
 }
 
-fn partition(state: &ModelState) -> &Partition {
+pub(super) fn partition(state: &ModelState) -> &Partition {
     match &*state.actor_states[PARTITION] {
         State::Partition(partition) => partition,
         _ => unreachable!("this actor is the partition"),

@@ -8,19 +8,22 @@
 //! becomes an `Always` property. Stateright's `Eventually` would not do, because it cannot say that a leader *stays*.
 
 mod mutants;
+pub mod paths;
 mod server;
 mod store;
+mod words;
 mod world;
 
 pub use mutants::MUTANTS;
+pub(crate) use words::PROMISES;
+pub use world::{Event, Fault};
 
 use katakv_core::{Epoch, Message, NodeId, Store};
 use server::{Msg, Rules, Server};
 use stateright::Expectation::{Always, Sometimes};
 use stateright::actor::{Actor, ActorModel, ActorModelState, Id, Network, Out, model_timeout};
 use std::borrow::Cow;
-use std::fmt;
-use world::{Event, Fault, REPLICAS, World};
+use world::{REPLICAS, World};
 
 /// The replicas are the actors 0 to 2, and the world comes after them.
 const WORLD: usize = 3;
@@ -45,7 +48,7 @@ pub enum Process {
 }
 
 /// The state of an actor.
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub enum State {
     /// The state of a node.
     Server(Box<Server>),
@@ -115,10 +118,7 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
             !senders(state, is_snapshot).any(|node| is_suspect(state, node))
         })
         .property(Always, ABLE_REPLICA_LEADS, |model, state| {
-            if REPLICAS
-                .into_iter()
-                .any(|node| server(state, node).node.epoch() > EPOCH_MAX)
-            {
+            if has_endless_elections(state) {
                 return false;
             }
             if !world(state).has_settled() || !has_majority(state) {
@@ -132,9 +132,7 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
             able.peek().is_none() || able.any(serves)
         })
         .property(Always, HALT_ENDS, |_, state| {
-            let halts_in_vain =
-                |node| is_voter(state, node) && fault(state, node).is_none() && has_halted(state, node);
-            !world(state).has_settled() || !REPLICAS.into_iter().any(halts_in_vain)
+            !world(state).has_settled() || !REPLICAS.into_iter().any(|node| halts_in_vain(state, node))
         })
         // These show that the properties do not hold merely because nothing happens.
         .property(Sometimes, "a halted leader hands over", |_, state| {
@@ -183,6 +181,12 @@ fn is_timely(state: &System) -> bool {
     !world(state).is_choosing || state.network.len() == 0
 }
 
+fn has_endless_elections(state: &System) -> bool {
+    REPLICAS
+        .into_iter()
+        .any(|node| server(state, node).node.epoch() > EPOCH_MAX)
+}
+
 fn is_suspect(state: &System, node: NodeId) -> bool {
     fault(state, node) == Some(Fault::Suspect)
 }
@@ -201,6 +205,10 @@ fn has_majority(state: &System) -> bool {
 /// Whether the node is a voter, and alive.
 fn is_voter(state: &System, node: NodeId) -> bool {
     server(state, node).node.membership().is_voter() && world(state).dead != Some(node)
+}
+
+fn halts_in_vain(state: &System, node: NodeId) -> bool {
+    is_voter(state, node) && fault(state, node).is_none() && has_halted(state, node)
 }
 
 fn has_halted(state: &System, node: NodeId) -> bool {
@@ -237,14 +245,5 @@ fn world(state: &System) -> &World {
     match &*state.actor_states[WORLD] {
         State::World(world) => world,
         State::Server(_) => unreachable!("the world comes last"),
-    }
-}
-
-impl fmt::Debug for State {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            State::Server(server) => server.fmt(f),
-            State::World(world) => world.fmt(f),
-        }
     }
 }

@@ -9,10 +9,11 @@ use katakv_core::{
 };
 use katakv_policy::health::Ailment;
 use katakv_policy::replica::{
-    Attempt, Condition, Data, Decision, Files, Halt, Leader, Peer, Reason, Replica, ReplicaRules, Sickness,
+    Attempt, Condition, Data, Duty, Files, Halt, Leader, Owner, Peer, Reason, Replica, ReplicaRules,
+    Sickness, review,
 };
 use katakv_policy::takeover::{Follower, Obstacle};
-use std::fmt;
+use std::convert::Infallible;
 use std::time::Duration;
 
 pub(super) type Rules = &'static (dyn ReplicaRules + Sync);
@@ -29,7 +30,7 @@ const AGE_MAX: Duration = Duration::from_secs(2);
 const SECOND: Duration = Duration::from_secs(1);
 
 /// What travels to a node.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Msg {
     /// From the world.
     Event(Event),
@@ -51,10 +52,10 @@ pub struct Report {
 }
 
 /// The state of a node.
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Server {
     pub(super) node: Node<MemLog, FallibleStore>,
-    fault: Option<Fault>,
+    pub(super) fault: Option<Fault>,
     /// For how long the node has known that its log is slow or hangs.
     sick_for: Option<Duration>,
     /// The last report of each node, its own included.
@@ -64,7 +65,7 @@ pub struct Server {
     /// The latest transfer, with its epoch.
     attempt: Option<(Epoch, Attempt)>,
     /// Whether the replica leads, and sends nothing.
-    is_silent: bool,
+    pub(super) is_silent: bool,
     /// Whether the replica has restarted its election timer since its last tick.
     has_restarted_timer: bool,
     /// Whether the replica was elected since its last tick.
@@ -196,34 +197,27 @@ impl Server {
         self.look_after_replica(rules, true, out);
     }
 
+    /// Runs the server's own review, and then a balancer for this one partition.
     fn look_after_replica(&mut self, rules: Rules, is_review: bool, out: &mut Outbox) {
-        if rules.resumes(self.condition()) {
-            self.node.store_mut().resume();
-            self.step(rules, Input::Resume, out);
-        }
-        let leader = self.leads().then(|| self.leader(is_review));
-        self.is_silent = false;
-        let Some(leader) = leader else {
-            return;
+        let was_silent = std::mem::take(&mut self.is_silent);
+        let mut reviewed = Reviewed {
+            server: self,
+            rules,
+            is_review,
+            was_silent,
+            out,
         };
-        let Leader { replica, is_free, .. } = &leader;
-        let may_balance = is_review && *is_free && replica.condition.files == Files::Intact;
-        let is_welcome = |peer: &Peer| {
-            peer.id == PREFERRED
-                && rules
-                    .objection(replica.condition, Reason::Balance, peer)
-                    .is_none()
-        };
-        let to = match rules.hand_over(&leader) {
-            Decision::Transfer(to, _) => to,
-            Decision::FallSilent => {
-                self.is_silent = true;
-                return self.step(rules, Input::Transfer { to: None }, out);
+        let Ok(()) = review(rules, &mut reviewed);
+        if is_review && self.is_free() && self.condition().files == Files::Intact {
+            let Replica { condition, peers, .. } = self.replica();
+            let is_welcome = |peer: &Peer| rules.objection(condition, Reason::Balance, peer).is_none();
+            if peers.iter().any(|peer| peer.id == PREFERRED && is_welcome(peer)) {
+                self.begin_transfer(rules, Some(PREFERRED), out);
             }
-            Decision::StepDown => return self.step(rules, Input::StepDown, out),
-            Decision::Stay if may_balance && replica.peers.iter().any(is_welcome) => Some(PREFERRED),
-            Decision::Stay => return,
-        };
+        }
+    }
+
+    fn begin_transfer(&mut self, rules: Rules, to: Option<NodeId>, out: &mut Outbox) {
         self.step(rules, Input::Transfer { to }, out);
         let epoch = self.node.epoch();
         let attempt = self.node.transfer_target().map(|to| Attempt {
@@ -310,12 +304,12 @@ impl Server {
         }
     }
 
-    fn leader(&self, is_review: bool) -> Leader {
+    fn leader(&self, is_review: bool, is_silent: bool) -> Leader {
         Leader {
             replica: self.replica(),
             is_free: self.is_free(),
             is_new: self.is_new_leader,
-            is_silent: self.is_silent,
+            is_silent,
             is_stopping: false,
             is_review,
             attempt: self.attempt.map(|(epoch, attempt)| Attempt {
@@ -327,7 +321,7 @@ impl Server {
         }
     }
 
-    fn is_dead(&self) -> bool {
+    pub(super) fn is_dead(&self) -> bool {
         self.dead == Some(self.node.id())
     }
 
@@ -350,50 +344,51 @@ impl Server {
     }
 }
 
+/// A node during one [`review`].
+struct Reviewed<'a> {
+    server: &'a mut Server,
+    rules: Rules,
+    is_review: bool,
+    was_silent: bool,
+    out: &'a mut Outbox,
+}
+
+impl Owner for Reviewed<'_> {
+    type Error = Infallible;
+
+    fn condition(&self) -> Condition {
+        self.server.condition()
+    }
+
+    fn is_stopping(&self) -> bool {
+        false
+    }
+
+    fn leader(&mut self) -> Option<Leader> {
+        let server = &self.server;
+        server
+            .leads()
+            .then(|| server.leader(self.is_review, self.was_silent))
+    }
+
+    fn fulfil(&mut self, duty: Duty) -> Result<(), Infallible> {
+        let Reviewed {
+            server, rules, out, ..
+        } = self;
+        match duty {
+            Duty::Resume => {
+                server.node.store_mut().resume();
+                server.step(*rules, Input::Resume, out);
+            }
+            Duty::KeepSilent => server.is_silent = true,
+            Duty::Transfer(to, _) => server.begin_transfer(*rules, to, out),
+            Duty::Give(input) => server.step(*rules, input, out),
+        }
+        Ok(())
+    }
+}
+
 fn request(body: RequestBody) -> Input {
     let id = RequestId(0);
     Input::Requests(vec![Request { id, body }])
-}
-
-impl fmt::Debug for Server {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let node = &self.node;
-        match (node.role(), node.transfer_target()) {
-            _ if self.is_dead() => return write!(f, "{} is dead", node.id()),
-            (Role::Leader(_), _) if self.is_silent => write!(f, "{} leads in silence", node.id()),
-            (_, Some(to)) => write!(f, "{} hands over to {to}", node.id()),
-            (Role::Leader(_), _) => write!(f, "{} leads", node.id()),
-            (Role::Follower { leader: Some(it) }, _) => write!(f, "{} follows {it}", node.id()),
-            (Role::Follower { leader: None }, _) => write!(f, "{} knows no leader", node.id()),
-            (Role::Candidate { .. } | Role::PreCandidate { .. }, _) => write!(f, "{} campaigns", node.id()),
-        }?;
-        write!(f, " in epoch {}", node.epoch().0)?;
-        f.write_str(if node.store().has_halted() {
-            ", has halted"
-        } else {
-            ""
-        })?;
-        f.write_str(match self.fault {
-            None if node.store().has_halted() => ", but can read its store again",
-            Some(Fault::Slow) => ", and its log is slow",
-            Some(Fault::Hung) => ", and its log hangs",
-            Some(Fault::Unreadable | Fault::Halted) => ", and cannot read its store",
-            Some(Fault::Suspect) => ", and its store is suspect",
-            Some(Fault::Accepted) => ", and may serve from its suspect store",
-            None if !node.membership().is_voter() => ", as a learner",
-            None => "",
-        })
-    }
-}
-
-impl fmt::Debug for Msg {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Msg::Event(event) => event.fmt(f),
-            Msg::Peer(message) => write!(f, "{message}"),
-            Msg::Increment => f.write_str("Increment"),
-            Msg::Report(report) => report.fmt(f),
-            Msg::Disconnected => f.write_str("Disconnected"),
-        }
-    }
 }

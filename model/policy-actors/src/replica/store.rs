@@ -7,7 +7,7 @@ use katakv_core::{
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-#[derive(Clone, Default, PartialEq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub(super) struct FallibleStore {
     data: MemStore,
     pub(super) is_unreadable: bool,
@@ -82,7 +82,7 @@ impl Store for FallibleStore {
 }
 
 /// [`Store::get`] must set this through a shared reference, and Stateright's states must be `Sync`.
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Flag(AtomicBool);
 
 impl Flag {

@@ -53,7 +53,7 @@ pub enum Event {
 }
 
 /// What has happened so far.
-#[derive(Clone, Default, PartialEq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct World {
     /// Whether the next step is an event.
     pub(super) is_choosing: bool,
@@ -71,6 +71,11 @@ pub struct World {
 impl World {
     pub(super) fn has_settled(&self) -> bool {
         self.ticks >= TICKS_TO_SETTLE
+    }
+
+    /// For how many seconds nothing but ticks has happened.
+    pub(super) fn quiet_seconds(&self) -> u8 {
+        self.ticks / 3
     }
 
     pub(super) fn faults_and_cures(&self) -> u8 {
@@ -154,8 +159,29 @@ impl World {
     }
 }
 
-impl fmt::Debug for World {
+impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} s since the last fault or cure", self.ticks / 3)
+        match self {
+            Event::Tick(node) => write!(f, "a second passes at {node}"),
+            Event::Strike(node, Fault::Slow) => write!(f, "the log of {node} becomes slow"),
+            Event::Strike(node, Fault::Hung) => write!(f, "the log of {node} hangs, and a client writes"),
+            Event::Strike(node, Fault::Unreadable) => write!(f, "the store of {node} becomes unreadable"),
+            Event::Strike(node, Fault::Halted) => {
+                write!(
+                    f,
+                    "the store of {node} becomes unreadable, and a client increments"
+                )
+            }
+            Event::Strike(node, _) => write!(f, "the store of {node} becomes suspect"),
+            Event::StrikeAll(Fault::Halted) => {
+                f.write_str("all stores become unreadable, and a client increments")
+            }
+            Event::StrikeAll(_) => f.write_str("all stores become suspect"),
+            Event::Die(node) => write!(f, "{node} dies"),
+            Event::Recover(node) => write!(f, "the fault of {node} passes"),
+            Event::RecoverAll => f.write_str("all faults pass"),
+            Event::Accept(node) => write!(f, "an operator accepts the store of {node}"),
+            Event::Rebuild(node) => write!(f, "an operator rebuilds {node}"),
+        }
     }
 }

@@ -2,17 +2,19 @@
 //!
 //! A replica with a fault keeps voting and logging, because a majority may need it. These rules decide only what it
 //! gives out, and whether it leads. [`Condition`] describes the fault, [`ReplicaRules::may_serve`] guards all data that
-//! leaves the store, and [`ReplicaRules::hand_over`] moves the leadership.
+//! leaves the store, and [`ReplicaRules::hand_over`] moves the leadership. [`review`] is the loop around that.
 
 mod condition;
 mod facts;
 mod hand_over;
+mod review;
 #[cfg(test)]
 mod tests;
 
 pub use condition::{Condition, Files, Halt, Sickness};
 pub use facts::{Attempt, Leader, Peer, Replica};
 pub use hand_over::{Decision, Reason};
+pub use review::{Duty, Owner, review};
 
 use crate::takeover::Obstacle;
 use katakv_core::Sound;
@@ -55,7 +57,7 @@ pub trait ReplicaRules {
         condition.halt == Some(Halt::HasPassed)
     }
 
-    /// Whether a leader keeps its partition, transfers it, or makes way for an election. The caller asks after every batch of inputs.
+    /// Whether a leader keeps its partition, transfers it, or makes way for an election.
     fn hand_over(&self, leader: &Leader) -> Decision {
         hand_over::decide(leader)
     }

@@ -13,6 +13,7 @@
 //! | `banner`, `view`, `state_panel` | how a state is shown |
 //! | `futures` | a mutant's path beside that of the correct protocol |
 //! | `story`, `stories.toml` | a counterexample in three plain sentences, and the meanings of our own words |
+//! | `lanes` | a path of one of the serving models, as a table in the same frame |
 //! | `listed` | which properties are listed by name |
 //! | `sandbox/` | games of high-level actions, the lessons, and "Run on to the harm" |
 //! | `search` | the searches that the page asks for |
@@ -30,6 +31,8 @@ mod guarantee;
 #[cfg(not(target_family = "wasm"))]
 mod http;
 mod json_size;
+#[cfg(not(target_family = "wasm"))]
+pub mod lanes;
 mod listed;
 mod sandbox;
 mod search;

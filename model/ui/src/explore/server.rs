@@ -36,6 +36,7 @@ const ADDITIONS: &str = concat!(
     include_str!("../diagram/figure/figure.css"),
     include_str!("page/page.css"),
     include_str!("page/guarantees.css"),
+    include_str!("page/lanes.css"),
     include_str!("page/sandbox.css"),
     "</style>",
     include_str!("page/page.html"),
@@ -51,8 +52,6 @@ const ADDITIONS: &str = concat!(
 
 /// What the server adds to Stateright's page.
 pub enum Page {
-    /// Nothing, for a model that has no pictures of its own.
-    Plain,
     /// The stage, which shows the model's own pictures.
     Pictures,
     /// The stage, and the [`Explorer`] that answers questions. The flag stops the search of the model.
@@ -103,10 +102,9 @@ impl<F: FnOnce(&str)> Server<F> {
         M::Action: Debug + Send + Sync + Clone + PartialEq,
         M::State: Debug + Hash + Send + Sync + Clone + PartialEq,
     {
-        let (additions, ours) = match page {
-            Page::Plain => ("", None),
-            Page::Pictures => (ADDITIONS, None),
-            Page::Protocol(explorer, stop_flag) => (ADDITIONS, Some((explorer, stop_flag))),
+        let ours = match page {
+            Page::Pictures => None,
+            Page::Protocol(explorer, stop_flag) => Some((explorer, stop_flag)),
         };
         let Server {
             port,
@@ -127,7 +125,7 @@ impl<F: FnOnce(&str)> Server<F> {
             }
             thread::sleep(Duration::from_millis(5));
         }
-        let files = Arc::new(page_files(stateright, additions).map_err(no_port)?);
+        let files = Arc::new(page_files(stateright).map_err(no_port)?);
         ready(&format!(
             "http://{}/{address}",
             server.local_addr().map_err(no_port)?
@@ -198,7 +196,7 @@ fn ask(stateright: SocketAddr, method: &str, url: &str) -> io::Result<(String, S
 ///
 /// Stateright prefers the files in `./ui` to its own. If that folder exists, the process leaves its working folder
 /// for these four requests.
-fn page_files(stateright: SocketAddr, additions: &str) -> io::Result<HashMap<&'static str, String>> {
+fn page_files(stateright: SocketAddr) -> io::Result<HashMap<&'static str, String>> {
     let home = env::current_dir().ok().filter(|home| home.join("ui").exists());
     let mut parents = home.iter().flat_map(|home| home.ancestors());
     parents
@@ -210,7 +208,7 @@ fn page_files(stateright: SocketAddr, additions: &str) -> io::Result<HashMap<&'s
     home.map(env::set_current_dir).transpose()?;
     let mut files: HashMap<_, _> = io::Result::from_iter(files)?;
     files.entry("/").and_modify(|page| {
-        let scripts = [additions, STATERIGHTS_SCRIPT].concat();
+        let scripts = [ADDITIONS, STATERIGHTS_SCRIPT].concat();
         *page = page
             .replacen("lang=\"en_US\"", "lang=\"en\"", 1)
             .replacen(STATERIGHTS_SCRIPT, &scripts, 1);

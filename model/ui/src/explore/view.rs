@@ -56,6 +56,11 @@ impl View<'_> {
 
     pub(super) fn markup(&self, steps: &TraceSteps, parts: &Parts, sight: &Sight<'_>) -> String {
         let [picture, heads] = diagram::compact(steps, sight);
+        self.frame(parts, [&heads, &picture, &state_panel::of(steps, sight.now)])
+    }
+
+    /// The frame around the markup of a timeline and of the whole state.
+    pub(super) fn frame(&self, parts: &Parts, [heads, picture, state]: [&str; 3]) -> String {
         format!(
             include_str!("view.html"),
             fair = escape(&serde_json::json!(parts.fair).to_string()),
@@ -68,7 +73,7 @@ impl View<'_> {
             below = parts.below,
             heads = heads,
             picture = picture,
-            state = state_panel::of(steps, sight.now),
+            state = state,
             background = escape(self.background),
             kept = escape(self.kept),
             file = escape(self.file),

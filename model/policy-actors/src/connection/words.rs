@@ -1,0 +1,177 @@
+//! The model's states and violations in words.
+
+use super::application::Finished;
+use super::properties::*;
+use super::vocabulary::{Answer, Call, Command, Msg, Seen};
+use super::{APPLICATION, Choice, PARTITION, PORT, Process, State};
+use crate::tour::{Note, Promise, Told};
+use stateright::actor::{ActorModel, ActorModelAction};
+
+pub(crate) const PROMISES: &[Promise] = &[
+    Promise {
+        name: READS_ITS_WRITES,
+        says: "A read includes the earlier writes on its connection. A write that is not committed yet counts for its own key \
+               and its own user.",
+        notice: "A client writes, reads on the same connection, and gets a state from before its write.",
+    },
+    Promise {
+        name: MONOTONIC,
+        says: "A read on a connection never returns an older state than an earlier read has.",
+        notice: "A client sees the data go back in time.",
+    },
+    Promise {
+        name: NO_LOST_UPDATE,
+        says: "If EXEC succeeds, it replaces the very value that was read after WATCH.",
+        notice: "A transaction overwrites a value that its client has never seen.",
+    },
+    Promise {
+        name: LOSS_IS_REPORTED,
+        says: "A user gets a value only once each write in that user's session is committed, or was reported as lost.",
+        notice: "A failover can drop an acknowledged write, and its user gets values as if nothing had happened.",
+    },
+    Promise {
+        name: WRITE_FINDS_LOSS,
+        says: "If a failover drops a user's write, that user's second write afterwards fails with LOST at the latest.",
+        notice: "A user who only writes never learns that an acknowledged write is gone.",
+    },
+    Promise {
+        name: OWN_LOSS,
+        says: "Only the writer gets LOST for a write. WAIT speaks for all users of the connection since its last RESET.",
+        notice: "A user gets an error about somebody else's write.",
+    },
+    Promise {
+        name: WAIT_COVERS,
+        says: "WAIT counts a follower only if each write before it is committed, or was reported as lost.",
+        notice: "A client takes a write for replicated that a failover can drop, or has dropped.",
+    },
+];
+
+impl Told for ActorModel<Process> {
+    const PROMISES: &[Promise] = PROMISES;
+
+    fn choice(action: &Self::Action) -> Option<String> {
+        let ActorModelAction::SelectRandom { random, .. } = action else {
+            return None;
+        };
+        Some(match random {
+            Choice::Send(pipeline) => {
+                let calls = Vec::from_iter(pipeline.calls.iter().map(|call| with_level(format!("{call:?}"))));
+                let reads = if pipeline.reads_at_leader {
+                    ", with reads at the leader"
+                } else {
+                    ""
+                };
+                format!("the application sends “{}”{reads}", calls.join("; "))
+            }
+            Choice::Partition(event) => event.to_string(),
+        })
+    }
+
+    fn lanes(&self, state: &ModelState) -> Vec<String> {
+        Vec::from([APPLICATION, PORT, PARTITION].map(|lane| clauses(state, lane).join(", ")))
+    }
+
+    fn notes(&self, before: &ModelState, _: &Self::Action, after: &ModelState) -> Vec<Note> {
+        let note = |lane, text| Note {
+            lane,
+            text,
+            is_minor: false,
+        };
+        let answered = history(after)[history(before).len()..].iter();
+        let mut notes = Vec::from_iter(answered.map(|it| {
+            note(
+                APPLICATION,
+                format!("gets “{}” for {}", answer(it), named(&it.call)),
+            )
+        }));
+        for lane in [APPLICATION, PORT, PARTITION] {
+            let old = clauses(before, lane);
+            let new = clauses(after, lane).into_iter().filter(|it| !old.contains(it));
+            notes.extend(new.map(|text| note(lane, text)));
+        }
+        // Only one message is in flight at a time, and the last step has sent it.
+        notes.extend(
+            after
+                .network
+                .iter_deliverable()
+                .filter_map(|sent| match sent.msg {
+                    Msg::Pipeline(..) => None,
+                    Msg::Request(request) => Some(note(
+                        PORT,
+                        format!("asks “{}”", request.to_string().replace("{k}", "")),
+                    )),
+                    Msg::Reply(reply) => Some(note(PARTITION, format!("replies “{reply}”"))),
+                    Msg::Answers(answers, _) => {
+                        let tokens = answers.iter().filter_map(|(_, token)| *token).next_back();
+                        let token = String::from_iter(tokens.map(|it| format!(", and the token {it:?}")));
+                        Some(Note {
+                            is_minor: true,
+                            ..note(PORT, format!("returns {:?}{token}", sent.msg))
+                        })
+                    }
+                }),
+        );
+        notes
+    }
+
+    fn why(&self, property: &str, state: &ModelState) -> String {
+        let fate = |write: &Finished| match write.at().is_some_and(|at| partition(state).is_lost(at)) {
+            true => "is lost, and nobody was told",
+            false => "is not committed",
+        };
+        let (breach, verb) = match property {
+            READS_ITS_WRITES => (missed_write(state), "misses"),
+            MONOTONIC => (older_read(state), "is older than"),
+            NO_LOST_UPDATE => (lost_update(state), "replaces another value than that of"),
+            LOSS_IS_REPORTED => (hidden_loss(state), ""),
+            WRITE_FINDS_LOSS => (passed_loss(state), ""),
+            WAIT_COVERS => (uncovered_write(state), ""),
+            _ => {
+                let failed = String::from_iter(foreign_loss(state).map(quoted));
+                return format!("{failed} reports the loss of somebody else's write");
+            }
+        };
+        String::from_iter(breach.map(|(earlier, later)| match verb {
+            "" => format!(
+                "{} succeeds, although {} {}",
+                quoted(later),
+                quoted(earlier),
+                fate(earlier)
+            ),
+            _ => format!("{} {verb} {}, which came first", quoted(later), quoted(earlier)),
+        }))
+    }
+}
+
+/// The state of an actor.
+fn clauses(state: &ModelState, lane: usize) -> Vec<String> {
+    match &*state.actor_states[lane] {
+        State::Application(it) => vec![format!("has {:?} in Ann's token", Seen::of(it.token))],
+        State::Port(port) => port.memory().into(),
+        State::Partition(partition) => vec![partition.to_string()],
+    }
+}
+
+fn answer(Finished { call, answer, .. }: &Finished) -> String {
+    match (answer, call.command) {
+        (Answer::Done(at, None), Command::Set(_) | Command::Exec) => format!("written at {at}"),
+        (Answer::Done(at, None), Command::Watch) => format!("watched as of {at}"),
+        (Answer::Done(at, None), _) => format!("no value, as of {at}"),
+        (Answer::Done(at, Some(value)), _) => format!("{value}, as of {at}"),
+        (Answer::Followers(count), _) => format!("{count} followers"),
+        _ => format!("{answer:?}"),
+    }
+}
+
+fn quoted(finished: &Finished) -> String {
+    format!("{} (“{}”)", named(&finished.call), answer(finished))
+}
+
+fn named(Call { who, command, .. }: &Call) -> String {
+    with_level(format!("{who:?}'s {command:?}"))
+}
+
+/// The names of generated tests have the short form of a command.
+fn with_level(command: String) -> String {
+    command.replace("SET a at ", "SET a at level ")
+}

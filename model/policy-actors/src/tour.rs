@@ -1,0 +1,308 @@
+//! A model's paths as people read them, in the terminal and in the Explorer.
+//!
+//! Most steps of an actor model only deliver a message. So a *stride* is one choice, such as a fault, with all the steps that
+//! follow it up to the next choice. A stride takes only steps within the model's boundary.
+
+use stateright::{Expectation, Model};
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+use std::sync::{Arc, LazyLock};
+
+/// A stride has at most so many notes beside its mistake. Wrong rules may cause hundreds of elections.
+const NOTES_MAX: usize = 16;
+
+/// A property that must be true in every state, in plain words.
+pub struct Promise {
+    /// The property's name.
+    pub name: &'static str,
+    /// What is promised.
+    pub says: &'static str,
+    /// What a client would notice of a violation.
+    pub notice: &'static str,
+}
+
+/// Something that an actor does, or its new state.
+#[derive(Clone, PartialEq)]
+pub struct Note {
+    /// The actor's place among the lanes.
+    pub lane: usize,
+    /// The words, without a subject.
+    pub text: String,
+    /// Whether the note is left out unless it is a mistake.
+    pub(crate) is_minor: bool,
+}
+
+/// A state between two strides.
+pub struct Stop {
+    /// The state of each actor.
+    pub lanes: Vec<String>,
+    /// The promise that this state breaks, and how.
+    pub violation: Option<(&'static Promise, String)>,
+    /// The strides from here. On a counterexample, its next stride comes first.
+    pub next: LazyLock<Vec<Stride>, Box<dyn FnOnce() -> Vec<Stride> + Send>>,
+}
+
+/// A choice, and what follows from it.
+pub struct Stride {
+    /// The choice.
+    pub event: String,
+    /// What the actors do, in order.
+    pub notes: Vec<Note>,
+    /// Set in the stride in which a mutant first differs from the correct rules.
+    pub mistake: Option<Mistake>,
+    /// Where the stride ends.
+    pub to: Arc<Stop>,
+    is_passage_of_time: bool,
+}
+
+/// What one step does under a mutant's rules, and under the correct ones.
+pub struct Mistake {
+    /// The actor that makes the mistake.
+    pub lane: usize,
+    /// What only the mutant does.
+    pub wrong: Vec<String>,
+    /// What only the correct rules do.
+    pub correct: Vec<String>,
+}
+
+/// A model that can put its paths into words.
+pub(crate) trait Told:
+    Model<State: Clone + Send, Action: Clone + PartialEq + Send> + Send + Sync + 'static
+{
+    const PROMISES: &[Promise];
+
+    /// The words for `action`, if it is a choice.
+    fn choice(action: &Self::Action) -> Option<String>;
+
+    fn is_passage_of_time(_choice: &Self::Action) -> bool {
+        false
+    }
+
+    fn lanes(&self, state: &Self::State) -> Vec<String>;
+
+    fn notes(&self, before: &Self::State, action: &Self::Action, after: &Self::State) -> Vec<Note>;
+
+    /// How `state` violates `property`, as a clause.
+    fn why(&self, property: &str, state: &Self::State) -> String;
+}
+
+/// The first stop of `model`, from which `guide` is the first path. `sound` is the correct model, if this one is a mutant.
+/// Of several violated properties, a stop names the `preferred` one.
+pub(crate) fn start<M: Told>(
+    model: M,
+    sound: Option<M>,
+    guide: &[M::Action],
+    preferred: &'static str,
+) -> Arc<Stop> {
+    let state = settle(&model, model.init_states().remove(0), &mut Vec::new());
+    let strides = guide.chunk_by(|_, next| M::choice(next).is_none());
+    let tour = Tour {
+        model: Arc::new(model),
+        sound: sound.map(Arc::new),
+        guide: Vec::from_iter(
+            strides
+                .filter(|it| M::choice(&it[0]).is_some())
+                .map(<[_]>::to_vec),
+        ),
+        preferred,
+    };
+    tour.stop(state)
+}
+
+/// Goes on from `state` with the first step that is no choice, for as long as there is one and no property is violated.
+pub(crate) fn settle<M: Told>(model: &M, mut state: M::State, taken: &mut Vec<M::Action>) -> M::State {
+    while violated(model, &state).is_empty() {
+        let mut steps = model.next_steps(&state).into_iter();
+        let Some((action, next)) =
+            steps.find(|(it, next)| M::choice(it).is_none() && model.within_boundary(next))
+        else {
+            break;
+        };
+        taken.push(action);
+        state = next;
+    }
+    state
+}
+
+fn violated<M: Model>(model: &M, state: &M::State) -> Vec<&'static str> {
+    let always = model
+        .properties()
+        .into_iter()
+        .filter(|it| it.expectation == Expectation::Always);
+    always
+        .filter(|it| !(it.condition)(model, state))
+        .map(|it| it.name)
+        .collect()
+}
+
+struct Tour<M: Model> {
+    model: Arc<M>,
+    /// `None` after the first mistake: from there on, the correct rules might never have reached the state.
+    sound: Option<Arc<M>>,
+    /// The remaining strides of the counterexample, while the tour follows it.
+    guide: Vec<Vec<M::Action>>,
+    preferred: &'static str,
+}
+
+impl<M: Told> Tour<M> {
+    fn stop(self, state: M::State) -> Arc<Stop> {
+        let violated = violated(&*self.model, &state);
+        let broken = M::PROMISES.iter().filter(|it| violated.contains(&it.name));
+        let promise = broken.min_by_key(|it| it.name != self.preferred);
+        Arc::new(Stop {
+            lanes: self.model.lanes(&state),
+            violation: promise.map(|it| (it, self.model.why(it.name, &state))),
+            next: LazyLock::new(Box::new(move || self.strides(&state, promise.is_some()))),
+        })
+    }
+
+    fn strides(&self, state: &M::State, is_violated: bool) -> Vec<Stride> {
+        let guided = self.guide.split_first();
+        let mut strides = Vec::from_iter(guided.map(|(first, rest)| self.stride(state, first, rest)));
+        for (choice, next) in self.model.next_steps(state).into_iter().filter(|_| !is_violated) {
+            let is_other = guided.is_none_or(|(first, _)| first[0] != choice);
+            if is_other && M::choice(&choice).is_some() && self.model.within_boundary(&next) {
+                let mut actions = vec![choice];
+                settle(&*self.model, next, &mut actions);
+                strides.push(self.stride(state, &actions, &[]));
+            }
+        }
+        strides
+    }
+
+    fn stride(&self, from: &M::State, actions: &[M::Action], guide: &[Vec<M::Action>]) -> Stride {
+        let (mut state, mut notes, mut mistake) = (from.clone(), Vec::new(), None);
+        for action in actions {
+            let take = |model: &M| {
+                let next = model
+                    .next_state(&state, action.clone())
+                    .unwrap_or_else(|| state.clone());
+                (model.notes(&state, action, &next), next)
+            };
+            let (own, next) = take(&self.model);
+            let mut wrong = Vec::new();
+            if let (Some(sound), None) = (&self.sound, &mistake) {
+                mistake = Mistake::between(&own, &take(sound).0);
+                wrong.extend(mistake.iter().flat_map(|it| it.wrong.clone()));
+            }
+            let has_room = notes.len() < NOTES_MAX;
+            notes.extend(
+                own.into_iter()
+                    .filter(|it| has_room && !it.is_minor || wrong.contains(&it.text)),
+            );
+            state = next;
+        }
+        let rest = Tour {
+            model: Arc::clone(&self.model),
+            sound: self.sound.clone().filter(|_| mistake.is_none()),
+            guide: guide.to_vec(),
+            preferred: self.preferred,
+        };
+        Stride {
+            event: M::choice(&actions[0]).unwrap_or_default(),
+            notes,
+            mistake,
+            to: rest.stop(state),
+            is_passage_of_time: M::is_passage_of_time(&actions[0]),
+        }
+    }
+}
+
+impl Mistake {
+    fn between(own: &[Note], sound: &[Note]) -> Option<Mistake> {
+        let only = |one: &[Note], other: &[Note]| {
+            Vec::from_iter(one.iter().filter(|it| !other.contains(it)).cloned())
+        };
+        let (wrong, correct) = (only(own, sound), only(sound, own));
+        let lane = wrong.iter().chain(&correct).next()?.lane;
+        let [wrong, correct] = [wrong, correct].map(|notes| notes.into_iter().map(|it| it.text).collect());
+        Some(Mistake { lane, wrong, correct })
+    }
+
+    /// What the correct rules do instead.
+    pub fn instead(&self) -> String {
+        match &self.correct[..] {
+            [] => "does not".to_owned(),
+            correct => correct.join("; "),
+        }
+    }
+}
+
+impl Stop {
+    /// The strides that these `choices` select, each by its place in [`Stop::next`].
+    pub fn follow(&self, choices: impl IntoIterator<Item = usize>) -> Vec<&Stride> {
+        let strides = choices.into_iter().scan(self, |stop, choice| {
+            let stride = stop.next.get(choice)?;
+            *stop = &stride.to;
+            Some(stride)
+        });
+        strides.collect()
+    }
+}
+
+/// A part of a path.
+pub enum Part<'a> {
+    /// The stride with this number, counted from 1.
+    Stride(usize, &'a Stride),
+    /// Strides that show nothing new, and a clause that sums them up.
+    Summary(RangeInclusive<usize>, String),
+}
+
+/// The strides of `path`. Those that have no effect, or that of an earlier one, are summed up.
+pub fn parts<'a>(path: &[&'a Stride]) -> Vec<Part<'a>> {
+    // The first stride with the same notes.
+    let original = |stride: &Stride| {
+        path.iter()
+            .position(|it| it.notes == stride.notes)
+            .unwrap_or_default()
+            + 1
+    };
+    let is_old = |(number, stride): &(usize, &Stride)| {
+        stride.mistake.is_none()
+            && stride.is_passage_of_time
+            && (stride.notes.is_empty() || original(stride) < *number)
+    };
+    let numbered = Vec::from_iter((1..).zip(path.iter().copied()));
+    let groups = numbered.chunk_by(|one, next| is_old(one) && is_old(next));
+    let part = |group: &[(usize, &'a Stride)]| {
+        let &[(first, _), .., (last, _)] = group else {
+            return Part::Stride(group[0].0, group[0].1);
+        };
+        let repeats = group.iter().filter(|(_, stride)| !stride.notes.is_empty());
+        let repeated = BTreeSet::from_iter(repeats.map(|(_, stride)| original(stride)));
+        let steps = Vec::from_iter(repeated.iter().map(|number| format!("step {number}")));
+        let what = match repeated.len() {
+            0 => "nothing changes".to_owned(),
+            _ => format!("the same happens again as in {}", steps.join(" and ")),
+        };
+        Part::Summary(first..=last, format!("time passes, and {what}"))
+    };
+    groups.map(part).collect()
+}
+
+/// A path as text. `names` are those of the lanes.
+pub fn text(names: &[&str], path: &[&Stride]) -> String {
+    let mut text = String::new();
+    for part in parts(path) {
+        let (number, stride) = match part {
+            Part::Stride(number, stride) => (number, stride),
+            Part::Summary(steps, clause) => {
+                text += &format!("{:>4}. to {}. {clause}\n", steps.start(), steps.end());
+                continue;
+            }
+        };
+        text += &format!("{number:>4}. {}\n", stride.event);
+        text.extend(
+            stride
+                .notes
+                .iter()
+                .map(|note| format!("        {} {}\n", names[note.lane], note.text)),
+        );
+        if let Some(mistake) = &stride.mistake {
+            let (name, instead) = (names[mistake.lane], mistake.instead());
+            let wrong = mistake.wrong.last().map_or("does nothing", String::as_str);
+            text += &format!("      The mistake: {name} {wrong}. Under the correct rules, it {instead}.\n");
+        }
+    }
+    text
+}
