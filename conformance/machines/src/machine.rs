@@ -254,6 +254,11 @@ impl Machine {
         self.0.state.lock().disk.aim = Aim::None;
     }
 
+    /// Lets the next read of the tables find one that has valid blocks under a wrong checksum, as a verification would.
+    pub fn find_stale_table(&self) {
+        self.0.state.lock().disk.finds_stale_table = true;
+    }
+
     /// Whether an aimed error or a failed read has hit its last process.
     pub fn has_refused_call(&self) -> bool {
         self.0.state.lock().disk.has_refused_call

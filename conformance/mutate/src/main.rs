@@ -31,9 +31,10 @@ fn main() -> ExitCode {
     let args = Args::parse();
     exit_code(run(args.command).and_then(|(name, part, json)| {
         let cases = [part.case(name)];
-        let holds = part.print(json);
+        let verdict = part.verdict();
+        part.print(json);
         junit::write(args.junit.as_deref(), name, &cases).map_err(anyhow::Error::msg)?;
-        Ok(holds)
+        Ok(verdict)
     }))
 }
 

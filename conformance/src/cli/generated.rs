@@ -1,12 +1,13 @@
 //! `generate --guarantee` and `replay --generated`: the named tests of the guarantees.
 
+use super::args::TraceSelection;
 use super::model::threads;
 use super::part::{Part, counted, number};
 use super::replay::{DIVERGENCE_FILE, diverged};
 use super::{server_steps, servers};
 use crate::machine::{self, Trouble};
 use anyhow::{Context, bail, ensure};
-use katakv_model_actors::process::terminal::{ParallelProgress, note};
+use katakv_model_actors::process::terminal::{ParallelProgress, note, say};
 use katakv_model_actors::scopes::Guarantee;
 use katakv_model_proof::threads::side_by_side;
 use katakv_replay::generated::{Case, Test, outages};
@@ -59,7 +60,7 @@ pub fn named(guarantee: Option<&Guarantee>, filter: &str, has_all_pairs: bool) -
     } else {
         (
             "generated test",
-            "`cargo test --test traces -- --list` prints all names",
+            "`katakv-conformance replay --generated --list` prints all names",
         )
     };
     ensure!(
@@ -70,47 +71,86 @@ pub fn named(guarantee: Option<&Guarantee>, filter: &str, has_all_pairs: bool) -
     Ok(tests)
 }
 
-/// Runs `tests` until one fails, whose trace is shrunk and saved.
-pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
+/// The tests that `replay --generated` selects.
+pub fn chosen(selection: &TraceSelection) -> anyhow::Result<Vec<Test>> {
+    let filter = selection.generated.as_deref().unwrap_or_default();
+    let mut tests = named(selection.guarantee, filter, selection.all_pairs)?;
+    if selection.binary.is_some() {
+        let all = tests.len();
+        tests.retain(|test| matches!(test.case, Case::Lockstep(..) | Case::Outdated(_)));
+        let why = "need simulated machines or disks, which another program does not have";
+        ensure!(!tests.is_empty(), "the selected tests {why}. Leave out --binary");
+        if tests.len() < all {
+            note(format_args!(
+                "--binary leaves out {} of {all} tests: they {why}.",
+                all - tests.len()
+            ));
+        }
+    }
+    match selection.shard {
+        Some(shard) => shard.of(tests),
+        None => Ok(tests),
+    }
+}
+
+pub fn list(tests: &[Test], json: bool) {
+    let names = Vec::from_iter(tests.iter().map(|test| &*test.name));
+    match json {
+        true => say(format_args!("{:#}", json!({"tests": names}))),
+        false => say(names.join("\n")),
+    }
+}
+
+/// How the tests are run.
+#[derive(Clone, Copy, Default)]
+pub struct How<'a> {
+    /// The program of which each node is a process.
+    pub binary: Option<&'a Path>,
+    /// Whether the other tests run after one has failed.
+    pub keeps_going: bool,
+}
+
+/// Runs `tests`. The trace of the first that fails is shrunk and saved.
+pub fn replay(tests: &[Test], how: How<'_>, data_dir: &Path) -> anyhow::Result<Part> {
     machine::allow_open_files();
     let started = Instant::now();
     let progress = ParallelProgress::new(tests.len(), "generated tests");
     let has_failed = AtomicBool::new(false);
     let results = side_by_side(tests, threads(), |number, test| {
         progress.show(number);
-        let dir = data_dir.join(format!("generated-{number}"));
-        let result = (!has_failed.load(Ordering::Relaxed)).then(|| test.run(&dir))?;
+        let (dir, began) = (data_dir.join(format!("generated-{number}")), Instant::now());
+        let is_due = how.keeps_going || !has_failed.load(Ordering::Relaxed);
+        let result = is_due.then(|| test.run_on(how.binary, &dir))?;
         has_failed.fetch_or(result.is_err(), Ordering::Relaxed);
         if result.is_ok() {
             // A test on whole servers has no directory.
             let _ = fs::remove_dir_all(dir);
         }
-        Some((number, result))
+        Some((number, result, began.elapsed()))
     });
     progress.clear();
     let mut coverage = Coverage::default();
     let mut by_name = Value::from_iter(tests.iter().map(|test| (&test.name, json!({"holds": null}))));
-    let mut first_failure = None;
-    for (number, result) in results {
+    let (run, mut failures) = (results.len(), Vec::new());
+    for (number, result, took) in results {
         let test = &tests[number];
-        by_name[&test.name]["holds"] = json!(result.is_ok());
+        by_name[&test.name] = json!({"holds": result.is_ok(), "seconds": took.as_secs_f64()});
         match result {
             Ok(more) => coverage = coverage.merge(more),
             Err(error) => {
-                by_name[&test.name]["failure"] = json!(format!("{error:#}\n{}", how_to_repeat(test)));
-                first_failure.get_or_insert((test, error));
+                let error = format!("{error:#}");
+                by_name[&test.name]["failure"] = json!(format!("{error}\n{}", how_to_repeat(test, how)));
+                failures.push((test, error));
             }
         }
     }
-    if let Some((test, error)) = first_failure {
-        let mut part = failed(test, &error, data_dir)?;
+    if let [(test, error), ..] = &failures[..] {
+        let mut part = failed(test, error, how, data_dir)?;
+        part.text += &tally(&failures, run, tests.len());
         part.json["tests"] = by_name;
         return Ok(part);
     }
-    let on_servers = tests
-        .iter()
-        .filter(|test| matches!(test.case, Case::Servers(_) | Case::RedisPort(_)))
-        .count();
+    let on_servers = tests.iter().filter(|test| test.case.is_on_servers()).count();
     let not_followed = servers::count(tests.iter().filter_map(|test| match test.case {
         Case::Lockstep(_, obstacle) => obstacle,
         _ => None,
@@ -152,16 +192,33 @@ pub fn replay(tests: &[Test], data_dir: &Path) -> anyhow::Result<Part> {
     })
 }
 
-fn how_to_repeat(test: &Test) -> String {
+/// The first line of each failure, and how many of `all` tests have been `run`.
+fn tally(failures: &[(&Test, String)], run: usize, all: usize) -> String {
+    let mut text = "\n".to_owned();
+    for (test, error) in failures {
+        text += &format!(
+            "FAILED  {}: {}\n",
+            test.name,
+            error.lines().next().unwrap_or_default()
+        );
+    }
+    text += &format!("{} failed, {} passed", failures.len(), run - failures.len());
+    match all - run {
+        0 => text + ".\n",
+        left => text + &format!(", {left} not run. To run those too, add --keep-going.\n"),
+    }
+}
+
+fn how_to_repeat(test: &Test, how: How<'_>) -> String {
+    let binary = String::from_iter(how.binary.map(|it| format!(" --binary {}", it.display())));
     format!(
-        "To run the test again: katakv-conformance replay --generated {}",
+        "To run the test again: katakv-conformance replay --generated {}{binary}",
         test.name
     )
 }
 
-fn failed(test: &Test, error: &anyhow::Error, data_dir: &Path) -> anyhow::Result<Part> {
-    let error = format!("{error:#}");
-    if let Some(trouble) = Trouble::in_text(&error) {
+fn failed(test: &Test, error: &str, how: How<'_>, data_dir: &Path) -> anyhow::Result<Part> {
+    if let Some(trouble) = Trouble::in_text(error) {
         bail!(trouble);
     }
     let summary = format!(
@@ -170,8 +227,8 @@ fn failed(test: &Test, error: &anyhow::Error, data_dir: &Path) -> anyhow::Result
         error.lines().next().unwrap_or_default()
     );
     note(&summary);
-    let shrunk = shrink(&test.case, data_dir)?.filter(|part| part.json.get("file").is_some());
-    let (text, mut json) = shrunk.map_or((error.clone(), json!({"diverged": error})), |part| {
+    let shrunk = shrink(&test.case, how.binary, data_dir)?.filter(|part| part.json.get("file").is_some());
+    let (text, mut json) = shrunk.map_or((error.to_owned(), json!({"diverged": error})), |part| {
         (part.text, part.json)
     });
     json["test"] = json!(test.name);
@@ -180,7 +237,7 @@ fn failed(test: &Test, error: &anyhow::Error, data_dir: &Path) -> anyhow::Result
             "{} FAILS.\n{}\n{}\n",
             test.name,
             text.trim_end(),
-            how_to_repeat(test)
+            how_to_repeat(test, how)
         ),
         summary,
         holds: false,
@@ -190,16 +247,16 @@ fn failed(test: &Test, error: &anyhow::Error, data_dir: &Path) -> anyhow::Result
 }
 
 /// Replays a failing case again, as `replay` does, which shrinks and saves a divergence.
-fn shrink(case: &Case, data_dir: &Path) -> anyhow::Result<Option<Part>> {
+fn shrink(case: &Case, binary: Option<&Path>, data_dir: &Path) -> anyhow::Result<Option<Part>> {
     let file = Path::new(DIVERGENCE_FILE);
     let schedule = match case {
-        Case::Outdated(_) | Case::RedisPort(_) => return Ok(None),
+        Case::Outdated(_) | Case::RedisPort(_) | Case::Drill(_) => return Ok(None),
         Case::Servers(trace) => return servers::replay(slice::from_ref(trace), file).map(Some),
         Case::ServerSteps(schedule) => schedule.clone(),
         Case::Lockstep(trace, _) => {
             let traces = slice::from_ref(trace);
-            if let Err(divergence) = harness::replay(traces, data_dir, 1, |_| {}) {
-                return diverged(None, traces, &divergence, data_dir, "").map(Some);
+            if let Err(divergence) = harness::replay_on(binary, traces, data_dir, 1, |_| {}) {
+                return diverged(binary, traces, &divergence, data_dir, "").map(Some);
             }
             Schedule::of(trace.clone())?
         }

@@ -12,6 +12,7 @@ use katakv_model_search::watchdog;
 use katakv_model_ui::report::Report;
 use katakv_model_ui::{guarantee as show, json, outcomes, table};
 use serde_json::json;
+use std::slice;
 
 /// What the main job leaves out of each guarantee.
 pub const LEFT_OUT: &str = "the replay of all other transitions";
@@ -74,13 +75,14 @@ pub fn check(
     let worst = safety.verdict().max(worst_of(&live)).max(of_serving);
     let serving_violates = |liveness| serving.is_some_and(|it| it.violates(liveness));
     let all_states = states + serving.map_or(0, |it| it.outcome.states);
+    let is_violated = safety.violated().is_some() || serving_violates(false);
+    let is_unproved = !is_violated && safety.departure().is_some();
     let verdicts = Verdicts {
         name: guarantee.name,
-        safety: cell(
-            safety.verdict().max(of_serving),
-            safety.violated().is_some() || serving_violates(false),
-            &number(all_states),
-        ),
+        safety: match safety.verdict().max(of_serving) {
+            _ if is_unproved => "LEAVES THE PROOF".to_owned(),
+            verdict => cell(verdict, is_violated, &number(all_states)),
+        },
         liveness: match serving_violates(true) {
             true => cell(Verdict::Fails, true, ""),
             false => cell(
@@ -101,7 +103,7 @@ pub fn check(
     json["serving"] = json!(serving.map(Searched::json));
     json["replay"] = replayed.json;
     let of_serving = |words: fn(&Searched) -> String| serving.map(words).unwrap_or_default();
-    let path = safety.violated().and_then(model::path).unwrap_or_default();
+    let path = path_of(&safety);
     let part = Part {
         text: show::text(&safety)
             + &path
@@ -129,8 +131,20 @@ pub fn check(
     )
 }
 
+/// The path on which the guarantee is violated, or else one that leaves the proof, or one that misses a witness.
+fn path_of(safety: &GuaranteeReport<'_>) -> String {
+    let scope = safety.violated().or(safety.departure().map(|(scope, _)| scope));
+    let miss = || {
+        safety
+            .scopes
+            .iter()
+            .find_map(|it| model::miss(slice::from_ref(it)))
+    };
+    scope.and_then(model::path).or_else(miss).unwrap_or_default()
+}
+
 /// The command `check`: the safety of the chosen scopes, and the verdict on each guarantee among them.
-pub fn check_selection(selection: &Selection, report: &mut Report, verbose: bool) -> Part {
+pub fn check_selection(selection: &Selection, report: &mut Report, verbose: bool) -> (Part, Verdict) {
     let is_brief = selection.has_only_guarantees();
     let mut part = model::check(
         &selection.scopes,
@@ -138,23 +152,21 @@ pub fn check_selection(selection: &Selection, report: &mut Report, verbose: bool
         verbose && !is_brief,
         table::short_summary,
     );
-    if is_brief {
-        part.text = report.checked.iter().find_map(model::path).unwrap_or_default();
-    }
     let judge = |guarantee: &&'static Guarantee| {
         GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Sound)
     };
     let guarantees = Vec::from_iter(selection.guarantees.iter().map(judge));
+    if is_brief {
+        part.text = guarantees.iter().map(path_of).collect();
+    }
     part.text
         .insert_str(0, &Vec::from_iter(guarantees.iter().map(show::text)).join("\n"));
     part.json["guarantees"] = guarantees.iter().map(show::json).collect();
     let of_scopes = report.checked.iter().map(|scope| scope.verdict());
-    let worst = of_scopes
-        .chain(guarantees.iter().map(GuaranteeReport::verdict))
-        .fold(Verdict::Holds, Ord::max);
+    let worst = Verdict::worst(of_scopes.chain(guarantees.iter().map(GuaranteeReport::verdict)));
     part.json["verdict"] = json::verdict_text(worst).into();
     part.holds = worst == Verdict::Holds;
-    part
+    (part, worst)
 }
 
 #[cfg(test)]
@@ -175,7 +187,7 @@ mod tests {
         };
         let data_dir = katakv_simulation::data_dir::temporary_in_memory().unwrap();
         let tests = generated::named(Some(&guarantee), "a read passes a stale follower", false).unwrap();
-        let replayed = || generated::replay(&tests, data_dir.path()).unwrap();
+        let replayed = || generated::replay(&tests, generated::How::default(), data_dir.path()).unwrap();
         let report = &mut Report::default();
         let (mut part, verdicts) = check(&guarantee, None, replayed(), report);
         assert!(verdicts.safety.starts_with("holds in ") && verdicts.liveness.starts_with("holds in "));

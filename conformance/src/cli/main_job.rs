@@ -59,7 +59,11 @@ impl Runner {
         };
         let mut row = Verdicts::unknown(guarantee.name);
         self.run(task, |report| {
-            let replayed = generated::replay(&katakv_replay::generated::of(guarantee), data_dir)?;
+            let replayed = generated::replay(
+                &katakv_replay::generated::of(guarantee),
+                generated::How::default(),
+                data_dir,
+            )?;
             let (part, verdicts) =
                 guarantee::check(guarantee, serving::search(guarantee).as_ref(), replayed, report);
             row = verdicts;
@@ -73,7 +77,16 @@ impl Runner {
     fn searches(&mut self) {
         let checks = "Membership changes end: once the faults stop, the replacement of a replica is finished \
                       or undone. Their safety is checked by `check`, `mix` and `prove`.";
-        self.run(Task::exhaustive("moves", checks), |_| Ok(model::moves_end()));
+        self.run(Task::exhaustive("moves", checks), |_| {
+            Ok(model::other_liveness("a move ends", "membership changes end"))
+        });
+
+        let checks = "A restarted replica asks its peers what it had promised, and then votes and acknowledges \
+                      again, even if its first questions are lost.";
+        self.run(Task::exhaustive("restarts", checks), |_| {
+            let name = "a restarted replica counts again";
+            Ok(model::other_liveness(name, name))
+        });
 
         let JobFlags { all, verbose, .. } = self.flags;
         let checked = checked_scopes(all);

@@ -46,7 +46,7 @@ use args::{Args, Command};
 use clap::{CommandFactory, FromArgMatches};
 use katakv_model_actors::process::terminal::{note, say};
 use katakv_model_actors::scopes;
-use katakv_model_search::check::Verdict;
+use katakv_model_search::check::{self, Verdict};
 use katakv_model_ui::help;
 use katakv_model_ui::junit::{self, Case};
 use katakv_model_ui::report::Report;
@@ -64,26 +64,25 @@ pub fn main() -> ExitCode {
     let name = matches.subcommand_name().unwrap_or("main job");
     // Whatever ends a check early, the reader of the file must not find an earlier success there.
     let failed = |error: &anyhow::Error| {
-        let (name, verdict, text) = (name.to_owned(), Verdict::Fails, format!("{error:#}"));
+        let case = Case::new(name, Verdict::Fails, format!("{error:#}"));
         // The error may be that this very file cannot be written.
-        if let Err(problem) = junit::write(junit, &name.clone(), &[Case { name, verdict, text }])
+        if let Err(problem) = junit::write(junit, name, &[case])
             && problem != error.to_string()
         {
             note(problem);
         }
     };
     let result = match args.command {
-        None => main_job::run(args.job, None, None, junit),
+        None => main_job::run(args.job, None, None, junit).map(Verdict::of),
         Some(command) => run(command, name, junit),
     };
     exit_code(result.inspect_err(failed))
 }
 
-/// `result` says whether everything holds. An error is printed.
-pub fn exit_code(result: anyhow::Result<bool>) -> ExitCode {
+/// An error is printed.
+pub fn exit_code(result: anyhow::Result<Verdict>) -> ExitCode {
     match result {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
+        Ok(verdict) => check::exit_code([verdict]),
         Err(error) => {
             note(format_args!("katakv-conformance: {error:#}"));
             if error.is::<katakv_blackbox::promises::UsageError>() {
@@ -95,9 +94,10 @@ pub fn exit_code(result: anyhow::Result<bool>) -> ExitCode {
     }
 }
 
-/// Returns whether everything holds.
-fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<bool> {
+fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<Verdict> {
     let report = &mut Report::default();
+    // Only a search can end undecided. Every other check passes or fails.
+    let mut of_search = None;
     let (part, json) = match command {
         Command::Report {
             directory,
@@ -106,14 +106,18 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
         } => {
             // Read first: everything else takes minutes.
             let matrix = matrix.map(|file| Matrix::read(&file)).transpose()?;
-            return main_job::run(job, Some(&directory), matrix.as_ref(), junit);
+            return main_job::run(job, Some(&directory), matrix.as_ref(), junit).map(Verdict::of);
         }
-        Command::Node { json } => return serde_json::from_str::<NodeProcess>(&json)?.run().map(|()| true),
+        Command::Node { json } => {
+            return serde_json::from_str::<NodeProcess>(&json)?
+                .run()
+                .map(|()| Verdict::Holds);
+        }
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Args::command(), "katakv-conformance", &mut script);
             say(String::from_utf8_lossy(&script).trim_end());
-            return Ok(true);
+            return Ok(Verdict::Holds);
         }
         Command::Layer {
             layer,
@@ -126,7 +130,7 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
                 Layer::Replay => layers::replay(&nodes, &output, &traces)?,
                 Layer::Simulation | Layer::Suite => layers::simulate(&output, seeds)?,
             }
-            return Ok(true);
+            return Ok(Verdict::Holds);
         }
         Command::Check {
             what,
@@ -137,7 +141,9 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
                 .into_iter()
                 .for_each(note);
             let selection = scopes::Selection::new(guarantee, &what)?;
-            (guarantee::check_selection(&selection, report, !json), json)
+            let (part, verdict) = guarantee::check_selection(&selection, report, !json);
+            of_search = Some(verdict);
+            (part, json)
         }
         Command::Mutants { json } => (model::mutants(&scopes::all(), report), json),
         Command::Generate {
@@ -156,6 +162,10 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
             on_disk,
             output,
         } => {
+            if selection.list {
+                generated::list(&generated::chosen(&selection)?, output.json);
+                return Ok(Verdict::Holds);
+            }
             anyhow::ensure!(
                 !selection.servers || output.data.is_none(),
                 "whole servers have simulated disks, which leave no files: use --servers without --data"
@@ -166,8 +176,10 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
             };
             (replay::replay(selection, data_dir.path(), report)?, output.json)
         }
-        Command::Test(test) => return test.run(junit),
-        Command::Replica => return katakv_blackbox::adapter::serve(stdin().lock(), stdout()).map(|()| true),
+        Command::Test(test) => return test.run(junit).map(Verdict::of),
+        Command::Replica => {
+            return katakv_blackbox::adapter::serve(stdin().lock(), stdout()).map(|()| Verdict::Holds);
+        }
         Command::Simulate { seeds, json } => (simulate::simulate(&seeds)?, json),
         Command::Validate { dir, scopes, json } => {
             let validated = recorded::validate(&dir, &scopes);
@@ -179,7 +191,7 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
             }
             (validated?, json)
         }
-        Command::Show(excerpt) => return recorded::show(excerpt).map(|()| true),
+        Command::Show(excerpt) => return recorded::show(excerpt).map(|()| Verdict::Holds),
         Command::Lifecycle { scopes, output } => {
             let data_dir = DataDir::new(output.data)?;
             (
@@ -194,18 +206,19 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<boo
                 output.json,
             )
         }
-        Command::Mutate { .. } => return wrong_code::pass_on(),
+        Command::Mutate { .. } => return wrong_code::pass_on().map(Verdict::of),
         Command::Matrix { only, shard, .. } => {
             // A mistyped name is an error before anything is built.
             wrong_code::bugs(&only, shard)?;
-            return wrong_code::pass_on();
+            return wrong_code::pass_on().map(Verdict::of);
         }
     };
     let cases = match report.checked.is_empty() {
         true => part.cases(name),
         false => junit::of_check(&report.checked),
     };
-    let holds = part.print(json);
+    let verdict = of_search.unwrap_or(part.verdict());
+    part.print(json);
     junit::write(junit, name, &cases).map_err(anyhow::Error::msg)?;
-    Ok(holds)
+    Ok(verdict)
 }

@@ -12,6 +12,7 @@ use katakv_model_search::matrix::Matrix;
 use katakv_model_search::own::Outcome;
 use katakv_model_search::verdicts::{self, PropertyVerdict};
 use katakv_model_search::{mutant_search, watchdog};
+use katakv_model_ui::nearest_miss::{self, NearestMiss};
 use katakv_model_ui::report::{PartResult, Report};
 use katakv_model_ui::{json, live_check, outcomes, table};
 use serde_json::json;
@@ -83,10 +84,16 @@ fn summary(reports: &[ScopeReport]) -> String {
     let count = |wanted| verdicts.iter().filter(|(_, verdict)| *verdict == wanted).count();
     text += &format!(" {} properties hold.", count(PropertyVerdict::Holds));
     for (name, verdict) in &verdicts {
-        if let PropertyVerdict::Violated(_) = verdict {
+        if reports.iter().any(|report| report.violated.contains(name)) {
             text += &format!(" “{name}” is {verdict}.");
         }
     }
+    text.extend(
+        reports
+            .iter()
+            .find_map(table::departure)
+            .map(|it| format!(" {it}")),
+    );
     let idle = count(PropertyVerdict::NotExercised);
     if idle > 0 {
         text += &format!(
@@ -124,26 +131,28 @@ fn refinement(reports: &[ScopeReport]) -> String {
 fn text(reports: &[ScopeReport], are_printed: bool, tables: &str) -> String {
     let failed = reports.iter().filter(|report| !are_printed && !report.passes());
     let failed: String = failed.map(|report| table::scope(report) + "\n").collect();
-    failed + tables + &String::from_iter(reports.iter().filter_map(path))
+    failed + tables + &String::from_iter(reports.iter().filter_map(path).chain(miss(reports)))
 }
 
-/// The counterexample of a scope, below a title.
+/// The path that comes nearest to a missing witness.
+pub fn miss(reports: &[ScopeReport]) -> Option<String> {
+    let NearestMiss { path, text } = nearest_miss::of(reports, None)?;
+    Some(format!("\n{text}\n\n{}", path.with_violations().ok()?))
+}
+
+/// The path of a scope that fails, below a title.
 pub fn path(report: &ScopeReport) -> Option<String> {
-    let path = report.counterexample.as_ref()?.with_violations().ok()?;
-    Some(format!("\nA path to the violation:\n{path}"))
+    let path = report.path()?.with_violations().ok()?;
+    Some(format!("\n{}\n{path}", table::path_title(report)))
 }
 
-/// Checks that every membership change eventually ends. This liveness property belongs to none of the three
-/// guarantees.
-pub fn moves_end() -> Part {
-    let live = liveness("a move ends");
+/// Checks the liveness property called `name`, which belongs to none of the three guarantees. `brief` says what it shows.
+pub fn other_liveness(name: &str, brief: &str) -> Part {
+    let live = liveness(name);
     let part = Part {
         text: outcomes::text(&live),
         summary: liveness_summary(&live),
-        brief: format!(
-            "membership changes end in every fair run ({} states)",
-            states(&live)
-        ),
+        brief: format!("{brief} in every fair run ({} states)", states(&live)),
         holds: worst_of(&live) == Verdict::Holds,
         json: json!({"eventually": outcomes::json(&live)}),
     };
@@ -164,10 +173,7 @@ pub fn liveness(name: &str) -> Vec<Outcome> {
 }
 
 pub fn worst_of(outcomes: &[Outcome]) -> Verdict {
-    outcomes
-        .iter()
-        .map(|outcome| outcome.verdict)
-        .fold(Verdict::Holds, Ord::max)
+    Verdict::worst(outcomes.iter().map(|outcome| outcome.verdict))
 }
 
 /// How many states the searches have visited.

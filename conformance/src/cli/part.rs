@@ -56,28 +56,23 @@ impl Part {
         }
     }
 
-    /// Prints the text or the JSON, and returns whether the check holds.
-    pub fn print(mut self, json: bool) -> bool {
+    pub fn verdict(&self) -> Verdict {
+        Verdict::of(self.holds)
+    }
+
+    /// Prints the text or the JSON.
+    pub fn print(mut self, json: bool) {
         if json {
             self.json["holds"] = self.holds.into();
             say(format_args!("{:#}", self.json));
         } else {
             say(self.text.trim_end());
         }
-        self.holds
     }
 
     /// The result as one test.
     pub fn case(&self, name: &str) -> Case {
-        Case {
-            name: name.to_owned(),
-            verdict: if self.holds {
-                Verdict::Holds
-            } else {
-                Verdict::Fails
-            },
-            text: format!("{}\n{}", self.summary, self.text),
-        }
+        Case::new(name, self.verdict(), format!("{}\n{}", self.summary, self.text))
     }
 
     /// One case for each generated test that the check has listed. The check itself is a case unless those tell its result.
@@ -88,12 +83,14 @@ impl Part {
             let (verdict, text) = match result["holds"].as_bool() {
                 Some(true) => (Verdict::Holds, ""),
                 Some(false) => (Verdict::Fails, result["failure"].as_str().unwrap_or_default()),
-                None => (Verdict::NotExhausted, "not run, because another test has failed"),
+                None => (
+                    Verdict::NotExhausted,
+                    "not run, because another test has failed: see --keep-going",
+                ),
             };
             Case {
-                name: name.clone(),
-                verdict,
-                text: text.to_owned(),
+                seconds: result["seconds"].as_f64(),
+                ..Case::new(name, verdict, text)
             }
         }));
         let own = self.case(name);

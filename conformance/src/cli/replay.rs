@@ -1,6 +1,7 @@
 //! `generate` and `replay`.
 
 use super::args::{REPLAYED, TraceSelection};
+use super::generated::How;
 use super::model::threads;
 use super::part::{Part, counted, next_steps, number};
 use super::{endings, generated, server_steps, servers};
@@ -49,13 +50,6 @@ pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
 
 /// Replays traces on real nodes below `data_dir`. The report gets the edges that were taken.
 pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
-    if let Some(filter) = &selection.generated {
-        let mut tests = generated::named(selection.guarantee, filter, selection.all_pairs)?;
-        if let Some(shard) = selection.shard {
-            tests = shard.of(tests)?;
-        }
-        return generated::replay(&tests, data_dir);
-    }
     let (binary, files) = (selection.binary.as_deref(), machine::allow_open_files());
     if let Some(binary) = binary {
         let name = binary.display();
@@ -66,6 +60,14 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
             "Each node is a process of {name}, version {}.",
             process.version
         ));
+    }
+    if selection.generated.is_some() {
+        let keeps_going = selection.keep_going;
+        return generated::replay(
+            &generated::chosen(&selection)?,
+            How { binary, keeps_going },
+            data_dir,
+        );
     }
     let (from_file, saved) = selection
         .traces

@@ -110,8 +110,11 @@ impl Test {
                 say(format_args!("{name:<17} {text}"));
             }
             holds &= verdict != Verdict::Fails;
+            tests.push(Case {
+                seconds: result["seconds"].as_f64(),
+                ..Case::new(name, verdict, text)
+            });
             results.push(result);
-            tests.push(Case { name, verdict, text });
         }
         self.print_json(&json!({"holds": self.export.is_none().then_some(holds), "stages": results}));
         junit::write(junit, "test", &tests).map_err(anyhow::Error::msg)?;

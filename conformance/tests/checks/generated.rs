@@ -3,6 +3,8 @@
 use super::cli::run;
 use serde_json::{Value, json};
 use std::fs;
+use std::path::Path;
+use std::process::Command;
 
 fn replay(args: &[&str], expected: i32) -> Value {
     let (code, out, err) = run(&[&["replay", "--json"], args].concat());
@@ -90,10 +92,64 @@ fn an_outage_runs_by_its_name_and_is_a_junit_case() {
     let name = "replication::outage::clock_jump_during_flush_with_cookies::on_servers";
     replay(&["--generated", name, "--junit", junit], 0);
     let xml = fs::read_to_string(junit).unwrap();
-    assert!(
-        xml.contains(r#"tests="1" failures="0""#) && xml.contains(name),
-        "{xml}"
+    for said in [r#"tests="1" failures="0""#, "<testcase time=", name] {
+        assert!(xml.contains(said), "{xml}");
+    }
+}
+
+#[test]
+fn the_list_names_the_tests_that_would_run() {
+    let (code, out, _) = run(&["replay", "--generated", "only the fresher follower", "--list"]);
+    let ran = replay(&["--generated", "only the fresher follower"], 0);
+    let names = Vec::from_iter(ran["tests"].as_object().unwrap().keys());
+    assert_eq!(code, 0);
+    assert_eq!(Vec::from_iter(out.lines()), names);
+}
+
+#[test]
+fn another_program_takes_the_tests_of_lockstep_and_each_failure_is_reported() {
+    let katakv = Path::new(env!("CARGO_BIN_EXE_katakv-conformance")).with_file_name("katakv");
+    let binary = ["--binary", katakv.to_str().unwrap()];
+    let found = replay(
+        &[&["--generated", "only the fresher follower"], &binary[..]].concat(),
+        0,
     );
+    assert_eq!([&found["traces"], &found["on_servers"]], [1, 0], "{found}");
+    let (code, _, err) = run(&[&["replay", "--generated", "::outage::"], &binary[..]].concat());
+    assert!(code == 1 && err.contains("Leave out --binary"), "{err}");
+
+    // This program introduces itself once, and then never starts again.
+    let dir = tempfile::tempdir().unwrap();
+    let (script, mark) = (dir.path().join("once.sh"), dir.path().join("started"));
+    let text = format!("#!/bin/sh\nmkdir {mark:?} 2> /dev/null && exec {katakv:?} \"$@\"\n");
+    fs::write(dir.path().join("text"), text).unwrap();
+    // A child of another test's thread could hold a file open that this process has written, and so keep it from running.
+    let mut install = Command::new("install");
+    assert!(
+        install
+            .arg(dir.path().join("text"))
+            .arg(&script)
+            .status()
+            .unwrap()
+            .success()
+    );
+    let said = |flags: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_katakv-conformance"));
+        command.args(["replay", "--generated", "failover::branch::", "--binary"]);
+        let output = command
+            .arg(&script)
+            .args(flags)
+            .current_dir(&dir)
+            .output()
+            .unwrap();
+        fs::remove_dir(&mark).unwrap();
+        assert_eq!(output.status.code(), Some(1));
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let (stopped, whole) = (said(&[]), said(&["--keep-going"]));
+    assert!(stopped.contains(" not run. To run those too"), "{stopped}");
+    assert!(whole.ends_with(" failed, 0 passed.\n"), "{whole}");
+    assert!(whole.matches("\nFAILED  ").count() > stopped.matches("\nFAILED  ").count());
 }
 
 #[test]

@@ -28,6 +28,11 @@ pub fn of_nodes(sides: [(&MemNode, Option<Timer>); 2]) -> [String; 2] {
     lines(one.against(other), [&sides[0], &sides[1]])
 }
 
+/// The first field in which any two values differ.
+pub fn of_values(sides: [&dyn Debug; 2]) -> [String; 2] {
+    lines(Difference::of_fields(sides), sides)
+}
+
 /// Where no phrase tells the sides apart, the lines have the first field of `values` that does.
 fn lines(mut difference: Difference, values: [&dyn Debug; 2]) -> [String; 2] {
     if difference.is_empty() {

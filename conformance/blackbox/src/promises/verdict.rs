@@ -360,8 +360,7 @@ impl Verdict {
                 ),
                 Standing::NotTested(_) => (check::Verdict::NotExhausted, words),
             };
-            let name = guarantee.map_or("answers", Guarantee::name).to_owned();
-            Case { name, verdict, text }
+            Case::new(guarantee.map_or("answers", Guarantee::name), verdict, text)
         };
         let lines = match self.failures(None).next() {
             Some(_) => Standing::Broken,
@@ -371,10 +370,12 @@ impl Verdict {
             .guarantees()
             .map(|guarantee| case(Some(guarantee), self.standing(guarantee), self.words(guarantee)));
         let lines = case(None, lines, "each input has got an answer".to_owned());
-        let skipped = (!self.skipped().is_empty()).then(|| Case {
-            name: "saved steps".to_owned(),
-            verdict: check::Verdict::NotExhausted,
-            text: self.skipped().replace('\n', " "),
+        let skipped = (!self.skipped().is_empty()).then(|| {
+            Case::new(
+                "saved steps",
+                check::Verdict::NotExhausted,
+                self.skipped().replace('\n', " "),
+            )
         });
         guarantees.chain([lines]).chain(skipped).collect()
     }

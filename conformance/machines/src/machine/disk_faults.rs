@@ -2,7 +2,7 @@
 
 use crate::STEP;
 use katakv_platform::{DiskWork, Mechanism};
-use katakv_storage::disk::tree::read_error;
+use katakv_storage::disk::tree::{read_error, stale_error};
 use rand::RngExt;
 use std::io;
 use std::time::Duration;
@@ -87,6 +87,8 @@ pub(crate) struct DiskFaults {
     pub(crate) has_met_damage: bool,
     /// Whether that process has reported no damage since.
     pub(crate) hides_damage: bool,
+    /// Whether the next read of the tables finds one of them stale.
+    pub(crate) finds_stale_table: bool,
     /// Whether the next read is one for a snapshot.
     reads_snapshot: bool,
     pub(crate) has_waited_for_output: bool,
@@ -100,6 +102,7 @@ impl DiskFaults {
         power: Power::Stays,
         has_met_damage: false,
         hides_damage: false,
+        finds_stale_table: false,
         reads_snapshot: false,
         has_waited_for_output: false,
     };
@@ -183,6 +186,9 @@ impl DiskFaults {
 
     /// The same for the read of one row. `is_damaged` leaves nothing to chance.
     pub(crate) fn check_block(&mut self, is_damaged: bool, rng: &mut impl RngExt) -> io::Result<()> {
+        if std::mem::take(&mut self.finds_stale_table) {
+            return Err(stale_error(0, "store/tables/0".as_ref()));
+        }
         self.read(is_damaged, rng).map_err(|error| {
             self.has_refused_call |= error.raw_os_error().is_some();
             self.has_met_damage |= error.raw_os_error().is_none();

@@ -10,14 +10,14 @@ const FILE: &str = concat!(
 
 const UPDATE: &str = "UPDATE_GOLDENFILES=1 cargo test --workspace --lib explorer_list";
 
-/// The test's name, what it runs on, its scope, and its steps as in an address of the Explorer. Only traces of the
-/// main model have such an address.
-fn line(test: &Test) -> Option<String> {
+/// The test's name, what it runs on, its scope, and its steps as in an address of the Explorer. A test that has no trace
+/// of the main model has only its name.
+fn line(test: &Test) -> String {
     let (engine, trace) = match &test.case {
         Case::Lockstep(trace, _) => ("lockstep", trace),
         Case::ServerSteps(schedule) => ("server-steps", &schedule.trace),
         Case::Servers(on_servers) => ("servers", &on_servers.trace),
-        Case::RedisPort(_) => return None,
+        Case::RedisPort(_) | Case::Drill(_) => return format!("{}\n", test.name),
         Case::Outdated(error) => panic!("{}: {error:#}", test.name),
     };
     let system = trace.system().unwrap();
@@ -27,12 +27,12 @@ fn line(test: &Test) -> Option<String> {
         system.enabled(before, &mut enabled);
         path += &format!("/{}", enabled.iter().position(|it| it == step).unwrap());
     }
-    Some(format!("{}\t{engine}\t{}\t{path}\n", test.name, trace.scope))
+    format!("{}\t{engine}\t{}\t{path}\n", test.name, trace.scope)
 }
 
 #[test]
 fn the_explorer_has_the_name_and_the_steps_of_every_test() {
-    let expected = format!("# Written by `{UPDATE}`.\n") + &String::from_iter(all().iter().filter_map(line));
+    let expected = format!("# Written by `{UPDATE}`.\n") + &String::from_iter(all().iter().map(line));
     if env::var_os("UPDATE_GOLDENFILES").is_some() {
         fs::write(FILE, &expected).unwrap();
     }

@@ -22,13 +22,14 @@ mod walked;
 
 pub use select::select;
 
-use crate::harness::{self, Coverage};
+use crate::harness::{self, Coverage, Divergence};
 use crate::interleaved::{self, Schedule};
 use crate::servers::ServerTrace;
 use anyhow::{Context, anyhow, bail};
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_policy::connection::traces::Selection;
 use katakv_model_trace::Trace;
+use katakv_simulation::outage::Drill;
 use katakv_simulation::replay::{Obstacle, Verdict, obstacle_of_trace, replay_on_redis_port};
 use std::path::Path;
 use std::slice;
@@ -56,8 +57,16 @@ pub enum Case {
     Servers(ServerTrace),
     /// Traces of the model of a Redis connection, on a router's Redis port.
     RedisPort(Selection),
+    /// A script of faults for whole servers, which is no trace of the main model.
+    Drill(Drill),
     /// The model no longer has the test's trace.
     Outdated(anyhow::Error),
+}
+
+impl Case {
+    pub fn is_on_servers(&self) -> bool {
+        matches!(self, Case::Servers(_) | Case::RedisPort(_) | Case::Drill(_))
+    }
 }
 
 /// The tests of all guarantees.
@@ -79,6 +88,13 @@ pub fn of(guarantee: &Guarantee) -> Vec<Test> {
     }
     tests.extend(walked::tests(guarantee.name));
     tests.extend(outages::tests(guarantee.name));
+    let drills = Drill::all()
+        .into_iter()
+        .filter(|it| it.guarantee() == guarantee.name);
+    tests.extend(drills.map(|drill| Test {
+        name: name(&[guarantee.name, drill.kind(), &drill.to_string(), "on servers"]),
+        case: Case::Drill(drill),
+    }));
     if guarantee.name == "read-your-writes" {
         tests.extend(Selection::all().map(|selection| {
             let [kind, title] = selection.name();
@@ -161,6 +177,21 @@ fn cases_of(trace: Trace) -> anyhow::Result<Vec<(&'static str, Case)>> {
     Ok(cases)
 }
 
+/// The failure of a test whose nodes ran on `engine`. CI systems show only its first line, so that has the cause.
+fn diverged(engine: &str, divergence: &Divergence) -> anyhow::Error {
+    let Divergence {
+        step,
+        action,
+        mismatch,
+        ..
+    } = divergence;
+    let cause = mismatch
+        .to_string()
+        .replace("\n  model: ", ". In the model: ")
+        .replace("\n  node:  ", ". On the node: ");
+    anyhow!("{cause}\nThat is where {engine} diverges from the model, in step {step}: {action}")
+}
+
 /// A test's name, made of words.
 fn name(parts: &[&str]) -> String {
     let identifier = |part: &&str| {
@@ -186,15 +217,25 @@ impl Test {
         once::unless_passed(description, || self.replay(data_dir))
     }
 
+    /// As [`Test::run`]. With a `binary`, each node is a process of that program, and takes only the steps of the model.
+    pub fn run_on(&self, binary: Option<&Path>, data_dir: &Path) -> anyhow::Result<Coverage> {
+        let (Some(_), Case::Lockstep(trace, _)) = (binary, &self.case) else {
+            return self.run(data_dir);
+        };
+        check_script(&self.name, trace)?;
+        let replayed = harness::replay_on(binary, slice::from_ref(trace), data_dir, 1, |_| {});
+        replayed.map_err(|divergence| diverged("the program", &divergence))
+    }
+
     fn replay(&self, data_dir: &Path) -> anyhow::Result<Coverage> {
         let with_server_steps = |schedule: &Schedule| {
             interleaved::replay(0, schedule, &data_dir.join("server-steps"))
-                .context("Lockstep with server steps diverges from the model")
+                .map_err(|divergence| diverged("Lockstep with server steps", &divergence))
         };
         match &self.case {
             Case::Lockstep(trace, _) => {
                 let coverage = harness::replay(slice::from_ref(trace), data_dir, 1, |_| {})
-                    .context("Lockstep diverges from the model")?;
+                    .map_err(|divergence| diverged("Lockstep", &divergence))?;
                 with_server_steps(&Schedule::of(trace.clone())?)?;
                 return Ok(coverage);
             }
@@ -204,11 +245,14 @@ impl Test {
                 Verdict::NotFollowed(obstacle) => {
                     bail!("whole servers could not follow the trace: {obstacle}")
                 }
-                Verdict::Diverged(divergence) => bail!("whole servers diverge from the model: {divergence}"),
+                Verdict::Diverged(divergence) => bail!(
+                    "{}\nThat is on whole servers, in {}.",
+                    divergence.cause(),
+                    divergence.place()
+                ),
             },
-            Case::RedisPort(selection) => {
-                replay_on_redis_port(*selection).context("the Redis port diverges from the model")?;
-            }
+            Case::RedisPort(selection) => replay_on_redis_port(*selection)?,
+            Case::Drill(drill) => drill.run()?,
             Case::Outdated(error) => bail!("{error:#}"),
         }
         Ok(Coverage::default())

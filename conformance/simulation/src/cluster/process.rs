@@ -8,6 +8,7 @@ use crate::workload::{
 use katakv_client::client::{Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
 use katakv_core::Message;
 use katakv_machines::{DATA, Machine, STEP, TcpStream};
+use katakv_model_actors::process::text::joined;
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
 use katakv_policy::founding::Origin;
@@ -15,6 +16,7 @@ use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
 use katakv_server::server::{RedisSettings, ServeError, ServerConfig, WORKERS_MAX, serve_with};
 use katakv_wire::placement::{Layout, Nodes, Placement};
 use katakv_wire::security::SecuritySettings;
+use katakv_wire::wire::ClientReply;
 use katakv_wire::wire::greeting::{BOOTSTRAPS, Greeting, UPGRADES};
 use katakv_wire::wire::{
     Hello, Introduction, LayoutChange, NodeFrame, PartitionStatus, PeerFrame, PeerNews, frame,
@@ -271,6 +273,35 @@ pub fn invalid_message((address, to): (SocketAddr, NodeId), peer: NodeId, partit
     })
 }
 
+/// What `node` says of its replica, in a clause.
+pub fn standing(node: NodeId, replica: &PartitionStatus) -> String {
+    let role = match replica.leader {
+        _ if replica.serving => "serves".to_owned(),
+        _ if replica.recalling => "waits for its peers' answers".to_owned(),
+        Some(leader) if leader == node => "leads without serving".to_owned(),
+        Some(leader) => format!("follows {leader}"),
+        None => "knows no leader".to_owned(),
+    };
+    let learner = if replica.membership.is_voter() {
+        ""
+    } else {
+        " as a learner"
+    };
+    format!(
+        "{node} {role}{learner} in epoch {}, and has applied {} of a log up to {}",
+        replica.epoch.0, replica.applied, replica.last
+    )
+}
+
+pub fn describe_reply(reply: &ClientReply) -> String {
+    match reply {
+        ClientReply::Partition(response) => response.reply.to_string(),
+        ClientReply::Failed(error) => error.to_string(),
+        ClientReply::GoAway => "the notice that it stops".to_owned(),
+        _ => "a reply of another kind".to_owned(),
+    }
+}
+
 /// `katakv status`: writes to `problems` what the replicas say of each partition that nobody serves.
 pub fn status(target: Target, problems: Arc<Mutex<Vec<String>>>) -> Main {
     Box::pin(async move {
@@ -285,7 +316,8 @@ pub fn status(target: Target, problems: Arc<Mutex<Vec<String>>>) -> Main {
         let mut problems = problems.lock().unwrap_or_else(PoisonError::into_inner);
         for (partition, replicas) in replicas {
             if !replicas.iter().any(|(_, replica)| replica.serving) {
-                problems.push(format!("nobody serves {partition}: {replicas:#?}"));
+                let replicas = joined(replicas.iter().map(|(node, it)| standing(*node, it)), "; ");
+                problems.push(format!("nobody serves {partition}: {replicas}"));
             }
         }
         problems.extend(status.failures);

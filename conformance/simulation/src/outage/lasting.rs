@@ -42,6 +42,16 @@ enum Requests {
     Both,
 }
 
+impl Requests {
+    fn name(self) -> &'static str {
+        match self {
+            Requests::Reads => "reads",
+            Requests::Writes => "writes",
+            Requests::Both => "reads or writes",
+        }
+    }
+}
+
 /// From when on requests must be served, and how long each may take.
 #[derive(Clone, Copy)]
 struct Promise {
@@ -178,7 +188,7 @@ impl Striker {
                 let reply = finish(cluster, self.probe.ask(node, RequestBody::Read { key, seen }))?;
                 ensure!(
                     matches!(reply, Reply::Value { .. }),
-                    "a read of {seen} gets {reply:?}"
+                    "a read of {seen} gets “{reply}”"
                 );
                 let probes = self.probe.begin(async move |_, _| {
                     get(address, "/readyz").await?;
@@ -230,7 +240,8 @@ impl Striker {
                 Ok(()) => served_since = served_since.or(Some(began)),
                 Err(error) if is_promised => {
                     return Err(error.context(format!(
-                        "a majority can serve, but {requests:?} fail at {began:.2?}, and were promised from {:.2?} on",
+                        "a majority can serve, but {} fail at {began:.2?}, and were promised from {:.2?} on",
+                        requests.name(),
                         promise.from
                     )));
                 }
@@ -359,7 +370,7 @@ async fn ask_redis(server: SocketAddr, key: &str, commands: &[(&str, &str)]) -> 
     connection.write_all(encode(&pipeline).as_bytes()).await?;
     for (name, expected) in commands {
         let reply = read_lines(&mut connection).await.unwrap_or_default();
-        ensure!(reply == [*expected], "Redis's {name} gets {reply:?}");
+        ensure!(reply == [*expected], "Redis's {name} gets “{}”", reply.join(" "));
     }
     Ok(())
 }

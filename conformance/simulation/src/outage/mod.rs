@@ -7,12 +7,15 @@
 //! | `probe` | a client that makes that work due, and checks that the cluster serves and recovers |
 //! | `lasting` | keeps a fault, adds a second one, and judges meanwhile how soon clients are served |
 //! | `random` | runs an outage under the simulation's clients. `replay` has the scripted ones |
+//! | `drill/` | fixed scripts of faults on a quiet cluster, each with an oracle of its own |
 
+mod drill;
 mod lasting;
 mod probe;
 pub(crate) mod random;
 mod strike;
 
+pub use drill::Drill;
 pub(crate) use strike::Striker;
 
 use crate::plan::FaultKind;

@@ -1,14 +1,17 @@
 //! The outage's own client. It runs on the second application's machine, and has keys of its own in one partition.
 
 use crate::cluster::Cluster;
+use crate::cluster::process::{describe_reply, standing};
 use crate::workload::key_in;
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{self, Client, ClientOptions, Session};
 use katakv_core::limits::{SCAN_BYTES_MAX, SCAN_KEYS_MAX};
 use katakv_core::{
     AckLevel, Bytes, EntryId, NodeId, Op, Partition, REPLICAS, Reply, RequestBody, Scan, Transaction,
+    Versioned,
 };
 use katakv_machines::STEP;
+use katakv_model_actors::process::text::joined;
 use katakv_platform::tcp::BoxFuture;
 use katakv_wire::wire::{ClientReply, ClientRequest, Wait};
 use parking_lot::Mutex;
@@ -141,7 +144,8 @@ impl Probe {
                 .all(|(_, it)| it.counts() && it.leader == Some(all[0].0));
             ensure!(
                 all.len() == REPLICAS && all[0].1.serving && agree,
-                "{partition} has {all:?}"
+                "{partition} is not whole: {}",
+                joined(all.iter().map(|(node, it)| standing(*node, it)), "; ")
             );
             if partition == self.partition {
                 own = std::array::from_fn(|replica| all[replica].0.0.into());
@@ -187,8 +191,12 @@ impl Probe {
                 });
                 if let Some((key, found)) = due.find(|item| !others.contains(item)) {
                     let actual = others.iter().find(|it| it.0 == *key).map(|it| &it.1);
+                    let words =
+                        |it: &Versioned| format!("the version {} with {} bytes", it.version, it.value.len());
                     bail!(
-                        "n{other} has another {key} as of {other_at}\n  expected, as on n{one}: {found:?}\n  actual: {actual:?}"
+                        "n{other} has {} for {key} as of {other_at}, but n{one} has {}",
+                        actual.map_or("no value".to_owned(), words),
+                        words(found)
                     );
                 }
             }
@@ -205,7 +213,8 @@ impl Probe {
         self.begin(move |_, nodes| async move {
             match nodes.call(NodeId(node as u8), request).await {
                 Ok(ClientReply::Partition(response)) => Ok(response.reply),
-                other => bail!("n{node} answers a read with {other:?}"),
+                Ok(other) => bail!("n{node} answers a read with {}", describe_reply(&other)),
+                Err(error) => bail!("n{node} answers no read: {error}"),
             }
         })
     }

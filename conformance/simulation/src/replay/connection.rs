@@ -139,7 +139,9 @@ impl<'a> Port<'a> {
                 };
                 ensure!(
                     real.len() == model.len() && real.iter().zip(&model).all(is_same),
-                    "the port gives other answers\n  model: {model:?}\n  port:  {real:?}"
+                    "the Redis port answers “{}”, and the model “{}”",
+                    real.join(" "),
+                    model.join(" ")
                 );
             }
         }
@@ -165,7 +167,10 @@ impl<'a> Port<'a> {
         }
         let Some(place) = self.held.iter().position(|attempt| is_same(&attempt.body)) else {
             let sent = Vec::from_iter(self.held.iter().map(|attempt| attempt.body.to_string()));
-            bail!("the port does not send the model's request\n  model: {request}\n  port:  {sent:?}");
+            bail!(
+                "the Redis port does not send the model's request “{request}”, but “{}”",
+                sent.join("; ")
+            );
         };
         Ok(self.held.remove(place))
     }

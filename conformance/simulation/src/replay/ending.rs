@@ -5,9 +5,10 @@
 use super::oracle::Committed;
 use super::requests::{own_connections, to_replica};
 use super::sessions::{Answer, Operation, describe, short};
-use super::steps::{compare, describe_reply};
+use super::steps::compare;
 use super::workload::Workload;
 use super::{Outage, Servers, partition};
+use crate::cluster::process::describe_reply;
 use anyhow::{bail, ensure};
 use katakv_core::{AckLevel, EntryId, NodeId, Partition, REPLICAS, Reply, RequestBody};
 use katakv_machines::STEP;

@@ -112,7 +112,7 @@ pub enum Verdict {
 
 /// The first thing that the servers or their clients have done wrong.
 #[derive(Debug, thiserror::Error)]
-#[error("{}{during}: {difference}", self.numbered_step())]
+#[error("{}: {difference}", self.place())]
 pub struct Divergence {
     /// How many steps of the trace have begun.
     pub step: usize,
@@ -126,11 +126,16 @@ pub struct Divergence {
 }
 
 impl Divergence {
-    /// Empty if no step has begun, as in an outage that follows no trace.
-    fn numbered_step(&self) -> String {
+    /// What is wrong.
+    pub fn cause(&self) -> &str {
+        &self.difference
+    }
+
+    /// The step or the phase. It has no number if no step has begun, as in an outage that follows no trace.
+    pub fn place(&self) -> String {
         match self.step {
-            0 => String::new(),
-            step => format!("step {step}, "),
+            0 => self.during.clone(),
+            step => format!("step {step}, {}", self.during),
         }
     }
 

@@ -6,9 +6,10 @@
 
 use super::gate::Call;
 use super::sessions::{IN_TRACE, Operation, Sessions};
-use super::steps::{compare, describe_reply};
+use super::steps::compare;
 use super::{KEY, Servers, Setup, partition};
 use crate::cluster::Cluster;
+use crate::cluster::process::describe_reply;
 use crate::cluster::process::{Main, address};
 use anyhow::bail;
 use katakv_core::{
@@ -254,7 +255,8 @@ impl Servers<'_> {
                 .map(|attempt| attempt.body.to_string()),
         );
         bail!(
-            "a client does not send the model's request to {node}\n  model:  {body}\n  client: {sent:?}\n{}",
+            "a client does not send the model's request to {node}\n  model:  {body}\n  client: {}\n{}",
+            Vec::from_iter(sent).join("; "),
             self.sessions.history_of(session)
         )
     }

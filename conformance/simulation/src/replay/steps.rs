@@ -3,6 +3,7 @@
 use super::obstacle::{has_left, has_no_replica_yet};
 use super::requests::{own_connections, to_replica};
 use super::{KEY, Obstacle, Servers, partition};
+use crate::cluster::process::describe_reply;
 use anyhow::{Context, bail, ensure};
 use katakv_core::{Effect, EntryId, Input, Log, NodeId, Partition, RequestBody, Timer};
 use katakv_machines::STEP;
@@ -213,16 +214,10 @@ impl Servers<'_> {
             self.cluster
                 .run_until(TIMER_MAX, || self.gate.traffic().replies[&call].is_some())?;
         }
-        self.gate
-            .take_reply(call)
-            .with_context(|| format!("{node} does not answer {request:?}"))
-    }
-}
-
-pub(super) fn describe_reply(reply: &ClientReply) -> String {
-    match reply {
-        ClientReply::Partition(response) => response.reply.to_string(),
-        other => format!("{other:?}"),
+        self.gate.take_reply(call).with_context(|| match request {
+            ClientRequest::Partition { body, .. } => format!("{node} does not answer “{body}”"),
+            _ => format!("{node} does not answer an operator's request"),
+        })
     }
 }
 

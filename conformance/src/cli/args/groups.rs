@@ -76,7 +76,8 @@ pub struct TraceSelection {
     /// Replay only share K of N, to divide the traces among machines.
     #[arg(long, value_name = "K/N", conflicts_with = "trace")]
     pub shard: Option<Shard>,
-    /// Each node is a process of this build of `katakv`, and not a part of this program.
+    /// Each node is a process of this build of `katakv`, and not a part of this program. With --generated, that selects the
+    /// tests that only replay a trace on Lockstep.
     #[arg(long, value_name = "PATH")]
     pub binary: Option<PathBuf>,
     /// Replay on whole servers: the code of `katakv serve` on simulated machines, with the real router, Rust client and Redis
@@ -86,11 +87,17 @@ pub struct TraceSelection {
     /// Run the generated tests of the guarantees, or those that have TEXT in their names. --data keeps only the
     /// files of a test that fails on Lockstep.
     #[arg(long, value_name = "TEXT", num_args = 0..=1, default_missing_value = "")]
-    #[arg(conflicts_with_all = ["scopes", "with", "traces", "expect", "trace", "binary", "servers"])]
+    #[arg(conflicts_with_all = ["scopes", "with", "traces", "expect", "trace", "servers"])]
     pub generated: Option<String>,
     /// In place of the usual tests, run outages that cover every feasible pair of fault, work and workload.
-    #[arg(long, requires = "generated")]
+    #[arg(long, requires = "generated", conflicts_with = "binary")]
     pub all_pairs: bool,
+    /// Run nothing, and print the names of the generated tests.
+    #[arg(long, requires = "generated")]
+    pub list: bool,
+    /// Run the remaining generated tests after one has failed. Only the first failure is shortened and saved.
+    #[arg(long, requires = "generated")]
+    pub keep_going: bool,
 }
 
 /// How a trace must end.

@@ -53,7 +53,8 @@ Examples:
 Exit codes:
   0  everything holds
   1  something does not hold, or a check could not run
-  2  wrong usage";
+  2  wrong usage
+  3  `check` has found nothing wrong, but a limit has ended its search";
 
 /// Checks that KataKV's real code follows its model, and keeps three guarantees.
 #[derive(Debug, Parser)]

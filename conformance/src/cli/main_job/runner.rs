@@ -189,11 +189,11 @@ impl Runner {
             self.report
                 .texts
                 .push(("Not run".to_owned(), NO_PROOF.to_owned()));
-            cases.push(Case {
-                name: "prove".to_owned(),
-                verdict: Verdict::NotExhausted,
-                text: format!("not run: {NO_PROOF}"),
-            });
+            cases.push(Case::new(
+                "prove",
+                Verdict::NotExhausted,
+                format!("not run: {NO_PROOF}"),
+            ));
         }
         if self.flags.json {
             say(format_args!("{json:#}"));

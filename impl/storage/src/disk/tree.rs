@@ -8,7 +8,7 @@ use std::ops::{Bound, Range};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub use super::lsm::error::read_error;
+pub use super::lsm::error::{read_error, stale_error};
 pub use lsm_tree::Slice;
 
 /// A key with its new row. `None` removes the key.

@@ -5,9 +5,10 @@ use crate::real::background::WORKERS;
 use crate::real::mismatch::Mismatch;
 use crate::real::node::{NodeError, place};
 use crate::real::program::{Host, Program};
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use katakv_core::{Bytes, EntryId, Index, NodeId, Partition, RequestBody, Scan, SnapshotData, Store};
 use katakv_model_actors::{MemNode, Replica, State, System};
+use katakv_model_trace::divergence;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt::{self, Debug};
@@ -210,10 +211,10 @@ fn compare_recovered(real: &MemNode, now: &Moment<'_>, compactable: Index) -> an
 }
 
 fn same<T: PartialEq + Debug>(what: impl fmt::Display, model: T, real: T) -> anyhow::Result<()> {
-    ensure!(
-        model == real,
-        "{what} differs\n  model: {model:?}\n  node:  {real:?}"
-    );
+    if model != real {
+        let [model, real] = divergence::of_values([&model, &real]);
+        bail!("{what} differs\n  model: {model}\n  node:  {real}");
+    }
     Ok(())
 }
 

@@ -90,6 +90,17 @@ pub fn read_error(id: u64, path: &Path, error: io::Error) -> io::Error {
     )
 }
 
+/// The error of a verification that has found valid blocks under a wrong checksum in the table `id`.
+pub fn stale_error(id: u64, path: &Path) -> io::Error {
+    let stale = UnreadableTable {
+        id,
+        path: path.to_owned(),
+        errno: None,
+        is_stale: true,
+    };
+    io::Error::new(InvalidData, stale)
+}
+
 /// The table that [`read_error`] has named in `error`.
 pub(crate) fn unreadable_table(error: &io::Error) -> Option<&UnreadableTable> {
     error.get_ref()?.downcast_ref()

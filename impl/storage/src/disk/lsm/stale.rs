@@ -4,10 +4,9 @@
 //! checksum of the whole file shows it. So a table is verified whenever its rows are about to get new checksums: in a
 //! snapshot, in a backup, and in a compaction. A new table is also read back from the disk, which shows a lost write.
 
-use super::error::{is_of_content, read_error, unreadable_table};
+use super::error::{is_of_content, read_error, stale_error, unreadable_table};
 use super::files;
 use super::table_file::TableFile;
-use crate::disk::tree::UnreadableTable;
 use lsm_tree::Table;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -58,13 +57,7 @@ fn verify(table: &Table) -> io::Result<()> {
         }
     };
     let Some(correction) = mismatch.prove() else {
-        let stale = UnreadableTable {
-            id: file.id,
-            path: file.path(),
-            errno: None,
-            is_stale: true,
-        };
-        return Err(io::Error::new(ErrorKind::InvalidData, stale));
+        return Err(stale_error(file.id, &file.path()));
     };
     // A correction that cannot be saved gets further tries.
     let _ = correction.save();

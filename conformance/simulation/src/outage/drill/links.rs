@@ -1,0 +1,111 @@
+//! Bounds the time to recover after a cut that is long, or that no side is told of.
+//!
+//! The cluster is idle, so no full queue gives a dead connection away. And a long cut lets every pause between two attempts to
+//! connect grow to its limit.
+
+use super::{SECOND_VARIANT, lasting};
+use crate::cluster::Cluster;
+use crate::outage::probe::{Probe, finish};
+use crate::plan::{Fault, FaultKind};
+use anyhow::bail;
+use katakv_client::client::{Client, ClientOptions, Session, any_key_in};
+use katakv_core::{AckLevel, Partition, REPLICAS};
+use std::fmt;
+use std::time::Duration;
+use tokio::time::timeout;
+
+const LONG: Duration = Duration::from_secs(40);
+/// Within this time after the cut, each partition must have a write on all its replicas.
+const RECOVERED_WITHIN: Duration = Duration::from_secs(5);
+/// How long one attempt at those writes may take.
+const PROMPT: Duration = Duration::from_millis(500);
+
+#[derive(Clone, Copy)]
+pub(super) enum Cut {
+    ForgottenConnections,
+    ForgottenConnectionsOfLeader,
+    LongIsolation,
+    LongPartition,
+    LongAbsence,
+}
+
+impl Cut {
+    pub(super) const ALL: [Cut; 5] = [
+        Cut::ForgottenConnections,
+        Cut::ForgottenConnectionsOfLeader,
+        Cut::LongIsolation,
+        Cut::LongPartition,
+        Cut::LongAbsence,
+    ];
+
+    /// `replicas` has the leader first.
+    pub(super) fn run(
+        self,
+        cluster: &mut Cluster<'_>,
+        probe: &mut Probe,
+        replicas: [usize; REPLICAS],
+    ) -> anyhow::Result<()> {
+        let [leader, follower, _] = replicas;
+        let faults = match self {
+            Cut::ForgottenConnections => vec![Fault {
+                severity: SECOND_VARIANT,
+                ..lasting(FaultKind::DeadConnections, leader)
+            }],
+            Cut::ForgottenConnectionsOfLeader => vec![lasting(FaultKind::DeadConnections, leader)],
+            Cut::LongIsolation => vec![lasting(FaultKind::Isolation, leader)],
+            Cut::LongPartition => {
+                Vec::from([leader, follower].map(|it| lasting(FaultKind::CutFromPeers, it)))
+            }
+            Cut::LongAbsence => vec![lasting(FaultKind::Kill, follower)],
+        };
+        faults.into_iter().for_each(|fault| cluster.add_fault(fault));
+        if !matches!(
+            self,
+            Cut::ForgottenConnections | Cut::ForgottenConnectionsOfLeader
+        ) {
+            cluster.run_until(LONG, || false)?;
+            cluster.end_faults(|_| true);
+        }
+        let ended = cluster.now;
+        loop {
+            cluster.run_until(PROMPT / 5, || false)?;
+            let began = cluster.now;
+            let Some(partition) = unwritten(cluster, probe)? else {
+                return Ok(());
+            };
+            if began >= ended + RECOVERED_WITHIN {
+                let seconds = (began - ended).as_secs_f64();
+                bail!("{partition} still takes no write at level all, {seconds:.1} s after {self}");
+            }
+        }
+    }
+}
+
+/// The first partition in which a write at level `all` fails. The client is new, so its own connections work.
+fn unwritten(cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Option<Partition>> {
+    let nodes = cluster.nodes.clone();
+    let writes = probe.begin(async move |_, _| {
+        let client = Client::with_nodes(nodes, ClientOptions::default());
+        for partition in Partition::all() {
+            let session = &mut Session::default();
+            let put = client.put(session, any_key_in(partition), "", AckLevel::All);
+            if !timeout(PROMPT, put).await.is_ok_and(|written| written.is_ok()) {
+                return Ok(Some(partition));
+            }
+        }
+        Ok(None)
+    });
+    finish(cluster, writes)
+}
+
+impl fmt::Display for Cut {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Cut::ForgottenConnections => "a firewall has forgotten all connections",
+            Cut::ForgottenConnectionsOfLeader => "a firewall has forgotten the connections of a leader",
+            Cut::LongIsolation => "a long isolation of a leader",
+            Cut::LongPartition => "a long cut between all nodes",
+            Cut::LongAbsence => "a long absence of a follower",
+        })
+    }
+}

@@ -1,0 +1,113 @@
+//! Fixed scripts of faults on a quiet cluster of three whole servers, which run as in production.
+//!
+//! | file | what is compared |
+//! |---|---|
+//! | `replicas` | who answers and who leads, with the model of replicas with faulty disks |
+//! | `wait` | the reply to `WAIT`, with what the disks really hold |
+//! | `links` | the time to recover after a long or silent cut, with the promised time |
+
+mod links;
+mod replicas;
+mod wait;
+
+use super::Outage;
+use super::probe::Probe;
+use super::strike::UNTIL_HEALED;
+use crate::cluster::Cluster;
+use crate::data_dir::DataDir;
+use crate::plan::{Fault, FaultKind, Plan, Settings};
+use crate::watchdog;
+use katakv_core::{Partition, REPLICAS};
+use katakv_model_policy::replica::{Event, paths};
+use links::Cut;
+use std::fmt;
+use std::time::Duration;
+use wait::Wait;
+
+/// One script.
+#[derive(Clone)]
+pub struct Drill(Script);
+
+#[derive(Clone)]
+enum Script {
+    Replicas(Vec<Event>),
+    Wait(Wait),
+    Links(Cut),
+}
+
+impl Drill {
+    pub fn all() -> Vec<Drill> {
+        let replicas = paths::covering().into_iter().map(Script::Replicas);
+        let waits = Wait::all().into_iter().map(Script::Wait);
+        let cuts = Cut::ALL.into_iter().map(Script::Links);
+        replicas.chain(waits).chain(cuts).map(Drill).collect()
+    }
+
+    /// The guarantee that is at stake.
+    pub fn guarantee(&self) -> &'static str {
+        match self.0 {
+            Script::Wait(_) => "replication",
+            Script::Replicas(_) | Script::Links(_) => "failover",
+        }
+    }
+
+    /// The name of the drill's family.
+    pub fn kind(&self) -> &'static str {
+        match self.0 {
+            Script::Replicas(_) => "faulty disks",
+            Script::Wait(_) => "wait",
+            Script::Links(_) => "cut links",
+        }
+    }
+
+    /// # Errors
+    /// The first thing that the servers do wrong.
+    pub fn run(&self) -> anyhow::Result<()> {
+        let mut plan = Plan {
+            segment_bytes: Outage::SEGMENT_BYTES,
+            settings: Settings::shipped(),
+            ..Plan::manual(crc32c::crc32c(self.to_string().as_bytes()), REPLICAS)
+        };
+        if matches!(self.0, Script::Wait(_)) {
+            plan.settings.timeouts = wait::TIMEOUTS;
+        }
+        let record = DataDir::in_memory(None)?;
+        watchdog::watch("katakv-conformance replay --generated", record.path(), || {
+            let cluster = &mut Cluster::new(&plan, record.path());
+            let mut probe = Probe::start(cluster, Partition(0));
+            let replicas = probe.await_recovery(cluster)?;
+            match &self.0 {
+                Script::Replicas(path) => replicas::replay(path, cluster, &mut probe),
+                Script::Wait(wait) => wait.run(cluster, &probe, replicas),
+                Script::Links(cut) => cut.run(cluster, &mut probe, replicas),
+            }
+        })
+    }
+}
+
+impl fmt::Display for Drill {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0 {
+            Script::Replicas(path) => f.write_str(&replicas::name(path)),
+            Script::Wait(wait) => wait.fmt(f),
+            Script::Links(cut) => cut.fmt(f),
+        }
+    }
+}
+
+/// A fault of `machine` that begins now and stays, in the first of its [variants](Fault::variant).
+fn lasting(kind: FaultKind, machine: usize) -> Fault {
+    Fault {
+        number: 0,
+        kind,
+        begins: Duration::ZERO,
+        ends: UNTIL_HEALED,
+        machine,
+        other: (machine + 1) % REPLICAS,
+        third: (machine + 2) % REPLICAS,
+        severity: 0.0,
+    }
+}
+
+/// The severity that selects the second variant of a fault.
+const SECOND_VARIANT: f64 = 1.5 / 300.0;

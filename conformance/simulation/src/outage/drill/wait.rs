@@ -1,0 +1,129 @@
+//! Compares the reply to `WAIT` with what the disks hold after the power has failed.
+
+use super::lasting;
+use crate::cluster::{Cluster, process};
+use crate::outage::probe::{Probe, finish};
+use crate::plan::FaultKind;
+use crate::workload::SharedConnection;
+use anyhow::{Context, ensure};
+use katakv_core::REPLICAS;
+use katakv_machines::{DATA, STEP};
+use katakv_storage::disk::disk;
+use std::fmt;
+use std::path::Path;
+use std::sync::Arc;
+
+/// With so many times the default election timeouts, no failover ends a `WAIT` early.
+pub(super) const TIMEOUTS: u32 = 20;
+
+/// The value that is written. No log has these bytes for another reason.
+const VALUE: &str = "the-value-that-WAIT-covers";
+
+#[derive(Clone, Copy)]
+pub(super) struct Wait {
+    /// How many followers get the write.
+    followers: usize,
+    /// Whether the leader is cut off from everybody once it has acknowledged the write.
+    loses_leader: bool,
+    /// Whether the connection forgets its write, so that `WAIT` must find the end of each log.
+    resets: bool,
+}
+
+impl Wait {
+    pub(super) fn all() -> Vec<Wait> {
+        let mut all = Vec::new();
+        for (followers, loses_leader) in [(0, false), (0, true), (1, false), (1, true), (2, false)] {
+            all.extend([false, true].map(|resets| Wait {
+                followers,
+                loses_leader,
+                resets,
+            }));
+        }
+        all
+    }
+
+    /// `replicas` has the leader first.
+    pub(super) fn run(
+        self,
+        cluster: &mut Cluster<'_>,
+        probe: &Probe,
+        replicas: [usize; REPLICAS],
+    ) -> anyhow::Result<()> {
+        let router = process::redis_address(&cluster.hosts[REPLICAS].machine);
+        let connection = probe.begin(async move |_, _| Ok(SharedConnection::open(router)));
+        let connection = Arc::new(finish(cluster, connection)?);
+        let ask = |cluster: &mut Cluster<'_>, commands: String| {
+            let connection = Arc::clone(&connection);
+            let replies = probe.begin(async move |_, _| Ok(connection.send(&commands).await?));
+            finish(cluster, replies)?
+                .pop()
+                .context("the router does not reply")
+        };
+        let key = String::from_utf8_lossy(&probe.key("wait", 0)).into_owned();
+        ask(cluster, format!("KATAKV LEVEL leader; SET {key} 0; WAIT 2 1000"))?;
+        for follower in &replicas[1 + self.followers..] {
+            cluster.add_fault(lasting(FaultKind::CutFromPeers, *follower));
+        }
+        cluster.run_until(STEP, || false)?;
+        let reply = ask(cluster, format!("SET {key} {VALUE}"))?;
+        ensure!(
+            reply == "+OK",
+            "the leader does not acknowledge a write at level leader: {reply}"
+        );
+        if self.resets {
+            ask(cluster, "RESET".to_owned())?;
+        }
+        if self.loses_leader {
+            cluster.add_fault(lasting(FaultKind::Isolation, replicas[0]));
+        }
+        let reply = ask(cluster, "WAIT 2 200".to_owned())?;
+        let counted = reply.strip_prefix(':').and_then(|it| it.parse::<usize>().ok());
+        let counted = counted.with_context(|| format!("WAIT fails, although no write is lost: {reply}"))?;
+        let mut copies = 0;
+        for follower in &replicas[1..] {
+            copies += usize::from(has_value(cluster, *follower)?);
+        }
+        ensure!(
+            counted <= copies,
+            "WAIT counts {counted} followers, but only {copies} have the write on their disks"
+        );
+        // Without writes, `WAIT` also asks the leaders of other partitions, which may be cut off.
+        let may_be_low = self.loses_leader || self.resets && self.followers < REPLICAS - 1;
+        ensure!(
+            may_be_low || counted == self.followers,
+            "WAIT counts {counted} followers, although {} have the write and are with their leader",
+            self.followers
+        );
+        Ok(())
+    }
+}
+
+/// Cuts the power of `node`, and searches its log.
+fn has_value(cluster: &mut Cluster<'_>, node: usize) -> anyhow::Result<bool> {
+    let host = &mut cluster.hosts[node];
+    host.lose_power();
+    host.machine.run(|| {
+        for file in disk().list(&Path::new(DATA).join("wal"))? {
+            if disk()
+                .read(&file)?
+                .windows(VALUE.len())
+                .any(|it| it == VALUE.as_bytes())
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    })
+}
+
+impl fmt::Display for Wait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a write on {} of 2 followers", self.followers)?;
+        f.write_str(if self.resets { " before RESET" } else { "" })?;
+        f.write_str(if self.loses_leader {
+            " with an unreachable leader"
+        } else {
+            ""
+        })
+    }
+}
