@@ -125,7 +125,7 @@ pub use crate::reads::stale::stale_read;
 pub use crate::replication::epoch_history::EpochHistory;
 pub use crate::replication::log::Log;
 pub use crate::role::{Leadership, PendingWrite, Progress, Role};
-pub use crate::rules::{Rules, Sound};
+pub use crate::rules::{Counter, Rules, Sound};
 pub use crate::state_machine::absence::{Absence, Absences};
 pub use crate::state_machine::apply::{Change, decimal};
 pub use crate::state_machine::client_table::{

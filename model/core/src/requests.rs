@@ -7,8 +7,8 @@ use crate::reads::session::{SessionRead, session_read};
 use crate::reads::stale::stale_read;
 use crate::step::Step;
 use crate::{
-    AckLevel, Branch, Effect, Entry, EntryId, Leadership, Log, Outcome, Payload, PendingWrite, Refusal,
-    Reply, Request, RequestBody, RequestId, Role, Rules, Store,
+    AckLevel, Branch, Counter, Effect, Entry, EntryId, Leadership, Log, Outcome, Payload, PendingWrite,
+    Refusal, Reply, Request, RequestBody, RequestId, Role, Rules, Store,
 };
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
@@ -132,7 +132,10 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             _ => 0,
         };
         let waiting_max = u64::from(self.node.config.limits.uncommitted_max);
-        if self.rules.limit_reached(unapplied.max(unanswered), waiting_max) {
+        if self
+            .rules
+            .limit_reached(Counter::Writes, unapplied.max(unanswered), waiting_max)
+        {
             self.rules.reached(Branch::TooManyWrites);
             return Some(Refusal::Busy);
         }

@@ -201,8 +201,8 @@ pub trait Rules {
         barrier <= commit
     }
 
-    /// Whether `count` reaches the limit `max`. All queues, windows and waits check their bounds here.
-    fn limit_reached(&self, count: u64, max: u64) -> bool {
+    /// Whether the `count` of something reaches the limit `max`. All queues, windows and waits check their bounds here.
+    fn limit_reached(&self, _of: Counter, count: u64, max: u64) -> bool {
         count >= max
     }
 
@@ -352,3 +352,18 @@ pub trait Rules {
 pub struct Sound;
 
 impl Rules for Sound {}
+
+/// What [`Rules::limit_reached`] counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Counter {
+    /// The writes that wait at a leader.
+    Writes,
+    /// The reads that wait at a leader.
+    Reads,
+    /// The heartbeats that a follower has not answered.
+    MissedHeartbeats,
+    /// The appends that are in flight to a follower.
+    Appends,
+    /// The heartbeats since a leadership transfer has begun.
+    TransferHeartbeats,
+}

@@ -164,7 +164,8 @@ const EXEMPTIONS: &[Exemption] = &[
         mutants: "init-is-believed empty-disk-votes-again learner-is-a-witness founders-begin-again \
                   later-epoch-excuses life-id-from-logs old-vote-counts rules-of-0-2-0 rules-of-0-3-0 \
                   one-answer-is-enough rebuild-id-used-again overtaken-message-counts stale-answer-counts \
-                  founder-is-doubted restarts-without-asking sent-taken-for-synced votes-not-remembered",
+                  founder-is-doubted restarts-without-asking sent-taken-for-synced votes-not-remembered \
+                  heartbeat-delays-the-question",
     },
     Exemption {
         reason: "only a membership change shows the bug",

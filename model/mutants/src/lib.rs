@@ -206,6 +206,7 @@ pub const ALL: &[Mutant] = &[
     expiry::backlog::BACKLOG_IS_SERVED,
     expiry::served_without_leader::MUTANT,
     liveness::WAITS_FOR_EVERY_PEER,
+    liveness::HEARTBEAT_DELAYS_THE_QUESTION,
     liveness::FRESHER_MUST_BE_LONGER,
     liveness::HEARTBEAT_HIDES_A_GAP,
     liveness::TOKEN_MUST_BE_PASSED,

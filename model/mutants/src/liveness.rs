@@ -6,7 +6,7 @@ use katakv_core::{Effect, EntryId, Input, Log, MemLog, Message, Rules, SessionRe
 
 pub(super) const WAITS_FOR_EVERY_PEER: Mutant = Mutant {
     name: "waits-for-every-peer",
-    description: "a restarted replica votes only after every peer has answered it, even a dead one",
+    description: "a restarted replica votes only after every peer has confirmed that its disk has lost nothing, even a dead peer",
     source: "Raft §2: a majority is enough to be available",
     scope: "production with client=none,disks=Immediate,pre_votes=0",
     rules: &WaitsForEveryPeer,
@@ -18,6 +18,31 @@ struct WaitsForEveryPeer;
 impl Rules for WaitsForEveryPeer {
     fn waits_out(&self, _has_quorum: bool, _is_new_and_alone: bool) -> bool {
         false
+    }
+}
+
+pub(super) const HEARTBEAT_DELAYS_THE_QUESTION: Mutant = Mutant {
+    name: "heartbeat-delays-the-question",
+    description: "each heartbeat restarts the timer of a restarted replica, so that replica never repeats a lost question",
+    source: "Raft §5.2: an append restarts the election timer, which here has a second job",
+    scope: "production with client=none,disks=Immediate,pre_votes=0",
+    rules: &HeartbeatDelaysTheQuestion,
+    killed_by: Killer::Properties(&["a restarted replica counts again"]),
+};
+
+struct HeartbeatDelaysTheQuestion;
+
+impl Protocol for HeartbeatDelaysTheQuestion {
+    fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
+        if let Input::Receive {
+            from,
+            message: Message::Append { .. },
+        } = input
+            && node.is_recalling()
+            && node.leader() == Some(*from)
+        {
+            effects.push(Effect::Arm(Timer::Election));
+        }
     }
 }
 
@@ -40,7 +65,7 @@ impl Rules for FresherMustBeLonger {
 
 pub(super) const HEARTBEAT_HIDES_A_GAP: Mutant = Mutant {
     name: "heartbeat-hides-a-gap",
-    description: "a heartbeat names the last acknowledged entry and not the last one sent, so a lost append is never noticed",
+    description: "heartbeats refer only to entries that the follower has acknowledged, so nobody notices that an append was lost",
     source: "Raft §5.3: the leader retries until every follower has every entry",
     scope: "production with client=none,crashes=0,disks=Immediate,pre_votes=0,writes=1",
     rules: &HeartbeatHidesAGap,
@@ -70,7 +95,8 @@ impl Protocol for HeartbeatHidesAGap {
 
 pub(super) const TOKEN_MUST_BE_PASSED: Mutant = Mutant {
     name: "token-must-be-passed",
-    description: "a replica answers a session only when it has applied more than the token names, which an idle one never has",
+    description: "a replica answers a read only once it has applied more than the client's last write, which never \
+                  happens in an idle cluster",
     source: "Terry et al. 1994: a server may answer once it includes the session's writes",
     scope: "production with client=none,crashes=0,disks=Immediate,writes=1",
     rules: &TokenMustBePassed,
@@ -90,7 +116,8 @@ impl Protocol for TokenMustBePassed {
 
 pub(super) const NEWCOMER_ASKED_ONCE: Mutant = Mutant {
     name: "newcomer-asked-once",
-    description: "a newcomer gets heartbeats only after it has answered, so one lost append stalls the move",
+    description: "the leader sends heartbeats to a joining node only after that node has answered, so one lost message \
+                  is never repeated",
     source: "Ongaro's thesis, §4.2.1: the leader replicates to a new server as to any other",
     scope: "move-production with client=none,pre_votes=0,stage=none",
     rules: &NewcomerAskedOnce,

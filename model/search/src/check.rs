@@ -3,7 +3,8 @@
 
 pub use crate::options::SearchOptions;
 pub use crate::progress::{Progress, Stage};
-pub use crate::scope_report::{ScopeReport, Verdict};
+pub use crate::scope_report::{Departure, ScopeReport};
+pub use crate::verdict::{Verdict, exit_code};
 
 use crate::coverage::Coverage;
 use crate::exhaustive::Exhaustive;
@@ -17,13 +18,14 @@ use crate::scenarios::WHOLE_DESIGN;
 use crate::{shortest, shrink};
 use katakv_core::Sound;
 use katakv_model_actors::process::{interrupt, memory};
-use katakv_model_actors::properties::{self, subjects, witnesses};
+use katakv_model_actors::properties::{self, steps_refine, subjects, witnesses};
 use katakv_model_actors::scopes::GUARANTEES;
 use katakv_model_actors::system::listed::Listed;
 use katakv_model_actors::{DynRules, Scope, ScopeSet, State, System};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::Trace;
 use stateright::{Checker, Expectation, Model};
+use std::convert::Infallible;
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 use std::thread;
@@ -43,23 +45,25 @@ pub(crate) fn run_watched(
     own: &Own,
     spent: Option<&Spent>,
     options: SearchOptions,
-    progress: impl FnMut(Stage) + Send,
+    mut progress: impl FnMut(Stage) + Send,
 ) -> Result<ScopeReport, String> {
     crate::watchdog::release_memory();
     scope.stop.seconds_max = options.seconds_max.unwrap_or(scope.stop.seconds_max);
-    let search = |system, rules| {
-        let mut system = own.watch(system, Some(Duration::from_secs(scope.stop.seconds_max)))?;
+    let mut search = |system: System, rules| {
+        let time_max = Duration::from_secs(system.scope.stop.seconds_max);
+        let mut system = own.watch(system, Some(time_max))?;
         system
             .watchers
             .extend(spent.map(|spent| Box::new(spent.clone()) as _));
         let afterwards = own.constraints().watch(System::new(system.scope, rules), None)?;
-        Ok(search_and_explain(system, afterwards, options, progress))
+        Ok(search_and_explain(system, afterwards, options, &mut progress))
     };
     if let Some(mutant) = mutant {
         return search(System::new(scope, mutant.rules), mutant.rules);
     }
     if !options.coverage {
-        return search(System::new(scope, &Sound).with_refinement(), &Sound);
+        let system = System::new(scope, &Sound).with_refinement();
+        return beyond_the_proof(system, |system| search(system, &Sound));
     }
     // Rules are `'static`, and these take a few hundred bytes.
     let coverage: &'static Coverage = Box::leak(Box::default());
@@ -68,15 +72,53 @@ pub(crate) fn run_watched(
         .with_refinement();
     system.watchers.push(Box::new(coverage));
     // What happens after the search does not count as covered.
-    let mut report = search(system, &Sound)?;
+    let mut report = beyond_the_proof(system, |system| search(system, &Sound))?;
     report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
     Ok(report)
 }
 
 /// The same under any rules.
-pub fn run_system(system: System, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
-    let afterwards = System::new(system.scope, system.rules);
-    search_and_explain(system, afterwards, options, progress)
+pub fn run_system(
+    system: System,
+    options: SearchOptions,
+    mut progress: impl FnMut(Stage) + Send,
+) -> ScopeReport {
+    let Ok(report) = beyond_the_proof(system, |system| {
+        let afterwards = System::new(system.scope, system.rules);
+        Ok::<_, Infallible>(search_and_explain(system, afterwards, options, &mut progress))
+    });
+    report
+}
+
+/// Has `search` search `system`. A step that leaves the proof ends that search, but says nothing about the other properties.
+/// So a second search then goes without the refinement check.
+fn beyond_the_proof<E>(
+    system: System,
+    mut search: impl FnMut(System) -> Result<ScopeReport, E>,
+) -> Result<ScopeReport, E> {
+    let (mut scope, rules) = (system.scope, system.rules);
+    let checking = system.fresh();
+    let first = search(system)?;
+    let departure = first.counterexample.as_ref().and_then(|path| {
+        let end = path.replay(&checking).ok()?.pop()?;
+        let why = (steps_refine::PROPERTY.why)(&checking, &end)?;
+        let path = path.clone();
+        Some(Departure { path, why })
+    });
+    if departure.is_none() {
+        return Ok(first);
+    }
+    scope.stop.seconds_max = scope.stop.seconds_max.saturating_sub(first.seconds as u64);
+    let mut second = search(System::new(scope, rules))?;
+    let is_of_proof =
+        |name| witnesses::all().any(|it| it.name == name && it.of == steps_refine::PROPERTY.name);
+    second.missing.retain(|name| !is_of_proof(*name));
+    Ok(ScopeReport {
+        scope: first.scope,
+        seconds: first.seconds + second.seconds,
+        departure,
+        ..second
+    })
 }
 
 /// Searches `system`. The follow-up searches, for a shortest counterexample and for stuck states, use
@@ -296,6 +338,7 @@ fn report(system: &System, started: Instant) -> ScopeReport {
         coverage: None,
         counterexample: None,
         has_long_path: false,
+        departure: None,
     }
 }
 

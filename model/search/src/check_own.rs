@@ -70,7 +70,7 @@ pub fn run(
             .counterexample
             .iter_mut()
             .for_each(|trace| trace.mutant = mutant.map(|it| it.name.to_owned()));
-        let is_built_in = report.verdict() == Verdict::Fails;
+        let is_built_in = !report.violated.is_empty() || report.recovery.is_some();
         let Some(mut trace) = report.counterexample.take_if(|_| !is_built_in) else {
             break report;
         };

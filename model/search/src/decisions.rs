@@ -6,8 +6,8 @@
 
 use crate::trigger::Comparison;
 use katakv_core::{
-    Branch, Bytes, Coverage, EntryId, Epoch, Index, Members, Membership, Message, NodeId, Payload, Rules,
-    Sound,
+    Branch, Bytes, Counter, Coverage, EntryId, Epoch, Index, Members, Membership, Message, NodeId, Payload,
+    Rules, Sound,
 };
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::{DynRules, System};
@@ -49,42 +49,32 @@ pub fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T) -> Op
             rules,
             corrected,
             wrong: Vec::new(),
-            branches: Vec::new(),
         });
         // A new system has no cached steps.
         let result = run(&mutant.alike(mutant.scope, &Watched));
         (result, WATCH.with_borrow(|watch| watch.wrong.clone()))
     };
     let (result, wrong) = watched(Vec::new());
-    let limits_reached =
-        || WATCH.with_borrow(|watch| COUNTERS.map(|(branch, _)| watch.branches.contains(&branch)));
-    let uncorrected = limits_reached();
     // Two wrong answers may each be enough, so they are corrected one more at a time.
     let count = (1..=wrong.len()).find(|count| watched(wrong[..*count].to_vec()).0 != result)?;
-    let mut decision = wrong[count - 1].clone();
-    // One method of `Rules` checks all limits, so its question only says "a count". To name the counter, find
-    // the branch that only one of the corrected and uncorrected runs takes.
-    let corrected = limits_reached();
-    if let Some(place) = (0..COUNTERS.len()).find(|place| uncorrected[*place] != corrected[*place]) {
-        decision.question = decision.question.replace("a count", COUNTERS[place].1);
-    }
-    Some(decision)
+    Some(wrong[count - 1].clone())
 }
 
-/// For each limit: the branch that the core takes on reaching it, and a description of the counter.
-const COUNTERS: [(Branch, &str); 4] = [
-    (Branch::TooManyWrites, "the number of waiting writes"),
-    (Branch::TooManyReads, "the number of waiting reads"),
-    (Branch::QuorumLost, "the number of unanswered heartbeats"),
-    (Branch::WindowFull, "the number of appends in flight"),
-];
+fn counted(counter: Counter) -> &'static str {
+    match counter {
+        Counter::Writes => "waiting writes",
+        Counter::Reads => "waiting reads",
+        Counter::MissedHeartbeats => "unanswered heartbeats",
+        Counter::Appends => "appends in flight",
+        Counter::TransferHeartbeats => "heartbeats since the transfer began",
+    }
+}
 
 struct Watch {
     rules: &'static DynRules,
     /// The calls that get the sound answer.
     corrected: Vec<Decision>,
     wrong: Vec<Decision>,
-    branches: Vec<Branch>,
 }
 
 thread_local! {
@@ -93,7 +83,6 @@ thread_local! {
         rules: &Sound,
         corrected: Vec::new(),
         wrong: Vec::new(),
-        branches: Vec::new(),
     });
 }
 
@@ -144,9 +133,7 @@ macro_rules! questions {
                 None
             }
 
-            fn reached(&self, branch: Branch) {
-                WATCH.with_borrow_mut(|watch| watch.branches.push(branch));
-            }
+            fn reached(&self, _: Branch) {}
         }
 
         impl Rules for Comparison {
@@ -232,8 +219,8 @@ questions! {
     serves(barrier: Index, commit: Index) -> bool = yes,
         ("whether it may serve as the leader, when the first entry of its epoch is at index {barrier} and \
           its commit index is {commit}");
-    limit_reached(count: u64, max: u64) -> bool = yes,
-        ("whether a count, now {count}, has reached its limit of {max}");
+    limit_reached(of: Counter, count: u64, max: u64) -> bool = yes,
+        ("whether the number of {}, now {count}, has reached its limit of {max}", counted(of));
     accepts_during_transfer() -> bool = yes,
         ("whether it may append a write while it transfers its leadership");
     read_round(last: u64) -> u64 = |round: &u64| format!("round {round}"),

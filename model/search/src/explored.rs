@@ -10,13 +10,12 @@ use crate::watchdog::{self, Deadline};
 use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::properties::listed::Judge;
 use katakv_model_actors::system::listed::Listed;
-use katakv_model_actors::system::step::Arrival;
 use katakv_model_actors::{Action, State, System, properties};
 use stateright::{Model, Path, Property};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// Stands for the violated properties in a state that cannot be judged or expanded.
@@ -40,20 +39,39 @@ pub struct Explored {
     states_max: usize,
     is_stopped: Arc<AtomicBool>,
     search: Mutex<Search>,
-    /// The Explorer rebuilds the whole path to each state that it checks, and a first state takes an election to compute.
+    /// A first state takes an election to compute.
     first: OnceLock<Vec<Judged>>,
 }
 
 /// A state, and the properties that it violates once the checker has asked.
 #[derive(Clone)]
 pub struct Judged {
-    state: State,
+    node: Arc<Node>,
     violated: OnceLock<u64>,
+    /// The next states that judging has computed, so that the checker need not compute them again.
+    successors: OnceLock<Vec<Judged>>,
+}
+
+/// A state at the end of one path. The Explorer takes the whole path to each state again before it checks that state. So a
+/// node keeps its ancestors alive, and each of them remembers where its steps lead.
+struct Node {
+    state: State,
     /// The number of steps that have led here.
     depth: u32,
     /// Whether a user's expression cannot be evaluated here.
     lacks_value: bool,
+    _parent: Option<Arc<Node>>,
+    steps: OnceLock<Arc<[Step]>>,
 }
+
+struct Step {
+    action: Action,
+    next: Mutex<Weak<Node>>,
+}
+
+/// One of the steps that are possible in a state.
+#[derive(Clone)]
+pub struct Choice(Arc<[Step]>, usize);
 
 #[derive(Default)]
 struct Search {
@@ -139,16 +157,18 @@ impl Explored {
             search.deadline = Some(Deadline::new(system.scope.stop));
             search.shortest = self.look_ahead()?;
         }
-        if state.lacks_value || self.is_stopped.load(Ordering::Relaxed) {
+        if state.node.lacks_value || self.is_stopped.load(Ordering::Relaxed) {
             return None;
         }
-        let violated = properties::observe(system, &state.state);
+        let violated = properties::observe(system, &state.node.state);
         if violated != 0 {
             return Some(violated);
         }
         search.deadline.as_mut()?.check().ok()?;
         // A step that fails shows only when it is taken.
-        system.next_states(&state.state);
+        state
+            .successors
+            .get_or_init(|| self.next_states(&state.node.clone().into()));
         (!system.observed.has_gaps.load(Ordering::Relaxed)).then_some(0)
     }
 
@@ -157,14 +177,41 @@ impl Explored {
         self.violated(state) == 0 && !self.has_failed.load(Ordering::Relaxed)
     }
 
-    fn unjudged(&self, state: State, arrival: Arrival<'_>, depth: u32) -> Judged {
-        Judged {
+    /// A panic in `work` leaves a gap in the search.
+    fn guarded<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
+        let result = guard_panic(work);
+        let has_gaps = &self.system.observed.has_gaps;
+        has_gaps.fetch_or(result.is_none(), Ordering::Relaxed);
+        result
+    }
+
+    /// The node of `state`, to which a step has led from a parent unless it is the first.
+    fn node(&self, state: State, from: Option<(&Arc<Node>, &Action)>) -> Arc<Node> {
+        let arrival = from.map(|(parent, action)| (&parent.state, action));
+        Arc::new(Node {
             // A state is flagged both where an expression is false and where it has no value.
             lacks_value: state.is_flagged() && self.own.violated_in(&self.system, &state, arrival).is_err(),
             state,
+            depth: from.map_or(0, |(parent, _)| parent.depth + 1),
+            _parent: from.map(|(parent, _)| Arc::clone(parent)),
+            steps: OnceLock::new(),
+        })
+    }
+}
+
+impl From<Arc<Node>> for Judged {
+    fn from(node: Arc<Node>) -> Judged {
+        Judged {
+            node,
             violated: OnceLock::new(),
-            depth,
+            successors: OnceLock::new(),
         }
+    }
+}
+
+impl Choice {
+    fn action(&self) -> &Action {
+        &self.0[self.1].action
     }
 }
 
@@ -175,37 +222,53 @@ impl Judge for Explored {
     }
 
     fn is_first_example(&self, index: usize, state: &Judged) -> bool {
-        self.goes_on_from(state) && self.listed.is_first_example(index, &self.system, &state.state)
+        self.goes_on_from(state)
+            && self
+                .listed
+                .is_first_example(index, &self.system, &state.node.state)
     }
 }
 
 impl Model for Explored {
     type State = Judged;
-    type Action = Action;
+    type Action = Choice;
 
     fn init_states(&self) -> Vec<Self::State> {
-        let first = || vec![self.unjudged(self.system.outset(), None, 0)];
+        let first = || vec![self.node(self.system.outset(), None).into()];
         self.first.get_or_init(first).clone()
     }
 
     /// Only the checker's states are judged. So a path can still be followed after the search has stopped.
-    fn actions(&self, state: &Self::State, actions: &mut Vec<Action>) {
-        if state.violated.get().is_none() || self.goes_on_from(state) {
-            guard_panic(|| self.system.actions(&state.state, actions));
+    fn actions(&self, state: &Self::State, choices: &mut Vec<Choice>) {
+        if state.violated.get().is_some() && !self.goes_on_from(state) {
+            return;
         }
+        let steps = state.node.steps.get_or_init(|| {
+            let mut actions = Vec::new();
+            self.guarded(|| self.system.actions(&state.node.state, &mut actions));
+            let next = Mutex::default;
+            Arc::from_iter(actions.into_iter().map(|action| Step { action, next: next() }))
+        });
+        choices.extend((0..steps.len()).map(|place| Choice(Arc::clone(steps), place)));
     }
 
-    fn next_state(&self, state: &Self::State, action: Action) -> Option<Self::State> {
-        guard_panic(|| {
-            let next = self.system.next_state(&state.state, action.clone())?;
-            Some(self.unjudged(next, Some((&state.state, &action)), state.depth + 1))
-        })?
+    fn next_state(&self, state: &Self::State, Choice(steps, place): Choice) -> Option<Self::State> {
+        let (parent, Step { action, next }) = (&state.node, &steps[place]);
+        let mut known = next.lock().unwrap_or_else(PoisonError::into_inner);
+        let node = known.upgrade().or_else(|| {
+            self.guarded(|| {
+                let next = self.system.next_state(&parent.state, action.clone())?;
+                Some(self.node(next, Some((parent, action))))
+            })?
+        })?;
+        *known = Arc::downgrade(&node);
+        Some(node.into())
     }
 
     /// Only the checker asks, once for each state that it would count.
     fn within_boundary(&self, state: &Self::State) -> bool {
-        let (mut search, depth) = (self.search(), state.depth as usize);
-        let digest = state.state.digest();
+        let (mut search, depth) = (self.search(), state.node.depth as usize);
+        let digest = state.node.state.digest();
         let steps = search.shortest.len().checked_sub(1);
         let is_within = match (steps, search.shortest.iter().position(|it| *it == digest)) {
             (None, _) => search.admitted < self.states_max,
@@ -234,37 +297,50 @@ impl Model for Explored {
         listed
     }
 
-    fn format_action(&self, action: &Action) -> String {
-        self.system.format_action(action)
+    fn format_action(&self, choice: &Choice) -> String {
+        self.system.format_action(choice.action())
     }
 
     /// Any markup may stand where the Explorer expects a picture.
-    fn as_svg(&self, path: Path<Self::State, Action>) -> Option<String> {
+    fn as_svg(&self, path: Path<Self::State, Choice>) -> Option<String> {
         guard_panic(|| {
             let (state, mut actions) = (path.last_state(), Vec::new());
             self.actions(state, &mut actions);
-            let next = actions.into_iter();
-            let next = Vec::from_iter(next.map(|it| self.next_state(state, it.clone()).and(Some(it))));
-            (self.picture)(&path.into_actions(), &next)
+            let taken = |it: &Choice| self.next_state(state, it.clone()).map(|_| it.action().clone());
+            let next = Vec::from_iter(actions.iter().map(taken));
+            let steps = Vec::from_iter(path.into_actions().iter().map(|it| it.action().clone()));
+            (self.picture)(&steps, &next)
         })?
     }
 }
 
 impl PartialEq for Judged {
     fn eq(&self, other: &Judged) -> bool {
-        self.state == other.state
+        self.node.state == other.node.state
+    }
+}
+
+impl PartialEq for Choice {
+    fn eq(&self, other: &Choice) -> bool {
+        self.action() == other.action()
+    }
+}
+
+impl fmt::Debug for Choice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.action().fmt(f)
     }
 }
 
 impl Hash for Judged {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.state.hash(hasher);
+        self.node.state.hash(hasher);
     }
 }
 
 impl fmt::Debug for Judged {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.state.fmt(f)
+        self.node.state.fmt(f)
     }
 }
 
@@ -274,6 +350,7 @@ mod tests {
     use katakv_core::Sound;
     use katakv_model_actors::Scope;
     use katakv_model_actors::system::observed::Watcher;
+    use katakv_model_actors::system::step::Arrival;
     use stateright::Checker;
 
     struct PanicsInEachStep;

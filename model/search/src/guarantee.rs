@@ -2,7 +2,7 @@
 
 mod obligations;
 
-use crate::check::{ScopeReport, Verdict};
+use crate::check::{Departure, ScopeReport, Verdict};
 use crate::find::{self, Answer};
 use crate::reached::Reached;
 use crate::scenarios::{self, Scenario};
@@ -162,6 +162,15 @@ impl<'a> GuaranteeReport<'a> {
             .or(self.violated_elsewhere)
     }
 
+    /// The scope with the shortest path on which the protocol leaves the proof, and that departure.
+    pub fn departure(&self) -> Option<(&'a ScopeReport, &'a Departure)> {
+        let departures = self
+            .scopes
+            .iter()
+            .filter_map(|it| Some((*it, it.departure.as_ref()?)));
+        departures.min_by_key(|(_, departure)| departure.path.steps.len())
+    }
+
     /// What the searches have not covered, because the user has narrowed them.
     pub fn left_out(&self) -> Vec<String> {
         let mut parts = Vec::new();
@@ -190,10 +199,11 @@ impl<'a> GuaranteeReport<'a> {
 
     /// The verdict that decides the exit code.
     pub fn verdict(&self) -> Verdict {
-        self.objection().map_or(Verdict::Holds, |(verdict, _)| verdict)
+        let own = self.objection().map_or(Verdict::Holds, |(verdict, _)| verdict);
+        own.max(Verdict::of(self.departure().is_none()))
     }
 
-    /// The gravest reason why the guarantee does not hold, or is not shown. `None` if it holds.
+    /// The gravest reason why the guarantee does not hold, or is not shown. `None` if it holds, even beyond the proof.
     pub fn objection(&self) -> Option<(Verdict, String)> {
         obligations::worst_unmet(self)
     }

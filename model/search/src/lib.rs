@@ -62,6 +62,7 @@ pub mod shortest;
 pub mod shrink;
 pub mod trigger;
 pub mod unseen;
+mod verdict;
 pub mod verdicts;
 pub mod watchdog;
 

@@ -3,6 +3,7 @@
 use crate::coverage;
 use crate::random_walks::Walks;
 use crate::recoverability::Recoverability;
+use crate::verdict::Verdict;
 use katakv_model_actors::Scope;
 use katakv_model_proof::refinement;
 use katakv_model_trace::Trace;
@@ -43,6 +44,17 @@ pub struct ScopeReport {
     pub counterexample: Option<Trace>,
     /// Whether the search for a shorter counterexample has given up.
     pub has_long_path: bool,
+    /// Where the protocol takes a step that the proof does not allow. All other fields are then of a second search, which
+    /// has gone on beyond such steps.
+    pub departure: Option<Departure>,
+}
+
+/// A step that refines no step of the proved protocol. It may be a bug, or a safe change that is not proved yet.
+pub struct Departure {
+    /// The shortest known path that ends with such a step.
+    pub path: Trace,
+    /// What the proved protocol does not allow.
+    pub why: String,
 }
 
 impl ScopeReport {
@@ -54,13 +66,31 @@ impl ScopeReport {
     /// The result in one word.
     pub fn verdict(&self) -> Verdict {
         let is_stuck = self.recovery.as_ref().is_some_and(|recovery| recovery.stuck > 0);
-        if !self.violated.is_empty() || is_stuck || (self.exhausted && !self.missing.is_empty()) {
+        let lacks_witness = self.exhausted && !self.missing.is_empty();
+        if !self.violated.is_empty() || is_stuck || lacks_witness || self.departure.is_some() {
             Verdict::Fails
         } else if self.exhausted {
             Verdict::Holds
         } else {
             Verdict::NotExhausted
         }
+    }
+
+    /// Whether a limit or Ctrl-C has ended the search, and not a violation.
+    pub fn is_cut_off(&self) -> bool {
+        !self.exhausted && self.violated.is_empty() && self.counterexample.is_none()
+    }
+
+    /// The violated properties, and after them the refinement if the protocol leaves the proof.
+    pub fn failed(&self) -> Vec<&'static str> {
+        let refinement = self.departure.as_ref().map(|_| refinement::NAME);
+        self.violated.iter().copied().chain(refinement).collect()
+    }
+
+    /// The counterexample, or else the path on which the protocol leaves the proof.
+    pub fn path(&self) -> Option<&Trace> {
+        let departure = self.departure.as_ref().map(|it| &it.path);
+        self.counterexample.as_ref().or(departure)
     }
 
     /// How many edges were checked against the proved protocol, if all refine it. None count if the proof does not cover one
@@ -81,15 +111,4 @@ impl ScopeReport {
         let unique = self.unique as f64;
         unique * unique / 2.0 / 2f64.powi(64)
     }
-}
-
-/// The result for a scope in one word. The worst one counts for several scopes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Verdict {
-    /// Every property holds in every state, and no witness is missing.
-    Holds,
-    /// Nothing was found, but not every state was seen.
-    NotExhausted,
-    /// A property is violated, a state is stuck, or a witness is missing although every state was seen.
-    Fails,
 }

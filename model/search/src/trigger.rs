@@ -3,7 +3,8 @@
 //! If it never does, the search has checked the correct protocol, and says nothing about the mutant's bug.
 
 use crate::own::Outcome;
-use crate::scope_report::{ScopeReport, Verdict};
+use crate::scope_report::ScopeReport;
+use crate::verdict::Verdict;
 use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{
     Absences, AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, NodeId,

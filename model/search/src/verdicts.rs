@@ -25,7 +25,7 @@ impl PropertyVerdict {
 
     /// As [`PropertyVerdict::of`], for some of the results.
     pub fn among(name: &str, reports: &[&ScopeReport]) -> PropertyVerdict {
-        if let Some(report) = reports.iter().find(|report| report.violated.contains(&name)) {
+        if let Some(report) = reports.iter().find(|report| report.failed().contains(&name)) {
             PropertyVerdict::Violated(report.scope.name)
         } else if let Some(report) = reports.iter().find(|report| !report.exhausted) {
             PropertyVerdict::NotExhausted(report.scope.name)

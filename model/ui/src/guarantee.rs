@@ -11,6 +11,7 @@ use katakv_model_search::check::{ScopeReport, Verdict};
 use katakv_model_search::guarantee::{GuaranteeReport, Occurrence};
 use katakv_model_search::reached::Reached;
 use serde_json::{Value, json};
+use std::iter;
 use tabular::{Table, row};
 
 const COLUMNS: usize = 110;
@@ -72,7 +73,7 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
 
 /// Which limit has stopped the first scope that is too large, and what to do about it.
 fn advice(report: &GuaranteeReport<'_>) -> Option<String> {
-    let is_stopped = |it: &&&ScopeReport| it.verdict() == Verdict::NotExhausted;
+    let is_stopped = |it: &&&ScopeReport| it.is_cut_off();
     let stopped = report
         .scopes
         .iter()
@@ -90,11 +91,23 @@ fn advice(report: &GuaranteeReport<'_>) -> Option<String> {
     ))
 }
 
-/// The verdict in a sentence.
+/// The verdict on the guarantee, and where the protocol leaves the proof if it does.
 pub fn conclusion(report: &GuaranteeReport<'_>) -> String {
+    let departure = report.departure().and_then(|(scope, _)| table::departure(scope));
+    joined(iter::once(own_verdict(report)).chain(departure), " ")
+}
+
+fn own_verdict(report: &GuaranteeReport<'_>) -> String {
     let name = report.guarantee.name;
     match report.objection() {
-        Some((_, why)) if report.violated().is_some() => format!("The guarantee {name} is VIOLATED: {why}."),
+        Some((_, why)) if let Some(violated) = report.violated() => {
+            let length = violated.counterexample.as_ref().map(table::length);
+            let length = length.map(|it| format!(" The counterexample has {it}."));
+            format!(
+                "The guarantee {name} is VIOLATED: {why}.{}",
+                length.unwrap_or_default()
+            )
+        }
         Some((_, why)) => format!("The guarantee {name} is NOT SHOWN: {why}."),
         None => {
             let states = grouped(report.scopes.iter().map(|scope| scope.unique).sum());
@@ -127,8 +140,9 @@ fn result(report: &ScopeReport) -> &'static str {
     match report.verdict() {
         Verdict::Holds => "exhausted",
         Verdict::NotExhausted => "stopped",
-        Verdict::Fails if report.exhausted && report.counterexample.is_none() => "no witness",
-        Verdict::Fails => "VIOLATED",
+        Verdict::Fails if report.counterexample.is_some() || !report.violated.is_empty() => "VIOLATED",
+        Verdict::Fails if report.departure.is_some() => "not proved",
+        Verdict::Fails => "no witness",
     }
 }
 
@@ -219,9 +233,6 @@ pub fn json(report: &GuaranteeReport<'_>) -> Value {
 
 /// The guarantee as one test.
 pub fn case(report: &GuaranteeReport<'_>) -> Case {
-    Case {
-        name: format!("guarantee {}", report.guarantee.name),
-        verdict: report.verdict(),
-        text: conclusion(report),
-    }
+    let name = format!("guarantee {}", report.guarantee.name);
+    Case::new(name, report.verdict(), conclusion(report))
 }

@@ -29,28 +29,30 @@ fn properties(reports: &[&ScopeReport]) -> Value {
 }
 
 fn scope_report(report: &ScopeReport) -> Value {
+    let departure = report.departure.as_ref();
     json!({
-           "scope": report.scope.name,
-           "bounds": report.scope.fields(),
-           "verdict": verdict_text(report.verdict()),
-           "exhausted": report.exhausted,
-           // States generated, including repeated ones; unique states; and those of them that were not expanded.
-           "states": report.states,
-           "unique": report.unique,
-    "refined_edges": report.refined_edges(),
-           "left": report.left,
-           "depth": report.depth,
-           "seconds": report.seconds,
-           "memory_mib": report.memory_mib,
-           "collision": report.collision_probability(),
-           "walks": report.walks,
-           "violated": report.violated,
-           "properties": properties(&[report]),
-           // Witnesses that the scope must show and has not shown, and all that were seen.
-           "missing": report.missing,
-           "shown": report.shown,
-           "counterexample": report.counterexample,
-       })
+        "scope": report.scope.name,
+        "bounds": report.scope.fields(),
+        "verdict": verdict_text(report.verdict()),
+        "exhausted": report.exhausted,
+        // States generated, including repeated ones; unique states; and those of them that were not expanded.
+        "states": report.states,
+        "unique": report.unique,
+        "refined_edges": report.refined_edges(),
+        "left": report.left,
+        "depth": report.depth,
+        "seconds": report.seconds,
+        "memory_mib": report.memory_mib,
+        "collision": report.collision_probability(),
+        "walks": report.walks,
+        "violated": report.failed(),
+        "properties": properties(&[report]),
+        // Witnesses that the scope must show and has not shown, and all that were seen.
+        "missing": report.missing,
+        "shown": report.shown,
+        "counterexample": report.path(),
+        "leaves_the_proof": departure.map(|it| json!({"why": it.why, "path": it.path})),
+    })
 }
 
 /// A verdict as JSON has it.

@@ -14,29 +14,40 @@ pub struct Case {
     pub verdict: Verdict,
     /// What was found.
     pub text: String,
+    /// How long it took, if that was measured.
+    pub seconds: Option<f64>,
+}
+
+impl Case {
+    /// A case that is not timed.
+    pub fn new(name: impl Into<String>, verdict: Verdict, text: impl Into<String>) -> Case {
+        Case {
+            name: name.into(),
+            verdict,
+            text: text.into(),
+            seconds: None,
+        }
+    }
 }
 
 /// A case for each scope, and one for each property.
 pub fn of_check(reports: &[ScopeReport]) -> Vec<Case> {
     let scopes = reports.iter().map(|report| {
-        let path = report
-            .counterexample
-            .as_ref()
-            .and_then(|trace| trace.with_violations().ok());
+        let path = report.path().and_then(|trace| trace.with_violations().ok());
         Case {
             name: format!("scope {}", report.scope.name),
             verdict: report.verdict(),
             text: format!("{}\n{}", table::verdict(report), path.unwrap_or_default()),
+            seconds: Some(report.seconds),
         }
     });
-    let properties = PropertyVerdict::all(reports).map(|(name, verdict)| Case {
-        name: name.to_owned(),
-        verdict: match verdict {
+    let properties = PropertyVerdict::all(reports).map(|(name, of_property)| {
+        let verdict = match of_property {
             PropertyVerdict::Holds => Verdict::Holds,
             PropertyVerdict::Violated(_) => Verdict::Fails,
             _ => Verdict::NotExhausted,
-        },
-        text: verdict.to_string(),
+        };
+        Case::new(name, verdict, of_property.to_string())
     });
     scopes.chain(properties).collect()
 }
@@ -50,7 +61,13 @@ pub fn write(file: Option<&Path>, suite: &str, cases: &[Case]) -> Result<(), Str
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n<testsuite name=\"{suite}\" tests=\"{tests}\" \
          failures=\"{failures}\" errors=\"0\" skipped=\"{skipped}\">\n"
     );
-    for Case { name, verdict, text } in cases {
+    for Case {
+        name,
+        verdict,
+        text,
+        seconds,
+    } in cases
+    {
         // XML cannot hold other control characters.
         let text = text.replace(|letter: char| letter.is_control() && letter != '\n', " ");
         let (name, first, text) = (
@@ -63,7 +80,8 @@ pub fn write(file: Option<&Path>, suite: &str, cases: &[Case]) -> Result<(), Str
             Verdict::NotExhausted => format!("<skipped message=\"{first}\"/>"),
             Verdict::Fails => format!("<failure message=\"{first}\">{text}</failure>"),
         };
-        xml += &format!("<testcase classname=\"{suite}\" name=\"{name}\">{result}</testcase>\n");
+        let time = String::from_iter(seconds.map(|seconds| format!(" time=\"{seconds:.3}\"")));
+        xml += &format!("<testcase{time} classname=\"{suite}\" name=\"{name}\">{result}</testcase>\n");
     }
     let written = std::fs::write(file, xml + "</testsuite>\n</testsuites>\n");
     written.map_err(|error| format!("cannot write {}: {error}", file.display()))

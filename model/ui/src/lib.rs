@@ -10,6 +10,7 @@
 //! | [`diagram`], [`report`] | pictures of traces, and the page of a run |
 //! | `live_check.rs` | a check that shows its progress, and each result as soon as there is one |
 //! | `trace_source.rs` | the trace that a name, a scope or a file stands for |
+//! | `nearest_miss.rs` | how close a changed protocol gets to a witness that it lacks |
 //! | [`explain`], [`harm`] | why a path is a counterexample; how it goes on until a client is harmed |
 //! | `golden.rs` | the traces and pictures beside the specification |
 //! | [`explore`] | Stateright's Explorer, and how it shows a state |
@@ -26,6 +27,7 @@ pub mod json;
 pub mod junit;
 pub mod live_check;
 pub mod mix;
+pub mod nearest_miss;
 pub mod outcomes;
 pub mod reached;
 pub mod report;

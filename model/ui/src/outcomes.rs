@@ -79,5 +79,6 @@ pub fn case(outcome: &Outcome) -> Case {
         name: outcome.name.clone(),
         verdict,
         text: outcome.with_path(),
+        seconds: Some(outcome.seconds),
     }
 }

@@ -2,9 +2,10 @@
 
 use katakv_model_actors::Scope;
 use katakv_model_actors::process::text::grouped;
-use katakv_model_search::check::{ScopeReport, Verdict};
+use katakv_model_search::check::{Departure, ScopeReport};
 use katakv_model_search::verdicts::{self, PropertyVerdict};
 use katakv_model_search::{Walks, advice};
+use katakv_model_trace::Trace;
 use std::slice;
 use tabular::{Table, row};
 
@@ -77,20 +78,54 @@ pub fn scopes_summary(reports: &[ScopeReport]) -> String {
     summary_with(reports, &properties_table(PropertyVerdict::all(reports)))
 }
 
-/// As [`scopes_summary`], but only counts the properties that were not exercised.
+/// As [`scopes_summary`], but only counts the properties of which the search says nothing.
 pub fn short_summary(reports: &[ScopeReport]) -> String {
-    let (idle, others): (Vec<_>, _) =
-        PropertyVerdict::all(reports).partition(|(_, verdict)| *verdict == PropertyVerdict::NotExercised);
-    if idle.len() < 2 {
-        return scopes_summary(reports);
-    }
+    let is_open = |(_, verdict): &(_, PropertyVerdict)| {
+        matches!(
+            verdict,
+            PropertyVerdict::NotExercised | PropertyVerdict::NotExhausted(_)
+        )
+    };
+    let (open, others): (Vec<_>, _) = PropertyVerdict::all(reports).partition(is_open);
+    let why = match open[..] {
+        [(_, PropertyVerdict::NotExhausted(scope)), _, ..] => {
+            format!("are not decided, because {scope} was not exhausted")
+        }
+        [_, _, ..] => "were not exercised, so this search says nothing about them".to_owned(),
+        _ => return scopes_summary(reports),
+    };
     let mut properties = String::from_iter((!others.is_empty()).then(|| properties_table(others) + "\n"));
     properties += &format!(
-        "{} properties were not exercised, so this search says nothing about them.\n\
-         With --verbose, `katakv-model check` lists them.\n",
-        idle.len()
+        "{} properties {why}.\nWith --verbose, `katakv-model check` lists them.\n",
+        open.len()
     );
     summary_with(reports, &properties)
+}
+
+/// Where the protocol leaves the proof in this scope, if it does.
+pub fn departure(report: &ScopeReport) -> Option<String> {
+    let Departure { path, why } = report.departure.as_ref()?;
+    Some(format!(
+        "The protocol LEAVES THE PROOF after {} in {}: {why}.",
+        length(path),
+        report.scope.name
+    ))
+}
+
+/// `1 step`, or `6 steps`.
+pub(crate) fn length(path: &Trace) -> String {
+    match path.steps.len() {
+        1 => "1 step".to_owned(),
+        steps => format!("{steps} steps"),
+    }
+}
+
+/// The title above [`ScopeReport::path`].
+pub fn path_title(report: &ScopeReport) -> &'static str {
+    match report.counterexample {
+        Some(_) => "A path to the violation:",
+        None => "A path that leaves the proof:",
+    }
 }
 
 fn summary_with(reports: &[ScopeReport], properties: &str) -> String {
@@ -107,7 +142,17 @@ fn summary_with(reports: &[ScopeReport], properties: &str) -> String {
          {edges} edges refine the proved protocol; {others} are of scopes with a step outside it.\n\n{properties}",
         reports.len()
     );
-    for report in reports.iter().filter(|report| !report.missing.is_empty()) {
+    for (report, departure) in reports.iter().filter_map(|it| Some((it, departure(it)?))) {
+        let beyond = match &report.counterexample {
+            Some(path) => format!("A property is violated too, after {}.", length(path)),
+            None if report.exhausted => "No other property is violated in this scope.".to_owned(),
+            None => "The search beyond that step has found no violation, but is not complete.".to_owned(),
+        };
+        text += &format!("\n{departure}\n{beyond}\n");
+    }
+    // A search that has ended at a violation has had no time for its witnesses.
+    let lacks_witness = |it: &&ScopeReport| !it.missing.is_empty() && (it.exhausted || it.is_cut_off());
+    for report in reports.iter().filter(lacks_witness) {
         let lacks = if report.exhausted {
             "does not show"
         } else {
@@ -115,8 +160,7 @@ fn summary_with(reports: &[ScopeReport], properties: &str) -> String {
         };
         text += &format!("\n{} {lacks}: {}\n", report.scope.name, report.missing.join("; "));
     }
-    let is_cut_off =
-        |report: &&ScopeReport| report.verdict() == Verdict::NotExhausted && report.walks.is_none();
+    let is_cut_off = |report: &&ScopeReport| report.is_cut_off() && report.walks.is_none();
     for report in reports.iter().filter(is_cut_off) {
         let advice = too_large(&report.scope, report.unique, report.seconds, report.memory_mib);
         text += &format!("\n{advice}\n{DEPTH_FIRST}\n");
@@ -148,6 +192,13 @@ fn recovers(report: &ScopeReport) -> String {
 
 /// The verdict on a scope in a few words.
 pub fn verdict(report: &ScopeReport) -> String {
+    match report.departure {
+        Some(_) => format!("LEAVES THE PROOF; {}", verdict_on_properties(report)),
+        None => verdict_on_properties(report),
+    }
+}
+
+fn verdict_on_properties(report: &ScopeReport) -> String {
     if !report.violated.is_empty() {
         format!("VIOLATED: {}", report.violated.join(", "))
     } else if let Some(Walks { seed, from, to }) = report.walks {

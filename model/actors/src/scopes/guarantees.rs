@@ -93,6 +93,7 @@ pub static GUARANTEES: [Guarantee; 3] = [
             "figure-8",
             "window",
             "slow-disks",
+            "overtaken-append",
             "duplicates",
             "late-heartbeat",
             "snapshot-conflict",

@@ -55,7 +55,7 @@ const FILES: &[(&str, &str)] = &files! {
     "small-refusals" "small-transactions" "small-conflict" "small-eviction" "small-transfers" "expiry-transfer"
     "recall-transfer" "restored-write" "restored-unanswered" "damaged-snapshot" "small-rebuild-reads"
     "move-leader-undone" "move-undone-write" "move-back-write" "small-move-production" "small-move-snapshot"
-    "server-failover" "whole-design"
+    "overtaken-append" "server-failover" "whole-design"
 };
 
 static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {

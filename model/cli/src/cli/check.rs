@@ -7,12 +7,12 @@ pub(crate) use args::Args;
 
 use super::onward::Prefix;
 use super::own_args::client_steps_hint;
-use super::{FAILURE, USAGE, code, error, interrupt};
+use super::{FAILURE, USAGE, error, interrupt};
 use katakv_core::Sound;
 use katakv_model_actors::process::terminal::{Progress, note, say};
 use katakv_model_actors::scopes::{Guarantee, Selection};
 use katakv_model_actors::{Scope, scopes};
-use katakv_model_search::check::{ScopeReport, SearchOptions, Stage};
+use katakv_model_search::check::{ScopeReport, SearchOptions, Stage, Verdict, exit_code};
 use katakv_model_search::check_own::{self, OwnReport};
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::own::onward::keep_budgets;
@@ -20,7 +20,7 @@ use katakv_model_search::own::{Outcome, Own};
 use katakv_model_search::trigger::Trigger;
 use katakv_model_search::{recoverability, unseen};
 use katakv_model_trace::{Claimed, Question, comment};
-use katakv_model_ui::{junit, live_check, table};
+use katakv_model_ui::{junit, live_check, nearest_miss, table};
 use results::Results;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -74,7 +74,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             outcomes.push(outcome);
         }
     }
-    let violations = reports.iter().zip(chosen).filter_map(|(report, chosen)| {
+    let violations = Results::with_paths(&reports).into_iter().filter_map(|place| {
+        let (report, chosen) = (&reports[place], &chosen[place]);
         let mut path = claimed(report)?;
         keep_budgets(&mut path, chosen);
         Some(path)
@@ -82,6 +83,10 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let violations = violations.map(|claimed| args.then.show.explain(claimed));
     let violations = violations.collect::<Result<Vec<_>, _>>()?;
     let paths = args.then.show.explain_all(&mut outcomes)?;
+    let miss = nearest_miss::of(&reports, prefix.mutant.map(|it| it.name))
+        .filter(|_| violations.is_empty() && paths.is_empty())
+        .map(|miss| Ok::<_, ExitCode>((miss.text, args.then.show.explain(miss.path.into())?)))
+        .transpose()?;
     let never_triggered = trigger.and_then(|it| it.revise(&mut reports, &mut outcomes));
     let judge = |guarantee: &&'static Guarantee| {
         let mut report = GuaranteeReport::new(guarantee, &reports);
@@ -126,6 +131,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         outcomes: &outcomes,
         always,
         violations: &violations,
+        miss: miss.as_ref(),
         restriction: constraints.restriction(),
         unused_bounds,
         long_paths: long_paths.collect(),
@@ -145,25 +151,26 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     }
     junit::write(args.junit.as_deref(), "check", &results.cases())
         .map_err(|problem| error(FAILURE, problem))?;
-    let worst = results.verdict();
-    args.then
-        .with_first(violations.into_iter().chain(paths), &constraints)?;
+    let mut obligations = results.obligations();
+    let paths = violations
+        .into_iter()
+        .chain(paths)
+        .chain(miss.map(|(_, path)| path));
+    args.then.with_first(paths, &constraints)?;
     if let Some(code) = interrupt::code() {
         return Ok(code);
     }
     if args.coverage {
         say(format_args!("\n{}", unseen::render(&reports).trim_end()));
-        if unseen::is_whole(&reports) == Some(false) {
-            return Ok(ExitCode::FAILURE);
-        }
+        obligations.extend(unseen::is_whole(&reports).map(Verdict::of));
     }
-    Ok(code(worst))
+    Ok(exit_code(obligations))
 }
 
 /// The counterexample of a scope. Recoverability is checked only where no safety property is violated.
 fn claimed(report: &ScopeReport) -> Option<Claimed> {
-    let trace = report.counterexample.clone()?;
-    if report.recovery.is_some() {
+    let trace = report.path()?.clone();
+    if report.recovery.is_some() && report.counterexample.is_some() {
         return Some(Claimed::new(
             trace,
             Question::Always(recoverability::NAME.to_owned()),

@@ -1,7 +1,8 @@
 //! `golden`.
 
-use super::{FAILURE, error, success};
+use super::{FAILURE, error};
 use katakv_model_actors::process::terminal::{Progress, note, say};
+use katakv_model_search::check::{Verdict, exit_code};
 use katakv_model_ui::golden;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -79,7 +80,7 @@ pub(crate) fn run(args: &Args) -> ExitCode {
             "check the model first: `katakv-model check standard`. Then `katakv-model golden` writes them again",
         );
     }
-    success(problems.is_empty())
+    exit_code([Verdict::of(problems.is_empty())])
 }
 
 fn write(path: &Path, text: &str) -> std::io::Result<()> {

@@ -3,10 +3,10 @@
 use super::onward::Prefix;
 use super::output::Then;
 use super::scope_args::{Limits, With};
-use super::{USAGE, code, error, interrupt, no_such};
+use super::{USAGE, error, interrupt, no_such};
 use katakv_model_actors::process::terminal::{Progress, say};
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee, Selection};
-use katakv_model_search::check::Verdict;
+use katakv_model_search::check::{Verdict, exit_code};
 use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
 use katakv_model_search::own::Own;
 use katakv_model_search::own::onward::keep_budgets;
@@ -128,10 +128,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         trigger.revise(&mut [], &mut found);
     }
     let paths = args.then.show.explain_all(&mut found)?;
-    let worst = found
-        .iter()
-        .map(|outcome| outcome.verdict)
-        .fold(Verdict::Holds, Ord::max);
+    let worst = Verdict::worst(found.iter().map(|outcome| outcome.verdict));
     match args.json {
         true => say(format_args!(
             "{:#}",
@@ -144,5 +141,5 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         )),
     }
     args.then.with_first(paths, &own)?;
-    Ok(interrupt::code().unwrap_or(code(worst)))
+    Ok(interrupt::code().unwrap_or(exit_code([worst])))
 }

@@ -1,10 +1,10 @@
 //! `mix`.
 
 use super::output::Then;
-use super::{USAGE, code, error, interrupt, mutant, own_args};
+use super::{USAGE, error, interrupt, mutant, own_args};
 use katakv_model_actors::process::terminal::{Progress, note, say};
 use katakv_model_mutants as mutants;
-use katakv_model_search::check::Verdict;
+use katakv_model_search::check::{Verdict, exit_code};
 use katakv_model_search::mix::{Mixed, OWN, Plan, blind};
 use katakv_model_search::shard::Shard;
 use katakv_model_search::{check_own, own};
@@ -115,13 +115,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         }
         let explained = paths.iter().map(|path| &path.explained);
         let told = Vec::from_iter(explained.map(|it| (it.claimed.clone(), it.text())));
-        let is_idle = plan.own.always.iter().any(|own| own.never_applied().is_some());
+        let idle = plan.own.always.iter().filter_map(|own| own.never_applied());
         (
-            mixed.verdict().max(if is_idle {
-                Verdict::NotExhausted
-            } else {
-                Verdict::Holds
-            }),
+            Verdict::worst(idle.map(|_| Verdict::NotExhausted).chain([mixed.verdict()])),
             show::text_with(&mixed, &told),
             show::json_with(&mixed, &told),
         )
@@ -135,7 +131,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         false => say(text.trim_end()),
     }
     args.then.with_first(paths, &own::NONE)?;
-    Ok(interrupt::code().unwrap_or(code(verdict)))
+    Ok(interrupt::code().unwrap_or(exit_code([verdict])))
 }
 
 /// Names the user's own property that a finding violates, and shrinks its path and its bounds.

@@ -26,14 +26,13 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use katakv_model_actors::process::suggest;
 use katakv_model_actors::process::terminal::note;
 use katakv_model_mutants::Mutant;
-use katakv_model_search::check::Verdict;
 use katakv_model_ui::help;
 use std::fmt::Display;
 use std::process::ExitCode;
 
 const FAILURE: u8 = 1;
 const USAGE: u8 = 2;
-/// Nothing was found, but not every state was seen.
+/// A limit has ended the command before it had an answer.
 const NOT_EXHAUSTED: u8 = 3;
 
 /// The headings in `--help`, each with its commands.
@@ -162,16 +161,4 @@ fn no_such(what: &str, unknown: &str, known: &[&str]) -> ExitCode {
 fn error(code: u8, error: impl Display) -> ExitCode {
     note(format_args!("error: {error}"));
     ExitCode::from(code)
-}
-
-fn code(verdict: Verdict) -> ExitCode {
-    ExitCode::from(match verdict {
-        Verdict::Holds => 0,
-        Verdict::Fails => FAILURE,
-        Verdict::NotExhausted => NOT_EXHAUSTED,
-    })
-}
-
-fn success(is_success: bool) -> ExitCode {
-    ExitCode::from(if is_success { 0 } else { FAILURE })
 }

@@ -4,13 +4,13 @@ mod harm;
 
 use super::output::Show;
 use super::scope_args::With;
-use super::{FAILURE, error, interrupt, no_such, success};
+use super::{FAILURE, error, interrupt, no_such};
 use katakv_model_actors::process::interrupt::requested as is_interrupted;
 use katakv_model_actors::process::terminal::{ParallelProgress, say};
 use katakv_model_actors::properties;
 use katakv_model_mutants as mutants;
 use katakv_model_mutants::Mutant;
-use katakv_model_search::check::Verdict;
+use katakv_model_search::check::{Verdict, exit_code};
 use katakv_model_search::matrix::Matrix;
 use katakv_model_search::mutant_search;
 use katakv_model_search::mutant_search::{MutantResult, without_counterexample};
@@ -124,17 +124,12 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         parts.extend(texts.iter().cloned());
     }
     say(parts.join("\n").trim_end());
-    let cases = Vec::from_iter(results.iter().zip(texts).map(|(result, text)| Case {
-        name: result.mutant.name.to_owned(),
-        verdict: if result.as_expected() {
-            Verdict::Holds
-        } else {
-            Verdict::Fails
-        },
-        text,
-    }));
+    let case = |(result, text): (&MutantResult, String)| {
+        Case::new(result.mutant.name, Verdict::of(result.as_expected()), text)
+    };
+    let cases = Vec::from_iter(results.iter().zip(texts).map(case));
     junit::write(args.junit.as_deref(), "mutants", &cases).map_err(|problem| error(FAILURE, problem))?;
-    Ok(interrupt::code().unwrap_or_else(|| success(matrix.holds())))
+    Ok(interrupt::code().unwrap_or_else(|| exit_code([Verdict::of(matrix.holds())])))
 }
 
 /// Prints the shortest path on which each of the mutants violates the property called `name`.
@@ -157,7 +152,7 @@ fn until(mutants: &[&'static Mutant], name: &str, show: &Show) -> Result<ExitCod
             }
         }
     }
-    Ok(success(all_found))
+    Ok(exit_code([Verdict::of(all_found)]))
 }
 
 /// Prints where each mutant first leaves the proved protocol.

@@ -1,10 +1,11 @@
 //! `prove`.
 
-use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, success};
+use super::{FAILURE, NOT_EXHAUSTED, USAGE, error};
 use katakv_model_actors::process::suggest;
 use katakv_model_actors::process::terminal::{ParallelProgress, say};
 use katakv_model_proof as proof;
 use katakv_model_proof::{Counterexample, ProofError, WrongProtocol};
+use katakv_model_search::check::{Verdict, exit_code};
 use katakv_model_ui::diagram;
 use katakv_model_ui::diagram::TraceSteps;
 use serde_json::json;
@@ -89,10 +90,10 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         false => say(proof.to_string().trim_end()),
     }
     draw(args, proof.counterexample.as_ref())?;
-    if proof.is_undecided() {
-        return Ok(ExitCode::from(NOT_EXHAUSTED));
-    }
-    Ok(success(proof.holds()))
+    Ok(exit_code([match proof.is_undecided() {
+        true => Verdict::NotExhausted,
+        false => Verdict::of(proof.holds()),
+    }]))
 }
 
 fn chosen(args: &Args, name: Option<&str>) -> Result<Vec<WrongProtocol>, ExitCode> {
@@ -141,7 +142,7 @@ fn refute(args: &Args, chosen: &[WrongProtocol]) -> Result<ExitCode, ExitCode> {
             json!({"holds": holds, "wrong_protocols": results})
         ));
     }
-    Ok(success(holds))
+    Ok(exit_code([Verdict::of(holds)]))
 }
 
 fn draw(args: &Args, found: Option<&Counterexample>) -> Result<(), ExitCode> {

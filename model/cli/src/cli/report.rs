@@ -1,12 +1,12 @@
 //! `report`.
 
 use super::mutants::search_mutants;
-use super::{FAILURE, USAGE, error, interrupt, success};
+use super::{FAILURE, USAGE, error, interrupt};
 use katakv_model_actors::process::terminal::say;
 use katakv_model_actors::{ScopeSet, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_mutants::Mutant;
-use katakv_model_search::check::{ScopeReport, SearchOptions};
+use katakv_model_search::check::{ScopeReport, SearchOptions, Verdict, exit_code};
 use katakv_model_search::matrix::Matrix;
 use katakv_model_ui::live_check;
 use katakv_model_ui::report::{PartResult, Report};
@@ -88,5 +88,5 @@ pub(crate) fn run(args: &Args) -> ExitCode {
         return cannot_write(problem);
     }
     say(args.directory.join("index.html").display());
-    interrupted.unwrap_or_else(|| success(scopes_hold && mutants_caught))
+    interrupted.unwrap_or_else(|| exit_code([scopes_hold, mutants_caught].map(Verdict::of)))
 }

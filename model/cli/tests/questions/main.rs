@@ -336,11 +336,28 @@ fn a_mutant_without_a_counterexample_names_its_witness() {
         error.contains("no counterexample") && error.contains(witness),
         "{error}"
     );
+    for (scope, mutant, miss) in [
+        (
+            "quorum",
+            "never-steps-down",
+            "the last one no longer has that effect",
+        ),
+        (
+            "snapshot-contents",
+            "snapshot-never-sent",
+            "no longer possible:\n  17. n1 → n2: Snapshot",
+        ),
+    ] {
+        let checked = run(&["check", scope, "--mutant", mutant], 1);
+        for said in ["never happens. The nearest state is", miss, "\n   1. "] {
+            assert!(checked.contains(said), "{checked}");
+        }
+    }
     let printed = run(&["mutants", "window-blocks-probe", "--trace"], 0);
     for said in [
         witness,
         "begins to serve",
-        "The mistake is in step 5: n0 decides",
+        "The mistake is in step 5: n0 decides whether the number of appends in flight, now 0,",
         "(`limit_reached`)",
     ] {
         assert!(printed.contains(said), "{printed}");

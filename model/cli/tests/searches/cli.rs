@@ -183,10 +183,14 @@ fn golden_does_not_begin_a_specification_in_another_folder() {
 fn serving_prints_a_counterexample_and_how_to_open_it() {
     let text = run(&["serving", "--mutant", "suspect-follower-serves"], 1);
     let open = "katakv-model serving replica --mutant suspect-follower-serves --explore";
-    assert!(
-        text.contains(", and its store is suspect\n") && text.contains(open),
-        "{text}"
-    );
+    for said in [
+        "answers reads). Under the correct rules, it ",
+        "(suspect store, refuses reads)",
+        " answers reads from its suspect store.\nFor a client: ",
+        open,
+    ] {
+        assert!(text.contains(said), "{text}");
+    }
     let error = run(&["serving", "connection", "--mutant", "halt-never-ends"], 2);
     assert!(error.contains("halt-never-ends"), "{error}");
     assert!(run(&["serving", "--explore"], 2).contains("required"));

@@ -81,6 +81,7 @@ fn report(scope: Scope, seen: Seen) -> ScopeReport {
         coverage: Some(seen),
         counterexample: None,
         has_long_path: false,
+        departure: None,
     }
 }
 

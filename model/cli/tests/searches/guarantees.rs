@@ -151,7 +151,7 @@ fn the_settings_of_a_server_add_no_milestone_for_which_a_scope_has_no_budget() {
 fn a_protocol_without_a_scenario_fails_its_guarantee() {
     struct EndlessWindow;
     impl katakv_core::Rules for EndlessWindow {
-        fn limit_reached(&self, count: u64, max: u64) -> bool {
+        fn limit_reached(&self, _: katakv_core::Counter, count: u64, max: u64) -> bool {
             count >= max && max != 2
         }
     }

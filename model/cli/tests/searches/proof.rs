@@ -1,14 +1,18 @@
 //! The proof, and its tie to the code. Without z3 the tests that need it say so and pass, unless `KATAKV_Z3` is `required`.
 
 use katakv_core::{Rules, Sound};
+use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_actors::{State, System, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_proof as proof;
 use katakv_model_proof::{is_there_for_tests, refinement};
 use katakv_model_search::check::{SearchOptions, Verdict};
+use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::{check, shortest};
+use katakv_model_ui::{guarantee, table};
 use std::collections::BTreeSet;
 use std::process::Command;
+use std::slice;
 
 #[test]
 #[ignore = "the main job proves the same; CI runs this when the proof changes"]
@@ -98,10 +102,44 @@ fn a_change_that_breaks_no_other_property_fails_the_check_at_its_first_step() {
     assert_eq!(run(system()).verdict(), Verdict::Holds);
     let report = run(system().with_refinement());
     assert_eq!(
-        (&report.violated[..], report.refined_edges()),
-        (&[refinement::NAME][..], 0)
+        (report.verdict(), report.failed(), report.refined_edges()),
+        (Verdict::Fails, vec![refinement::NAME], 0)
     );
-    assert_eq!(report.counterexample.unwrap().steps.len(), 1);
+    assert!(report.exhausted && report.counterexample.is_none() && report.missing.is_empty());
+    let summary = table::short_summary(slice::from_ref(&report));
+    for said in [
+        "LEAVES THE PROOF after 1 step in tiny",
+        "No other property is violated",
+    ] {
+        assert!(summary.contains(said), "{summary}");
+    }
+}
+
+#[test]
+fn a_guarantee_is_violated_only_if_the_search_beyond_the_proof_finds_a_violation() {
+    let rules = mutants::find("vote-not-persisted").unwrap().rules;
+    for (crashes, verdict) in [(0, "holds"), (1, "is VIOLATED: “election safety”")] {
+        let scope = scopes::find(&format!("tiny with crashes={crashes}")).unwrap();
+        let system = System::new(scope, rules).with_refinement();
+        let reports = [check::run_system(system, SearchOptions::with_threads(1), |_| {})];
+        let guarantee = Guarantee {
+            scopes: &["tiny"],
+            shared: &[],
+            properties: &["election safety"],
+            ..GUARANTEES[1]
+        };
+        let report = GuaranteeReport::new(&guarantee, &reports);
+        let said = guarantee::conclusion(&report);
+        assert!(
+            said.starts_with(&format!("The guarantee failover {verdict}")),
+            "{said}"
+        );
+        assert!(said.contains(" The protocol LEAVES THE PROOF after "), "{said}");
+        assert_eq!(said.contains("The counterexample has "), crashes == 1, "{said}");
+        assert_eq!(report.verdict(), Verdict::Fails);
+        let summary = table::short_summary(&reports);
+        assert!(!summary.contains("not exhausted: "), "{summary}");
+    }
 }
 
 #[test]

@@ -18,7 +18,7 @@
 //! - Linearizable reads continue: a round confirms the leader, or it does not.
 
 use crate::step::Step;
-use crate::{Branch, Log, Message, Node, NodeId, Role, Rules, Store};
+use crate::{Branch, Counter, Log, Message, Node, NodeId, Role, Rules, Store};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
@@ -70,8 +70,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let heartbeats_max = self.node.config.limits.transfer_heartbeats;
         let rules = self.rules;
         let transfer = &mut self.leadership().transfer;
-        let is_over =
-            |transfer: &Transfer| rules.limit_reached(transfer.heartbeats.into(), heartbeats_max.into());
+        let is_over = |transfer: &Transfer| {
+            rules.limit_reached(
+                Counter::TransferHeartbeats,
+                transfer.heartbeats.into(),
+                heartbeats_max.into(),
+            )
+        };
         *transfer = transfer
             .filter(|transfer| !is_over(transfer))
             .map(|transfer| Transfer {

@@ -14,7 +14,7 @@
 
 use crate::step::Step;
 use crate::{
-    Branch, Bytes, Effect, Index, Leadership, Log, Message, Node, NodeId, REPLICAS, Refusal, Reply,
+    Branch, Bytes, Counter, Effect, Index, Leadership, Log, Message, Node, NodeId, REPLICAS, Refusal, Reply,
     RequestId, Role, Rules, Store,
 };
 use serde::{Deserialize, Serialize};
@@ -62,7 +62,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let (rules, index) = (self.rules, self.node.commit);
         let waiting_max = self.node.config.limits.reads_waiting_max;
         let reads = &mut self.leadership().reads;
-        if rules.limit_reached(reads.waiting.len() as u64, waiting_max.into()) {
+        if rules.limit_reached(Counter::Reads, reads.waiting.len() as u64, waiting_max.into()) {
             rules.reached(Branch::TooManyReads);
             return self.reply(request, Refusal::Busy);
         }

@@ -17,8 +17,8 @@
 use crate::replication::log::last_up_to_epoch;
 use crate::step::Step;
 use crate::{
-    Branch, Entries, EntryId, Index, Leadership, Limits, Log, Message, NodeId, Progress, Role, Rules, Store,
-    Timer,
+    Branch, Counter, Entries, EntryId, Index, Leadership, Limits, Log, Message, NodeId, Progress, Role,
+    Rules, Store, Timer,
 };
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
@@ -56,9 +56,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     fn hears_quorum(&mut self) -> bool {
         let heartbeats_max = self.node.config.limits.quorum_heartbeats;
         let is_heard = self.has_quorum_with(|progress| {
-            !self
-                .rules
-                .limit_reached(progress.missed_heartbeats.into(), heartbeats_max.into())
+            !self.rules.limit_reached(
+                Counter::MissedHeartbeats,
+                progress.missed_heartbeats.into(),
+                heartbeats_max.into(),
+            )
         });
         for peer in self.node.peers() {
             let progress = self.progress(peer);
@@ -151,7 +153,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             let progress = self.progress(peer);
             let window = if progress.probing { 1 } else { window };
             let (next, in_flight) = (progress.next, progress.in_flight.len() as u64);
-            if is_waiting || self.rules.limit_reached(in_flight, window.into()) {
+            if is_waiting
+                || self
+                    .rules
+                    .limit_reached(Counter::Appends, in_flight, window.into())
+            {
                 return self.rules.reached(Branch::WindowFull);
             }
             if next <= self.node.log.compacted().index {

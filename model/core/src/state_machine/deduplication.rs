@@ -22,8 +22,8 @@
 
 use crate::step::Step;
 use crate::{
-    AckLevel, Branch, Entry, EntryId, IdempotentWrite, Index, Log, Node, Outcome, Payload, PendingWrite,
-    Refusal, Reply, RequestId, Rules, Store, WriteId,
+    AckLevel, Branch, Counter, Entry, EntryId, IdempotentWrite, Index, Log, Node, Outcome, Payload,
+    PendingWrite, Refusal, Reply, RequestId, Rules, Store, WriteId,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -176,7 +176,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             .leadership()
             .map_or(0, |leadership| leadership.pending.len());
         let waiting_max = self.node.config.limits.uncommitted_max;
-        !self.rules.limit_reached(waiting as u64, waiting_max.into())
+        !self
+            .rules
+            .limit_reached(Counter::Writes, waiting as u64, waiting_max.into())
     }
 
     fn append_tracked(

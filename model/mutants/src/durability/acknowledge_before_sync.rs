@@ -8,7 +8,7 @@ struct AcknowledgeBeforeSync;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "acknowledge-before-sync",
-    description: "a leader acknowledges at level leader what it has appended and not synced",
+    description: "the leader acknowledges a write before syncing it to its disk",
     source: "Pillai et al., All File Systems Are Not Created Equal, OSDI 2014",
     scope: "failover",
     rules: &AcknowledgeBeforeSync,

@@ -8,7 +8,7 @@ struct AppendAcknowledgedBeforeSync;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "append-acknowledged-before-sync",
-    description: "a follower acknowledges entries that are not synced",
+    description: "a follower acknowledges an entry before syncing it to its disk",
     source: "Raft §5, figure 2: persistent state is updated before responding",
     scope: "failover",
     rules: &AppendAcknowledgedBeforeSync,

@@ -8,7 +8,7 @@ struct HeldForever;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "held-forever",
-    description: "a replica does not learn that its records are synced",
+    description: "a replica never learns that its disk has synced",
     source: "a lost wake-up",
     scope: "tiny",
     rules: &HeldForever,

@@ -8,7 +8,7 @@ struct LeaderAcksUnbounded;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "leader-acks-unbounded",
-    description: "a leader acknowledges at level leader whatever is on its own disk, however far the followers are behind",
+    description: "the leader goes on acknowledging writes that only it has, however far the followers are behind",
     source: "Redis without `min-replicas-to-write`: a master that is cut off takes writes until it is told",
     scope: "bounded",
     rules: &LeaderAcksUnbounded,

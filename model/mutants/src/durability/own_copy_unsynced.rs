@@ -9,7 +9,7 @@ struct OwnCopyUnsynced;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "own-copy-unsynced",
-    description: "the leader counts its own copy of a write at level quorum before it is synced",
+    description: "the leader counts its own copy of a write towards the majority before syncing it to its disk",
     source: "Ongaro, thesis, §10.2.1",
     scope: "failover",
     rules: &OwnCopyUnsynced,

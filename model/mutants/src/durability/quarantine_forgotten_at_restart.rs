@@ -8,7 +8,7 @@ struct QuarantineForgottenAtRestart;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "quarantine-forgotten-at-restart",
-    description: "a restarted replica has only the quarantine of its store's own disk",
+    description: "a restarted replica does not recover its quarantine from its log",
     source: "the store lags behind the log, here as everywhere",
     scope: "quarantine",
     rules: &QuarantineForgottenAtRestart,

@@ -8,7 +8,7 @@ struct QuarantineSkippedBySnapshot;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "quarantine-skipped-by-snapshot",
-    description: "entries that a snapshot replaces are not kept in quarantine",
+    description: "when a snapshot replaces a replica's log, the rolled-back writes are not kept",
     source: "the other way to lose an entry: Raft §7, InstallSnapshot step 7, \"discard the entire log\"",
     scope: "quarantine-snapshot",
     rules: &QuarantineSkippedBySnapshot,

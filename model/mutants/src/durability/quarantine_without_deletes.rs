@@ -8,7 +8,7 @@ struct QuarantineWithoutDeletes;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "quarantine-without-deletes",
-    description: "a truncated delete is not kept in quarantine",
+    description: "a replica keeps rolled-back puts, but not rolled-back deletes",
     source: "MongoDB's rollback files, which hold documents",
     scope: "quarantine",
     rules: &QuarantineWithoutDeletes,

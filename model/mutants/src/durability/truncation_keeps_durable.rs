@@ -8,7 +8,7 @@ struct TruncationKeepsDurable;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "truncation-keeps-durable",
-    description: "a truncation does not lower the durable index",
+    description: "a follower that replaces a synced entry counts the new one as synced too",
     source: "a watermark that only ever rises",
     scope: "restart",
     rules: &TruncationKeepsDurable,

@@ -8,7 +8,7 @@ struct BacklogIsServed;
 
 pub(crate) const BACKLOG_IS_SERVED: Mutant = Mutant {
     name: "backlog-is-served",
-    description: "a leader serves every key once it has applied one expiry, which may have left overdue keys",
+    description: "the leader serves reads again after removing one batch of expired keys, although more are overdue",
     source: "background expiry in bounded batches",
     scope: "expiry-backlog",
     rules: &BacklogIsServed,

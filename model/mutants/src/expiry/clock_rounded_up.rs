@@ -8,7 +8,7 @@ struct ClockRoundedUp;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "clock-rounded-up",
-    description: "a leader rounds the time of its clock up when it expires keys",
+    description: "the leader rounds its clock up when it decides which keys have expired",
     source: "a conversion between units that rounds up",
     scope: "expiry",
     rules: &ClockRoundedUp,

@@ -8,7 +8,7 @@ struct ExpiresEarly;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "expires-early",
-    description: "an expiry also removes keys that are due one millisecond later",
+    description: "a replica removes a key one millisecond before its time to live runs out",
     source: "a comparison of the deadline with the wrong end of the interval",
     scope: "expiry",
     rules: &ExpiresEarly,

@@ -7,7 +7,7 @@ struct ExpiriesPileUp;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "expiries-pile-up",
-    description: "a leader appends an expiry while another one is in progress",
+    description: "the leader appends another entry to expire keys while the previous one is not applied yet",
     source: "a timer that does not wait for its last task",
     scope: "expiry",
     rules: &ExpiriesPileUp,

@@ -7,7 +7,7 @@ struct TimeBeforeBarrier;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "time-before-barrier",
-    description: "a leader expires keys before its barrier is committed",
+    description: "a new leader expires keys by its own clock before it has applied the earlier leader's entries",
     source: "Ongaro's thesis, §6.4, step 1, applied to time",
     scope: "clocks",
     rules: &TimeBeforeBarrier,

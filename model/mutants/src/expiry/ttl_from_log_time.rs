@@ -7,7 +7,7 @@ struct TtlFromLogTime;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "ttl-from-log-time",
-    description: "a leader counts a TTL from the latest time in its log, even if its clock shows a later one",
+    description: "the leader counts a TTL from the last timestamp in its log, although its clock is further on",
     source: "a replicated clock that moves only when something is written",
     scope: "expiry",
     rules: &TtlFromLogTime,

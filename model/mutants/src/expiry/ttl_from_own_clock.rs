@@ -7,7 +7,7 @@ struct TtlFromOwnClock;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "ttl-from-own-clock",
-    description: "a leader counts a TTL from its own clock, even if its log has a later time",
+    description: "a leader whose clock is behind its predecessor's stamps a write with that earlier time",
     source: "a deadline that is computed as now plus TTL",
     scope: "expiry",
     rules: &TtlFromOwnClock,

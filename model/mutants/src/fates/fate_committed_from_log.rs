@@ -1,4 +1,4 @@
-//! The entry is in the log, and may still be truncated.
+//! The write is in the log, and may still be truncated. No client asks about a barrier, so the mutant leaves those alone.
 
 use crate::protocol::Protocol;
 use crate::{Killer, Mutant};
@@ -8,7 +8,7 @@ struct FateCommittedFromLog;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "fate-committed-from-log",
-    description: "a replica reports a write as committed as soon as its log has it",
+    description: "a replica calls a write committed as soon as it is in its log",
     source: "reading uncommitted state, Raft §8; the dirty reads of Jepsen: etcd and Consul, 2014",
     scope: "fate",
     rules: &FateCommittedFromLog,
@@ -17,8 +17,8 @@ pub(crate) const MUTANT: Mutant = Mutant {
 
 impl Protocol for FateCommittedFromLog {
     fn fate(&self, log: &MemLog, applied: EntryId, at: EntryId) -> Fate {
-        let is_in_log = log.epoch_at(at.index) == Some(at.epoch);
-        if is_in_log {
+        let entry = log.entry(at.index);
+        if entry.is_some_and(|entry| entry.id == at && !entry.payload.ops().is_empty()) {
             Fate::Committed
         } else {
             katakv_core::fate(log, applied, at)

@@ -8,7 +8,7 @@ struct FateOnlyHigherTruncates;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "fate-only-higher-truncates",
-    description: "only an entry of a higher epoch in its place truncates a write",
+    description: "a replica does not see that an entry is lost if the entry committed at its index is of an earlier epoch",
     source: "Raft §5.3, figure 7",
     scope: "fate",
     rules: &FateOnlyHigherTruncates,

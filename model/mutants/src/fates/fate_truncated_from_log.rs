@@ -8,7 +8,7 @@ struct FateTruncatedFromLog;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "fate-truncated-from-log",
-    description: "a replica reports a write as truncated as soon as its log has another entry there, committed or not",
+    description: "a replica calls an entry lost as soon as its own log has another one at that index, even an uncommitted one",
     source: "Raft §5.4.2, figure 8",
     scope: "fate",
     rules: &FateTruncatedFromLog,

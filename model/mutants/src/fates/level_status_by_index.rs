@@ -8,7 +8,7 @@ struct LevelStatusByIndex;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "level-status-by-index",
-    description: "the level of a write is that of the entry at its index, whatever the epoch",
+    description: "a leader that is asked about a write looks only at its index, where it may have another epoch's entry",
     source: "Redis's WAIT, which compares offsets alone, and these survive a failover",
     scope: "fate",
     rules: &LevelStatusByIndex,

@@ -8,7 +8,7 @@ struct LevelStatusDowngraded;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "level-status-downgraded",
-    description: "a write has reached level all once it has reached level quorum",
+    description: "a leader reports that a write is on all replicas when it is only on a majority",
     source: "Kafka's acks=all with min.insync.replicas=1: all replicas that are in sync, however few",
     scope: "fate",
     rules: &LevelStatusDowngraded,

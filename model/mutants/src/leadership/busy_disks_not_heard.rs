@@ -8,7 +8,7 @@ struct BusyDisksNotHeard;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "busy-disks-not-heard",
-    description: "a leader ignores confirmations that no read waits for",
+    description: "the leader ignores a follower's sign of life unless a read waits for it",
     source: "an earlier version of this protocol, under large writes",
     scope: "quorum-disks",
     rules: &BusyDisksNotHeard,

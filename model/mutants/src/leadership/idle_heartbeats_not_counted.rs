@@ -8,7 +8,7 @@ struct IdleHeartbeatsNotCounted;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "idle-heartbeats-not-counted",
-    description: "a reply only counts as an answer if it acknowledges a new entry or confirms a read",
+    description: "the leader does not count the answer to a mere heartbeat as a sign of life",
     source: "Ongaro's thesis, §6.2: a round of heartbeats is what counts",
     scope: "quorum",
     rules: &IdleHeartbeatsNotCounted,

@@ -8,7 +8,7 @@ struct LastPublicationWins;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "last-publication-wins",
-    description: "a router believes the last result that it hears, whatever its epoch",
+    description: "the router believes the last election result that reaches it, even a delayed one",
     source: "Burrows 2006, The Chubby lock service, §2.4: a delayed request must be distinguishable from its successor's",
     scope: "router",
     rules: &LastPublicationWins,

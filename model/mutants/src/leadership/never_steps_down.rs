@@ -1,7 +1,7 @@
 //! A leader that is cut off leads for ever, and its clients wait for ever.
 
 use crate::{Killer, Mutant};
-use katakv_core::Rules;
+use katakv_core::{Counter, Rules};
 
 struct NeverStepsDown;
 
@@ -15,7 +15,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
 };
 
 impl Rules for NeverStepsDown {
-    fn limit_reached(&self, _: u64, _: u64) -> bool {
+    fn limit_reached(&self, _: Counter, _: u64, _: u64) -> bool {
         false
     }
 }

@@ -8,7 +8,7 @@ struct PreVoteAgainstALeader;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "pre-vote-against-a-leader",
-    description: "a replica that hears a leader grants a pre-vote",
+    description: "a replica grants a pre-vote although it knows a live leader",
     source: "Ongaro's thesis, §9.6; the disruption that pre-vote is there to prevent",
     scope: "pre-vote",
     rules: &PreVoteAgainstALeader,

@@ -8,7 +8,7 @@ struct PreVoteForStaleLog;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "pre-vote-for-stale-log",
-    description: "a replica grants a pre-vote to a candidate that would not get its vote",
+    description: "a replica grants a pre-vote without checking that the candidate's log is up to date",
     source: "Ongaro's thesis, §9.6: the log must be up-to-date enough",
     scope: "pre-vote",
     rules: &PreVoteForStaleLog,

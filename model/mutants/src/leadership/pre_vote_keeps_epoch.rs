@@ -9,7 +9,7 @@ struct PreVoteKeepsEpoch;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "pre-vote-keeps-epoch",
-    description: "a replica ignores a pre-vote of a later epoch, so as to disturb nobody",
+    description: "the leader ignores pre-vote requests from a later epoch, so a replica that has got ahead can never rejoin",
     source: "etcd exempts pre-votes from the rule of epochs, so it has to answer lower ones with its own epoch (remarks on CheckQuorum and PreVote in its `Step`)",
     scope: "pre-vote",
     rules: &PreVoteKeepsEpoch,

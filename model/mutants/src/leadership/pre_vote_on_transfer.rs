@@ -8,7 +8,7 @@ struct PreVoteOnTransfer;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "pre-vote-on-transfer",
-    description: "a replica asks for pre-votes when its leader tells it to campaign",
+    description: "the successor first asks for pre-votes, which its peers refuse while they know a leader",
     source: "Ongaro's thesis, §4.2.3: a transfer may disrupt a leader that is heard",
     scope: "transfer",
     rules: &PreVoteOnTransfer,

@@ -8,7 +8,7 @@ struct WaitsForItsDisk;
 
 pub(crate) const WAITS_FOR_ITS_DISK: Mutant = Mutant {
     name: "sick-leader-waits-for-its-disk",
-    description: "a leader whose log hangs only begins a transfer, and does not step down",
+    description: "a leader whose disk hangs only begins to hand its leadership over, and goes on leading",
     source: "Huang et al. 2017, Gray Failure",
     scope: "sick-leader",
     rules: &WaitsForItsDisk,
@@ -27,8 +27,8 @@ struct RefusesItsWrites;
 
 pub(crate) const REFUSES_ITS_WRITES: Mutant = Mutant {
     name: "sick-leader-refuses-its-writes",
-    description: "a leader that steps down says that the writes on its disk's queue were not executed, though its \
-        followers may have them",
+    description: "a leader that steps down tells waiting clients that their writes were refused, although a follower \
+                  may have them",
     source: "Ongaro's thesis, §6.3",
     scope: "sick-leader",
     rules: &RefusesItsWrites,

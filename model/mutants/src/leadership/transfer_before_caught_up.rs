@@ -8,7 +8,7 @@ struct TransferBeforeCaughtUp;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "transfer-before-caught-up",
-    description: "a leader tells its target to campaign before the target has the whole log",
+    description: "a leader that hands over tells its successor to campaign before the successor has the whole log",
     source: "Ongaro's thesis, §3.10, step 2",
     scope: "transfer",
     rules: &TransferBeforeCaughtUp,

@@ -1,7 +1,7 @@
 //! The target is down. The leader waits for it for ever, and accepts no writes.
 
 use crate::{Killer, Mutant};
-use katakv_core::Rules;
+use katakv_core::{Counter, Rules};
 
 struct TransferNeverAborted;
 
@@ -15,7 +15,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
 };
 
 impl Rules for TransferNeverAborted {
-    fn limit_reached(&self, _: u64, _: u64) -> bool {
+    fn limit_reached(&self, _: Counter, _: u64, _: u64) -> bool {
         false
     }
 }

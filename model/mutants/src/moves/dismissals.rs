@@ -7,7 +7,7 @@ struct DismissedEarly;
 
 pub(crate) const DISMISSED_EARLY: Mutant = Mutant {
     name: "dismissed-early",
-    description: "a replica is dismissed before the group without it is committed",
+    description: "the leader tells a replica that it is removed before that removal is committed",
     source: "Ongaro's thesis, §4.1: the removed server can be shut down once the change is committed",
     scope: "move-failover",
     rules: &DismissedEarly,
@@ -24,7 +24,7 @@ struct DismissedIsHeard;
 
 pub(crate) const DISMISSED_IS_HEARD: Mutant = Mutant {
     name: "dismissed-is-heard",
-    description: "a dismissed replica that campaigns ends the epoch of the leader",
+    description: "the leader steps down when a removed replica asks for votes in a later epoch",
     source: "Ongaro's thesis, §4.2.3: disruptive servers",
     scope: "move-failover",
     rules: &DismissedIsHeard,
@@ -41,7 +41,7 @@ struct LateDismissalObeyed;
 
 pub(crate) const LATE_DISMISSAL_OBEYED: Mutant = Mutant {
     name: "late-dismissal-obeyed",
-    description: "a replica that is a member again removes its data when an old dismissal arrives",
+    description: "a replica that was removed and then added again obeys a delayed message about its removal",
     source: "a message may be late for any time",
     scope: "move-back",
     rules: &LateDismissalObeyed,

@@ -16,7 +16,7 @@ struct OldGroupElects;
 
 pub(crate) const OLD_GROUP_ELECTS: Mutant = Mutant {
     name: "old-group-elects",
-    description: "the old group elects a leader without the new one",
+    description: "during joint consensus, a majority of the old members can elect a leader without a majority of the new ones",
     source: "Raft §6: agreement needs separate majorities of both",
     scope: "move-failover",
     rules: &OldGroupElects,
@@ -33,7 +33,7 @@ struct NewGroupElects;
 
 pub(crate) const NEW_GROUP_ELECTS: Mutant = Mutant {
     name: "new-group-elects",
-    description: "the new group elects a leader without the old one",
+    description: "during joint consensus, a majority of the new members can elect a leader without a majority of the old ones",
     source: "Raft §6: agreement needs separate majorities of both",
     scope: "move-undone",
     rules: &NewGroupElects,
@@ -50,7 +50,7 @@ struct NewGroupCommits;
 
 pub(crate) const NEW_GROUP_COMMITS: Mutant = Mutant {
     name: "new-group-commits",
-    description: "the new group commits entries without the old one",
+    description: "during joint consensus, a majority of the new members commits an entry without a majority of the old ones",
     source: "Raft §6: agreement needs separate majorities of both",
     scope: "move-joint",
     rules: &NewGroupCommits,
@@ -67,7 +67,7 @@ struct InForceWhenCommitted;
 
 pub(crate) const IN_FORCE_WHEN_COMMITTED: Mutant = Mutant {
     name: "group-in-force-when-committed",
-    description: "a candidate goes by the last group that it knows to be committed",
+    description: "a candidate counts votes among the last committed members, and not among the latest members in its log",
     source: "Raft §6: a server always uses the latest configuration in its log",
     scope: "move-failover",
     rules: &InForceWhenCommitted,

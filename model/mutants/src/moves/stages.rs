@@ -8,7 +8,7 @@ struct RegroupsBeforeBarrier;
 
 pub(crate) const REGROUPS_BEFORE_BARRIER: Mutant = Mutant {
     name: "regroups-before-barrier",
-    description: "a new leader appends a group before an entry of its own epoch is committed",
+    description: "a new leader goes on with a change of members before it has committed an entry of its own epoch",
     source: "Ongaro 2015, bug in single-server membership changes: the hole in the first algorithm that was published",
     scope: "move-rivals",
     rules: &RegroupsBeforeBarrier,
@@ -25,7 +25,8 @@ struct NewcomerFedEarly;
 
 pub(crate) const NEWCOMER_FED_EARLY: Mutant = Mutant {
     name: "newcomer-fed-early",
-    description: "a new leader sends its barrier to a newcomer that does not count yet, which then refuses the only electable member",
+    description: "a new leader sends an uncommitted entry to a joining node, whose log is then too new to vote for the \
+                  only member that could win",
     source: "KataKV 0.2.0",
     scope: "move-rebuild with epochs=2,heartbeats=0,recall_attempts=1,unsteady=[1]",
     rules: &NewcomerFedEarly,
@@ -42,7 +43,7 @@ struct TwoStagesAtOnce;
 
 pub(crate) const TWO_STAGES_AT_ONCE: Mutant = Mutant {
     name: "two-stages-at-once",
-    description: "a leader appends a group before the last one is committed",
+    description: "the leader leaves joint consensus before the entry that begins it is committed",
     source: "Ongaro's thesis, §4.1: one change at a time",
     scope: "move-failover",
     rules: &TwoStagesAtOnce,
@@ -59,7 +60,7 @@ struct NoJointStage;
 
 pub(crate) const NO_JOINT_STAGE: Mutant = Mutant {
     name: "no-joint-stage",
-    description: "the new group takes over from the old one in a single entry",
+    description: "the leader switches from the old members to the new ones in one entry, without joint consensus",
     source: "Raft §6, figure 10: two disjoint majorities",
     scope: "move",
     rules: &NoJointStage,
@@ -76,7 +77,7 @@ struct NewcomerNotAwaited;
 
 pub(crate) const NEWCOMER_NOT_AWAITED: Mutant = Mutant {
     name: "newcomer-not-awaited",
-    description: "a move goes on although the newcomer lacks the log",
+    description: "the leader replaces a member before the joining node has caught up",
     source: "Ongaro's thesis, §4.2.1: catching up new servers",
     scope: "move with levels=[All],writes=1",
     rules: &NewcomerNotAwaited,
@@ -93,7 +94,7 @@ struct MoveAbandoned;
 
 pub(crate) const MOVE_ABANDONED: Mutant = Mutant {
     name: "move-abandoned",
-    description: "only the first leader goes on with a move",
+    description: "a new leader does not continue a change of members that an earlier leader has begun",
     source: "a change that nobody finishes needs three of four nodes for ever",
     scope: "move-failover",
     rules: &MoveAbandoned,
@@ -110,7 +111,7 @@ struct SnapshotWithoutMembers;
 
 pub(crate) const SNAPSHOT_WITHOUT_MEMBERS: Mutant = Mutant {
     name: "snapshot-without-members",
-    description: "a snapshot does not say who the members are",
+    description: "a snapshot does not say who the members are, so its receiver goes by the old ones",
     source: "Raft §7: the snapshot includes the latest configuration",
     scope: "move-snapshot",
     rules: &SnapshotWithoutMembers,
@@ -131,7 +132,7 @@ struct CompactionForgetsMembers;
 
 pub(crate) const COMPACTION_FORGETS_MEMBERS: Mutant = Mutant {
     name: "compaction-forgets-members",
-    description: "the record of a compaction does not say who the members are",
+    description: "a replica that compacts its log does not save who the members are, so a restart brings back the old members",
     source: "Raft §7: the snapshot includes the latest configuration",
     scope: "move-snapshot",
     rules: &CompactionForgetsMembers,

@@ -9,7 +9,7 @@ struct FallbackDropsToken;
 
 pub(crate) const FALLBACK_DROPS_TOKEN: Mutant = Mutant {
     name: "fallback-drops-token",
-    description: "a read that falls back to the next replica no longer carries the session's position",
+    description: "when the client retries a read at another replica, it leaves its token out",
     source: "retry paths that build their request again",
     scope: "session-server",
     rules: &FallbackDropsToken,
@@ -29,7 +29,7 @@ struct LostResetsSession;
 
 pub(crate) const LOST_RESETS_SESSION: Mutant = Mutant {
     name: "lost-resets-session",
-    description: "after LOST, a client forgets its surviving writes together with the lost ones",
+    description: "after the error LOST, the client empties its token, instead of removing only the lost write",
     source: "error handlers that open a new session",
     scope: "client-writes",
     rules: &LostResetsSession,
@@ -46,7 +46,8 @@ struct LaterLeaderIsTrusted;
 
 pub(crate) const LATER_LEADER_IS_TRUSTED: Mutant = Mutant {
     name: "later-leader-is-trusted",
-    description: "a client assumes that a linearizable read in a later epoch includes its own write",
+    description: "the client assumes that an answer from a later leader includes its own write, which the failover may \
+                  have dropped",
     source: "in Raft it does, because only committed writes are acknowledged",
     scope: "client-newest with client={reads=1,writes=[Leader]}",
     rules: &LaterLeaderIsTrusted,
@@ -68,7 +69,8 @@ struct DeposedWriteUntracked;
 
 pub(crate) const DEPOSED_WRITE_UNTRACKED: Mutant = Mutant {
     name: "deposed-write-untracked",
-    description: "a token ignores a write that a deposed leader acknowledges after the session has seen a later epoch",
+    description: "the client does not keep track of a write that a deposed leader has acknowledged, so it never asks \
+                  whether that write survived",
     source: "tokens that only ever move forward",
     scope: "client-writes",
     rules: &DeposedWriteUntracked,
@@ -87,7 +89,8 @@ struct MergeRefused;
 
 pub(crate) const MERGE_REFUSED: Mutant = Mutant {
     name: "merge-refused",
-    description: "a client refuses to merge tokens of three epochs, and asks no replica",
+    description: "a token holds only two positions, and when it needs a third, the second client gives up, instead of \
+                  making room by asking a replica whether the oldest write has survived",
     source: "release 0.6.0",
     scope: "merge",
     rules: &MergeRefused,
@@ -104,7 +107,8 @@ struct MergeDropsDoubt;
 
 pub(crate) const MERGE_DROPS_DOUBT: Mutant = Mutant {
     name: "merge-drops-doubt",
-    description: "a merge of three epochs makes room by dropping the position in doubt, which may be lost",
+    description: "a token holds only two positions, so to add a third, the second client drops the oldest without \
+                  asking a replica whether that write has survived",
     source: "tokens of a bounded size",
     rules: &MergeDropsDoubt,
     ..MERGE_REFUSED

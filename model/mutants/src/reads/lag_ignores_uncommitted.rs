@@ -8,7 +8,7 @@ struct LagIgnoresUncommitted;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "lag-ignores-uncommitted",
-    description: "the lag of a stale read leaves out entries that are not known to be committed",
+    description: "a replica leaves entries out of its reported lag unless it knows that they are committed",
     source: "MySQL's Seconds_Behind_Master, which is zero on a replica that is cut off",
     scope: "failover",
     rules: &LagIgnoresUncommitted,

@@ -8,7 +8,8 @@ struct NoOwnerCheck;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "no-owner-check",
-    description: "a session's token is compared by its index alone",
+    description: "a replica checks only that it has applied the index of the client's write, and not that the entry \
+                  there is that write",
     source: "sequence numbers as tokens, which survive a failover",
     scope: "failover",
     rules: &NoOwnerCheck,

@@ -8,7 +8,7 @@ struct NoTokenCheck;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "no-token-check",
-    description: "a replica answers a session before it has applied what the session has seen",
+    description: "a replica answers a read without checking that it has applied the client's last write",
     source: "asynchronous read replicas everywhere",
     scope: "client",
     rules: &NoTokenCheck,

@@ -7,7 +7,8 @@ struct ReadsBeforeBarrier;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "reads-before-barrier",
-    description: "a leader accepts linearizable reads before its barrier is committed",
+    description: "a new leader answers reads before it has committed an entry of its own epoch, so its commit index \
+                  may be behind",
     source: "Ongaro, thesis §6.4, step 1",
     scope: "reads",
     rules: &ReadsBeforeBarrier,

@@ -7,7 +7,8 @@ struct ReadsJoinARound;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "reads-join-a-round",
-    description: "a read is confirmed by a round that has begun before it",
+    description: "a leader answers a read on a confirmation of its leadership that it had asked for before the read, \
+                  and may be deposed by now",
     source: "Ongaro, thesis §6.4, step 3",
     scope: "read-rounds",
     rules: &ReadsJoinARound,

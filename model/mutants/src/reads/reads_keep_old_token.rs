@@ -8,7 +8,8 @@ struct ReadsKeepOldToken;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "reads-keep-old-token",
-    description: "the answer to a read names the session's old position, not that of the state that was read",
+    description: "the answer to a read does not tell the client how new the value is, so the client's next read \
+                  demands too little",
     source: "Terry et al. 1994: monotonic reads need the read set, not the write set",
     scope: "reader",
     rules: &ReadsKeepOldToken,

@@ -7,7 +7,7 @@ struct ReadsUnapplied;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "reads-unapplied",
-    description: "a confirmed read is answered before its read index is applied",
+    description: "the leader answers a read before it has applied all that was committed when the read arrived",
     source: "Ongaro, thesis §6.4, step 4",
     scope: "reads",
     rules: &ReadsUnapplied,

@@ -7,7 +7,7 @@ struct ReadsWithoutRound;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "reads-without-round",
-    description: "a leader answers linearizable reads without confirmation",
+    description: "a leader answers a read without asking a majority whether it still leads",
     source: "stale reads of Consul and etcd, Jepsen 2014",
     scope: "reads",
     rules: &ReadsWithoutRound,

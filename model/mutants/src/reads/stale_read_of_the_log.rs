@@ -8,7 +8,7 @@ struct StaleReadOfTheLog;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "stale-read-of-the-log",
-    description: "the answer to a stale read names the last entry of the log, applied or not",
+    description: "a replica claims that its answer reflects its whole log, although it has not applied all of it",
     source: "Terry 2013: a consistent prefix has committed entries only, in order",
     scope: "failover",
     rules: &StaleReadOfTheLog,

@@ -8,7 +8,8 @@ struct WriteHidesALoss;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "write-hides-a-loss",
-    description: "a client forgets its earlier position when a later leader acknowledges its next write",
+    description: "when a new leader acknowledges the client's next write, the client stops asking whether its earlier \
+                  write has survived",
     source: "a token that is the maximum of all that was seen",
     scope: "client-writes",
     rules: &WriteHidesALoss,

@@ -7,7 +7,7 @@ struct DamageIsATornTail;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "damage-is-a-torn-tail",
-    description: "a replica truncates its records at a damaged one, although others follow, and goes on with the rest",
+    description: "a replica that finds a damaged record drops the rest of its log, and goes on voting as if nothing were lost",
     source: "Alagappan et al. 2018, Protocol-Aware Recovery for Consensus-Based Storage, §3.3: LogCabin and ZooKeeper truncate",
     scope: "rebuild-damage with writes=1",
     rules: &DamageIsATornTail,

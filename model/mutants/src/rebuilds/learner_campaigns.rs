@@ -7,7 +7,7 @@ struct LearnerCampaigns;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "learner-campaigns",
-    description: "a replica that has lost its disk takes part like any other",
+    description: "a replica that has lost its disk takes part in elections at once",
     source: "Ongaro's thesis, §4.2.1: non-voting members do not start elections",
     scope: "rebuild-crash",
     rules: &LearnerCampaigns,

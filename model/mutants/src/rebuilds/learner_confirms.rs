@@ -8,7 +8,7 @@ struct LearnerConfirms;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "learner-confirms",
-    description: "a replica that has lost its disk confirms the leader that it hears",
+    description: "a replica that has lost its disk confirms to a leader that it still leads",
     source: "Ongaro's thesis, §6.4 and §4.2.1: only members confirm",
     scope: "rebuild-reads",
     rules: &LearnerConfirms,

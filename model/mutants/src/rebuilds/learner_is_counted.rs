@@ -8,7 +8,8 @@ struct LearnerIsCounted;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "learner-is-counted",
-    description: "a leader counts the copies of a replica that has lost its disk",
+    description: "a leader counts towards its majority a replica that has lost its disk, and with it the memory of a \
+                  later election",
     source: "Ongaro's thesis, §4.2.1: the leader does not count non-voting members for commitment",
     scope: "rebuild-crash",
     rules: &LearnerIsCounted,

@@ -7,7 +7,8 @@ struct PromotedWhenAppended;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "promoted-when-appended",
-    description: "a learner is a voter once the entry that promotes it is in its log",
+    description: "a rebuilt replica acts as a voter as soon as it has the entry that makes it one, before that entry \
+                  is committed",
     source: "Ongaro's thesis, §4.1: there a server uses a configuration that is merely appended, because the others bear with it",
     scope: "rebuild-crash",
     rules: &PromotedWhenAppended,

@@ -9,7 +9,8 @@ struct SnapshotTakenForCompacted;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "snapshot-taken-for-compacted",
-    description: "a leader does not give another promotion to a learner that has skipped the first one in a snapshot",
+    description: "a snapshot skips the promotion entry, which would make a rebuilt replica a voter again, and the \
+                  leader appends no other",
     source: "found on real nodes: in an idle cluster, a rebuilt node stayed a learner",
     scope: "rebuild-snapshot",
     rules: &SnapshotTakenForCompacted,

@@ -5,7 +5,7 @@ struct InitIsBelieved;
 
 pub(crate) const INIT_IS_BELIEVED: Mutant = Mutant {
     name: "init-is-believed",
-    description: "a replica with an empty disk is a voter unless a peer remembers a promise",
+    description: "a replica that has lost its disk stays a voter if no peer remembers a vote or an acknowledgement of it",
     source: "a peer that has restarted remembers no promise, and a new volume looks like a new node",
     scope: "init",
     rules: &InitIsBelieved,
@@ -22,7 +22,8 @@ struct EmptyDiskVotesAgain;
 
 pub(crate) const EMPTY_DISK_VOTES_AGAIN: Mutant = Mutant {
     name: "empty-disk-votes-again",
-    description: "a replica with an empty disk votes in an election that had begun before",
+    description: "a replica that has lost its disk feels free to vote in an epoch in which it may have voted before, \
+                  instead of recording a vote for itself to prevent that",
     source: "Raft §5.2: one vote in an epoch. Empty logs do not show that nobody has voted",
     scope: "init-early",
     rules: &EmptyDiskVotesAgain,

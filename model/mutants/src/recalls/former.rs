@@ -8,7 +8,8 @@ struct LearnerIsAWitness;
 
 pub(crate) const LEARNER_IS_A_WITNESS: Mutant = Mutant {
     name: "learner-is-a-witness",
-    description: "a new replica takes the empty log of a rebuilt founder for proof that its partition is new",
+    description: "nodes that have lost their disks tell a restarted peer that they remember nothing, which the peer \
+                  takes for proof that the cluster is new",
     source: "KataKV 0.2.0",
     scope: "moved-init",
     rules: &LearnerIsAWitness,
@@ -17,7 +18,8 @@ pub(crate) const LEARNER_IS_A_WITNESS: Mutant = Mutant {
 
 pub(crate) const FOUNDERS_BEGIN_AGAIN: Mutant = Mutant {
     name: "founders-begin-again",
-    description: "founders that have lost their disks one at a time believe each other, and found a partition that has left them",
+    description: "former members that have all lost their disks tell each other that they remember nothing, and take \
+                  that for proof that the cluster is new",
     scope: "moved-away",
     killed_by: Killer::Properties(&["a partition is founded once"]),
     ..LEARNER_IS_A_WITNESS
@@ -33,7 +35,7 @@ struct LaterEpochExcuses;
 
 pub(crate) const LATER_EPOCH_EXCUSES: Mutant = Mutant {
     name: "later-epoch-excuses",
-    description: "a restarted replica that finds a later epoch on its disk need not have what it had acknowledged",
+    description: "a replica whose disk has lost an acknowledged entry stays a voter, because that disk already has a later epoch",
     source: "KataKV 0.2.0",
     scope: "restored-crash",
     rules: &LaterEpochExcuses,
@@ -50,7 +52,8 @@ struct LifeIdFromLogs;
 
 pub(crate) const LIFE_ID_FROM_LOGS: Mutant = Mutant {
     name: "life-id-from-logs",
-    description: "the id of a life is the entry that a peer has named, so a late dismissal repeats it",
+    description: "a removed replica erases its data and takes its rebuild id from the removal message, so a second, \
+                  delayed removal message repeats the id",
     source: "KataKV 0.2.0",
     scope: "move-back",
     rules: &LifeIdFromLogs,
@@ -67,7 +70,7 @@ struct OldVoteCounts;
 
 pub(crate) const OLD_VOTE_COUNTS: Mutant = Mutant {
     name: "old-vote-counts",
-    description: "a candidate counts a vote that it had asked for before it lost its disk",
+    description: "a candidate counts a delayed vote that it had asked for before it lost its disk",
     source: "KataKV 0.2.0",
     scope: "move-rebuild with append_entries_max=9,epochs=2,network=Unordered,push_commit=true,unsteady=[2]",
     rules: &OldVoteCounts,
@@ -102,7 +105,8 @@ impl Former {
 
 pub(crate) const RULES_OF_0_2_0: Mutant = Mutant {
     name: "rules-of-0-2-0",
-    description: "replicas restart by the rules of KataKV 0.2.0, where two rebuilds can get the same id",
+    description: "as in KataKV 0.2.0, a replica that has lost data computes the id of its rebuild from the logs, so a \
+                  second rebuild can get the same id",
     rules: &Former::OF_0_2_0,
     killed_by: Killer::Properties(&["no id of a life is used twice", "quorum acknowledgements durable"]),
     ..LATER_EPOCH_EXCUSES
@@ -116,7 +120,9 @@ pub(crate) const RULES_OF_0_2_0: Mutant = Mutant {
 /// ```
 pub(crate) const RULES_OF_0_3_0: Mutant = Mutant {
     name: "rules-of-0-3-0",
-    description: "replicas restart by the rules of KataKV 0.3.0, where a message from before a restart counts",
+    description: "as in KataKV 0.3.0, a replica tells a restarted peer what it remembers of that peer's votes and \
+                  entries, but still accepts a delayed message from before the restart, which the answer does not \
+                  cover",
     rules: &Former::OF_0_3_0,
     ..OVERTAKEN_MESSAGE_COUNTS
 };

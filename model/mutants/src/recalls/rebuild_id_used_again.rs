@@ -5,7 +5,7 @@ struct RebuildIdUsedAgain;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "rebuild-id-used-again",
-    description: "a replica that lacks a promise is rebuilt under the same id each time",
+    description: "a replica whose disk has lost data takes the same id each time that it begins a rebuild",
     source: "one replica is rebuilt at a time, so one id seems enough",
     scope: "restored-twice",
     rules: &RebuildIdUsedAgain,

@@ -7,7 +7,8 @@ struct OvertakenMessageCounts;
 
 pub(crate) const OVERTAKEN_MESSAGE_COUNTS: Mutant = Mutant {
     name: "overtaken-message-counts",
-    description: "a replica takes a late message from a peer's earlier start, after it has told the next start what it remembers",
+    description: "a replica tells a restarted peer what it remembers of that peer's votes and entries, but still \
+                  accepts a delayed message from before the restart, which the answer does not cover",
     source: "KataKV 0.3.0",
     scope: "restored",
     rules: &OvertakenMessageCounts,
@@ -24,7 +25,8 @@ struct StaleAnswerCounts;
 
 pub(crate) const STALE_ANSWER_COUNTS: Mutant = Mutant {
     name: "stale-answer-counts",
-    description: "a restarted replica believes an answer that a peer has given to its earlier start",
+    description: "a replica whose disk has lost data stays a voter, because it trusts a peer's outdated answer from \
+                  before its last restart",
     source: "KataKV 0.3.0",
     scope: "restored-late",
     rules: &StaleAnswerCounts,
@@ -41,7 +43,8 @@ struct FounderIsDoubted;
 
 pub(crate) const FOUNDER_IS_DOUBTED: Mutant = Mutant {
     name: "founder-is-doubted",
-    description: "a founder that restarts before its first record takes its empty disk for a lost one",
+    description: "in a new cluster, a node that restarts before its first write takes its empty disk for a lost one, \
+                  and so stops voting",
     source: "KataKV 0.3.0",
     scope: "first-start-rebuild",
     rules: &FounderIsDoubted,

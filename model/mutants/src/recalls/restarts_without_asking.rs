@@ -5,7 +5,7 @@ struct RestartsWithoutAsking;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "restarts-without-asking",
-    description: "a replica that has restarted votes and acknowledges before its peers have said what it had promised",
+    description: "a restarted replica votes at once, without asking its peers whether its disk has lost anything",
     source: "Raft §5, figure 2: a server trusts its persistent state",
     scope: "restored-later",
     rules: &RestartsWithoutAsking,

@@ -6,7 +6,8 @@ struct SentTakenForSynced;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "sent-taken-for-synced",
-    description: "followers take the entries that a leader sends for entries on its disk",
+    description: "a follower assumes that the leader has synced every entry that it has sent, so a leader that \
+                  restarts without one is told that its disk has lost data",
     source: "Raft §10.2.1: a leader sends entries while its own disk still writes them",
     scope: "recall",
     rules: &SentTakenForSynced,

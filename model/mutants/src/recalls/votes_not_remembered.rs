@@ -6,7 +6,7 @@ struct VotesNotRemembered;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "votes-not-remembered",
-    description: "a restarted replica checks that it still has the entries that it has acknowledged, but not its votes",
+    description: "a restarted replica checks with its peers that its disk has lost no entry, but not that it has lost no vote",
     source: "a leader knows what its followers have acknowledged; a vote is in no log",
     scope: "restored-later",
     rules: &VotesNotRemembered,

@@ -8,7 +8,8 @@ struct AcknowledgesItsLastIndex;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "acknowledges-its-last-index",
-    description: "a follower acknowledges its own last index, not the last one of the append",
+    description: "a follower acknowledges its whole log, even entries that differ from the leader's, so the leader \
+                  commits without a majority",
     source: "Raft, figure 2: matchIndex is what is known to be replicated",
     scope: "heartbeats",
     rules: &AcknowledgesItsLastIndex,

@@ -7,7 +7,7 @@ struct AppendWithoutPrevCheck;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "append-without-prev-check",
-    description: "a follower accepts an append if it has any entry before it",
+    description: "a follower accepts new entries without checking the epoch of the entry before them",
     source: "Raft §5.3",
     scope: "epochs",
     rules: &AppendWithoutPrevCheck,

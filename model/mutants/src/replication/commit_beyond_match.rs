@@ -7,7 +7,7 @@ struct CommitBeyondMatch;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "commit-beyond-match",
-    description: "a follower takes over the leader's commit index, beyond what the append has matched",
+    description: "a follower adopts the leader's commit index even for entries that it has not received",
     source: "Raft, figure 2, step 5 of AppendEntries; Gjengset, Students' Guide to Raft, 2016",
     scope: "heartbeats",
     rules: &CommitBeyondMatch,

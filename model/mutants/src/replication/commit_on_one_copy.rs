@@ -7,7 +7,7 @@ struct CommitOnOneCopy;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "commit-on-one-copy",
-    description: "one durable copy commits an entry",
+    description: "the leader commits an entry as soon as one disk has it, without waiting for a majority",
     source: "Raft §5.3",
     scope: "failover",
     rules: &CommitOnOneCopy,

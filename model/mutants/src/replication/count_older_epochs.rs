@@ -7,7 +7,7 @@ struct CountOlderEpochs;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "count-older-epochs",
-    description: "copies of an older epoch's entry commit it",
+    description: "a leader commits an entry of an earlier epoch by counting its copies, as in figure 8 of the Raft paper",
     source: "Raft §5.4.2, figure 8",
     scope: "epochs",
     rules: &CountOlderEpochs,

@@ -7,7 +7,7 @@ struct StaleAppendTruncates;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "stale-append-truncates",
-    description: "a follower truncates its log at the start of an append even if it has those entries",
+    description: "a delayed append makes a follower truncate later entries that it has already acknowledged",
     source: "Raft, figure 2, step 3 of AppendEntries; Gjengset, Students' Guide to Raft, 2016",
     scope: "overtaken",
     rules: &StaleAppendTruncates,

@@ -1,13 +1,13 @@
 //! A window of one is always full, so nothing is ever sent. No property is violated, and nothing happens.
 
 use crate::{Killer, Mutant};
-use katakv_core::Rules;
+use katakv_core::{Counter, Rules};
 
 struct WindowBlocksProbe;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "window-blocks-probe",
-    description: "a window of one append counts as full while it is empty, so a leader sends no entry",
+    description: "the leader takes its empty window of appends for full, and so sends no entry",
     source: "an off-by-one that violates no property",
     scope: "tiny",
     rules: &WindowBlocksProbe,
@@ -15,7 +15,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
 };
 
 impl Rules for WindowBlocksProbe {
-    fn limit_reached(&self, count: u64, max: u64) -> bool {
+    fn limit_reached(&self, _: Counter, count: u64, max: u64) -> bool {
         count + 1 >= max
     }
 }

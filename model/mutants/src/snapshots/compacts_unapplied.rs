@@ -7,7 +7,7 @@ struct CompactsUnapplied;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "compacts-unapplied",
-    description: "a log drops entries that are not applied",
+    description: "a replica compacts log entries that it has not applied yet",
     source: "Raft §7: a snapshot covers what the state machine has applied",
     scope: "compaction",
     rules: &CompactsUnapplied,

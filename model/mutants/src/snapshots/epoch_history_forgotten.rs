@@ -9,7 +9,8 @@ struct EpochHistoryForgotten;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "epoch-history-forgotten",
-    description: "the record of a compaction has only the epoch of the last dropped entry, as Raft's has",
+    description: "a compaction saves only the epoch of its last entry, so after a restart the replica believes that \
+                  all compacted entries are of that epoch",
     source: "Raft §7 keeps the last included index and term; a session token may be of any",
     scope: "compaction-crash",
     rules: &EpochHistoryForgotten,

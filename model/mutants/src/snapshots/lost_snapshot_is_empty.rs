@@ -9,7 +9,8 @@ struct LostSnapshotIsEmpty;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "lost-snapshot-is-empty",
-    description: "recovery installs a snapshot whose data the store has lost, as an empty one",
+    description: "a replica whose snapshot data is gone after a crash restarts with an empty store, but claims to have \
+                  applied that snapshot",
     source: "found on real nodes of 0.5.0: a restored node that had lost the files of its store voted, and \
         served no keys",
     scope: "rebuild-snapshot with heartbeats=1,losses=[1,[Record]],writes=1",

@@ -7,7 +7,7 @@ struct SnapshotAlwaysInstalled;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "snapshot-always-installed",
-    description: "a follower installs a snapshot although its log has what is in it",
+    description: "a follower installs a delayed snapshot although it already has all that is in it",
     source: "Raft figure 13, step 6; etcd's raft ignores such snapshots in `restore`",
     scope: "snapshot",
     rules: &SnapshotAlwaysInstalled,

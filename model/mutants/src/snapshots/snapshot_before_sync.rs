@@ -7,7 +7,7 @@ struct SnapshotBeforeSync;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "snapshot-before-sync",
-    description: "a store installs a snapshot whose record is only in the cache of the disk",
+    description: "a follower puts a snapshot into its store before its log has synced the record of that snapshot",
     source: "Raft figure 2: persistent state is updated first; etcd saves a snapshot before it applies it",
     scope: "snapshot-crash with levels=[Quorum]",
     rules: &SnapshotBeforeSync,

@@ -7,7 +7,8 @@ struct SnapshotEpochUnchecked;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "snapshot-epoch-unchecked",
-    description: "a follower ignores a snapshot if it has any entry where the snapshot ends",
+    description: "a follower ignores a snapshot if it has any entry at the snapshot's last index, and so takes its \
+                  own, different entry for committed",
     source: "Raft figure 13, step 6: same index and term",
     scope: "snapshot",
     rules: &SnapshotEpochUnchecked,

@@ -8,7 +8,7 @@ struct SnapshotNeverSent;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "snapshot-never-sent",
-    description: "a follower that needs dropped entries does not get a snapshot",
+    description: "the leader sends no snapshot to such a follower",
     source: "Raft §7, InstallSnapshot",
     scope: "compaction",
     rules: &SnapshotNeverSent,

@@ -8,7 +8,7 @@ struct SnapshotWithoutClientTable;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "snapshot-without-client-table",
-    description: "a snapshot lacks the client table",
+    description: "a snapshot leaves out the table by which replicas recognise a client's retries",
     source: "Ongaro's thesis, §6.3: sessions are part of the state machine, hence of its snapshots",
     scope: "retried-snapshot",
     rules: &SnapshotWithoutClientTable,

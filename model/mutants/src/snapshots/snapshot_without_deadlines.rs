@@ -8,7 +8,7 @@ struct SnapshotWithoutDeadlines;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "snapshot-without-deadlines",
-    description: "a snapshot lacks the deadlines of its keys",
+    description: "a snapshot leaves out when its keys expire",
     source: "a field that was added later, and that the snapshot's format does not know",
     scope: "expiry-snapshot",
     rules: &SnapshotWithoutDeadlines,

@@ -8,7 +8,8 @@ struct EarlyVoteRequest;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "early-vote-request",
-    description: "vote requests are sent before the candidate's own vote is synced",
+    description: "a candidate asks for votes before its own vote is on its disk, so after a crash it can win the same \
+                  epoch again with a shorter log",
     source: "found by this model",
     scope: "main",
     rules: &EarlyVoteRequest,

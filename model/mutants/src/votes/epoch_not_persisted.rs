@@ -9,7 +9,7 @@ struct EpochNotPersisted;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "epoch-not-persisted",
-    description: "a replica enters the epoch of a message without a record",
+    description: "a replica enters a new epoch without writing that epoch to its disk",
     source: "Raft §5.2, figure 2: currentTerm is persistent state",
     scope: "votes",
     rules: &EpochNotPersisted,

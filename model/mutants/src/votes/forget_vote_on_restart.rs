@@ -8,7 +8,7 @@ struct ForgetVoteOnRestart;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "forget-vote-on-restart",
-    description: "a restarted replica may vote again in the same epoch",
+    description: "a replica forgets its vote when it restarts, and votes again in the same epoch",
     source: "Raft §5.2",
     scope: "votes",
     rules: &ForgetVoteOnRestart,

@@ -8,7 +8,7 @@ struct StaleEpochHeard;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "stale-epoch-heard",
-    description: "a replica accepts appends of earlier epochs",
+    description: "a replica accepts an append from the leader of an earlier epoch, and takes it for the leader of its own",
     source: "Raft §5.1; figure 2, step 1 of AppendEntries",
     scope: "takeover",
     rules: &StaleEpochHeard,

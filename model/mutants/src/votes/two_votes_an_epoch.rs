@@ -7,7 +7,7 @@ struct TwoVotesAnEpoch;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "two-votes-an-epoch",
-    description: "a replica votes for every candidate of an epoch",
+    description: "a replica votes for a second candidate in the same epoch",
     source: "Raft §5.2",
     scope: "votes",
     rules: &TwoVotesAnEpoch,

@@ -8,7 +8,7 @@ struct VoteNotPersisted;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "vote-not-persisted",
-    description: "the vote is not part of the record",
+    description: "a replica does not write its vote to its disk, so after a restart it can vote again in the same epoch",
     source: "Raft §5.2, figure 2: votedFor is persistent state",
     scope: "votes",
     rules: &VoteNotPersisted,

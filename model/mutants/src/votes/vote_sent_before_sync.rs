@@ -7,7 +7,7 @@ struct VoteSentBeforeSync;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "vote-sent-before-sync",
-    description: "a vote is sent before its record is synced",
+    description: "a replica sends its vote before syncing it to its disk, so after a crash it can vote again in the same epoch",
     source: "Raft §5, figure 2: persistent state is updated before responding",
     scope: "votes",
     rules: &VoteSentBeforeSync,

@@ -7,7 +7,7 @@ struct VoteWithoutFreshness;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "vote-without-freshness",
-    description: "a replica votes for any candidate, however old its log is",
+    description: "a replica votes for a candidate whose log is behind its own",
     source: "Raft §5.4.1",
     scope: "failover",
     rules: &VoteWithoutFreshness,

@@ -7,7 +7,7 @@ struct AnsweredBeforeApplied;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "answered-before-applied",
-    description: "a conditional write is acknowledged at its level, before it is applied",
+    description: "the leader reports success for a conditional write before it has evaluated the condition",
     source: "Redis: the master alone decides WATCH, and a failover takes back what EXEC has answered",
     scope: "transactions",
     rules: &AnsweredBeforeApplied,

@@ -8,7 +8,7 @@ struct ConflictsNotRemembered;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "conflicts-not-remembered",
-    description: "the client table keeps only the results of writes that have changed something",
+    description: "a replica does not remember the result of a conditional write that has failed",
     source: "RIFL, Lee et al. 2015: every result has a completion record",
     scope: "retried-conflict",
     rules: &ConflictsNotRemembered,

@@ -7,7 +7,7 @@ struct IncrementForgetsValue;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "increment-forgets-value",
-    description: "an increment starts from 0, whatever its key holds, and an extension from an empty value",
+    description: "incrementing a key, or appending to its value, ignores the value that the key has",
     source: "the lost update: P4 in Berenson et al., A Critique of ANSI SQL Isolation Levels, 1995",
     scope: "increments",
     rules: &IncrementForgetsValue,

@@ -7,7 +7,7 @@ struct PartialTransaction;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "partial-transaction",
-    description: "a transaction whose conditions do not hold makes its first change",
+    description: "a transaction whose condition fails still makes its first change",
     source: "a condition that guards only the change beside it, as in pipelined commands of Redis",
     scope: "transactions",
     rules: &PartialTransaction,

@@ -1,13 +1,13 @@
 //! Each queue is longer than its limit by one.
 
 use crate::{Killer, Mutant};
-use katakv_core::Rules;
+use katakv_core::{Counter, Rules};
 
 struct QueueBoundOffByOne;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "queue-bound-off-by-one",
-    description: "a limit is reached one step too late",
+    description: "a leader whose queue of waiting writes is full accepts one more",
     source: "an off-by-one; the limits bound memory and the time of a recovery",
     scope: "refusals",
     rules: &QueueBoundOffByOne,
@@ -15,7 +15,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
 };
 
 impl Rules for QueueBoundOffByOne {
-    fn limit_reached(&self, count: u64, max: u64) -> bool {
+    fn limit_reached(&self, _: Counter, count: u64, max: u64) -> bool {
         count > max
     }
 }

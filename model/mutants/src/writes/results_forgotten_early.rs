@@ -8,7 +8,7 @@ struct ResultsForgottenEarly;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "results-forgotten-early",
-    description: "the client table also drops the first result that the client is not done with",
+    description: "a replica forgets the result of a write that the client may still retry",
     source: "RIFL, Lee et al. 2015: the first number that is *not* acknowledged stays",
     scope: "retries",
     rules: &ResultsForgottenEarly,

@@ -7,7 +7,8 @@ struct RetriesBeforeBarrier;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "retries-before-barrier",
-    description: "a leader accepts idempotent writes before its barrier is committed, and takes retries for new writes",
+    description: "a new leader accepts a retry before it has applied the earlier leader's entries, and so takes it for \
+                  a new write",
     source: "Ongaro's thesis, §6.3 and §6.4: who has not committed an entry of its own epoch does not know what is committed",
     scope: "retries",
     rules: &RetriesBeforeBarrier,

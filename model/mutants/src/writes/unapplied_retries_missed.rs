@@ -7,7 +7,7 @@ struct UnappliedRetriesMissed;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "unapplied-retries-missed",
-    description: "a leader looks for a retry only among the applied results",
+    description: "the leader looks for the first attempt of a retry only among applied entries, and not in the rest of its log",
     source: "a table of results that is only written when entries are applied; RIFL tracks writes in progress for this reason",
     scope: "retries",
     rules: &UnappliedRetriesMissed,

@@ -7,7 +7,7 @@ struct UnknownClientServed;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "unknown-client-served",
-    description: "a leader accepts writes of clients that it does not know",
+    description: "the leader accepts a retry from a client that it has forgotten, and so takes it for a new write",
     source: "Ongaro's thesis, §6.3: to give a client a new session would apply its old writes again",
     scope: "client-evicted",
     rules: &UnknownClientServed,

@@ -7,7 +7,8 @@ struct VersionIsIndex;
 
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "version-is-index",
-    description: "a condition compares the index of a version, and not its epoch",
+    description: "a compare-and-set names the key's last write by epoch and index, but the replica compares only the \
+                  index, which a failover has given to another write",
     source: "etcd's revisions, which are sound there: clients never see one that is not committed",
     scope: "versions",
     rules: &VersionIsIndex,

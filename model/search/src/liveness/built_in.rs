@@ -23,7 +23,7 @@ pub struct BuiltIn {
 }
 
 /// Every one of them.
-pub static BUILT_IN: [BuiltIn; 4] = [
+pub static BUILT_IN: [BuiltIn; 5] = [
     BuiltIn {
         name: "after a leader dies, another serves",
         description: "A running replica serves in the latest epoch, even if the leader or another replica stays away.",
@@ -74,6 +74,19 @@ pub static BUILT_IN: [BuiltIn; 4] = [
         is_about_writes: true,
         goal: |at| running(at).all(|node| at.state.ledger.acks.iter().all(|ack| answers(at, node, ack))),
         missing: unanswered_session,
+    },
+    BuiltIn {
+        name: "a restarted replica counts again",
+        description: "A restarted replica stops waiting for its peers' answers, even if another replica stays away.",
+        scopes: &["production with client=none,disks=Immediate,pre_votes=0"],
+        one_stays_away: true,
+        is_about_writes: false,
+        goal: |at| !running(at).any(MemNode::is_recalling),
+        missing: |at| {
+            let node = running(at).find(|node| node.is_recalling())?;
+            let peers = joined(node.unanswered(), " and ");
+            Some(format!("{} still waits for an answer from {peers}", node.id()))
+        },
     },
     BuiltIn {
         name: "a move ends",

@@ -1,7 +1,8 @@
 //! The runs that liveness is about.
 //!
 //! The faults may end in any state of the scope. What is in flight between replicas is then lost. Since any of it may have
-//! arrived before, that covers every pattern of loss. From there on:
+//! arrived before, that covers every pattern of loss. A restarted replica's questions and their answers are different, because
+//! a new connection repeats them. They may arrive, or be lost when the first timer fires. From there on:
 //!
 //! - Every message arrives and every record is synced, in any order that the network allows.
 //! - A timer fires only when nothing is left to deliver or sync. Timers fire in rounds, each once a round, in any order.
@@ -45,6 +46,8 @@ pub enum Part {
     Fair {
         away: Option<NodeId>,
         fired: u8,
+        /// Whether a question or an answer of a recall is in flight, and no timer has fired yet.
+        may_lose: bool,
     },
 }
 
@@ -191,21 +194,24 @@ impl Runs {
         let before = point.before.as_ref().filter(|_| self.keeps_before);
         let seen = seen.chain(before.map(|before| before.digest()));
         let with_last = || digest(&(state.digest(), part, seen.fold(0, |all, one| mix([all, one]))));
-        let (away, fired) = match *part {
-            Part::Faults | Part::Ended => return with_last(),
-            Part::Fair { away: None, fired: 0 } => return mix([state.digest(), 0]),
-            Part::Fair { away, fired } => (away, fired),
+        let Part::Fair {
+            away,
+            fired,
+            may_lose,
+        } = *part
+        else {
+            return with_last();
         };
+        let own = mix([state.digest(), may_lose.into()]);
+        if (away, fired) == (None, 0) {
+            return own;
+        }
         let renamed = state.canonical_renamings(self.fair.scope.symmetry).map(|names| {
             let fired = ids(state)
                 .filter(|id| fired & bit(*id) != 0)
                 .map(|id| bit(names.name(id)))
                 .sum::<u8>();
-            mix([
-                state.digest(),
-                fired.into(),
-                away.map_or(0, |id| bit(names.name(id))).into(),
-            ])
+            mix([own, fired.into(), away.map_or(0, |id| bit(names.name(id))).into()])
         });
         renamed.min().expect("a state has canonical names")
     }
@@ -228,20 +234,48 @@ impl Runs {
                 let away = iter::once(None).chain(away);
                 away.map(|away| self.end_faults(point, away)).collect()
             }
-            Part::Fair { away, fired } => {
-                let actions = self.fair_actions(state, away, fired).into_iter();
-                let steps = actions.filter_map(|(action, fired)| {
-                    let next = self.fair.perform(state, &action)?.state;
-                    Some(self.tidy(self.point(state, action, next, Part::Fair { away, fired })))
-                });
-                steps.collect()
+            Part::Fair {
+                away,
+                fired,
+                may_lose,
+            } => {
+                let mut steps = self.fair_steps(state, away, fired, may_lose);
+                if may_lose {
+                    let mut unanswered = state.clone();
+                    unanswered.keep_messages_once(|envelope| !is_of_recall(envelope));
+                    let after_loss = self.fair_steps(&unanswered, away, fired, false).into_iter();
+                    steps.extend(after_loss.filter(|it| matches!(it.last, Some(Action::Timeout { .. }))));
+                }
+                steps
             }
         }
     }
 
+    fn fair_steps(&self, state: &State, away: Option<NodeId>, fired: u8, may_lose: bool) -> Vec<Point> {
+        let actions = self.fair_actions(state, away, fired).into_iter();
+        let steps = actions.filter_map(|(action, fired)| {
+            let next = self.fair.perform(state, &action)?.state;
+            let part = Part::Fair {
+                away,
+                fired,
+                may_lose,
+            };
+            Some(self.tidy(self.point(state, action, next, part)))
+        });
+        steps.collect()
+    }
+
     /// The first point of the fair run that begins at `point`.
     pub fn end_faults(&self, point: &Point, away: Option<NodeId>) -> Point {
-        self.calm(point, Part::Fair { away, fired: 0 })
+        let (fired, may_lose) = (0, true);
+        self.calm(
+            point,
+            Part::Fair {
+                away,
+                fired,
+                may_lose,
+            },
+        )
     }
 
     fn calm(&self, point: &Point, part: Part) -> Point {
@@ -337,18 +371,23 @@ impl Runs {
             (ledger.heartbeats, ledger.pre_votes, ledger.suspecting) = (0, 0, 0);
         }
         state.update_digest(self.fair.scope.symmetry);
+        if let Part::Fair { may_lose, .. } = &mut point.part {
+            *may_lose &= point.state.network().envelopes().any(is_of_recall);
+        }
         point
     }
 }
 
 /// Whether a message is not lost with its connection. Clients retry, and a restarted replica asks again on each new connection.
 pub fn is_repeated(envelope: &Envelope) -> bool {
+    matches!(envelope.msg, Msg::Request(_) | Msg::Reply(..)) || is_of_recall(envelope)
+}
+
+fn is_of_recall(envelope: &Envelope) -> bool {
     use Message::{Promised, PromisedAmong, Restarted};
     matches!(
         envelope.msg,
-        Msg::Request(_)
-            | Msg::Reply(..)
-            | Msg::Peer(Restarted { .. } | Promised { .. } | PromisedAmong { .. })
+        Msg::Peer(Restarted { .. } | Promised { .. } | PromisedAmong { .. })
     )
 }
 

@@ -6,7 +6,7 @@ use crate::advice;
 use crate::exhaustive::Exhaustive;
 use crate::own::Trouble;
 use crate::progress::{POLL, Progress};
-use crate::scope_report::Verdict;
+use crate::verdict::Verdict;
 use katakv_model_actors::Action;
 use katakv_model_actors::process::{memory, text::grouped};
 use katakv_model_actors::world::digest::mix;

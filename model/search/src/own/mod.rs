@@ -9,7 +9,7 @@ pub mod onward;
 pub(crate) use condition::EVALUATION_TIMEOUT;
 pub use condition::{Condition, Language, Moment, Shown, Trouble};
 
-use crate::scope_report::Verdict;
+use crate::verdict::Verdict;
 use katakv_model_actors::system::observed::Watcher;
 use katakv_model_actors::system::step::Arrival;
 use katakv_model_actors::{Action, Scope, State, System};

@@ -81,7 +81,7 @@ impl Banner {
                 );
                 (
                     format!("{}, wrong on purpose", mutant.name),
-                    format!("{}. {no_counterexample}", story::bug(mutant)),
+                    format!("{}. {no_counterexample}", mutant.description),
                     background,
                 )
             }

@@ -1,7 +1,6 @@
 //! The generated tests of the conformance suite, by name. A test of that suite writes and checks `generated.tsv`.
 
 use super::address::{Setting, World};
-use super::story;
 use katakv_model_actors::process::suggest;
 use katakv_model_actors::properties::witnesses::{self, Witness};
 use katakv_model_actors::scopes::Guarantee;
@@ -20,9 +19,19 @@ pub struct Test {
 }
 
 pub(super) static ALL: LazyLock<Vec<Test>> = LazyLock::new(|| {
-    let lines = include_str!("generated.tsv").lines().skip(1);
-    Option::from_iter(lines.map(Test::parse)).expect("generated.tsv is valid")
+    let with_steps = lines().filter(|line| line.contains('\t'));
+    Option::from_iter(with_steps.map(Test::parse)).expect("generated.tsv is valid")
 });
+
+fn lines() -> impl Iterator<Item = &'static str> {
+    include_str!("generated.tsv").lines().skip(1)
+}
+
+/// The names of the guarantee's tests that replay no trace of the main model, so that the page cannot show their steps.
+pub(super) fn without_steps(guarantee: &Guarantee) -> Vec<&'static str> {
+    let prefix = identifier(guarantee.name) + "::";
+    Vec::from_iter(lines().filter(|line| !line.contains('\t') && line.starts_with(&prefix)))
+}
 
 /// What a test is generated from.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -139,7 +148,7 @@ impl Test {
     pub(super) fn purpose(&self, bug: Option<&Mutant>) -> String {
         let (words, [_, about]) = (|index| self.part(index).replace('_', " "), self.kind().words());
         match (self.kind(), bug) {
-            (_, Some(bug)) => format!("{about} The test fails if {}.", story::bug(bug)),
+            (_, Some(bug)) => format!("{about} The test fails if {}.", bug.description),
             (Kind::Branch, _) => format!("The last step takes the branch “{}” of the protocol.", words(2)),
             (Kind::Witness, _) => format!(
                 "The steps lead to this event: {}.",

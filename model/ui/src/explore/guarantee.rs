@@ -1,7 +1,7 @@
 //! The page of a guarantee: its scenarios, the bugs that it catches, its scopes and its generated tests.
 
 use super::address::{Setting, link_by_name};
-use super::generated::Test;
+use super::generated::{self, Test};
 use super::story;
 use crate::diagram::escape;
 use crate::{guarantee::bounds, reached};
@@ -40,7 +40,7 @@ pub(super) fn tile(guarantee: &Guarantee) -> String {
         guarantee.name,
         escape(guarantee.says.split_inclusive('.').next().unwrap_or_default()),
         bugs(guarantee).count(),
-        Test::of(guarantee).count()
+        test_count(guarantee)
     )
 }
 
@@ -65,7 +65,7 @@ pub(super) fn page(guarantee: &Guarantee) -> String {
         properties = escape(&listed(guarantee.properties)),
         liveness = escape(guarantee.liveness),
         scopes = String::from_iter(scopes.iter().map(scope_row)),
-        test_count = Test::of(guarantee).count(),
+        test_count = test_count(guarantee),
         tests = tests(guarantee),
     )
 }
@@ -96,7 +96,7 @@ fn bug_row(guarantee: &Guarantee, mutant: &Mutant) -> String {
     format!(
         "<tr><th>{}</th><td><p>{}. {} <small>{caught}</small></p></td><td>{}</td></tr>",
         link_by_name(mutant.name, mutant.name),
-        escape(story::bug(mutant)),
+        escape(mutant.description),
         escape(story::notice(mutant.killed_by.name(), Some(mutant)).unwrap_or_default()),
         test.unwrap_or_default()
     )
@@ -114,18 +114,30 @@ fn scope_row(scope: &Scope) -> String {
     )
 }
 
+fn test_count(guarantee: &Guarantee) -> usize {
+    Test::of(guarantee).count() + generated::without_steps(guarantee).len()
+}
+
 fn tests(guarantee: &Guarantee) -> String {
     let mut by_kind = BTreeMap::<_, Vec<_>>::new();
     for test in Test::of(guarantee) {
-        let item = format!("<li>{}</li>", link_by_name(test.name, test.name));
-        by_kind.entry(test.kind()).or_default().push(item);
+        let items = by_kind.entry(test.kind()).or_default();
+        items.push(link_by_name(test.name, test.name));
     }
-    String::from_iter(by_kind.iter().map(|(kind, items)| {
-        let [heading, about] = kind.words();
+    let others = Vec::from_iter(generated::without_steps(guarantee).into_iter().map(escape));
+    let about_others = [
+        "Beyond the main model",
+        "Real servers follow a path of another model, or a script of faults. This page cannot show the steps.",
+    ];
+    let groups = by_kind.into_iter().map(|(kind, items)| (kind.words(), items));
+    let groups = groups
+        .chain([(about_others, others)])
+        .filter(|(_, items)| !items.is_empty());
+    String::from_iter(groups.map(|([heading, about], items)| {
         format!(
-            "<details><summary><b>{heading} ({})</b> <small>{about}</small></summary><ul>{}</ul></details>",
+            "<details><summary><b>{heading} ({})</b> <small>{about}</small></summary><ul><li>{}</li></ul></details>",
             items.len(),
-            items.concat()
+            items.join("</li><li>")
         )
     }))
 }

@@ -31,7 +31,6 @@ struct Words {
 #[serde(deny_unknown_fields)]
 struct OfMutant {
     promise: Option<String>,
-    bug: Option<String>,
     notice: Option<String>,
 }
 
@@ -51,12 +50,6 @@ const MESSAGES: [(&str, &str); 6] = [
 /// What the property called `name` promises.
 pub(super) fn promise(name: &str) -> Option<&'static str> {
     Some(&WORDS.properties.get(name)?[0])
-}
-
-/// What is wrong with a mutant, as a clause.
-pub(super) fn bug(mutant: &Mutant) -> &str {
-    let own = WORDS.mutants.get(mutant.name).and_then(|it| it.bug.as_deref());
-    own.unwrap_or(mutant.description)
 }
 
 /// The words of `mutant`, if they are about this property.
@@ -137,7 +130,10 @@ impl Story {
             } else {
                 format!(" ({steps})")
             };
-            format!("<mark>{}</mark>{place}; as a result, ", escape(bug(mutant)))
+            format!(
+                "<mark>{}</mark>{place}; as a result, ",
+                escape(mutant.description)
+            )
         });
         let when = match step {
             _ if is_cycle => String::new(),
@@ -191,18 +187,18 @@ pub(super) fn of_lacked(lacked: &Lacked, path: &Explained, correct: &str) -> Str
     };
     let wrong = format!(
         "<mark>{}</mark> ({place}); as a result, <em>the checker finds no run within its bounds in which {}</em>.",
-        escape(bug(mutant)),
+        escape(mutant.description),
         escape(witness)
     );
     rows(promised, "lacked", wrong, notice(witness, Some(mutant)))
 }
 
-fn link(step: usize) -> String {
+pub(super) fn link(step: usize) -> String {
     format!("<a role=\"link\" tabindex=\"0\" data-step=\"{step}\">step {step}</a>")
 }
 
 /// The markup of a story. `promised` and `wrong` are markup, and `class` is that of the latter.
-fn rows(promised: String, class: &str, wrong: String, notice: Option<&str>) -> String {
+pub(super) fn rows(promised: String, class: &str, wrong: String, notice: Option<&str>) -> String {
     let rows = [
         ("promise", "Promised", Some(promised)),
         (class, "What went wrong", Some(wrong)),

@@ -128,14 +128,14 @@ impl Report {
         let of_mutants = self
             .mutant_results
             .iter()
-            .map(|result| (result.mutant.name, &result.trace));
+            .map(|result| (result.mutant.name, result.trace.as_ref()));
         let of_scopes = self
             .checked
             .iter()
-            .map(|report| (report.scope.name, &report.counterexample));
+            .map(|report| (report.scope.name, report.path()));
         let found = of_mutants
             .chain(of_scopes)
-            .filter_map(|(name, trace)| Some((name, trace.as_ref()?, None)));
+            .filter_map(|(name, trace)| Some((name, trace?, None)));
         let seeded_bugs = self.seeded_bugs.iter().flat_map(|seeded_bugs| &seeded_bugs.rows);
         found.chain(seeded_bugs.filter_map(|row| {
             let (trace, divergence) = row.shortest.as_ref()?;

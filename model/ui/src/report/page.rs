@@ -81,7 +81,7 @@ fn scopes(report: &Report) -> String {
         };
         let rate = checked.unique as f64 / checked.seconds.max(1e-6);
         [
-            name(checked.scope.name, checked.counterexample.is_some()),
+            name(checked.scope.name, checked.path().is_some()),
             verdict,
             number(grouped(checked.unique)),
             chart::growth(samples, checked.seconds, checked.unique),

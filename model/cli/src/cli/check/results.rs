@@ -20,8 +20,10 @@ pub(super) struct Results<'a> {
     pub(super) outcomes: &'a [Outcome],
     /// How many of the outcomes are of `--always`.
     pub(super) always: usize,
-    /// The path of each report that has a counterexample.
+    /// The path of each report that [`Results::with_paths`] names.
     pub(super) violations: &'a [Path],
+    /// If no path shows what is wrong: which witness is missing, and the path that comes nearest to it.
+    pub(super) miss: Option<&'a (String, Path)>,
     /// The constraints of `--only` and `--from`, as the end of a sentence.
     pub(super) restriction: String,
     pub(super) unused_bounds: Vec<String>,
@@ -37,12 +39,27 @@ pub(super) struct Results<'a> {
 }
 
 impl Results<'_> {
-    pub(super) fn verdict(&self) -> Verdict {
+    /// The places of the reports that have a path. Violations come first, and then the shortest ways out of the proof.
+    pub(super) fn with_paths(reports: &[ScopeReport]) -> Vec<usize> {
+        let mut places = Vec::from_iter((0..reports.len()).filter(|place| reports[*place].path().is_some()));
+        places.sort_by_key(|place| {
+            let report = &reports[*place];
+            let departure = report.path().filter(|_| report.counterexample.is_none());
+            departure.map(|path| path.steps.len())
+        });
+        places
+    }
+
+    pub(super) fn obligations(&self) -> Vec<Verdict> {
         let scopes = self.reports.iter().map(|report| self.verdict_on(report));
         scopes
             .chain(self.outcomes.iter().map(|outcome| self.verdict_on_own(outcome)))
             .chain(self.guarantees.iter().map(GuaranteeReport::verdict))
-            .fold(Verdict::Holds, Ord::max)
+            .collect()
+    }
+
+    fn verdict(&self) -> Verdict {
+        Verdict::worst(self.obligations())
     }
 
     /// A user's property must be exercised in at least one of the scopes.
@@ -112,21 +129,23 @@ impl Results<'_> {
         } else {
             usize::MAX
         };
-        let paths = self
-            .violations
-            .iter()
-            .take(count)
-            .map(|path| path.explained.text());
-        let paths = String::from_iter(paths.map(|path| format!("\nA path to the violation:\n{path}")));
-        blocks.join("\n") + &outcomes::text(self.outcomes) + &paths
+        let paths = Results::with_paths(self.reports).into_iter().zip(self.violations);
+        let paths = String::from_iter(paths.take(count).map(|(place, path)| {
+            let title = table::path_title(&self.reports[place]);
+            format!("\n{title}\n{}", path.explained.text())
+        }));
+        let miss = self
+            .miss
+            .map(|(text, path)| format!("\n{text}\n\n{}", path.explained.text()));
+        blocks.join("\n") + &outcomes::text(self.outcomes) + &paths + &miss.unwrap_or_default()
     }
 
     pub(super) fn json(&self, only: &[String]) -> Value {
         let mut run = json::check_report(self.reports);
-        let mut paths = self.violations.iter();
+        for (index, path) in Results::with_paths(self.reports).into_iter().zip(self.violations) {
+            run["scopes"][index]["counterexample"] = json!(path.explained.claimed);
+        }
         for (index, report) in self.reports.iter().enumerate() {
-            let path = report.counterexample.as_ref().and_then(|_| paths.next());
-            run["scopes"][index]["counterexample"] = json!(path.map(|path| &path.explained.claimed));
             run["scopes"][index]["reached"] = reached::json(&self.reached[index]);
             run["scopes"][index]["verdict"] = json::verdict_text(self.verdict_on(report)).into();
         }
@@ -134,6 +153,8 @@ impl Results<'_> {
         run["always"] = outcomes::json(always);
         run["eventually"] = outcomes::json(eventually);
         run["guarantees"] = self.guarantees.iter().map(guarantee::json).collect();
+        let miss = |(text, path): &(String, Path)| json!({"text": text, "trace": path.explained.claimed});
+        run["nearest_miss"] = json!(self.miss.map(miss));
         run["never_triggered"] = self.never_triggered.is_some().into();
         run["only"] = json!(only);
         run["unused_bounds"] = json!(self.unused_bounds);
