@@ -7,10 +7,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 use turmoil_net::{EnterGuard, KernelConfig, Net, Packet, TcpFlags, Transport};
 
-/// After how many steps without an acknowledgement packets are sent again, and how often, before the connection
-/// ends.
+/// After how many steps without an acknowledgement packets are sent again.
 const RETRANSMIT_STEPS: u32 = 40;
-const RETRANSMITS_MAX: u32 = 10;
 
 /// A packet that trickles arrives in parts of this size.
 const TRICKLE_BYTES: usize = 64;
@@ -50,14 +48,18 @@ pub struct Network {
 }
 
 impl Network {
-    /// Connects `machines` new machines, each with a seed.
-    pub fn new(seeds: impl IntoIterator<Item = u64>) -> (Network, Vec<Machine>) {
+    /// So soon does TCP give up on unacknowledged bytes in most runs, which are too short for a real timeout.
+    pub const SHORT_TIMEOUT: Duration = Duration::from_secs(4);
+
+    /// Connects new machines, each with a seed. A connection ends if its bytes stay unacknowledged for `timeout`.
+    pub fn new(seeds: impl IntoIterator<Item = u64>, timeout: Duration) -> (Network, Vec<Machine>) {
+        let retransmits_max = timeout.as_millis() / (RETRANSMIT_STEPS * crate::STEP).as_millis();
         let config = KernelConfig::default()
             .mtu(60_000)
             .send_buf_cap(1 << 20)
             .recv_buf_cap(1 << 20)
             .retx_threshold(RETRANSMIT_STEPS)
-            .retx_max(RETRANSMITS_MAX);
+            .retx_max(retransmits_max as u32);
         let mut net = Net::with_config(config);
         let connect = |(number, seed)| {
             let address = IpAddr::V4(Ipv4Addr::new(10, 0, 0, number));

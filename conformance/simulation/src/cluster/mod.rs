@@ -92,7 +92,7 @@ impl<'a> Cluster<'a> {
     pub fn new(plan: &Plan, record: &'a Path) -> Cluster<'a> {
         let mut rng = StdRng::seed_from_u64(plan.seed.first());
         let seeds: Vec<u64> = (0..plan.nodes + 4).map(|_| rng.random()).collect();
-        let (network, machines) = Network::new(seeds);
+        let (network, machines) = Network::new(seeds, plan.settings.tcp_timeout);
         let nodes = process::nodes(&machines[..plan.nodes]);
         let hosts = machines.into_iter().enumerate();
         let hosts = hosts.map(|(number, machine)| Host::new(machine, Role::of(number, plan.nodes)));

@@ -1,6 +1,7 @@
 //! The settings in which the servers of one run differ from those of another.
 
 use super::Seed;
+use katakv_machines::Network;
 use katakv_node::config::ScrubSettings;
 use katakv_node::config::Timing;
 use katakv_server::server::RedisSettings;
@@ -19,6 +20,8 @@ pub struct Settings {
     /// Whether the nodes serve their probes and metrics.
     pub has_http: bool,
     pub redis: RedisSettings,
+    /// For how long bytes may stay unacknowledged before their connection ends.
+    pub tcp_timeout: Duration,
 }
 
 impl Settings {
@@ -33,6 +36,7 @@ impl Settings {
             },
             has_http: false,
             redis: RedisSettings::default(),
+            tcp_timeout: Network::SHORT_TIMEOUT,
         }
     }
 

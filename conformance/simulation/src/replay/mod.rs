@@ -126,9 +126,16 @@ pub struct Divergence {
 }
 
 impl Divergence {
-    /// What is wrong.
-    pub fn cause(&self) -> &str {
-        &self.difference
+    /// What is wrong. The name of a broken promise shares the first line with the reason.
+    pub fn cause(&self) -> String {
+        match self
+            .difference
+            .strip_prefix("broken: ")
+            .and_then(|it| it.split_once('\n'))
+        {
+            Some((promise, why)) => format!("“{promise}” is violated: {}", why.trim_start()),
+            None => self.difference.clone(),
+        }
     }
 
     /// The step or the phase. It has no number if no step has begun, as in an outage that follows no trace.

@@ -107,7 +107,7 @@ impl<'a> World<'a> {
     /// So many `founders` with empty disks. Nothing runs yet.
     pub fn new(plan: &'a mut Plan, record: &'a Path, founders: usize) -> World<'a> {
         let mut rng = StdRng::seed_from_u64(plan.seed.first());
-        let (network, machines) = Network::new((0..=INSPECTOR).map(|_| rng.random()));
+        let (network, machines) = Network::new((0..=INSPECTOR).map(|_| rng.random()), Network::SHORT_TIMEOUT);
         let (nodes, join) = (process::nodes(&machines[..founders]), Vec::new());
         let mut world = World {
             plan,

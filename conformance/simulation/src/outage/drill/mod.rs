@@ -68,6 +68,9 @@ impl Drill {
             settings: Settings::shipped(),
             ..Plan::manual(crc32c::crc32c(self.to_string().as_bytes()), REPLICAS)
         };
+        // In production, neither TCP nor the next pass of the scrub comes soon enough to make up for a mistake.
+        plan.settings.tcp_timeout = Duration::from_secs(50);
+        plan.settings.scrub.interval_ms = u32::MAX;
         if matches!(self.0, Script::Wait(_)) {
             plan.settings.timeouts = wait::TIMEOUTS;
         }

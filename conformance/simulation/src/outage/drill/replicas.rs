@@ -7,11 +7,14 @@ use crate::outage::strike::BULK_BYTES;
 use crate::plan::{Fault, FaultKind};
 use anyhow::{Context, bail};
 use katakv_client::client::Session;
-use katakv_core::{AckLevel, NodeId, Op, REPLICAS, Reply, RequestBody, Transaction};
+use katakv_core::{
+    AckLevel, Bytes, Condition, EntryId, NodeId, Op, REPLICAS, Reply, RequestBody, Scan, Transaction,
+};
 use katakv_machines::STEP;
 use katakv_model_policy::replica::paths::{self, Settled};
 use katakv_model_policy::replica::{self as model, Event};
 use katakv_wire::wire::{ClientReply, ClientRequest, Wait};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -48,6 +51,7 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
         finish(cluster, probe.write(BULK_BYTES, AckLevel::All))?;
     }
     let (partition, mut leader) = (probe.partition, Some(NodeId(0)));
+    let mut suspects = BTreeSet::new();
     for (number, (event, expected)) in (1..).zip(path.iter().zip(paths::follow(path))) {
         // Of two able replicas either may lead. The next event must find the same one as in the model.
         if let Some(leader) = leader {
@@ -57,12 +61,108 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
                 .with_context(|| format!("{leader} can serve, but cannot become the leader"))?;
         }
         cause(*event, cluster, probe)?;
+        match *event {
+            Event::Strike(node, model::Fault::Suspect) => suspects.extend([node]),
+            Event::StrikeAll(model::Fault::Suspect) => suspects.extend([0, 1, 2].map(NodeId)),
+            Event::Accept(node) | Event::Rebuild(node) | Event::Die(node) => {
+                suspects.retain(|it| *it != node)
+            }
+            _ => {}
+        }
+        let place = format!("after event {number} of the replica model: {event}");
         if let Some(difference) = settle(&expected, cluster, probe)? {
-            bail!("{difference}, after event {number} of the replica model: {event}");
+            bail!("{difference}, {place}");
+        }
+        for node in &suspects {
+            if let Some(request) = leak(*node, cluster, probe)? {
+                bail!("{node} answers {request} from its suspect store, {place}");
+            }
+        }
+        // The model has no restarts, because a node's suspicion is on its disk.
+        if let Some(node) = suspects.last().filter(|_| number == path.len()) {
+            cluster.hosts[usize::from(node.0)].lose_power();
+            if let Some(difference) = settle(&expected, cluster, probe)? {
+                bail!("{difference}, once the suspect {node} has restarted {place}");
+            }
         }
         leader = expected.leader;
     }
     Ok(())
+}
+
+/// A kind of request that depends on what keys hold, and that `node` does not refuse. The model has one read for all of them.
+fn leak(node: NodeId, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Option<&'static str>> {
+    let (partition, key, seen) = (probe.partition, || probe.key("hot", 0), EntryId::ZERO);
+    let scan = Scan {
+        prefix: Bytes::default(),
+        after: None,
+        keys_max: 1,
+        bytes_max: 1,
+    };
+    let write = |conditions, op| RequestBody::Transact {
+        transaction: Transaction {
+            conditions,
+            ops: vec![op],
+        }
+        .into(),
+        level: AckLevel::Quorum,
+    };
+    let is_absent = Condition {
+        key: key(),
+        version: None,
+    };
+    let bodies = [
+        ("a session's read", RequestBody::Read { key: key(), seen }),
+        (
+            "a linearizable read",
+            RequestBody::LinearizableRead { key: key() },
+        ),
+        ("a scan", RequestBody::Scan { scan, seen }),
+        (
+            "a conditional write",
+            write(vec![is_absent], Op::Delete { key: key() }),
+        ),
+        (
+            "an increment",
+            write(Vec::new(), Op::Increment { key: key(), by: 1 }),
+        ),
+    ];
+    let wait = Wait::NONE;
+    let requests = bodies.map(|(name, body)| {
+        (
+            name,
+            ClientRequest::Partition {
+                partition,
+                body,
+                wait,
+            },
+        )
+    });
+    let (snapshot, after) = (None, None);
+    let backup = (
+        "a backup",
+        ClientRequest::SnapshotPage {
+            partition,
+            snapshot,
+            after,
+        },
+    );
+    let leaked = probe.begin(async move |_, nodes| {
+        for (name, request) in requests.into_iter().chain([backup]) {
+            let is_answered = match timeout(PROMPT, nodes.call(node, request)).await {
+                Ok(Ok(ClientReply::Partition(it))) => {
+                    it.node == node && !matches!(it.reply, Reply::Refused(_))
+                }
+                Ok(Ok(ClientReply::SnapshotPage { .. })) => true,
+                _ => false,
+            };
+            if is_answered {
+                return Ok(Some(name));
+            }
+        }
+        Ok(None)
+    });
+    finish(cluster, leaked)
 }
 
 fn cause(event: Event, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<()> {

@@ -12,9 +12,13 @@ use katakv_storage::disk::disk;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// With so many times the default election timeouts, no failover ends a `WAIT` early.
 pub(super) const TIMEOUTS: u32 = 20;
+
+/// A leader counts no follower that has been silent for a second.
+const OUT_OF_TOUCH: Duration = Duration::from_millis(1300);
 
 /// The value that is written. No log has these bytes for another reason.
 const VALUE: &str = "the-value-that-WAIT-covers";
@@ -23,19 +27,33 @@ const VALUE: &str = "the-value-that-WAIT-covers";
 pub(super) struct Wait {
     /// How many followers get the write.
     followers: usize,
-    /// Whether the leader is cut off from everybody once it has acknowledged the write.
-    loses_leader: bool,
+    /// What happens after the write is acknowledged.
+    then: Then,
     /// Whether the connection forgets its write, so that `WAIT` must find the end of each log.
     resets: bool,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Then {
+    Nothing,
+    LeaderIsIsolated,
+    FollowerLosesItsDisk,
 }
 
 impl Wait {
     pub(super) fn all() -> Vec<Wait> {
         let mut all = Vec::new();
-        for (followers, loses_leader) in [(0, false), (0, true), (1, false), (1, true), (2, false)] {
+        for (followers, then) in [
+            (0, Then::Nothing),
+            (0, Then::LeaderIsIsolated),
+            (1, Then::Nothing),
+            (1, Then::LeaderIsIsolated),
+            (2, Then::Nothing),
+            (2, Then::FollowerLosesItsDisk),
+        ] {
             all.extend([false, true].map(|resets| Wait {
                 followers,
-                loses_leader,
+                then,
                 resets,
             }));
         }
@@ -73,8 +91,14 @@ impl Wait {
         if self.resets {
             ask(cluster, "RESET".to_owned())?;
         }
-        if self.loses_leader {
-            cluster.add_fault(lasting(FaultKind::Isolation, replicas[0]));
+        match self.then {
+            Then::Nothing => {}
+            Then::LeaderIsIsolated => cluster.add_fault(lasting(FaultKind::Isolation, replicas[0])),
+            Then::FollowerLosesItsDisk => {
+                cluster.run_until(10 * STEP, || false)?;
+                cluster.add_fault(lasting(FaultKind::LostDisk, replicas[2]));
+                cluster.run_until(OUT_OF_TOUCH, || false)?;
+            }
         }
         let reply = ask(cluster, "WAIT 2 200".to_owned())?;
         let counted = reply.strip_prefix(':').and_then(|it| it.parse::<usize>().ok());
@@ -88,11 +112,10 @@ impl Wait {
             "WAIT counts {counted} followers, but only {copies} have the write on their disks"
         );
         // Without writes, `WAIT` also asks the leaders of other partitions, which may be cut off.
-        let may_be_low = self.loses_leader || self.resets && self.followers < REPLICAS - 1;
+        let may_be_low = self.then == Then::LeaderIsIsolated || self.resets && copies < REPLICAS - 1;
         ensure!(
-            may_be_low || counted == self.followers,
-            "WAIT counts {counted} followers, although {} have the write and are with their leader",
-            self.followers
+            may_be_low || counted == copies,
+            "WAIT counts {counted} followers, although {copies} have the write and are with their leader"
         );
         Ok(())
     }
@@ -103,7 +126,11 @@ fn has_value(cluster: &mut Cluster<'_>, node: usize) -> anyhow::Result<bool> {
     let host = &mut cluster.hosts[node];
     host.lose_power();
     host.machine.run(|| {
-        for file in disk().list(&Path::new(DATA).join("wal"))? {
+        let log = Path::new(DATA).join("wal");
+        if !disk().exists(&log)? {
+            return Ok(false);
+        }
+        for file in disk().list(&log)? {
             if disk()
                 .read(&file)?
                 .windows(VALUE.len())
@@ -120,10 +147,10 @@ impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "a write on {} of 2 followers", self.followers)?;
         f.write_str(if self.resets { " before RESET" } else { "" })?;
-        f.write_str(if self.loses_leader {
-            " with an unreachable leader"
-        } else {
-            ""
+        f.write_str(match self.then {
+            Then::Nothing => "",
+            Then::LeaderIsIsolated => " with an unreachable leader",
+            Then::FollowerLosesItsDisk => " with a lost disk",
         })
     }
 }

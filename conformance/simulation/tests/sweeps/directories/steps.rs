@@ -155,7 +155,7 @@ pub struct Operator {
 impl Operator {
     pub fn new() -> Operator {
         let saved = Saved::new().unwrap();
-        let (network, mut machines) = Network::new([0]);
+        let (network, mut machines) = Network::new([0], Network::SHORT_TIMEOUT);
         Operator {
             machine: machines.remove(0),
             saved,
