@@ -161,6 +161,9 @@ pub fn replay(tests: &[Test], how: How<'_>, data_dir: &Path) -> anyhow::Result<P
         counted(tests.len(), "generated test"),
         tests.len() - on_servers
     );
+    if how.binary.is_some() {
+        summary += " The program has taken only the model's steps, without background work.";
+    }
     let mut reasons = String::new();
     if let traces @ 1.. = not_followed.values().sum::<usize>() {
         reasons = format!(

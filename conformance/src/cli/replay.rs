@@ -23,6 +23,7 @@ use katakv_replay::{harness, saved};
 use katakv_simulation::data_dir::free_bytes;
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tabular::{Table, row};
@@ -79,6 +80,9 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
         .transpose()?
         .unzip();
     let mut saved = saved.unwrap_or_default();
+    if let Some(folder) = selection.traces.as_deref().filter(|it| it.is_dir()) {
+        name_skipped_files(folder)?;
+    }
     let numbered = from_file.iter().flatten().enumerate();
     let chosen = numbered.filter(|(number, _)| selection.trace.is_none_or(|only| only == *number));
     let claims = Vec::from_iter(chosen.filter_map(claim));
@@ -125,6 +129,11 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
         return endings::expect(expected, &traces, binary, data_dir);
     }
     let violated = endings::violated(if is_from_file { &traces } else { &[] })?;
+    let is_setup = !saved.on_servers.is_empty() || !saved.schedules.is_empty();
+    ensure!(
+        !is_from_file || is_setup || !violated.is_empty() || traces.iter().any(|it| !it.steps.is_empty()),
+        "no trace has a step, so nothing would be checked. The file may have been cut off"
+    );
     let on_servers = server_traces(&selection, &traces, &mut saved)?;
     if on_servers.len() == traces.len() {
         return Ok(failing_if(
@@ -183,6 +192,21 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     part.text.insert_str(0, &text);
     part.json["counterexamples"] = json!(ends);
     Ok(failing_if(&violated, part))
+}
+
+/// A folder of traces may also hold their pictures and notes, but a trace with another extension must not go unnoticed.
+fn name_skipped_files(folder: &Path) -> anyhow::Result<()> {
+    let read = katakv_model_trace::file::files(folder)?;
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if !read.contains(&path) {
+            note(format_args!(
+                "note: {} is skipped: it is no .trace, .json or .jsonl file",
+                path.display()
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Nodes that agree with the model do not pass if the model has `violated` a property.

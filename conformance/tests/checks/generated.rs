@@ -181,3 +181,23 @@ fn whole_servers_refuse_what_they_would_ignore() {
         assert!(code == 1 && err.contains(expected), "{args:?}: {err}");
     }
 }
+
+#[test]
+fn a_replay_says_what_it_leaves_out() {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().to_str().unwrap();
+    fs::write(dir.path().join("cut.trace"), "scope: tiny\n").unwrap();
+    fs::write(
+        dir.path().join("other.txt"),
+        "scope: tiny\n1. n0 hears no leader\n",
+    )
+    .unwrap();
+    let (code, _, err) = run(&["replay", "--traces", folder]);
+    assert!(
+        code == 1 && err.contains("no trace has a step") && err.contains("other.txt is skipped"),
+        "{err}"
+    );
+    for flag in ["--list", "--keep-going", "--all-pairs"] {
+        assert_eq!(run(&["replay", "tiny", flag]).0, 2, "{flag}");
+    }
+}

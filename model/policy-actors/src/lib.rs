@@ -80,7 +80,7 @@ impl Subject {
                 "Ann sends her session token with each command, and Bob uses the connection's own session. e1:2 is the log \
                  entry of epoch 1 at index 2. A read asks for a state that includes the entry that it has “seen”. The floor is \
                  the oldest state that the connection's next read may return. A write at level leader is acknowledged before it \
-                 is committed."
+                 is committed. The partition has two followers, and one more key, b."
             }
         }
     }

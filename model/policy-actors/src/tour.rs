@@ -59,10 +59,10 @@ pub struct Stride {
 pub struct Mistake {
     /// The actor that makes the mistake.
     pub lane: usize,
-    /// What only the mutant does.
-    pub wrong: Vec<String>,
-    /// What only the correct rules do.
-    pub correct: Vec<String>,
+    /// The last thing that only the mutant does. `None` if it only fails to do something.
+    pub wrong: Option<String>,
+    /// What the correct rules do instead.
+    pub instead: String,
 }
 
 /// A model that can put its paths into words.
@@ -180,15 +180,15 @@ impl<M: Told> Tour<M> {
                 (model.notes(&state, action, &next), next)
             };
             let (own, next) = take(&self.model);
-            let mut wrong = Vec::new();
+            let mut wrong = None;
             if let (Some(sound), None) = (&self.sound, &mistake) {
                 mistake = Mistake::between(&own, &take(sound).0);
-                wrong.extend(mistake.iter().flat_map(|it| it.wrong.clone()));
+                wrong = mistake.as_ref().and_then(|it| it.wrong.as_ref());
             }
             let has_room = notes.len() < NOTES_MAX;
             notes.extend(
                 own.into_iter()
-                    .filter(|it| has_room && !it.is_minor || wrong.contains(&it.text)),
+                    .filter(|it| has_room && !it.is_minor || wrong == Some(&it.text)),
             );
             state = next;
         }
@@ -210,21 +210,13 @@ impl<M: Told> Tour<M> {
 
 impl Mistake {
     fn between(own: &[Note], sound: &[Note]) -> Option<Mistake> {
-        let only = |one: &[Note], other: &[Note]| {
-            Vec::from_iter(one.iter().filter(|it| !other.contains(it)).cloned())
-        };
-        let (wrong, correct) = (only(own, sound), only(sound, own));
-        let lane = wrong.iter().chain(&correct).next()?.lane;
-        let [wrong, correct] = [wrong, correct].map(|notes| notes.into_iter().map(|it| it.text).collect());
-        Some(Mistake { lane, wrong, correct })
-    }
-
-    /// What the correct rules do instead.
-    pub fn instead(&self) -> String {
-        match &self.correct[..] {
-            [] => "does not".to_owned(),
-            correct => correct.join("; "),
-        }
+        let last = |one: &[Note], other: &[Note]| one.iter().rfind(|it| !other.contains(it)).cloned();
+        let (wrong, correct) = (last(own, sound), last(sound, own));
+        Some(Mistake {
+            lane: wrong.as_ref().or(correct.as_ref())?.lane,
+            wrong: wrong.map(|it| it.text),
+            instead: correct.map_or("does not do that".to_owned(), |it| it.text),
+        })
     }
 }
 
@@ -299,8 +291,8 @@ pub fn text(names: &[&str], path: &[&Stride]) -> String {
                 .map(|note| format!("        {} {}\n", names[note.lane], note.text)),
         );
         if let Some(mistake) = &stride.mistake {
-            let (name, instead) = (names[mistake.lane], mistake.instead());
-            let wrong = mistake.wrong.last().map_or("does nothing", String::as_str);
+            let (name, instead) = (names[mistake.lane], &mistake.instead);
+            let wrong = mistake.wrong.as_deref().unwrap_or("does nothing");
             text += &format!("      The mistake: {name} {wrong}. Under the correct rules, it {instead}.\n");
         }
     }

@@ -48,6 +48,9 @@ pub struct Output {
     pub json: bool,
 }
 
+/// These select other traces than the generated tests. Beside one of them, clap would not ask for `--generated`.
+const NOT_GENERATED: [&str; 6] = ["scopes", "with", "traces", "expect", "trace", "servers"];
+
 /// Which traces are replayed.
 #[derive(Debug, Default, clap::Args)]
 pub struct TraceSelection {
@@ -62,8 +65,8 @@ pub struct TraceSelection {
     /// Other bounds for them, such as writes=2,crashes=0.
     #[arg(long, value_name = "KEY=VALUE,...", conflicts_with = "traces")]
     pub with: Vec<String>,
-    /// Replay the traces in FILE, as text or JSON, or those in a folder, without its subfolders. A mutant's is replayed with its
-    /// mistake, too.
+    /// Replay the traces in FILE, as text or JSON, or those in the .trace, .json and .jsonl files of a folder, without its
+    /// subfolders. A mutant's is replayed with its mistake, too.
     #[arg(long, value_name = "FILE", conflicts_with = "scopes")]
     pub traces: Option<PathBuf>,
     /// Pass only if each trace of the file ends like this, so that a saved counterexample can guard your CI. Without it, the nodes
@@ -87,16 +90,16 @@ pub struct TraceSelection {
     /// Run the generated tests of the guarantees, or those that have TEXT in their names. --data keeps only the
     /// files of a test that fails on Lockstep.
     #[arg(long, value_name = "TEXT", num_args = 0..=1, default_missing_value = "")]
-    #[arg(conflicts_with_all = ["scopes", "with", "traces", "expect", "trace", "servers"])]
+    #[arg(conflicts_with_all = NOT_GENERATED)]
     pub generated: Option<String>,
     /// In place of the usual tests, run outages that cover every feasible pair of fault, work and workload.
-    #[arg(long, requires = "generated", conflicts_with = "binary")]
+    #[arg(long, requires = "generated", conflicts_with_all = NOT_GENERATED, conflicts_with = "binary")]
     pub all_pairs: bool,
     /// Run nothing, and print the names of the generated tests.
-    #[arg(long, requires = "generated")]
+    #[arg(long, requires = "generated", conflicts_with_all = NOT_GENERATED)]
     pub list: bool,
     /// Run the remaining generated tests after one has failed. Only the first failure is shortened and saved.
-    #[arg(long, requires = "generated")]
+    #[arg(long, requires = "generated", conflicts_with_all = NOT_GENERATED)]
     pub keep_going: bool,
 }
 

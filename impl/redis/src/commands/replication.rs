@@ -41,13 +41,12 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
-/// How long the leaders get to answer, however short the timeout is.
-const ANSWER_TIME: Duration = Duration::from_millis(300);
 /// How long the search for a leader may take, however short the timeout is.
 const SEARCH_TIME: Duration = Duration::from_secs(2);
 /// How much longer `WAIT` waits for copies once the server has begun to stop.
 const STOP_TIME: Duration = Duration::from_millis(200);
-/// How long one count may take. `WAIT 0` takes no longer: it waits for no copy, and so for no election either.
+/// How long the leaders get for one count, however short the timeout is. With more, the first answers would be too old when the
+/// last one comes. `WAIT 0` has this timeout: it waits for no copy, and so for no election either.
 const COUNT_TIME: Duration = Duration::from_secs(1);
 /// The first pause before the leaders are asked again whether a follower is back. It doubles up to the second one.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -146,7 +145,7 @@ impl Wait<'_> {
         let left = self.end.saturating_duration_since(Instant::now());
         let client = self.connection.client.with_timeout(left.max(SEARCH_TIME));
         let client = &client.checking_positions();
-        let (began, mut awaited) = (Instant::now(), self.writes.clone());
+        let mut awaited = self.writes.clone();
         if awaited.is_empty() {
             let ends =
                 Partition::all().map(|it| async move { Ok::<_, Error>((it, client.log_end(it).await?)) });
@@ -155,9 +154,7 @@ impl Wait<'_> {
             };
             awaited = ends?;
         }
-        // The search for the ends shows how far away the leaders are.
-        let answer_time = began.elapsed().clamp(ANSWER_TIME, COUNT_TIME);
-        let count = || try_join_all(awaited.iter().map(|it| self.count(*it, answer_time)));
+        let count = || try_join_all(awaited.iter().map(|it| self.count(*it)));
         let mut counts = count().await?;
         if counts.iter().any(|count| *count < self.wanted) && !self.is_over() {
             let level = if self.wanted == 1 {
@@ -186,18 +183,12 @@ impl Wait<'_> {
     }
 
     /// How many followers have an entry now. A copy of an entry that a failover can still remove does not count.
-    async fn count(&self, (partition, at): Awaited, answer_time: Duration) -> Result<u8, Error> {
-        // A leader may be far away. It gets more time if there is some left.
-        let left = if self.ends_early() {
-            Duration::ZERO
-        } else {
-            self.end.saturating_duration_since(Instant::now())
-        };
+    async fn count(&self, (partition, at): Awaited) -> Result<u8, Error> {
         let client = self
             .connection
             .client
-            .with_timeout(left.clamp(answer_time, COUNT_TIME));
-        let client = client.checking_positions();
+            .with_timeout(COUNT_TIME)
+            .checking_positions();
         let followers = async |level| match client.await_level(partition, at, level).await {
             Ok(written) => Sound
                 .followers(Ok(written.copies))

@@ -7,8 +7,10 @@ use katakv_model_mutants as mutants;
 use katakv_model_search::check::{Verdict, exit_code};
 use katakv_model_search::mix::{Mixed, OWN, Plan, blind};
 use katakv_model_search::shard::Shard;
+use katakv_model_search::trigger::Trigger;
 use katakv_model_search::{check_own, own};
 use katakv_model_trace::Trace;
+use katakv_model_ui::json::verdict_text;
 use katakv_model_ui::mix as show;
 use serde_json::json;
 use std::fs;
@@ -33,8 +35,8 @@ Exit codes:
   0    with `--scopes 0`: no property is violated in any state; with `--mutants`: all are caught
   1    a property is violated, or two features never occur together
   2    wrong usage
-  3    nothing was found, but not every state was seen, as after any walk; with `--mutants`: some
-       are not caught
+  3    nothing was found, but not every state was seen, as after any walk; or --always or
+       --mutant never applied; with `--mutants`: some are not caught
   130  ended with Ctrl-C, after printing what was found so far")]
 pub(crate) struct Args {
     /// Decides the scopes that are walked, and every step in them.
@@ -73,6 +75,12 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
+    let trigger = args
+        .mutant
+        .as_deref()
+        .map(mutant)
+        .transpose()?
+        .map(Trigger::watch);
     let plan = Plan {
         seed: args.seed,
         time: Duration::from_secs(args.seconds),
@@ -80,7 +88,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         states_max: usize::MAX,
         shard: args.shard,
         threads: args.threads.into(),
-        mutant: args.mutant.as_deref().map(mutant).transpose()?,
+        mutant: trigger.map(|it| it.mutant),
         own: Box::leak(Box::new(own_args::own(&args.always, &[], &[])?)),
     };
     let write_samples = |traces: &[Trace]| {
@@ -116,16 +124,21 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         let explained = paths.iter().map(|path| &path.explained);
         let told = Vec::from_iter(explained.map(|it| (it.claimed.clone(), it.text())));
         let idle = plan.own.always.iter().filter_map(|own| own.never_applied());
-        (
-            Verdict::worst(idle.map(|_| Verdict::NotExhausted).chain([mixed.verdict()])),
-            show::text_with(&mixed, &told),
-            show::json_with(&mixed, &told),
-        )
+        let mut doubts = Vec::from_iter(idle.map(|part| format!("not exercised: `{part}` never applied")));
+        doubts.extend(trigger.and_then(|it| it.revise(&mut [], &mut [])));
+        progress.clear();
+        doubts.iter().for_each(note);
+        let verdict = Verdict::worst(
+            doubts
+                .iter()
+                .map(|_| Verdict::NotExhausted)
+                .chain([mixed.verdict()]),
+        );
+        let mut json = show::json_with(&mixed, &told);
+        json["verdict"] = verdict_text(verdict).into();
+        (verdict, show::text_with(&mixed, &told), json)
     };
     progress.clear();
-    for part in plan.own.always.iter().filter_map(|own| own.never_applied()) {
-        note(format_args!("not exercised: `{part}` never applied"));
-    }
     match args.json {
         true => say(format_args!("{json:#}")),
         false => say(text.trim_end()),

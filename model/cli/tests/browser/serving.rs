@@ -17,7 +17,7 @@ fn a_counterexample_names_its_bug_and_its_property_and_marks_the_wrong_step() {
             "halt-never-ends",
             "n2",
             "a halt ends with its fault",
-            "correct: follows",
+            "correct: changes to: healthy",
         ),
         (
             "token-replaces-the-connection",

@@ -184,8 +184,8 @@ fn serving_prints_a_counterexample_and_how_to_open_it() {
     let text = run(&["serving", "--mutant", "suspect-follower-serves"], 1);
     let open = "katakv-model serving replica --mutant suspect-follower-serves --explore";
     for said in [
-        "answers reads). Under the correct rules, it ",
-        "(suspect store, refuses reads)",
+        "answers reads. Under the correct rules, it ",
+        "changes to: suspect store, refuses reads",
         " answers reads from its suspect store.\nFor a client: ",
         open,
     ] {
@@ -194,6 +194,13 @@ fn serving_prints_a_counterexample_and_how_to_open_it() {
     let error = run(&["serving", "connection", "--mutant", "halt-never-ends"], 2);
     assert!(error.contains("halt-never-ends"), "{error}");
     assert!(run(&["serving", "--explore"], 2).contains("required"));
+}
+
+#[test]
+fn a_mix_that_never_triggers_its_mutant_is_undecided() {
+    let line = "mix --scopes 0 --shard 1/78 --json --mutant no-joint-stage";
+    let said = run(&Vec::from_iter(line.split(' ')), 3);
+    assert!(said.contains(r#""verdict": "not exhausted""#), "{said}");
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "token-replaces-the-connection",
         READS_ITS_WRITES,
-        "a read with a token has no floor, so it misses the write before it in a pipeline",
+        "a read with a token ignores the floor, so it misses the write before it in a pipeline",
         fn floor(&self, positions: &Positions, user: &User, key: Option<&Bytes>) -> EntryId {
             match user.identity {
                 Identity::Connection => Sound.floor(positions, user, key),
@@ -72,7 +72,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "entry-shared-in-doubt",
         WRITE_FINDS_LOSS,
-        "a session with a position in doubt shares an entry, so its writes never find the loss",
+        "a session with writes in two epochs skips the check for a loss, so that its next write can be batched with others",
         fn may_share_entry(&self, _: &User) -> bool {
             true
         }
@@ -88,7 +88,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "shared-entry-hides-a-loss",
         LOSS_IS_REPORTED,
-        "a read that is answered from the first entry of a new epoch does not check the writes before it",
+        "a read that is answered from its session's first write in a new epoch does not check the session's earlier writes",
         fn must_check_shared_read(&self, _: &User) -> bool {
             false
         }
@@ -96,7 +96,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "wait-counts-a-loss-as-zero",
         WAIT_COVERS,
-        "WAIT answers 0 for a lost write and forgets it, so a second WAIT succeeds",
+        "WAIT turns the partition's LOST into a count of 0 and forgets that write, so a later count succeeds",
         fn followers(&self, copies: Result<u8, LostRange>) -> Result<u8, LostRange> {
             Sound.followers(copies).or(Ok(0))
         }
@@ -157,7 +157,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "log-ends-at-the-commit",
         WAIT_COVERS,
-        "WAIT without writes covers only committed entries, and so misses a write at level leader from before RESET",
+        "after RESET, WAIT covers only committed entries, and so misses an earlier write at level leader",
         fn log_end(&self, committed: EntryId) -> LogEnd {
             let mut search = Sound.log_end(committed);
             search.lacked = Some(committed.index.next());

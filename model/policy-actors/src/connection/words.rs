@@ -31,7 +31,7 @@ pub(crate) const PROMISES: &[Promise] = &[
     },
     Promise {
         name: WRITE_FINDS_LOSS,
-        says: "If a failover drops a user's write, that user's second write afterwards fails with LOST at the latest.",
+        says: "If a user has written in two epochs, and a failover has dropped one of those writes, the user's next write fails with LOST.",
         notice: "A user who only writes never learns that an acknowledged write is gone.",
     },
     Promise {
@@ -120,8 +120,8 @@ impl Told for ActorModel<Process> {
             false => "is not committed",
         };
         let (breach, verb) = match property {
-            READS_ITS_WRITES => (missed_write(state), "misses"),
-            MONOTONIC => (older_read(state), "is older than"),
+            READS_ITS_WRITES => (missed_write(state), "misses an earlier write,"),
+            MONOTONIC => (older_read(state), "is older than an earlier read,"),
             NO_LOST_UPDATE => (lost_update(state), "replaces another value than that of"),
             LOSS_IS_REPORTED => (hidden_loss(state), ""),
             WRITE_FINDS_LOSS => (passed_loss(state), ""),
@@ -138,7 +138,7 @@ impl Told for ActorModel<Process> {
                 quoted(earlier),
                 fate(earlier)
             ),
-            _ => format!("{} {verb} {}, which came first", quoted(later), quoted(earlier)),
+            _ => format!("{} {verb} {}", quoted(later), quoted(earlier)),
         }))
     }
 }

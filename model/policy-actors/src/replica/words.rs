@@ -70,10 +70,13 @@ impl Told for ActorModel<Process, Rules> {
             let text = match new {
                 _ if new == old => return None,
                 (role, health) if health == old.1 || server(after, id).is_dead() => role,
-                (role, health) => format!(
-                    "{role} ({})",
-                    health.as_deref().unwrap_or("healthy, answers reads")
-                ),
+                (role, health) => {
+                    let health = health.as_deref().unwrap_or("healthy, answers reads");
+                    match role == old.0 {
+                        true => format!("changes to: {health}"),
+                        false => format!("{role} ({health})"),
+                    }
+                }
             };
             let lane = id.0.into();
             Some(Note { lane, text, is_minor })

@@ -178,8 +178,8 @@ impl fmt::Display for Event {
             }
             Event::StrikeAll(_) => f.write_str("all stores become suspect"),
             Event::Die(node) => write!(f, "{node} dies"),
-            Event::Recover(node) => write!(f, "the fault of {node} passes"),
-            Event::RecoverAll => f.write_str("all faults pass"),
+            Event::Recover(node) => write!(f, "the fault of {node} ends"),
+            Event::RecoverAll => f.write_str("all faults end"),
             Event::Accept(node) => write!(f, "an operator accepts the store of {node}"),
             Event::Rebuild(node) => write!(f, "an operator rebuilds {node}"),
         }

@@ -41,10 +41,10 @@ pub struct Row<'a> {
 pub struct Mistaken<'a> {
     /// The column.
     pub lane: usize,
-    /// The lines of the cell that are wrong.
-    pub wrong: &'a [String],
+    /// The line of the cell that is wrong. `None` if the actor wrongly does nothing.
+    pub wrong: Option<&'a str>,
     /// What the correct rules do instead.
-    pub instead: String,
+    pub instead: &'a str,
 }
 
 /// A violation.
@@ -142,17 +142,16 @@ impl Lanes<'_> {
 
 fn step(row: &Row<'_>) -> String {
     let cell = |(lane, notes): (usize, &Vec<String>)| {
-        let mistake = row.mistake.as_ref().filter(|it| it.lane == lane);
-        let mut lines = String::new();
-        for note in notes {
-            let is_wrong = mistake.is_some_and(|it| it.wrong.contains(note));
-            lines += &paragraphs(if is_wrong { "wrong" } else { "" }, [&**note]);
+        let mut lines = Vec::from_iter(notes.iter().map(|note| paragraphs("", [&**note])));
+        if let Some(Mistaken { wrong, instead, .. }) = row.mistake.as_ref().filter(|it| it.lane == lane) {
+            let marked = paragraphs("wrong", [wrong.unwrap_or("does nothing")])
+                + &paragraphs("right", [&*format!("correct: {instead}")]);
+            match notes.iter().position(|note| Some(&**note) == *wrong) {
+                Some(place) => lines[place] = marked,
+                None => lines.push(marked),
+            }
         }
-        if let Some(mistake) = mistake {
-            lines += &paragraphs("wrong", mistake.wrong.is_empty().then_some("does nothing"));
-            lines += &paragraphs("right", [&*format!("correct: {}", mistake.instead)]);
-        }
-        format!("<td>{lines}</td>")
+        format!("<td>{}</td>", lines.concat())
     };
     let class = match row.mistake {
         Some(_) => "mistaken",

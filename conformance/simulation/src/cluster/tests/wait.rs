@@ -44,7 +44,10 @@ fn wait_counts_the_followers_of_leaders_that_are_far_away() {
         for command in ["WAIT 1 100", "WAIT 2 1000"] {
             assert_eq!(ask(&connection, command).await, ":2", "{command}");
         }
-        assert_eq!(ask(&connection, "SET a 1; WAIT 2 1000").await, "+OK :2");
+        assert_eq!(ask(&connection, "SET a 1").await, "+OK");
+        for command in ["WAIT 2 100", "WAIT 2 700", "WAIT 2 1500"] {
+            assert_eq!(ask(&connection, command).await, ":2", "{command} after a write");
+        }
     };
     for distance in [300, 400].map(Duration::from_millis) {
         run_beside(NODES, &[], client, |cluster| {

@@ -40,6 +40,7 @@ pub(super) fn name(path: &[Event]) -> String {
         Event::Recover(node) => format!("{node} recovers"),
         Event::Accept(node) => format!("{node} accepted"),
         Event::Rebuild(node) => format!("{node} rebuilt"),
+        Event::RecoverAll => "all recover".to_owned(),
         other => other.to_string(),
     };
     Vec::from_iter(path.iter().map(word)).join(", ").to_lowercase()
@@ -103,8 +104,7 @@ fn leak(node: NodeId, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Resul
         transaction: Transaction {
             conditions,
             ops: vec![op],
-        }
-        .into(),
+        },
         level: AckLevel::Quorum,
     };
     let is_absent = Condition {

@@ -53,8 +53,8 @@ impl Serving {
             cells,
             mistake: stride.mistake.as_ref().map(|mistake| Mistaken {
                 lane: mistake.lane,
-                wrong: &mistake.wrong,
-                instead: mistake.instead(),
+                wrong: mistake.wrong.as_deref(),
+                instead: &mistake.instead,
             }),
         }
     }

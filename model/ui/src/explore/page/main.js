@@ -109,7 +109,7 @@ async function showAddress(news) {
     throw new Error("this link is for another finding, and would lead along other steps here");
   }
   if (asked !== String(address)) history.replaceState(null, "", String(address));
-  const isOtherModel = address.model !== here.model;
+  const isOtherModel = address.model !== here.model || here.path.length === 0;
   const wasElsewhere = !showsRun();
   here = address;
   if (isOtherModel || wasElsewhere) {
