@@ -12,6 +12,7 @@
 //! | `saved` | reads the traces that those two have saved |
 //! | `shrink` | finds the shortest trace that still diverges |
 //! | `divergence_page` | draws it, with the states of model and node side by side |
+//! | `drill` | fixed scripts of faults on whole servers, each with an oracle of its own |
 //! | `generated` | the named tests that are generated from the three guarantees |
 #![allow(
     missing_docs,
@@ -20,6 +21,7 @@
 
 mod client;
 pub mod divergence_page;
+pub mod drill;
 mod flattened;
 pub mod generated;
 pub mod harness;

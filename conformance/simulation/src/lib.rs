@@ -18,7 +18,7 @@
 //! | `watchdog` | names a seed that hangs |
 //! | `search` | many seeds: those that reach something new are continued |
 //! | `shrink` | leaves out of a failing run what it does not need |
-//! | `story`, `picture` | what happened in a failing run, as text and drawn |
+//! | `story` | what happened in a failing run |
 //! | `saved` | a backup to start from |
 //! | `data_dir` | temporary directories for recordings, which the other checks use, too |
 #![allow(
@@ -26,11 +26,10 @@
     reason = "only `katakv-conformance` depends on this crate, and most names say it all"
 )]
 
-mod cluster;
+pub mod cluster;
 pub mod data_dir;
 pub mod history;
 pub mod outage;
-pub mod picture;
 pub mod plan;
 mod promises;
 pub mod replay;
@@ -39,8 +38,9 @@ pub mod saved;
 pub mod search;
 pub mod shrink;
 pub mod story;
-mod watchdog;
+pub mod watchdog;
 mod workload;
 pub mod years;
 
 pub use cluster::process::CLUSTER;
+pub use workload::SharedConnection;

@@ -15,6 +15,7 @@
 //! | `test.rs` | `test`: any program as a replica |
 //! | `promises.rs` | `test --promises`: any program as all three replicas |
 //! | `simulate.rs` | `simulate`: whole clusters, each from one seed |
+//! | `run_picture.rs` | a failing seed as a picture |
 //! | `recorded.rs` | `failover`, `lifecycle`, `validate` and `show`, which validate what nodes have recorded |
 //! | `wrong_code.rs` | `matrix` and `mutate`, which need the sources |
 //! | `visited_edges.rs` | how much of the model real nodes have visited |
@@ -30,6 +31,7 @@ pub mod part;
 mod promises;
 mod recorded;
 mod replay;
+mod run_picture;
 mod server_page;
 mod server_steps;
 mod servers;

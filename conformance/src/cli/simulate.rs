@@ -2,12 +2,12 @@
 
 use super::args::SeedSelection;
 use super::part::{Part, number};
+use super::run_picture::picture;
 use super::visited_edges::VisitedEdges;
 use anyhow::Context;
 use katakv_model_actors::Scope;
 use katakv_model_actors::process::text::grouped;
 use katakv_platform::Mechanism;
-use katakv_simulation::picture::picture;
 use katakv_simulation::plan::{LeftOut, Seed};
 use katakv_simulation::run::{Run, run_twice};
 use katakv_simulation::search::{Findings, mixed, search, search_with};

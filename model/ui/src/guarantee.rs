@@ -58,7 +58,7 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
             format!("{} in {}", word(*occurrence), scenario.scope)
         ));
     }
-    let paragraph = |text: &str| wrap(text, COLUMNS).join("\n") + "\n";
+    let paragraph = |text: &str| joined(text.lines().flat_map(|line| wrap(line, COLUMNS)), "\n") + "\n";
     let says = paragraph(&format!("{}: {}", report.guarantee.name, report.guarantee.says));
     let mut blocks = vec![says, scopes.to_string(), paragraph(LEGEND), claims.to_string()];
     blocks.extend(advice(report));
@@ -94,7 +94,7 @@ fn advice(report: &GuaranteeReport<'_>) -> Option<String> {
 /// The verdict on the guarantee, and where the protocol leaves the proof if it does.
 pub fn conclusion(report: &GuaranteeReport<'_>) -> String {
     let departure = report.departure().and_then(|(scope, _)| table::departure(scope));
-    joined(iter::once(own_verdict(report)).chain(departure), " ")
+    joined(iter::once(own_verdict(report)).chain(departure), "\n")
 }
 
 fn own_verdict(report: &GuaranteeReport<'_>) -> String {
@@ -102,7 +102,7 @@ fn own_verdict(report: &GuaranteeReport<'_>) -> String {
     match report.objection() {
         Some((_, why)) if let Some(violated) = report.violated() => {
             let length = violated.counterexample.as_ref().map(table::length);
-            let length = length.map(|it| format!(" The counterexample has {it}."));
+            let length = length.map(|it| format!("\nThe counterexample has {it}."));
             format!(
                 "The guarantee {name} is VIOLATED: {why}.{}",
                 length.unwrap_or_default()

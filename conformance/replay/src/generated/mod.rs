@@ -22,6 +22,7 @@ mod walked;
 
 pub use select::select;
 
+use crate::drill::Drill;
 use crate::harness::{self, Coverage, Divergence};
 use crate::interleaved::{self, Schedule};
 use crate::servers::ServerTrace;
@@ -29,7 +30,6 @@ use anyhow::{Context, anyhow, bail};
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_policy::connection::traces::Selection;
 use katakv_model_trace::Trace;
-use katakv_simulation::outage::Drill;
 use katakv_simulation::replay::{Obstacle, Verdict, obstacle_of_trace, replay_on_redis_port};
 use std::path::Path;
 use std::slice;

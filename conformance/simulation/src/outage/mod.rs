@@ -7,16 +7,14 @@
 //! | `probe` | a client that makes that work due, and checks that the cluster serves and recovers |
 //! | `lasting` | keeps a fault, adds a second one, and judges meanwhile how soon clients are served |
 //! | `random` | runs an outage under the simulation's clients. `replay` has the scripted ones |
-//! | `drill/` | fixed scripts of faults on a quiet cluster, each with an oracle of its own |
 
-mod drill;
 mod lasting;
-mod probe;
+pub mod probe;
 pub(crate) mod random;
 mod strike;
 
-pub use drill::Drill;
 pub(crate) use strike::Striker;
+pub use strike::{BULK_BYTES, UNTIL_HEALED};
 
 use crate::plan::FaultKind;
 use anyhow::Context;
@@ -103,7 +101,7 @@ impl Load {
 
 impl Outage {
     /// A checkpoint's record must fit into a segment, with all entries that pile up during the fault.
-    pub(crate) const SEGMENT_BYTES: u64 = 64 << 10;
+    pub const SEGMENT_BYTES: u64 = 64 << 10;
 
     /// The values of [`Outage::timeouts`].
     const TIMEOUTS: [Option<u32>; 4] = [None, Some(1), Some(10), Some(40)];

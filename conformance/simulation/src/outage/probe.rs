@@ -28,9 +28,9 @@ const COLD_KEYS: u32 = 40;
 const BRIEF_KEYS: u32 = 4;
 
 type Job = Box<dyn FnOnce(Client, client::Cluster) -> BoxFuture<'static, ()> + Send>;
-pub(super) type Pending<T> = oneshot::Receiver<anyhow::Result<T>>;
+pub type Pending<T> = oneshot::Receiver<anyhow::Result<T>>;
 
-pub(super) struct Probe {
+pub struct Probe {
     pub partition: Partition,
     jobs: mpsc::UnboundedSender<Job>,
     writes: u32,
@@ -39,7 +39,7 @@ pub(super) struct Probe {
 }
 
 /// Runs the cluster until a job of the probe has ended.
-pub(super) fn finish<T>(cluster: &mut Cluster<'_>, mut pending: Pending<T>) -> anyhow::Result<T> {
+pub fn finish<T>(cluster: &mut Cluster<'_>, mut pending: Pending<T>) -> anyhow::Result<T> {
     cluster.run_until(RECOVERY_MAX, || !pending.is_empty())?;
     pending.try_recv().context("a request outlasts its timeout")?
 }

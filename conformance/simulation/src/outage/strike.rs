@@ -22,9 +22,9 @@ const BRIEF: Duration = Duration::from_millis(150);
 const NOTICED: Duration = Duration::from_millis(1200);
 /// Long enough for a leader to slow its heartbeats down, and for the followers to miss some.
 const IDLE: Duration = Duration::from_secs(3);
-pub(super) const UNTIL_HEALED: Duration = Duration::from_hours(1);
+pub const UNTIL_HEALED: Duration = Duration::from_hours(1);
 /// Two writes of this size make a checkpoint due.
-pub(super) const BULK_BYTES: usize = 2 << 10;
+pub const BULK_BYTES: usize = 2 << 10;
 /// With this severity, a disk delays its tables by up to 170 ms.
 const SLOW_TABLES: f64 = 0.335;
 /// With this severity, a packet takes up to 90 ms, and a move is neither limited nor undone.

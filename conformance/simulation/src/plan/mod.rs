@@ -153,7 +153,7 @@ impl Plan {
     }
 
     /// A new cluster without faults or clients, for a caller that adds its own.
-    pub(crate) fn manual(seed: u32, nodes: usize) -> Plan {
+    pub fn manual(seed: u32, nodes: usize) -> Plan {
         let mut seeds = (u64::from(seed)..).map(Seed::new);
         let of_machines = seeds
             .find(|seed| !seed.has_former_founding())

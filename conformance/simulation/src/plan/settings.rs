@@ -41,7 +41,7 @@ impl Settings {
     }
 
     /// Settings as in production, but for a scrub whose passes fit into a run.
-    pub(crate) fn shipped() -> Settings {
+    pub fn shipped() -> Settings {
         Settings {
             records: false,
             scrub: ScrubSettings {

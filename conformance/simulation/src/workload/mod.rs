@@ -22,7 +22,7 @@ mod web;
 pub use caller::{Habits, Mix, run_client};
 pub(super) use final_reader::FINAL_READER;
 pub use final_reader::read_final_state;
-pub(crate) use pool::SharedConnection;
+pub use pool::SharedConnection;
 pub use redis::{REDIS_CLIENTS, encode, key_in, read_lines, run_redis_client};
 pub(super) use requests::LIST_END;
 pub use web::run_web_application;

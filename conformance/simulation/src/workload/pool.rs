@@ -10,17 +10,17 @@ use tokio::sync::{mpsc, oneshot};
 type Exchange = (Vec<Vec<String>>, oneshot::Sender<Vec<String>>);
 
 #[derive(Clone)]
-pub(crate) struct SharedConnection(mpsc::UnboundedSender<Exchange>);
+pub struct SharedConnection(mpsc::UnboundedSender<Exchange>);
 
 impl SharedConnection {
-    pub(crate) fn open(server: SocketAddr) -> SharedConnection {
+    pub fn open(server: SocketAddr) -> SharedConnection {
         let (sender, exchanges) = mpsc::unbounded_channel();
         tokio::spawn(serve(server, exchanges));
         SharedConnection(sender)
     }
 
     /// Sends commands, which are separated by semicolons. The receiver fails if the connection has broken.
-    pub(crate) fn send(&self, commands: &str) -> oneshot::Receiver<Vec<String>> {
+    pub fn send(&self, commands: &str) -> oneshot::Receiver<Vec<String>> {
         let words = |command: &str| command.split(' ').map(str::to_owned).collect();
         let (sender, replies) = oneshot::channel();
         let _ = self.0.send((commands.split("; ").map(words).collect(), sender));

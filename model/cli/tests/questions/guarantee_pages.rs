@@ -78,10 +78,13 @@ fn every_listed_test_opens_and_a_stored_one_has_the_steps_of_its_script() {
                 .steps
         };
         let page = page(guarantee.name);
-        let listed = Vec::from_iter(page.split(['<', '>']).filter(|text| text.contains("::")));
+        let (with_steps, _) = page.split_once("Beyond the main model").unwrap();
+        let listed = Vec::from_iter(with_steps.split(['<', '>']).filter(|text| text.contains("::")));
         for name in &listed {
             assert!(!steps(name).is_empty() || name.contains("::outage::"), "{name}");
         }
+        let all = page.split(['<', '>']).filter(|text| text.contains("::")).count();
+        assert!(all > listed.len() && page.contains(&format!("<h2>{all} generated tests")));
         let file = format!("../../conformance/generated/{}.trace", guarantee.name);
         let stored = std::fs::read_to_string(file).unwrap();
         for test in stored.split("\nTest ").skip(1) {

@@ -10,6 +10,7 @@ use katakv_model_search::liveness::{BUILT_IN, BuiltIn};
 use katakv_model_search::mutant_search;
 use katakv_model_ui::diagram;
 use katakv_model_ui::diagram::TraceSteps;
+use std::collections::BTreeSet;
 
 #[test]
 fn a_goal_is_reached_or_missed_for_ever_or_left_open() {
@@ -80,9 +81,8 @@ fn each_built_in_property_alone_catches_a_mutant_where_it_holds_for_the_sound_ru
         assert_eq!(property.check(scope, None, |_| {}).verdict, Verdict::NotExhausted);
         property.name
     });
-    let mut found = Vec::from_iter(found);
-    found.dedup();
-    assert_eq!(found, BUILT_IN.each_ref().map(|property| property.name));
+    let all = BUILT_IN.iter().map(|property| property.name);
+    assert_eq!(BTreeSet::from_iter(found), BTreeSet::from_iter(all));
     assert!(
         run(&["liveness", "a move ends", "--with", "moves=0", "--json"], 3).contains("\"not exercised\"")
     );

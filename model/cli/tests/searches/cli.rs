@@ -86,7 +86,10 @@ fn a_search_that_is_not_exhausted_has_an_exit_code_and_proves_nothing() {
         .expect("the binary runs");
     let table = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(3), "{table}");
-    assert!(table.contains("not exhausted: storm"), "{table}");
+    assert!(
+        table.contains("not decided, because storm was not exhausted"),
+        "{table}"
+    );
     assert!(!table.contains("  holds"), "{table}");
 }
 

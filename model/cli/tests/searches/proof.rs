@@ -134,7 +134,7 @@ fn a_guarantee_is_violated_only_if_the_search_beyond_the_proof_finds_a_violation
             said.starts_with(&format!("The guarantee failover {verdict}")),
             "{said}"
         );
-        assert!(said.contains(" The protocol LEAVES THE PROOF after "), "{said}");
+        assert!(said.contains("\nThe protocol LEAVES THE PROOF after "), "{said}");
         assert_eq!(said.contains("The counterexample has "), crashes == 1, "{said}");
         assert_eq!(report.verdict(), Verdict::Fails);
         let summary = table::short_summary(&reports);

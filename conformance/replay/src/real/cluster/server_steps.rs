@@ -210,9 +210,16 @@ fn compare_recovered(real: &MemNode, now: &Moment<'_>, compactable: Index) -> an
     Ok(())
 }
 
+/// A longer value, such as a whole log, is shown only where it differs.
+const VALUE_BYTES_MAX: usize = 60;
+
 fn same<T: PartialEq + Debug>(what: impl fmt::Display, model: T, real: T) -> anyhow::Result<()> {
     if model != real {
-        let [model, real] = divergence::of_values([&model, &real]);
+        let mut sides = [&model, &real].map(|value| format!("{value:?}"));
+        if sides.iter().any(|text| text.len() > VALUE_BYTES_MAX) {
+            sides = divergence::of_values([&model, &real]);
+        }
+        let [model, real] = sides;
         bail!("{what} differs\n  model: {model}\n  node:  {real}");
     }
     Ok(())

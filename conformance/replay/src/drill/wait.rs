@@ -1,13 +1,13 @@
 //! Compares the reply to `WAIT` with what the disks hold after the power has failed.
 
 use super::lasting;
-use crate::cluster::{Cluster, process};
-use crate::outage::probe::{Probe, finish};
-use crate::plan::FaultKind;
-use crate::workload::SharedConnection;
 use anyhow::{Context, ensure};
 use katakv_core::REPLICAS;
 use katakv_machines::{DATA, STEP};
+use katakv_simulation::SharedConnection;
+use katakv_simulation::cluster::{Cluster, process};
+use katakv_simulation::outage::probe::{Probe, finish};
+use katakv_simulation::plan::FaultKind;
 use katakv_storage::disk::disk;
 use std::fmt;
 use std::path::Path;

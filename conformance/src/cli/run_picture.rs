@@ -1,12 +1,12 @@
 //! A run as a picture: time goes down, and each machine has a lane. A band is a fault. A line is an operation of the
 //! story, from the client's machine to the node that answered.
 
-use super::cluster::name;
-use super::history::{Answer, Operation};
-use super::plan::{Fault, FaultKind};
-use super::run::Run;
-use super::story::events;
 use katakv_model_ui::diagram::{Point, Svg, wrap};
+use katakv_simulation::cluster::name;
+use katakv_simulation::history::{Answer, Operation};
+use katakv_simulation::plan::{Fault, FaultKind};
+use katakv_simulation::run::Run;
+use katakv_simulation::story::events;
 
 const MARGIN: i32 = 24;
 const LINE: i32 = 16;

@@ -1,10 +1,6 @@
 //! Replays a path of the model of replicas with faulty disks. After each event, the servers must settle as the model does.
 
 use super::{SECOND_VARIANT, lasting};
-use crate::cluster::Cluster;
-use crate::outage::probe::{Probe, finish};
-use crate::outage::strike::BULK_BYTES;
-use crate::plan::{Fault, FaultKind};
 use anyhow::{Context, bail};
 use katakv_client::client::Session;
 use katakv_core::{
@@ -13,6 +9,10 @@ use katakv_core::{
 use katakv_machines::STEP;
 use katakv_model_policy::replica::paths::{self, Settled};
 use katakv_model_policy::replica::{self as model, Event};
+use katakv_simulation::cluster::Cluster;
+use katakv_simulation::outage::BULK_BYTES;
+use katakv_simulation::outage::probe::{Probe, finish};
+use katakv_simulation::plan::{Fault, FaultKind};
 use katakv_wire::wire::{ClientReply, ClientRequest, Wait};
 use std::collections::BTreeSet;
 use std::time::Duration;

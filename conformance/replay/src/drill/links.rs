@@ -4,12 +4,12 @@
 //! connect grow to its limit.
 
 use super::{SECOND_VARIANT, lasting};
-use crate::cluster::Cluster;
-use crate::outage::probe::{Probe, finish};
-use crate::plan::{Fault, FaultKind};
 use anyhow::bail;
 use katakv_client::client::{Client, ClientOptions, Session, any_key_in};
 use katakv_core::{AckLevel, Partition, REPLICAS};
+use katakv_simulation::cluster::Cluster;
+use katakv_simulation::outage::probe::{Probe, finish};
+use katakv_simulation::plan::{Fault, FaultKind};
 use std::fmt;
 use std::time::Duration;
 use tokio::time::timeout;
