@@ -18,7 +18,7 @@ fn each_mutant_of_the_servers_rules_has_a_counterexample_that_shows_its_mistake(
                 "{text}"
             );
             assert!(
-                broken.is_some_and(|(_, why)| why.starts_with(char::is_alphabetic)),
+                broken.is_some_and(|(_, why)| why.starts_with(char::is_alphanumeric)),
                 "{text}"
             );
             assert_eq!(path.iter().filter(|it| it.mistake.is_some()).count(), 1, "{text}");

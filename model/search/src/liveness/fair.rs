@@ -243,8 +243,12 @@ impl Runs {
                 if may_lose {
                     let mut unanswered = state.clone();
                     unanswered.keep_messages_once(|envelope| !is_of_recall(envelope));
-                    let after_loss = self.fair_steps(&unanswered, away, fired, false).into_iter();
-                    steps.extend(after_loss.filter(|it| matches!(it.last, Some(Action::Timeout { .. }))));
+                    unanswered.update_digest(self.fair.scope.symmetry);
+                    for next in self.fair_steps(&unanswered, away, fired, false) {
+                        if let Some(timeout @ Action::Timeout { .. }) = next.last {
+                            steps.push(self.point(state, timeout, next.state, next.part));
+                        }
+                    }
                 }
                 steps
             }
