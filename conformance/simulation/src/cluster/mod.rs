@@ -1,6 +1,6 @@
 //! A whole cluster on simulated machines: nodes, a router, clients, an operator, and the faults of a plan.
 //!
-//! Everything runs on one thread, in steps: each process works for [`STEP`] of its own time, then the network
+//! Everything runs on one thread, in steps: each process works for one step of its own time, then the network
 //! carries what they have sent.
 //!
 //! - `step.rs`: one such step;
