@@ -54,7 +54,7 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
     let (partition, mut leader) = (probe.partition, Some(NodeId(0)));
     let mut suspects = BTreeSet::new();
     for (number, (event, expected)) in (1..).zip(path.iter().zip(paths::follow(path))) {
-        // Of two able replicas either may lead. The next event must find the same one as in the model.
+        // Any able replica may lead, but the next event must meet the model's leader.
         if let Some(leader) = leader {
             let transfer =
                 probe.begin(async move |client, _| Ok(client.transfer_leadership(partition, leader).await?));
