@@ -38,6 +38,13 @@ impl Timeout {
         Timeout { silence, ..self }
     }
 
+    /// The same, for a server whose replies take so much longer to arrive.
+    #[must_use]
+    pub fn farther_by(self, round_trip: Duration) -> Timeout {
+        let silence = self.total.min(self.silence + round_trip);
+        Timeout { silence, ..self }
+    }
+
     /// The same, for a request that the server may keep for `wait`.
     #[must_use]
     pub fn with_wait(self, wait: Duration) -> Timeout {
@@ -47,7 +54,12 @@ impl Timeout {
 
     /// Whether the attempt has taken as long as one whose server is silent.
     pub fn has_run_long(&self) -> bool {
-        self.began.elapsed() >= self.silence
+        self.elapsed() >= self.silence
+    }
+
+    /// How long the attempt has taken so far.
+    pub fn elapsed(&self) -> Duration {
+        self.began.elapsed()
     }
 
     pub(crate) fn began(&self) -> Instant {

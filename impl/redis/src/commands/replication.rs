@@ -41,11 +41,11 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
-/// How long the search for a leader may take, however short the timeout is.
+/// How long the search for a nearby leader may take, however short the timeout is.
 const SEARCH_TIME: Duration = Duration::from_secs(2);
 /// How much longer `WAIT` waits for copies once the server has begun to stop.
 const STOP_TIME: Duration = Duration::from_millis(200);
-/// How long the leaders get for one count, however short the timeout is. With more, the first answers would be too old when the
+/// How long nearby leaders get for one count, however short the timeout is. With more, the first answers would be too old when the
 /// last one comes. `WAIT 0` has this timeout: it waits for no copy, and so for no election either.
 const COUNT_TIME: Duration = Duration::from_secs(1);
 /// The first pause before the leaders are asked again whether a follower is back. It doubles up to the second one.
@@ -143,7 +143,8 @@ impl Wait<'_> {
     /// and counts again.
     async fn round(&self) -> Result<u8, Error> {
         let left = self.end.saturating_duration_since(Instant::now());
-        let client = self.connection.client.with_timeout(left.max(SEARCH_TIME));
+        let search_time = self.connection.client.time_for_question(SEARCH_TIME);
+        let client = self.connection.client.with_timeout(left.max(search_time));
         let client = &client.checking_positions();
         let mut awaited = self.writes.clone();
         if awaited.is_empty() {
@@ -184,11 +185,9 @@ impl Wait<'_> {
 
     /// How many followers have an entry now. A copy of an entry that a failover can still remove does not count.
     async fn count(&self, (partition, at): Awaited) -> Result<u8, Error> {
-        let client = self
-            .connection
-            .client
-            .with_timeout(COUNT_TIME)
-            .checking_positions();
+        let client = &self.connection.client;
+        let count_time = client.time_for_question(COUNT_TIME);
+        let client = client.with_timeout(count_time).checking_positions();
         let followers = async |level| match client.await_level(partition, at, level).await {
             Ok(written) => Sound
                 .followers(Ok(written.copies))

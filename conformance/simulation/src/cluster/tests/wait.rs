@@ -39,9 +39,7 @@ fn wait_without_writes_counts_the_followers_that_are_connected() {
 fn wait_counts_the_followers_of_leaders_that_are_far_away() {
     let client = async |router| {
         let connection = SharedConnection::open(router);
-        // The router learns who leads.
-        assert_eq!(ask(&connection, "WAIT 2 20000").await, ":2");
-        for command in ["WAIT 1 100", "WAIT 2 1000"] {
+        for command in ["WAIT 1 100", "WAIT 2 20000", "WAIT 1 100", "WAIT 2 1000"] {
             assert_eq!(ask(&connection, command).await, ":2", "{command}");
         }
         assert_eq!(ask(&connection, "SET a 1").await, "+OK");
@@ -49,9 +47,11 @@ fn wait_counts_the_followers_of_leaders_that_are_far_away() {
             assert_eq!(ask(&connection, command).await, ":2", "{command} after a write");
         }
     };
-    run_beside(NODES, &[], client, |cluster| {
-        cluster.router_distance = Some(Duration::from_millis(300))
-    });
+    for distance in [300, 400, 450].map(Duration::from_millis) {
+        run_beside(NODES, &[], client, |cluster| {
+            cluster.router_distance = Some(distance)
+        });
+    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use katakv_wire::session::Session;
 use katakv_wire::wire::Error;
 use std::time::Duration;
 
-/// How long a leader that has been found gets for each further question.
+/// How long a nearby leader that has been found gets for each further question.
 const QUESTION_TIME: Duration = Duration::from_secs(2);
 
 impl Client {
@@ -17,13 +17,13 @@ impl Client {
     /// The client's timeout bounds only the search for the leader. The questions that follow take several round trips, however
     /// long those are.
     pub async fn log_end(&self, partition: Partition) -> Result<EntryId, Error> {
-        let patient = self.with_timeout(QUESTION_TIME);
-        let (mut finder, client) = (self, patient.waiting_at_most(Duration::ZERO));
+        let mut finder = self.clone();
         'leader: loop {
             let committed = finder
                 .get_newest(&mut Session::default(), any_key_in(partition))
                 .await?;
-            finder = &patient;
+            finder = self.with_timeout(self.time_for_question(QUESTION_TIME));
+            let client = finder.waiting_at_most(Duration::ZERO);
             let mut search = Sound.log_end(committed.at);
             while let Some(at) = search.question() {
                 let level = AckLevel::Leader;

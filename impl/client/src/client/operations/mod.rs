@@ -192,6 +192,15 @@ impl Client {
         self.options.timeout
     }
 
+    /// How long to wait for a leader that would answer within `nearby` if it were near. The result is longer if a node is known to
+    /// be far away, and is the whole timeout while no node has replied.
+    pub fn time_for_question(&self, nearby: Duration) -> Duration {
+        match &self.route {
+            Route::Nodes(nodes) => nodes.time_for_question(nearby),
+            Route::Router(_) => self.options.timeout.max(nearby),
+        }
+    }
+
     /// Has a node, or the router, execute a request. `cluster` is the one that it is for, if the session
     /// knows.
     pub(super) async fn send(

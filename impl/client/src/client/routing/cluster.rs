@@ -5,6 +5,7 @@
 
 use super::avoided::Avoided;
 use super::detours::Detours;
+use super::distances::Distances;
 use super::latest_bootstrap::LatestBootstrap;
 use super::leader_cache::LeaderCache;
 use super::nearest::Nearest;
@@ -56,6 +57,7 @@ pub struct Cluster {
     pub(crate) nearest: Option<Arc<Nearest>>,
     pub(super) avoided: Arc<Avoided>,
     pub(super) detours: Arc<Detours>,
+    pub(super) distances: Arc<Distances>,
     /// How long session reads take at each node, and whose turn it is.
     pub(super) spread: Arc<parking_lot::Mutex<Spread>>,
     /// How long the pages of scans take at each node. Pages take too long to be compared with reads of one key.
@@ -95,6 +97,7 @@ impl Cluster {
             nearest,
             avoided: Arc::default(),
             detours: Arc::default(),
+            distances: Arc::default(),
             spread: Arc::default(),
             scan_spread: Arc::default(),
         }

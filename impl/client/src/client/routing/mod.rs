@@ -3,6 +3,7 @@
 //! - `cluster.rs`: the nodes, and who answers what. A router's requests come in here, too;
 //! - `to_leader.rs` and `to_replicas.rs`: the two ways to get an answer;
 //! - `detours.rs`: the way to a leader that only its peers can reach;
+//! - `distances.rs`: which nodes need more time than a first attempt gives them;
 //! - `never_written.rs`: ends a read that waits for an entry which does not exist;
 //! - `one_node.rs` and `all_nodes.rs`: a request to one node, and to each;
 //! - `leader_cache.rs` with `watch_elections.rs`: who leads;
@@ -14,6 +15,7 @@ mod all_nodes;
 mod avoided;
 pub(crate) mod cluster;
 mod detours;
+mod distances;
 mod follow;
 pub(crate) mod latency;
 pub(crate) mod latest_bootstrap;

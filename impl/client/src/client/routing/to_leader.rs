@@ -23,9 +23,21 @@ use katakv_wire::connection::calls::CallError;
 use katakv_wire::wire::{Error, Response, Wait};
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tokio::time::Instant;
 
+/// A question to a leader may need a new connection, a redirect and a confirmation.
+const ROUND_TRIPS_PER_QUESTION: u32 = 4;
+
 impl Cluster {
+    /// See [`Client::time_for_question`](crate::client::Client::time_for_question).
+    pub(crate) fn time_for_question(&self, nearby: Duration) -> Duration {
+        let timeout = self.options.timeout;
+        let extra = |distance| timeout.min(distance * ROUND_TRIPS_PER_QUESTION);
+        let farthest = self.distances.farthest();
+        farthest.map_or(timeout.max(nearby), |distance| nearby + extra(distance))
+    }
+
     /// Has the leader of `partition` answer.
     pub(super) async fn ask_leader(
         &self,
@@ -91,14 +103,16 @@ impl Cluster {
             // Its entry, if a leader has named one, and no other attempt can have left another.
             let mut named = None;
             let via = self.detour(partition, node);
+            let asked = via.unwrap_or(node);
+            let distance = self.distances.of(asked);
             // It is sent only once, so not to a node that is silent already.
-            let probe = backoff.attempt(node);
+            let probe = backoff.attempt(node).farther_by(distance);
             if !repeatable
                 && let Err(
                     silence @ AttemptError::Failed(
                         CallError::TimedOut { .. } | CallError::Unreachable(_) | CallError::Unresolved(_),
                     ),
-                ) = Box::pin(self.status_within(via.unwrap_or(node), probe)).await
+                ) = Box::pin(self.status_within(asked, probe)).await
             {
                 backoff.note_failure(node, probe);
                 self.avoided.note(node, Some(&silence));
@@ -113,7 +127,8 @@ impl Cluster {
             } else {
                 left
             };
-            let attempt = backoff.attempt(node).with_wait(wait);
+            let attempt = backoff.attempt(node).farther_by(distance).with_wait(wait);
+            let follows_timeout = backoff.silence_of(node) > SILENCE;
             let (node, result) = match via {
                 Some(via) => Box::pin(self.ask_through(via, node, partition, body, wait_ms, attempt)).await,
                 None => (
@@ -122,6 +137,9 @@ impl Cluster {
                         .await,
                 ),
             };
+            if !matches!(result, Err(AttemptError::Failed(_))) {
+                self.distances.note(asked, attempt.elapsed(), follows_timeout);
+            }
             let error = match result {
                 // It says that nothing was changed, which may be wrong for an earlier attempt.
                 Err(AttemptError::Rejected(error)) if !maybe_applied => {
@@ -150,7 +168,7 @@ impl Cluster {
             };
             // A leader that is silent only once may be busy, and a detour would add to the load.
             if let AttemptError::Failed(failure) = &error
-                && (!failure.maybe_applied() || backoff.silence_of(node) > SILENCE)
+                && (!failure.maybe_applied() || follows_timeout)
             {
                 out_of_reach.insert(node, Instant::now());
             }
