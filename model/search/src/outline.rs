@@ -38,6 +38,7 @@ fn number(wish: &Wish) -> isize {
         Wish::AskIfDismissed(_) => 8,
         Wish::Start(StartFact::Founder) => 10,
         Wish::Start(StartFact::Successor) => 11,
+        Wish::Start(StartFact::FirstEpoch(_)) => 12,
     }
 }
 

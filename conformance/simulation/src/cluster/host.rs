@@ -117,7 +117,7 @@ impl Host {
 
     /// `katakv init`.
     pub fn initialize(&mut self, config: ServerConfig) {
-        self.command(move || Driver::init_with(&config.data, config.driver(), false, None));
+        self.command(move || Driver::init_with(&config.data, config.driver(), Default::default()));
         (self.is_damaged, self.may_be_damaged) = (false, false);
     }
 

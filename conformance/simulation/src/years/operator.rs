@@ -7,7 +7,7 @@ use crate::plan::FaultKind;
 use crate::saved::Saved;
 use katakv_client::client::{Client, ClientOptions};
 use katakv_core::NodeId;
-use katakv_node::driver::Driver;
+use katakv_node::driver::{Driver, InitOptions};
 use katakv_server::ops::backup;
 use katakv_server::ops::layout::{self, Command, Failure, Options};
 use katakv_wire::placement::Layout;
@@ -154,8 +154,14 @@ impl World<'_> {
         let saved = self.saved.as_ref().map(Saved::path);
         self.host(node).command(move || {
             match making {
-                Making::Init => Driver::init_with(&config.data, config.driver(), false, layout)?,
-                Making::InitWaitingForAll => Driver::init_with(&config.data, config.driver(), true, layout)?,
+                Making::Init | Making::InitWaitingForAll => {
+                    let options = InitOptions {
+                        waits_for_all: matches!(making, Making::InitWaitingForAll),
+                        skips_epochs: true,
+                        layout,
+                    };
+                    Driver::init_with(&config.data, config.driver(), options)?
+                }
                 Making::Rebuild => drop(Driver::rebuild_with(
                     &config.data,
                     config.driver(),

@@ -99,6 +99,6 @@ fn an_event_log_of_a_later_format() {
         &samples,
         "katakv-conformance",
         &["validate events"],
-        ["version 200", "reads up to 12"],
+        ["version 200", "reads up to 13"],
     );
 }

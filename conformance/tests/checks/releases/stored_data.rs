@@ -235,7 +235,7 @@ fn an_event_log_from_before_0_1_0_is_refused_with_both_versions() {
         .unwrap_err()
         .to_string();
     assert!(
-        error.contains("version 3, where this build reads up to 12"),
+        error.contains("version 3, where this build reads up to 13"),
         "{error}"
     );
 }

@@ -32,10 +32,10 @@ pub(super) fn open(dir: &Path, driver: &Driver) -> Result<Origin, OpenError> {
     Ok(origin)
 }
 
-/// The origin of a directory that a command makes: see [`Pending::new`].
-pub fn new_origin(basis: u32, is_rebuilt: bool) -> Origin {
+/// The origin of a directory that a command makes: see [`Pending::new`] and [`directory_id`].
+pub fn new_origin(basis: u32, is_rebuilt: bool, skips_epochs: bool) -> Origin {
     Origin::Pending(Pending::new(
-        directory_id(katakv_platform::rng().random()),
+        directory_id(katakv_platform::rng().random(), skips_epochs),
         basis,
         is_rebuilt,
     ))

@@ -20,6 +20,17 @@ use katakv_storage::wal::Wal;
 use katakv_wire::placement::Layout;
 use std::path::{Path, PathBuf};
 
+/// How a new node takes part in the bootstrap.
+#[derive(Debug, Default)]
+pub struct InitOptions {
+    /// Whether the node waits for all others, without a timeout.
+    pub waits_for_all: bool,
+    /// Whether the cluster begins in a random epoch, so that it issues no version of an earlier one.
+    pub skips_epochs: bool,
+    /// The cluster's layout, for an added node that the configuration file does not list. Such a node needs it to start.
+    pub layout: Option<Layout>,
+}
+
 impl Driver {
     /// Checks that `dir` is the directory of a node, with all its parts, and no copy of it.
     ///
@@ -68,13 +79,18 @@ impl Driver {
         Ok((driver, wal, founding))
     }
 
-    /// Makes `dir` the directory of a node that has never run. It founds a cluster only together with all its peers.
+    /// Makes `dir` the directory of a node that has never run. It founds a cluster only together with all its peers, and
+    /// that cluster begins in epoch 1, as the model does.
     ///
     /// # Errors
     /// [`OpenError::AlreadyInitialized`], if it is not empty. Then nothing is changed. What an earlier attempt has left
     /// does not count.
     pub fn init(dir: &Path, config: DriverConfig) -> Result<(), OpenError> {
-        Driver::init_with(dir, config, true, None)
+        let options = InitOptions {
+            waits_for_all: true,
+            ..InitOptions::default()
+        };
+        Driver::init_with(dir, config, options)
     }
 
     /// Whether the bootstrap of the node in `dir` waits for every node, without a timeout.
@@ -91,26 +107,20 @@ impl Driver {
         marked.map_err(OpenError::directory(dir))
     }
 
-    /// Like [`Driver::init`]. Pass the cluster's `layout` for an added node that the configuration file does
-    /// not list. Such a node needs the layout to start, so it is saved before `dir` is marked as finished.
-    pub fn init_with(
-        dir: &Path,
-        config: DriverConfig,
-        waits_for_all: bool,
-        layout: Option<Layout>,
-    ) -> Result<(), OpenError> {
+    /// Like [`Driver::init`], with these `options`.
+    pub fn init_with(dir: &Path, config: DriverConfig, options: InitOptions) -> Result<(), OpenError> {
         if !data_dir::is_vacant(dir)? {
             return Err(OpenError::AlreadyInitialized { dir: dir.to_owned() });
         }
         // A node without a partition was added to a cluster that has begun.
         let is_added = config.partitions().next().is_none();
-        let origin = founding_file::new_origin(config.placement.checksum(), is_added);
+        let origin = founding_file::new_origin(config.placement.checksum(), is_added, options.skips_epochs);
         data_dir::make(dir, &origin, || {
             Driver::open(dir, config, &mut Vec::new())?;
-            if waits_for_all {
+            if options.waits_for_all {
                 Driver::wait_for_all(dir)?;
             }
-            write_layout(dir, config, layout)
+            write_layout(dir, config, options.layout)
         })
     }
 
@@ -126,7 +136,7 @@ impl Driver {
         Driver::rebuild_with(dir, config, rebuild_id, None)
     }
 
-    /// As [`Driver::rebuild`], with a `layout` as in [`Driver::init_with`].
+    /// As [`Driver::rebuild`], with a `layout` as in [`InitOptions`].
     pub fn rebuild_with(
         dir: &Path,
         config: DriverConfig,
@@ -135,7 +145,7 @@ impl Driver {
     ) -> Result<Option<PathBuf>, OpenError> {
         config.check()?;
         let old_dir = data_dir::set_aside(dir)?;
-        let origin = founding_file::new_origin(config.placement.checksum(), true);
+        let origin = founding_file::new_origin(config.placement.checksum(), true, false);
         data_dir::make(dir, &origin, || {
             let (mut wal, _) = Wal::open(&dir.join("wal"), config.identity(), config.wal, |_, _, _| Ok(()))?;
             let record = codec::encode(&rebuild(rebuild_id));

@@ -81,6 +81,7 @@ pub mod version_file;
 pub use checkpoint::Compaction;
 pub use error::{HandleError, OpenError, RecordError};
 pub use follower_lag::committed_bytes_after;
+pub use initialize::InitOptions;
 pub use inspect::{Inspection, PartitionInspection, inspect};
 pub use open::{DriverConfig, owner_of};
 pub use output::{OutgoingSnapshot, Output};

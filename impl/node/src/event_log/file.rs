@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 const MAGIC: [u8; 8] = *b"katakvTP";
 /// The version of the events and of everything in them. It changes when the bytes of any do, or the protocol.
-const VERSION: u32 = 12;
+const VERSION: u32 = 13;
 /// That of 0.1.0, whose events have the same bytes.
 const VERSION_7: u32 = 7;
 /// The first version whose header has a checksum.

@@ -131,7 +131,7 @@ fn each_input_keeps_the_bytes_that_the_releases_have_recorded() {
     use katakv_core::{Index, MembershipChange, StartFact};
     let (from, to) = (NodeId(1), NodeId(3));
     let message = Message::Vote { epoch: Epoch(5) };
-    let inputs: [(Input, &[u8]); 22] = [
+    let inputs: [(Input, &[u8]); 23] = [
         (Input::Receive { from, message }, &[0, 1, 1, 5]),
         (Input::Timeout(Timer::Heartbeat), &[1, 1]),
         (Input::Requests(Vec::new()), &[2, 0]),
@@ -160,6 +160,7 @@ fn each_input_keeps_the_bytes_that_the_releases_have_recorded() {
         (Input::UncountedHeartbeat, &[9, 9]),
         (Input::Start(StartFact::Founder), &[9, 10]),
         (Input::Start(StartFact::Successor), &[9, 11]),
+        (Input::Start(StartFact::FirstEpoch(Epoch(5))), &[9, 12, 5]),
     ];
     for (input, bytes) in inputs {
         assert_eq!(katakv_codec::encode(&input), bytes, "{input:?}");

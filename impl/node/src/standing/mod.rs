@@ -10,7 +10,7 @@ use crate::driver::{Driver, founding_file};
 use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
 use crate::peers::Peers;
-use katakv_core::{Joined, NodeId, Partition};
+use katakv_core::{Epoch, Joined, NodeId, Partition};
 use katakv_platform::Watched;
 use katakv_policy::founding::{Bootstrap, Founding, Origin};
 use katakv_wire::placement::KnownLayout;
@@ -118,6 +118,12 @@ impl Standing {
     /// How the directory has come to its cluster.
     pub(crate) fn joined(&self) -> Joined {
         self.ask(Founding::joined).unwrap_or(Joined::NotYet)
+    }
+
+    /// See [`Origin::first_epoch`].
+    pub(crate) fn first_epoch(&self) -> Epoch {
+        self.ask(|founding| founding.origin().first_epoch())
+            .unwrap_or(Epoch::ZERO)
     }
 
     /// What tokens call the founding, if anything.

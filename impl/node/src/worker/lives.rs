@@ -4,7 +4,7 @@
 use super::Worker;
 use crate::driver::Driver;
 use crate::error::ServeError;
-use katakv_core::{Input, Joined, Message, NodeId, Partition, Sound, Startup, Timer};
+use katakv_core::{Epoch, Input, Joined, Message, NodeId, Partition, Sound, Startup, Timer};
 use katakv_policy::incarnation::{Envelope, Incarnation, Incarnations};
 use katakv_wire::wire::Starts;
 use rand::RngExt;
@@ -17,6 +17,8 @@ pub(super) struct Lives {
     start_id: u64,
     /// As the node has said last. It changes only once.
     joined: Joined,
+    /// Known together with `joined`.
+    first_epoch: Epoch,
     has_said_that_it_is_late: bool,
     incarnations: Incarnations,
 }
@@ -28,6 +30,7 @@ impl Lives {
             recalling: driver.partitions().map(with_disk).collect(),
             start_id: katakv_platform::rng().random(),
             joined: Joined::NotYet,
+            first_epoch: Epoch::ZERO,
             has_said_that_it_is_late: false,
             incarnations: Incarnations::new(incarnation),
         }
@@ -65,6 +68,7 @@ impl Worker {
     pub(super) fn follow_standing(&mut self) -> Result<(), ServeError> {
         if self.lives.joined == Joined::NotYet {
             self.lives.joined = self.health.standing.joined();
+            self.lives.first_epoch = self.health.standing.first_epoch();
         }
         for partition in self.driver.partitions() {
             self.start_replica(partition, false)?;
@@ -84,6 +88,7 @@ impl Worker {
             is_added,
             names_votes: true,
             joined: self.lives.joined,
+            first_epoch: self.lives.first_epoch,
             // Only a new replica needs this, so other iterations are spared the lock.
             has_changed: replica.is_new() && !self.moves.layout.now().is_as_founded(partition),
         };

@@ -6,6 +6,7 @@ use crate::cli::print;
 use clap::Subcommand;
 use katakv_client::client::{Client, Error, Reapplied, Reapply, Session, any_key_in};
 use katakv_core::{Entry, EntryId, NodeId, Partition, Payload};
+use katakv_policy::founding::epochs::is_after_restore;
 use katakv_storage::disk::directory;
 use katakv_wire::text::{self, Lines};
 use katakv_wire::wire::HistoryId;
@@ -16,10 +17,6 @@ use std::fmt::Display;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-
-/// Half of the least number of epochs that `restore` skips. Elections do not get a cluster so far ahead of a lost operation, so all
-/// that such a cluster has written itself has a later version.
-const RESTORED_EPOCHS_AHEAD: u64 = 1 << 15;
 
 /// Show writes that a failover truncated, and apply them again
 ///
@@ -276,8 +273,7 @@ async fn check_origin(file: &Path, lines: &[Line], client: &Client) -> Result<()
         let now = client
             .get_linearizable(&mut session, any_key_in(partition))
             .await?;
-        let is_restored = now.at.epoch.0.saturating_sub(lost_in.0) >= RESTORED_EPOCHS_AHEAD;
-        if !is_restored {
+        if !is_after_restore(lost_in, now.at.epoch) {
             return Err(failed_at(file)(format!(
                 "it is from the cluster {origin}, and this is {own}, so nothing tells which keys have changed since. \
                  Nothing was applied. Write the values that you still need with `katakv put`"

@@ -5,7 +5,7 @@ use crate::cli::args::node::NodeArgs;
 use crate::cli::args::security::CredentialsArgs;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
-use katakv_node::driver::Driver;
+use katakv_node::driver::{Driver, InitOptions};
 use katakv_server::server::ServerConfig;
 use katakv_storage::disk::directory;
 use katakv_wire::placement::Layout;
@@ -63,13 +63,12 @@ fn config_of(
 
 pub(crate) fn init(args: InitArgs) -> Result<Code, CliError> {
     let (config, layout) = config_of(&args.node, &args.credentials)?;
-    Driver::init_with(
-        &config.data,
-        config.driver(),
-        args.bootstrap.waits_for_all(),
+    let options = InitOptions {
+        waits_for_all: args.bootstrap.waits_for_all(),
+        skips_epochs: true,
         layout,
-    )
-    .map_err(CliError::failed)?;
+    };
+    Driver::init_with(&config.data, config.driver(), options).map_err(CliError::failed)?;
     print::note(format_args!("created {} in {}", config.id, config.data.display()));
     Ok(Code::Ok)
 }

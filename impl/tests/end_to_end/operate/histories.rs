@@ -4,11 +4,14 @@ use crate::long_timeout;
 use crate::route::router::route_for_redis;
 use crate::support::cluster::{FOUNDERS, settled};
 use katakv::client::{ClusterId, Error, Session};
-use katakv_core::{AckLevel, NodeId};
+use katakv_core::{AckLevel, Limits, NodeId};
+use katakv_node::driver::{Driver, DriverConfig};
+use katakv_storage::wal::WalConfig;
 use katakv_testkit::cli::Cli;
 use katakv_testkit::nodes::Nodes;
 use katakv_testkit::redis_client::RedisClient;
 use katakv_testkit::samples::{self, files};
+use katakv_wire::placement::Placement;
 use std::assert_matches;
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,6 +22,23 @@ pub async fn start_anew(nodes: &mut Nodes, which: &[NodeId]) {
         fs::remove_dir_all(nodes.data(node)).unwrap();
         Cli::new("").run(&nodes.command("init", node), 0).await;
         nodes.restart(node);
+    }
+}
+
+/// Replaces the cluster by one that begins in epoch 1, as that of `katakv dev` does. Two such clusters have the same entry ids.
+fn replace_from_epoch_1(nodes: &mut Nodes) {
+    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    for id in FOUNDERS {
+        let config = DriverConfig {
+            cluster: ClusterId(1),
+            id,
+            placement: Placement::THREE_NODES,
+            limits: Limits::default(),
+            wal: WalConfig::default(),
+        };
+        fs::remove_dir_all(nodes.data(id)).unwrap();
+        Driver::init(&nodes.data(id), config).unwrap();
+        nodes.restart(id);
     }
 }
 
@@ -80,6 +100,8 @@ async fn a_node_refuses_a_log_that_has_lost_synced_records() {
 #[tokio::test]
 async fn tokens_and_cursors_are_refused_by_a_new_cluster_with_the_same_id() {
     let (mut nodes, mut session) = (settled().await, Session::default());
+    replace_from_epoch_1(&mut nodes);
+    nodes.put("k", "v").await;
     let client = nodes.client(long_timeout());
     for key in ["{a}1", "{a}2"] {
         client
@@ -103,8 +125,7 @@ async fn tokens_and_cursors_are_refused_by_a_new_cluster_with_the_same_id() {
         nodes.cli().run(command, 0).await;
     }
 
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
-    start_anew(&mut nodes, &FOUNDERS).await;
+    replace_from_epoch_1(&mut nodes);
     // The new log has every entry id that the token names.
     for _ in 0..10 {
         nodes.put("{a}4", "v").await;
@@ -133,6 +154,8 @@ async fn tokens_and_cursors_are_refused_by_a_new_cluster_with_the_same_id() {
 #[tokio::test]
 async fn a_redis_connection_does_not_outlive_its_cluster() {
     let mut nodes = settled().await;
+    replace_from_epoch_1(&mut nodes);
+    nodes.put("k", "v").await;
     let (_router, address) = route_for_redis(nodes.addresses).await;
     let mut plain = RedisClient::connect(address).await;
     let mut shared = RedisClient::connect(address).await;
@@ -141,8 +164,7 @@ async fn a_redis_connection_does_not_outlive_its_cluster() {
     let written = shared.ask(&format!("KATAKV WITH {token} SET {{a}}2 v")).await;
     assert!(written.contains("OK"), "{written}");
 
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
-    start_anew(&mut nodes, &FOUNDERS).await;
+    replace_from_epoch_1(&mut nodes);
     // The new log has every entry id that the connections know.
     for _ in 0..10 {
         nodes.put("{a}3", "v").await;
@@ -152,6 +174,17 @@ async fn a_redis_connection_does_not_outlive_its_cluster() {
         assert!(answer.contains("made anew"), "{command}: {answer}");
         assert!(!client.is_open().await, "{command}");
     }
+}
+
+#[tokio::test]
+async fn a_cluster_that_is_made_anew_issues_no_version_of_the_earlier_one() {
+    let mut nodes = settled().await;
+    let held = nodes.put("k", "seen").await.at;
+    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    start_anew(&mut nodes, &FOUNDERS).await;
+    let issued = nodes.put("k", "never seen").await.at;
+    assert_ne!(issued.epoch, held.epoch);
+    nodes.cli().run(&format!("cas k lost --expect {held}"), 8).await;
 }
 
 #[tokio::test]

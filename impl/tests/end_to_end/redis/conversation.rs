@@ -231,7 +231,7 @@ const CONVERSATION: &[(&str, &str)] = &[
     ),
     ("KATAKV LEVEL", "all"),
     ("KATAKV CONFIRM", "[]"),
-    ("KATAKV FATE p0 e1000:1000000", "unknown"),
+    ("KATAKV FATE p0 e1000000:1000000", "unknown"),
     ("KATAKV FATE p10 e1:1", "ERR partitions are p0 to p9"),
     ("FLUSHALL now", "ERR syntax error"),
     ("FLUSHALL SYNC", "OK"),

@@ -4,7 +4,7 @@ use super::follower::{Follower, Keys};
 use katakv::client::ClusterId;
 use katakv::placement::{Layout, Nodes, Placement};
 use katakv_core::{Limits, NodeId, Partition};
-use katakv_node::driver::{Driver, DriverConfig, layout_file};
+use katakv_node::driver::{Driver, DriverConfig, InitOptions, layout_file};
 use katakv_server::ops::backup;
 use katakv_storage::wal::WalConfig;
 use katakv_testkit::samples::{CLUSTER, RELEASES, Samples};
@@ -127,7 +127,13 @@ pub fn make(kind: Kind) -> Directory {
     let path = directory.path();
     match kind {
         Kind::Original => Driver::init(&path, config).unwrap(),
-        Kind::Added => Driver::init_with(&path, config, false, Some(layout())).unwrap(),
+        Kind::Added => {
+            let options = InitOptions {
+                layout: Some(layout()),
+                ..InitOptions::default()
+            };
+            Driver::init_with(&path, config, options).unwrap()
+        }
         Kind::Rebuilt => drop(Driver::rebuild(&path, config, 5).unwrap()),
         Kind::Restored => {
             let mut saved = make(Kind::Original);

@@ -5,7 +5,7 @@ use crate::world::nodes::MEMBERS;
 use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::scope::Scope;
-use katakv_core::{Arrival, HardState, Joined, NodeId, StartFact, Startup};
+use katakv_core::{Arrival, Epoch, HardState, Joined, NodeId, StartFact, Startup};
 
 /// The start id of a replica at its first start, in a scope with moves.
 pub fn first_start_id(node: NodeId) -> u64 {
@@ -73,6 +73,7 @@ impl Replica {
             start_id: first_id + past.lives.len() as u64,
             is_added: !MEMBERS.contains(&id) && past.lives.is_empty(),
             names_votes: !past.starts.is_older_cluster,
+            first_epoch: Epoch::ZERO,
             // Any other directory starts with what a node knows at least. It may learn more: see `Replica::learns_founding`.
             joined: if past.is_founder {
                 Joined::AsFounder

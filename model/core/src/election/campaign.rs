@@ -16,7 +16,7 @@ use crate::{
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Begins an election in the next epoch.
     pub(crate) fn campaign(&mut self) {
-        self.enter_epoch(self.node.epoch().next());
+        self.enter_epoch(self.node.epoch().next().max(self.node.lives.first_epoch));
         self.node.hard.vote = Some(self.node.id());
         self.node.role = Role::Candidate { votes: Vec::new() };
         self.persist_hard();

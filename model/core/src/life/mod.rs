@@ -29,7 +29,7 @@ pub(crate) mod recall;
 pub(crate) mod startup;
 
 use crate::step::Step;
-use crate::{EntryId, Log, Membership, Rules, Store};
+use crate::{EntryId, Epoch, Log, Membership, Rules, Store};
 use serde::{Deserialize, Serialize};
 
 /// What the caller has given a replica for its lives, since it started.
@@ -41,6 +41,8 @@ pub(crate) struct Lives {
     pub(crate) names_votes: bool,
     /// Whether its data directory is a founder's, so that an empty disk is no sign of a lost one.
     pub(crate) is_founder: bool,
+    /// The earliest epoch in which it campaigns.
+    pub(crate) first_epoch: Epoch,
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {

@@ -1,7 +1,7 @@
 //! How a replica starts: what its node tells it before any message. The server and the model both ask [`Startup::inputs`].
 
 use crate::step::Step;
-use crate::{EntryId, HardState, Log, Membership, Node, Rules, Store};
+use crate::{EntryId, Epoch, HardState, Log, Membership, Node, Rules, Store};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -33,6 +33,9 @@ pub enum StartFact {
     /// The replica's data directory has not founded the cluster. Unless the replica has been a learner before, it becomes one.
     /// Unlike [`StartFact::Begun`], this also holds for a replica with the data of a backup.
     Successor,
+    /// The replica campaigns in no earlier epoch, so that its entries get other ids than those of an earlier cluster. Raft allows a
+    /// candidate to skip epochs. This is needed at each start until the replica has reached that epoch.
+    FirstEpoch(Epoch),
 }
 
 /// What the fact asks of the replica, as traces say it.
@@ -46,6 +49,7 @@ impl fmt::Display for StartFact {
             StartFact::Begun => "believe that the cluster has begun",
             StartFact::Founder => "trust the empty disk of a founder",
             StartFact::Successor => "wait for a promotion, because its directory is no founder",
+            StartFact::FirstEpoch(_) => "skip the epochs of earlier clusters",
         })
     }
 }
@@ -87,6 +91,8 @@ pub struct Startup {
     pub joined: Joined,
     /// Whether the node has heard of a change of the partition's members.
     pub has_changed: bool,
+    /// See [`StartFact::FirstEpoch`]. Zero if the cluster skips no epochs.
+    pub first_epoch: Epoch,
 }
 
 impl Startup {
@@ -100,7 +106,11 @@ impl Startup {
             None => Some(StartFact::Allow { start_id }),
         };
         let votes = (self.names_votes && !replica.lives.names_votes).then_some(StartFact::NameVotes);
-        [first, votes, self.first_life(replica)].into_iter().flatten()
+        let is_ahead = self.first_epoch > replica.epoch().max(replica.lives.first_epoch);
+        let epoch = is_ahead.then_some(StartFact::FirstEpoch(self.first_epoch));
+        [first, votes, epoch, self.first_life(replica)]
+            .into_iter()
+            .flatten()
     }
 
     /// Whether a replica that was never promoted is a voter or a learner, once the node knows that.
@@ -133,6 +143,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             StartFact::Begun => self.on_begun(),
             StartFact::Founder => self.on_founder(),
             StartFact::Successor => self.on_successor(),
+            StartFact::FirstEpoch(epoch) => self.node.lives.first_epoch = epoch,
         }
     }
 
@@ -153,7 +164,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 mod tests {
     use super::*;
     use crate::{
-        Config, Epoch, Input, Limits, MemLog, MemStore, NodeId, Record, Sound, rebuild, recover, step,
+        Config, Input, Limits, MemLog, MemStore, NodeId, Record, Sound, Timer, rebuild, recover, step,
     };
 
     const SERVER: Startup = Startup {
@@ -162,6 +173,7 @@ mod tests {
         names_votes: true,
         joined: Joined::NotYet,
         has_changed: false,
+        first_epoch: Epoch::ZERO,
     };
 
     fn replica(record: Option<Record>) -> Node<MemLog, MemStore> {
@@ -206,6 +218,30 @@ mod tests {
         };
         let expected = [StartFact::Join { start_id }, StartFact::NameVotes];
         assert_eq!(told(added, &mut replica(None)), expected);
+    }
+
+    #[test]
+    fn a_candidate_skips_to_the_first_epoch_and_then_counts_on() {
+        let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId), Limits::default());
+        let (log, store) = (MemLog::default(), MemStore::default());
+        let mut node = recover(config, None, log, store, &mut Vec::new()).unwrap();
+        node.config.limits.pre_vote = false;
+        let startup = Startup {
+            first_epoch: Epoch(70),
+            ..SERVER
+        };
+        assert!(told(startup, &mut node).contains(&StartFact::FirstEpoch(Epoch(70))));
+        for expected in [70, 71] {
+            step(
+                &Sound,
+                &mut node,
+                Input::Timeout(Timer::Election),
+                &mut Vec::new(),
+            );
+            assert_eq!(node.epoch(), Epoch(expected));
+        }
+        node.lives = Default::default();
+        assert_eq!(told(startup, &mut node).len(), 2, "a restart needs it no more");
     }
 
     #[test]

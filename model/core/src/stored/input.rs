@@ -1,6 +1,6 @@
 //! An input, as event logs and traces have it.
 
-use crate::{Bytes, Index, Input, MembershipChange, Message, NodeId, Request, StartFact, Timer};
+use crate::{Bytes, Epoch, Index, Input, MembershipChange, Message, NodeId, Request, StartFact, Timer};
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
@@ -33,6 +33,7 @@ enum Regroup {
     UncountedHeartbeat,
     Founder,
     Successor,
+    FirstEpoch(Epoch),
 }
 
 stored_as! {
@@ -57,6 +58,7 @@ stored_as! {
     [Input::Start(StartFact::Begun)]                             [Stored::Regroup(Regroup::Begun)]
     [Input::Start(StartFact::Founder)]                           [Stored::Regroup(Regroup::Founder)]
     [Input::Start(StartFact::Successor)]                         [Stored::Regroup(Regroup::Successor)]
+    [Input::Start(StartFact::FirstEpoch(epoch))]                 [Stored::Regroup(Regroup::FirstEpoch(epoch))]
     [Input::AskIfDismissed(member)]                              [Stored::Regroup(Regroup::AskIfDismissed(member))]
     [Input::UncountedHeartbeat]                                  [Stored::Regroup(Regroup::UncountedHeartbeat)]
 }

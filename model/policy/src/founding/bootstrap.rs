@@ -16,8 +16,8 @@
 //! Nodes that were restored from a backup found their cluster in the same way. Only directories with the coordinator's backup
 //! become voters, and an empty directory beside them takes part as a rebuilt one.
 
-use super::{Founding, Origin};
-use katakv_core::{NodeId, QUORUM, REPLICAS};
+use super::{Founding, Origin, epochs};
+use katakv_core::{Epoch, NodeId, QUORUM, REPLICAS};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,9 +27,12 @@ pub(super) const TIMEOUT_MS: u64 = 5000;
 /// The highest 16 bits of the id of each directory that a release after 0.9.0 has made. Earlier ones drew all bits at random.
 const AFTER_0_9_0: u64 = 0x4b56;
 
+/// The next bit is set if the directory asks for a random first epoch. So every founder learns that from the proposal.
+const SKIPS_EPOCHS: u64 = 1 << 47;
+
 /// The id of a new directory.
-pub fn directory_id(random: u64) -> u64 {
-    AFTER_0_9_0 << 48 | random >> 16
+pub fn directory_id(random: u64, skips_epochs: bool) -> u64 {
+    AFTER_0_9_0 << 48 | (u64::from(skips_epochs) * SKIPS_EPOCHS) | random >> 17
 }
 
 /// A founding, before or after its coordinator has committed it.
@@ -52,6 +55,16 @@ impl Proposal {
             .all(|directory| directory >> 48 == AFTER_0_9_0);
         // The lower half alone is the same for all restores of one backup.
         are_all_later.then_some((self.id >> u32::BITS ^ self.id) as u32)
+    }
+
+    /// See [`Origin::first_epoch`]. A founder of 0.9.0 would not skip, and sets the bit at random.
+    pub(super) fn first_epoch(&self) -> Epoch {
+        let is_asked = self
+            .members
+            .values()
+            .any(|directory| directory & SKIPS_EPOCHS != 0);
+        let name = self.name_in_tokens().filter(|_| is_asked);
+        name.map_or(Epoch::ZERO, |name| epochs::first(name.into()))
     }
 
     /// Whether the founders were restored, and had this `basis`.

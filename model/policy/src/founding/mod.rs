@@ -9,9 +9,11 @@
 //! refused. Two may be a quorum, so a node that meets two stops its partitions, unless its own founding has more nodes.
 //!
 //! - `bootstrap.rs`: how new nodes commit a founding
+//! - `epochs.rs`: where the epochs of a new history begin
 //! - `former/`: the stored foundings of programs before version 15
 
 mod bootstrap;
+pub mod epochs;
 mod former;
 
 pub use bootstrap::{Bootstrap, Pending, Proposal, directory_id};
@@ -19,7 +21,7 @@ pub use former::{Founders, Logs};
 
 use bootstrap::TIMEOUT_MS;
 use katakv_core::Arrival;
-use katakv_core::{Joined, NodeId, Partition, QUORUM};
+use katakv_core::{Epoch, Joined, NodeId, Partition, QUORUM};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,6 +62,14 @@ impl Origin {
         match self {
             Origin::Committed { founding, .. } => founding.name_in_tokens(),
             _ => None,
+        }
+    }
+
+    /// The epoch in which the founding's first leaders campaign, or zero if they skip no epochs.
+    pub fn first_epoch(&self) -> Epoch {
+        match self {
+            Origin::Committed { founding, .. } => founding.first_epoch(),
+            _ => Epoch::ZERO,
         }
     }
 

@@ -200,6 +200,7 @@ impl Node {
             names_votes: true,
             joined: self.founding.joined(),
             has_changed: true,
+            first_epoch: self.founding.origin().first_epoch(),
         };
         for input in startup.inputs(self.driver.node(PARTITION)) {
             self.handle(Input::Start(input));

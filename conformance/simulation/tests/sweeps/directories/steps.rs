@@ -4,7 +4,7 @@ use super::node::{self, ADDED, Cluster, FOUNDER, Node, Replica, Replicas};
 use katakv_core::{NodeId, Partition};
 use katakv_machines::branching::{BirthTimes, Files, Subtree};
 use katakv_machines::{DATA, Machine, Network};
-use katakv_node::driver::{Driver, data_dir};
+use katakv_node::driver::{Driver, InitOptions, data_dir};
 use katakv_server::ops::backup;
 use katakv_simulation::saved::Saved;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -235,7 +235,11 @@ impl Operator {
         let rebuild_id = state.files.time;
         let (is_made, history) = match step {
             Step::Init => self.run(&mut done.files, 1, || {
-                Driver::init_with(dir, config, false, layout).is_ok()
+                let options = InitOptions {
+                    layout,
+                    ..InitOptions::default()
+                };
+                Driver::init_with(dir, config, options).is_ok()
             }),
             Step::Restore => self.run(&mut done.files, 2, || {
                 backup::restore(&self.saved.path(), dir, config).is_ok()

@@ -5,18 +5,12 @@ use super::{BackupError, Manifest, PartitionManifest, files, repartition};
 use katakv_codec as codec;
 use katakv_core::{Base, Epoch, HardState, Record, Snapshot, SnapshotData};
 use katakv_node::driver::{Driver, DriverConfig, OpenError, data_dir, founding_file};
+use katakv_policy::founding::epochs::RESTORE_JUMP;
 use katakv_storage::disk::directory;
 use katakv_storage::store::Stores;
 use katakv_storage::wal::Wal;
 use rand::RngExt;
-use std::ops::Range;
 use std::path::Path;
-
-/// How far a restore moves the epoch on. The saved cluster has gone on after the backup, and its clients still hold the
-/// versions that it has issued since. So do those of a cluster that was restored from the same backup before, which is why the
-/// distance is random. A replica accepts only so many epochs more than its own, which leaves room for thousands of
-/// restores, each of a backup of the last one.
-const EPOCH_JUMP: Range<u64> = 1 << 16..1 << 20;
 
 /// Reads a whole backup, and checks it against its checksums.
 ///
@@ -72,7 +66,7 @@ pub fn restore_with(
         }
         Ok(manifest)
     };
-    let origin = founding_file::new_origin(manifest.basis(config.placement.checksum()), false);
+    let origin = founding_file::new_origin(manifest.basis(config.placement.checksum()), false, false);
     data_dir::make(data, &origin, || {
         if !is_former {
             return fill(backup, manifest);
@@ -93,7 +87,7 @@ pub fn restore_with(
 fn write(backup: &Path, manifest: &Manifest, dir: &Path, config: DriverConfig) -> Result<(), BackupError> {
     let (stores, _partitions) = Stores::open(&dir.join("store"), config.identity())?;
     let staging = stores.staging();
-    let (mut records, jump) = (Vec::new(), katakv_platform::rng().random_range(EPOCH_JUMP));
+    let (mut records, jump) = (Vec::new(), katakv_platform::rng().random_range(RESTORE_JUMP));
     for expected in held(manifest, config) {
         let (partition, name) = (expected.partition, staging.begin());
         let epoch_history = files::read(backup, expected, |items| Ok(staging.put(partition, name, items)?))?;

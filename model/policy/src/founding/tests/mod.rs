@@ -416,3 +416,23 @@ fn a_restored_directory_joins_only_a_cluster_that_began_with_its_backup_and_is_n
         assert_eq!([n1.admits(NodeId(0)), !n1.stops(P)], [joins; 2]);
     }
 }
+
+#[test]
+fn founders_skip_epochs_if_one_has_asked_for_it_and_none_is_of_0_9_0() {
+    let first_epoch = |directories: [u64; 3], random| {
+        let mut nodes = [0, 1, 2].map(|id| {
+            let bootstrap = Bootstrap::new(NodeId(id), [[0, 1, 2].map(NodeId)], PLACEMENT, true, random);
+            Founding::new(empty(directories[usize::from(id)]), bootstrap)
+        });
+        assert_eq!(nodes[0].origin().first_epoch(), Epoch::ZERO);
+        meet(&mut nodes.each_mut());
+        let [first, second, third] = nodes.map(|node| node.origin().first_epoch());
+        assert_eq!([second, third], [first; 2]);
+        first
+    };
+    let [plain, asking] = [false, true].map(|skips_epochs| directory_id(u64::MAX, skips_epochs));
+    assert_eq!(first_epoch([plain; 3], 1), Epoch::ZERO);
+    assert_eq!(first_epoch([asking, asking, u64::MAX], 1), Epoch::ZERO);
+    let [one, other] = [1 << 8, 1 << 9].map(|random| first_epoch([plain, asking, plain], random));
+    assert!(one != other && one.min(other) > Epoch(1), "{one} and {other}");
+}

@@ -1,0 +1,40 @@
+//! Where the epochs of a new history begin.
+//!
+//! A version is an epoch and an index, and names no cluster. Its holder may outlive the cluster, so each history counts its epochs
+//! from a random place. A replica accepts only so many epochs more than its own, which leaves room for two thousand restores, each
+//! of a backup of the last one.
+
+use katakv_core::Epoch;
+use std::ops::Range;
+
+/// The first epoch of a cluster from `katakv init`. Clusters that have begun in epoch 1 stay below it.
+const FIRST: Range<u64> = 1 << 12..1 << 19;
+
+/// How far a restore moves the epoch on. The saved cluster has gone on after the backup, and so has any cluster that was restored
+/// from the same backup before.
+pub const RESTORE_JUMP: Range<u64> = 1 << 20..1 << 21;
+
+/// The first epoch of the founding with this random `id`.
+pub(super) fn first(id: u64) -> Epoch {
+    Epoch(FIRST.start + id % (FIRST.end - FIRST.start))
+}
+
+/// Whether only a restore can have led from the `earlier` epoch to the `later` one: neither elections nor `katakv init` go so far.
+pub fn is_after_restore(earlier: Epoch, later: Epoch) -> bool {
+    later.0.saturating_sub(earlier.0) >= FIRST.end.midpoint(RESTORE_JUMP.start)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_cluster_does_not_pass_for_a_restored_one() {
+        let (lowest, highest) = (first(0), first(FIRST.end - FIRST.start - 1));
+        assert_eq!((lowest.0, highest.0), (FIRST.start, FIRST.end - 1));
+        assert!(!is_after_restore(Epoch(1), Epoch(highest.0 + 100_000)));
+        // The saved cluster has had many elections after the backup.
+        let restored = Epoch(highest.0 + RESTORE_JUMP.start);
+        assert!(is_after_restore(Epoch(highest.0 + 100_000), restored));
+    }
+}
