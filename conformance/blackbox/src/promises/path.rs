@@ -72,6 +72,8 @@ pub struct Replayed {
     pub unchanged: usize,
     /// The steps that were not possible in any form, each with its number.
     pub skipped: Vec<String>,
+    /// The first of those whose message seems to have been renamed: the node never sends its kind, and an unknown one in its place.
+    pub renamed: Option<String>,
     pub alarm: Option<Alarm>,
 }
 
@@ -138,6 +140,7 @@ impl Path {
         let mut taken = Path::new(&world.setup, Vec::new());
         let mut unchanged = 0;
         let mut skipped = Vec::new();
+        let mut replaced = Vec::new();
         let mut outcome = world.start(nodes);
         for (number, step) in (1..).zip(&self.steps) {
             if outcome.is_err() {
@@ -148,7 +151,9 @@ impl Path {
                 outcome = world.take(nodes, &action);
                 taken.steps.push(action);
             } else {
-                skipped.push(printable(&format!("{number}. {step}")));
+                let text = printable(&format!("{number}. {step}"));
+                replaced.extend(self.replaced_kind(step, &world).map(|kind| (kind, text.clone())));
+                skipped.push(text);
             }
         }
         if let (Ok(()), Some(level)) = (&outcome, self.recovery) {
@@ -159,13 +164,33 @@ impl Path {
                 taken = taken.with_recovery(level, lasting, steps, alarm);
             }
         }
+        let renamed = replaced.into_iter().find(|(kind, _)| !world.has_sent(*kind));
         Replayed {
             world,
             taken,
             unchanged,
             skipped,
+            renamed: renamed.map(|(_, step)| step),
             alarm: outcome.err(),
         }
+    }
+
+    /// The kind of the message that `step` delivers, if its link has a message of a kind that this path never delivers.
+    fn replaced_kind(&self, step: &Action, world: &World) -> Option<u64> {
+        let Action::Deliver {
+            from, to, message, ..
+        } = step
+        else {
+            return None;
+        };
+        let is_known = |kind| {
+            let mut steps = self.steps.iter();
+            steps.any(|it| matches!(it, Action::Deliver { message, .. } if message.kind == kind))
+        };
+        let mut on_link = world.network.iter().filter(|it| (it.from, it.to) == (*from, *to));
+        on_link
+            .any(|it| !is_known(it.message.kind))
+            .then_some(message.kind)
     }
 
     pub fn limits_in_words(&self) -> String {

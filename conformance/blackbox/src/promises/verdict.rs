@@ -58,6 +58,8 @@ pub struct Effort {
     pub replayed: Option<(usize, usize)>,
     /// The steps that a replay could not take in any form.
     pub skipped: Vec<String>,
+    /// The first of those whose message the node now seems to call otherwise. The replay has then not tried the finding.
+    pub renamed: Option<String>,
     /// How well the finding replayed when it was saved.
     pub saved_replays: Option<Replays>,
 }
@@ -99,7 +101,7 @@ enum Standing {
 impl Verdict {
     /// Whether nothing was found, and nothing is undecided.
     pub fn passes(&self) -> bool {
-        self.findings.is_empty() && self.effort.undecided.is_none()
+        self.findings.is_empty() && self.effort.undecided.is_none() && self.effort.renamed.is_none()
     }
 
     fn guarantees(&self) -> impl Iterator<Item = Guarantee> {
@@ -227,10 +229,17 @@ impl Verdict {
         if self.effort.skipped.is_empty() || !self.findings.is_empty() {
             return String::new();
         }
-        format!(
+        let mut text = format!(
             "These steps have become impossible, and were SKIPPED. Unless your fix explains that, the bug may still be there:\n  {}\n",
             self.effort.skipped.join("\n  ")
-        )
+        );
+        if let Some(step) = &self.effort.renamed {
+            text += &format!(
+                "UNDECIDED: the node never sends the message of this step, and another kind in its place:\n  {step}\n\
+                 If you have renamed that message, rename it in the file too. If your fix has removed it, delete the step.\n"
+            );
+        }
+        text
     }
 
     fn searched(&self) -> String {
@@ -324,9 +333,9 @@ impl Verdict {
         });
         let replayed =
             |(unchanged, saved)| json!({"unchanged": unchanged, "saved": saved, "skipped": effort.skipped});
-        let result = match (&self.findings[..], &effort.undecided) {
-            ([], None) => "nothing found",
-            ([], Some(_)) => "undecided",
+        let result = match self.findings[..] {
+            [] if self.passes() => "nothing found",
+            [] => "undecided",
             _ => "failed",
         };
         json!({

@@ -180,6 +180,12 @@ impl World {
         0..self.replicas.len() as u8
     }
 
+    /// Whether any replica has sent a message of this [kind](Payload::kind).
+    pub fn has_sent(&self, kind: u64) -> bool {
+        let mut sent = self.history.iter().flat_map(|it| &it.answer.messages);
+        sent.any(|(_, message)| message.kind == kind)
+    }
+
     /// The replica at this `distance` from `node`, with the ids in a ring.
     pub fn after(&self, node: u8, distance: usize) -> u8 {
         ((usize::from(node) + distance) % self.replicas.len()) as u8

@@ -199,12 +199,14 @@ impl<'a> Search<'a> {
             taken,
             unchanged,
             skipped,
+            renamed,
             alarm,
         } = path.replay(&mut self.nodes, offers, TIME_LIMIT);
         self.effort.collect(&mut world);
         if let Some((count, _)) = &mut self.effort.replayed {
             *count = unchanged;
             self.effort.skipped = skipped;
+            self.effort.renamed = renamed;
         }
         alarm.map_or(Ok(world), |alarm| Err(Box::new((taken, alarm))))
     }

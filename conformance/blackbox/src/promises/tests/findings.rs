@@ -97,6 +97,17 @@ fn a_saved_finding_is_a_regression_test() {
     );
 }
 
+#[test]
+fn a_replay_does_not_pass_because_a_message_was_renamed() {
+    let renamed = read("conformance/examples/node/node.py").replace("\"request_vote\"", "\"campaign\"");
+    let verdict = plan(0, 1)
+        .replay(&script("python3", &renamed), &path(SAVED))
+        .unwrap();
+    let (text, json) = told(&verdict);
+    assert!(!verdict.passes() && json["result"] == "undecided", "{text}");
+    assert!(text.contains("rename it in the file too"), "{text}");
+}
+
 /// The path has every kind of step. With UPDATE_GOLDENFILES=1 this test writes the file again.
 #[test]
 fn a_path_is_told_and_drawn_with_the_nodes_own_words() {
