@@ -4,11 +4,14 @@ use super::args::Expected;
 use super::part::{Part, counted};
 use crate::machine::ensure_no_trouble;
 use katakv_model_actors::System;
-use katakv_model_trace::Trace;
+use katakv_model_search::own::{Condition, Language, Shown};
+use katakv_model_trace::{Claimed, Trace};
+use katakv_model_ui::explain::Explainer;
 use katakv_replay::harness::{self, Divergence, Harness};
 use serde_json::{Map, json};
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::path::Path;
+use std::sync::Arc;
 
 /// What the model says is violated at the end of `trace`, a line for each property. The replay names a step that is not possible.
 fn violations(trace: &Trace, system: &System) -> Option<String> {
@@ -68,7 +71,7 @@ fn departure<T>(replayed: Result<T, Box<Divergence>>, data_dir: &Path) -> anyhow
 /// Replays each trace by itself, and requires the `expected` ending of each.
 pub(super) fn expect(
     expected: Expected,
-    traces: &[Trace],
+    traces: &[Claimed],
     binary: Option<&Path>,
     data_dir: &Path,
 ) -> anyhow::Result<Part> {
@@ -99,10 +102,11 @@ pub(super) fn expect(
 /// Whether `trace` ends as `expected`, and how it ends.
 fn ending(
     expected: Expected,
-    trace: &Trace,
+    claimed: &Claimed,
     binary: Option<&Path>,
     data_dir: &Path,
 ) -> anyhow::Result<(bool, String)> {
+    let trace = &claimed.trace;
     // An outdated trace would also make the nodes leave it, and then guard nothing.
     let system = trace.system()?;
     let Some(violated) = violations(trace, &system) else {
@@ -135,7 +139,46 @@ fn ending(
         None if expected == Expected::Divergence => {
             (false, "the nodes take every step of the mutant".to_owned())
         }
-        None if violated.is_empty() => (false, "no built-in property is violated at its end".to_owned()),
+        None if violated.is_empty() => match claimed_violation(claimed) {
+            Ok(why) => (true, format!("the nodes follow it into a violation:\n  {why}")),
+            Err(why) => (false, why),
+        },
         None => (true, format!("the nodes follow it into a violation:{violated}")),
     })
+}
+
+/// How the trace violates what it was found for, such as a liveness property. The error says why it does not.
+fn claimed_violation(claimed: &Claimed) -> Result<String, String> {
+    let mut claimed = claimed.clone();
+    claimed.claim.shown.clear();
+    let explained = Explainer::new(claimed, &NoExpressions)?.explain();
+    let explained = explained.map_err(|error| error.to_string())?;
+    let failure = explained.failure().map(str::to_owned);
+    failure.ok_or_else(|| "no built-in property is violated at its end".to_owned())
+}
+
+/// Only `katakv-model` evaluates a user's expressions.
+struct NoExpressions;
+
+impl NoExpressions {
+    fn refusal(text: &str) -> String {
+        format!(
+            "no built-in property is violated at its end, and a replay cannot evaluate `{text}`. Leave out --expect \
+             to compare the nodes with the trace, and have `katakv-model check` decide that expression"
+        )
+    }
+}
+
+impl Language for NoExpressions {
+    fn condition(&self, text: &str, _: &[&str]) -> Result<Arc<dyn Condition>, String> {
+        Err(NoExpressions::refusal(text))
+    }
+
+    fn negation(&self, text: &str, _: &[&str]) -> Result<Arc<dyn Condition>, String> {
+        Err(NoExpressions::refusal(text))
+    }
+
+    fn value(&self, text: &str) -> Result<Shown, String> {
+        Err(NoExpressions::refusal(text))
+    }
 }

@@ -86,6 +86,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     let numbered = from_file.iter().flatten().enumerate();
     let chosen = numbered.filter(|(number, _)| selection.trace.is_none_or(|only| only == *number));
     let claims = Vec::from_iter(chosen.filter_map(claim));
+    let claimed = selection.expect.and_then(|_| from_file.clone());
     let from_file = from_file.map(|all| Vec::from_iter(all.into_iter().map(|claimed| claimed.trace)));
     let scopes = match &from_file {
         Some(traces) => counted_scopes(traces)?,
@@ -126,7 +127,9 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
             saved.on_servers.is_empty() && saved.schedules.is_empty(),
             "--expect takes only traces of the model, and no saved failure of servers"
         );
-        return endings::expect(expected, &traces, binary, data_dir);
+        let mut chosen = claimed.unwrap_or_default();
+        chosen.retain(|it| traces.contains(&it.trace));
+        return endings::expect(expected, &chosen, binary, data_dir);
     }
     let violated = endings::violated(if is_from_file { &traces } else { &[] })?;
     let is_setup = !saved.on_servers.is_empty() || !saved.schedules.is_empty();

@@ -205,7 +205,10 @@ fn a_saved_counterexample_passes_only_with_the_ending_that_is_expected() {
     std::fs::write(dir.path().join("idle"), idle).unwrap();
     let mutant = include_str!("../../../specs/traces/mutants/vote-not-persisted.trace");
     std::fs::write(dir.path().join("mutant"), mutant).unwrap();
+    let cycle = include_str!("../../../specs/traces/mutants/heartbeat-delays-the-question.trace");
+    std::fs::write(dir.path().join("cycle"), cycle).unwrap();
     for (args, expected, said) in [
+        ("cycle --expect violation", 0, "can repeat for ever"),
         ("lost", 1, "add --expect violation"),
         ("lost --expect violation", 0, "quorum acknowledgements durable"),
         ("lost --expect divergence", 1, "no mutant's"),
