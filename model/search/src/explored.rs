@@ -14,6 +14,7 @@ use katakv_model_actors::{Action, State, System, properties};
 use stateright::{Model, Path, Property};
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -110,6 +111,12 @@ impl Explored {
     /// Setting this flag ends the search.
     pub fn stop_flag(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.is_stopped)
+    }
+
+    /// Serves Stateright's Explorer for ever. Its generic checker is compiled here, because this crate is always optimised.
+    /// The checker gets no limit of its own, since that would leave the last states unjudged.
+    pub fn serve(self, address: SocketAddr) {
+        self.checker().serve(address);
     }
 
     fn search(&self) -> MutexGuard<'_, Search> {

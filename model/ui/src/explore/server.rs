@@ -92,7 +92,7 @@ impl<F: FnOnce(&str)> Server<F> {
         let system = world.system(&world.own).map_err(impossible)?;
         let model = Explored::new(system, &names, world.own, self.states_max, picture);
         let page = Page::Protocol(Explorer { language, saved }, model.stop_flag());
-        self.serve(model, &address, page)
+        self.serve_before(move |hidden| model.serve(hidden), &address, page)
     }
 
     /// Serves any model, opened at `address`, which begins with `#`.
@@ -102,6 +102,18 @@ impl<F: FnOnce(&str)> Server<F> {
         M::Action: Debug + Send + Sync + Clone + PartialEq,
         M::State: Debug + Hash + Send + Sync + Clone + PartialEq,
     {
+        let states_max = self.states_max;
+        let behind = move |hidden| drop(model.checker().target_state_count(states_max).serve(hidden));
+        self.serve_before(behind, address, page)
+    }
+
+    /// `behind` runs Stateright's server at the address that it gets.
+    fn serve_before(
+        self,
+        behind: impl FnOnce(SocketAddr) + Send + 'static,
+        address: &str,
+        page: Page,
+    ) -> Result<(), ExploreError> {
         let ours = match page {
             Page::Pictures => None,
             Page::Protocol(explorer, stop_flag) => Some((explorer, stop_flag)),
@@ -115,10 +127,7 @@ impl<F: FnOnce(&str)> Server<F> {
         let server = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(no_port)?;
         let free = TcpListener::bind(&hidden_addresses()[..]).and_then(|listener| listener.local_addr());
         let stateright = free.map_err(no_port)?;
-        // Our model keeps the limit itself. Stateright's own limit would leave the last states unjudged.
-        let target = if ours.is_some() { 0 } else { states_max };
-        let behind =
-            thread::spawn(move || drop(model.checker().target_state_count(target).serve(stateright)));
+        let behind = thread::spawn(move || behind(stateright));
         while let Err(error) = TcpStream::connect(stateright) {
             if behind.is_finished() {
                 return Err(no_port(error));
