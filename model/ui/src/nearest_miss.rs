@@ -19,18 +19,24 @@ pub struct NearestMiss {
 }
 
 /// The miss of the first witness that an exhausted search lacks, under the rules of `mutant` if there is one. `None` without the
-/// sources, or if each golden trace still leads to its witness in its own scope.
+/// sources.
 pub fn of(reports: &[ScopeReport], mutant: Option<&str>) -> Option<NearestMiss> {
     let exhausted = reports.iter().filter(|report| report.exhausted);
-    let mut missing = exhausted.flat_map(|report| &report.missing);
-    missing.find_map(|name| follow(witnesses::all().find(|it| it.name == *name)?, mutant))
+    let mut missing =
+        exhausted.flat_map(|report| report.missing.iter().map(|name| (report.scope.name, name)));
+    missing.find_map(|(scope, name)| {
+        let witness = witnesses::all().find(|it| it.name == *name)?;
+        follow(witness, None, mutant).or_else(|| follow(witness, Some(scope), mutant))
+    })
 }
 
-fn follow(witness: &Witness, mutant: Option<&str>) -> Option<NearestMiss> {
+/// Takes the golden trace of `witness` in `scope`, or else in its own. `None` if it still leads to the witness there.
+fn follow(witness: &Witness, scope: Option<&str>, mutant: Option<&str>) -> Option<NearestMiss> {
     let stored = fs::read_to_string(trace_source::specs().join(golden::of_witness(witness))).ok()?;
     let mut lines = stored.lines().skip_while(|line| !line.starts_with("scope: "));
-    let scope = lines.next()?;
-    let head = mutant.map_or(scope.to_owned(), |name| format!("{scope}\nmutant: {name}"));
+    let own = lines.next()?;
+    let scope = scope.map_or(own.to_owned(), |name| format!("scope: {name}"));
+    let head = mutant.map_or(scope.clone(), |name| format!("{scope}\nmutant: {name}"));
     let steps = Vec::from_iter(lines.map(str::trim).filter(|line| !line.is_empty()));
     // The reader falls back on the rules of an earlier release, which it names as a mutant.
     let first = |count: usize| {
