@@ -81,8 +81,8 @@ impl Runner {
             Ok(model::other_liveness("a move ends", "membership changes end"))
         });
 
-        let checks = "A restarted replica asks its peers what it had promised, and then votes and acknowledges \
-                      again, even if its first questions are lost.";
+        let checks = "A restarted replica asks its peers what it had promised, and stops waiting for their \
+                      answers, even if its first questions are lost.";
         self.run(Task::exhaustive("restarts", checks), |_| {
             let name = "a restarted replica counts again";
             Ok(model::other_liveness(name, name))

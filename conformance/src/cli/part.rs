@@ -2,17 +2,11 @@
 
 use crate::seeded_bugs::matrix::Matrix;
 use katakv_model_actors::process::terminal::say;
-pub(super) use katakv_model_actors::process::text::grouped as number;
+pub(super) use katakv_model_actors::process::text::{counted, grouped as number};
 use katakv_model_search::check::Verdict;
 use katakv_model_ui::junit::Case;
 use serde_json::{Value, json};
 use std::path::Path;
-
-/// `1 trace`, or `1,234 traces`.
-pub(super) fn counted(count: usize, noun: &str) -> String {
-    let ending = if count == 1 { "" } else { "s" };
-    format!("{} {noun}{ending}", number(count))
-}
 
 /// The last lines of a failure that is saved in `file`, and drawn in `page`. `flags` are those that its replay needs.
 pub(super) fn next_steps(file: &Path, flags: &str, page: Option<&Path>) -> String {

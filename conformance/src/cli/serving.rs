@@ -28,11 +28,10 @@ pub fn search(guarantee: &Guarantee) -> Option<Searched> {
 
 impl Searched {
     pub fn verdict(&self) -> Verdict {
-        match self.outcome.finding {
-            Finding::Holds => Verdict::Holds,
-            Finding::NotExhausted => Verdict::NotExhausted,
-            Finding::Violated(_) | Finding::Unreached(_) | Finding::Panicked => Verdict::Fails,
-        }
+        self.outcome
+            .finding
+            .holds()
+            .map_or(Verdict::NotExhausted, Verdict::of)
     }
 
     /// Whether the model has broken a rule that is about `liveness`, or else one that is about safety.

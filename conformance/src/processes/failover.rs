@@ -116,9 +116,11 @@ async fn read_from(
             let found = got.value.as_deref();
             ensure!(
                 found == Some(value.as_bytes()),
-                "a read at {}: expected {value:?}, got {:?}",
+                "a read at {}: expected {value}, got {}",
                 got.node,
                 got.value
+                    .as_ref()
+                    .map_or("no value".to_owned(), ToString::to_string)
             );
             if got.node == node {
                 return Ok(());
@@ -126,7 +128,11 @@ async fn read_from(
         }
         ensure!(
             started.elapsed() < HANG_TIMEOUT,
-            "{node} does not answer the session: {read:?}"
+            "{node} does not answer the session: {}",
+            read.map_or_else(
+                |error| error.to_string(),
+                |got| format!("{} answers in its place", got.node)
+            )
         );
     }
 }

@@ -36,6 +36,17 @@ pub enum Finding {
     NotExhausted,
 }
 
+impl Finding {
+    /// Whether the model is right. `None` if the search has not decided that.
+    pub fn holds(&self) -> Option<bool> {
+        match self {
+            Finding::Holds => Some(true),
+            Finding::NotExhausted => None,
+            Finding::Violated(_) | Finding::Unreached(_) | Finding::Panicked => Some(false),
+        }
+    }
+}
+
 /// A path to a violation.
 pub struct Counterexample {
     /// The violated property.

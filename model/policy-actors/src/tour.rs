@@ -80,7 +80,7 @@ pub(crate) trait Told:
 
     fn lanes(&self, state: &Self::State) -> Vec<String>;
 
-    fn notes(&self, before: &Self::State, action: &Self::Action, after: &Self::State) -> Vec<Note>;
+    fn notes(&self, before: &Self::State, after: &Self::State) -> Vec<Note>;
 
     /// How `state` violates `property`, as a clause.
     fn why(&self, property: &str, state: &Self::State) -> String;
@@ -177,7 +177,7 @@ impl<M: Told> Tour<M> {
                 let next = model
                     .next_state(&state, action.clone())
                     .unwrap_or_else(|| state.clone());
-                (model.notes(&state, action, &next), next)
+                (model.notes(&state, &next), next)
             };
             let (own, next) = take(&self.model);
             let mut wrong = None;

@@ -1,7 +1,7 @@
 //! The tables that `katakv-model` and the conformance suite print.
 
 use katakv_model_actors::Scope;
-use katakv_model_actors::process::text::grouped;
+use katakv_model_actors::process::text::{counted, grouped};
 use katakv_model_search::check::{Departure, ScopeReport};
 use katakv_model_search::verdicts::{self, PropertyVerdict};
 use katakv_model_search::{Walks, advice};
@@ -114,10 +114,7 @@ pub fn departure(report: &ScopeReport) -> Option<String> {
 
 /// `1 step`, or `6 steps`.
 pub(crate) fn length(path: &Trace) -> String {
-    match path.steps.len() {
-        1 => "1 step".to_owned(),
-        steps => format!("{steps} steps"),
-    }
+    counted(path.steps.len(), "step")
 }
 
 /// The title above [`ScopeReport::path`].

@@ -36,18 +36,15 @@ enum Script {
 }
 
 impl Drill {
-    pub fn all() -> Vec<Drill> {
-        let replicas = paths::covering().into_iter().map(Script::Replicas);
-        let waits = Wait::all().into_iter().map(Script::Wait);
-        let cuts = Cut::ALL.into_iter().map(Script::Links);
-        replicas.chain(waits).chain(cuts).map(Drill).collect()
-    }
-
-    /// The guarantee that is at stake.
-    pub fn guarantee(&self) -> &'static str {
-        match self.0 {
-            Script::Wait(_) => "replication",
-            Script::Replicas(_) | Script::Links(_) => "failover",
+    /// The drills in which this guarantee is at stake.
+    pub fn of(guarantee: &str) -> Vec<Drill> {
+        match guarantee {
+            "replication" => Wait::all().into_iter().map(Script::Wait).map(Drill).collect(),
+            "failover" => {
+                let replicas = paths::covering().into_iter().map(Script::Replicas);
+                replicas.chain(Cut::ALL.map(Script::Links)).map(Drill).collect()
+            }
+            _ => Vec::new(),
         }
     }
 

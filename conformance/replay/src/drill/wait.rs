@@ -11,7 +11,6 @@ use katakv_simulation::plan::FaultKind;
 use katakv_storage::disk::disk;
 use std::fmt;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// With so many times the default election timeouts, no failover ends a `WAIT` early.
@@ -69,9 +68,9 @@ impl Wait {
     ) -> anyhow::Result<()> {
         let router = process::redis_address(&cluster.hosts[REPLICAS].machine);
         let connection = probe.begin(async move |_, _| Ok(SharedConnection::open(router)));
-        let connection = Arc::new(finish(cluster, connection)?);
+        let connection = finish(cluster, connection)?;
         let ask = |cluster: &mut Cluster<'_>, commands: String| {
-            let connection = Arc::clone(&connection);
+            let connection = connection.clone();
             let replies = probe.begin(async move |_, _| Ok(connection.send(&commands).await?));
             finish(cluster, replies)?
                 .pop()

@@ -88,10 +88,7 @@ pub fn of(guarantee: &Guarantee) -> Vec<Test> {
     }
     tests.extend(walked::tests(guarantee.name));
     tests.extend(outages::tests(guarantee.name));
-    let drills = Drill::all()
-        .into_iter()
-        .filter(|it| it.guarantee() == guarantee.name);
-    tests.extend(drills.map(|drill| Test {
+    tests.extend(Drill::of(guarantee.name).into_iter().map(|drill| Test {
         name: name(&[guarantee.name, drill.kind(), &drill.to_string(), "on servers"]),
         case: Case::Drill(drill),
     }));

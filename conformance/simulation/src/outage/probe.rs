@@ -191,8 +191,13 @@ impl Probe {
                 });
                 if let Some((key, found)) = due.find(|item| !others.contains(item)) {
                     let actual = others.iter().find(|it| it.0 == *key).map(|it| &it.1);
-                    let words =
-                        |it: &Versioned| format!("the version {} with {} bytes", it.version, it.value.len());
+                    let words = |Versioned { version, value, .. }: &Versioned| {
+                        let beginning = Bytes::from(&value[..value.len().min(20)]);
+                        format!(
+                            "the version {version} with {} bytes from “{beginning}”",
+                            value.len()
+                        )
+                    };
                     bail!(
                         "n{other} has {} for {key} as of {other_at}, but n{one} has {}",
                         actual.map_or("no value".to_owned(), words),

@@ -7,6 +7,7 @@ use crate::processes::{Processes, node_ids};
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{Client, ClientOptions, Error, ReadPreference};
 use katakv_core::{AckLevel, EntryId, Fate, NodeId, Partition, REPLICAS};
+use katakv_model_actors::process::text::joined;
 use katakv_wire::session::Session;
 use std::time::Duration;
 
@@ -46,17 +47,16 @@ pub async fn lone_leader(processes: &mut Processes) -> anyhow::Result<EntryId> {
         let near = processes.client(with_long_timeout(ReadPreference::Node(node)));
         match near.get(&mut session, KEY).await {
             Err(Error::Lost { range, .. }) if range.last >= at.index => {}
-            other => bail!("{at} is lost, but {node} returned {other:?} to its session"),
+            Err(error) => bail!("{at} is lost, but {node} tells its session: {error}"),
+            Ok(got) => bail!("{at} is lost, but {node} answers its session as of {}", got.at),
         }
     }
     let fate = client.fate(partition, at).await.context("a fate")?.fate;
-    ensure!(
-        fate == Fate::Truncated,
-        "{at} is lost: expected Truncated, got {fate:?}"
-    );
+    ensure!(fate == Fate::Truncated, "{at} is lost, but its fate is “{fate}”");
     match client.await_level(partition, at, AckLevel::All).await {
         Err(Error::Lost { .. }) => {}
-        other => bail!("{at} is lost, but waiting for its level returned {other:?}"),
+        Err(error) => bail!("{at} is lost, but waiting for its level fails otherwise: {error}"),
+        Ok(written) => bail!("{at} is lost, but is said to be on {} disks", written.copies),
     }
     let quarantine = client
         .quarantine(leader, partition, at)
@@ -64,7 +64,8 @@ pub async fn lone_leader(processes: &mut Processes) -> anyhow::Result<EntryId> {
         .context("the quarantine")?;
     ensure!(
         quarantine.entries.first().is_some_and(|entry| entry.id == at),
-        "the quarantine of {leader}: expected {at} first, got {quarantine:?}"
+        "the quarantine of {leader} does not begin with {at}. It has: {}",
+        joined(quarantine.entries.iter().map(|entry| entry.id), ", ")
     );
     Ok(at)
 }

@@ -170,7 +170,7 @@ async fn wait_until_caught_up(processes: &Processes, node: NodeId) -> anyhow::Re
         }
         ensure!(
             started.elapsed() < HANG_TIMEOUT,
-            "{node} does not catch up: {own:?}, wanted {wanted:?}"
+            "{node} does not become a voter with all committed entries.\nIts status: {own:?}\nThe commit indexes: {wanted:?}"
         );
         load(processes, keys().len()).await?;
         tokio::time::sleep(Duration::from_millis(50)).await;

@@ -38,7 +38,7 @@ async fn write(client: &Client, session: &mut Session, key: &str) -> anyhow::Res
         let fate = client.fate(partition, at).await.context("a fate")?.fate;
         ensure!(
             fate == Fate::Committed,
-            "{at} is on three disks: expected Committed, got {fate:?}"
+            "{at} is on three disks, but its fate is “{fate}”"
         );
     }
     let version = client.get(session, key).await.context("a read")?.version;
@@ -51,7 +51,8 @@ async fn write(client: &Client, session: &mut Session, key: &str) -> anyhow::Res
         .await
     {
         Err(Error::Conflict { version, .. }) if version == Some(at) => {}
-        other => bail!("a write with a false condition: expected a conflict with {at}, got {other:?}"),
+        Err(error) => bail!("a write with a false condition does not conflict with {at}: {error}"),
+        Ok(written) => bail!("a write with a false condition is executed as {}", written.at),
     }
     let counter = format!("{key}, a counter");
     for expected in [1, 2] {
@@ -98,10 +99,8 @@ async fn scan(client: &Client, session: &mut Session) -> anyhow::Result<()> {
         }
     }
     let is_found = |key: &String| found.iter().any(|other| **other == *key.as_bytes());
-    ensure!(
-        keys().iter().all(is_found),
-        "a scan: expected at least {:?}, got {found:?}",
-        keys()
-    );
+    if let Some(key) = keys().iter().find(|key| !is_found(key)) {
+        bail!("a scan misses the key {key:?}");
+    }
     Ok(())
 }

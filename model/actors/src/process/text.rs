@@ -7,6 +7,12 @@ pub fn grouped(number: usize) -> String {
     groups.collect::<Vec<_>>().join(",")
 }
 
+/// `1 trace`, or `1,234 traces`.
+pub fn counted(count: usize, noun: &str) -> String {
+    let ending = if count == 1 { "" } else { "s" };
+    format!("{} {noun}{ending}", grouped(count))
+}
+
 /// The texts of `items`, with `separator` between them.
 pub fn joined<T: ToString>(items: impl IntoIterator<Item = T>, separator: &str) -> String {
     let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();

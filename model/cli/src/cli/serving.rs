@@ -137,11 +137,7 @@ fn print(subject: Subject, mutant: Option<&str>, outcome: &Outcome, explores: bo
         }
         _ => say(format_args!("{about}: {finding}")),
     }
-    match finding {
-        Finding::Holds => Verdict::Holds,
-        Finding::NotExhausted => Verdict::NotExhausted,
-        Finding::Violated(_) | Finding::Unreached(_) | Finding::Panicked => Verdict::Fails,
-    }
+    finding.holds().map_or(Verdict::NotExhausted, Verdict::of)
 }
 
 fn explore(

@@ -71,7 +71,7 @@ impl Told for ActorModel<Process> {
         Vec::from([APPLICATION, PORT, PARTITION].map(|lane| clauses(state, lane).join(", ")))
     }
 
-    fn notes(&self, before: &ModelState, _: &Self::Action, after: &ModelState) -> Vec<Note> {
+    fn notes(&self, before: &ModelState, after: &ModelState) -> Vec<Note> {
         let note = |lane, text| Note {
             lane,
             text,

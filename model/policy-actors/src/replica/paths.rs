@@ -23,7 +23,7 @@ pub struct Settled {
 }
 
 /// Every sequence of faults and cures after which the world can do nothing more.
-pub fn all() -> Vec<Vec<Event>> {
+fn all() -> Vec<Vec<Event>> {
     let (mut open, mut paths) = (vec![(World::default(), Vec::new())], Vec::new());
     while let Some((world, path)) = open.pop() {
         let mut events = world.events();

@@ -63,7 +63,7 @@ impl Told for ActorModel<Process, Rules> {
         }))
     }
 
-    fn notes(&self, before: &System, _: &Self::Action, after: &System) -> Vec<Note> {
+    fn notes(&self, before: &System, after: &System) -> Vec<Note> {
         let changes = REPLICAS.into_iter().filter_map(|id| {
             let [old, new] = [before, after].map(|state| (role(state, id), health(self.cfg, state, id)));
             let is_minor = old.1 == new.1 && [CAMPAIGNS, KNOWS_NO_LEADER].contains(&&*new.0);

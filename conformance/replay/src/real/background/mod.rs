@@ -131,7 +131,7 @@ impl Background {
         let expected = [Synced { partition, records }];
         ensure!(
             matches!(&report, Some(GroupResult::Synced { synced, .. }) if *synced == expected),
-            "group commit should report {expected:?}, and reports {report:?}"
+            "group commit does not report the sync of {records} records of {partition}.\nIts report: {report:?}"
         );
         // The model's disk has changed, so earlier power failures cannot be compared with it any more.
         self.disk.synced().interrupted.clear();
@@ -152,7 +152,9 @@ impl Background {
         self.disk
             .enter(|| platform::run_for(&self.wal_runtime, LOG_ROUND));
         match self.reports.try_recv() {
-            Ok(report) => bail!("group commit has got no record, and reports {report:?}"),
+            Ok(report) => {
+                bail!("group commit reports a result, although it has got no record.\nIts report: {report:?}")
+            }
             Err(_) => Ok(()),
         }
     }
@@ -173,10 +175,8 @@ impl Background {
             }
             self.store.advance();
         }
-        bail!(
-            "the store never finishes a sync. Its failure: {:?}",
-            driver.stores().failure()
-        )
+        let cause = driver.stores().failure().map(|error| format!(": {error}"));
+        bail!("the store never finishes a sync{}", cause.unwrap_or_default())
     }
 
     /// Finishes the compaction of `worker` if the store is ready, queues its checkpoint, and begins the next

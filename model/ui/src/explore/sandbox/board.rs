@@ -6,6 +6,7 @@ use crate::diagram::{escape, figure};
 use crate::explore::address::Setting;
 use crate::explore::story;
 use crate::explore::view::paragraphs;
+use katakv_model_actors::process::text::counted;
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::{Scope, Start, scopes};
 use katakv_model_mutants::{self as mutants, Mutant};
@@ -181,7 +182,7 @@ fn history(game: &Game) -> String {
         } else {
             ""
         };
-        let count = stage::counted(steps.len(), "step");
+        let count = counted(steps.len(), "step");
         let steps = steps.map(|step| format!("<div>{}</div>", step_markup(game, step)));
         format!(
             "<details class=\"{class}\"><summary>{title} <small>{count}</small></summary>{}</details>{}",

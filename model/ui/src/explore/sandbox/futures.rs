@@ -1,13 +1,14 @@
 //! Renders two *futures* side by side: a game under a mutant, and the same game under the correct protocol.
 //! A summary comes first. Then each command gets a row with the client's answers on both sides.
 
-use super::{board, stage};
+use super::board;
 use crate::diagram::{self, Sight, TraceSteps, escape};
 use crate::explain::{Explained, Explainer, Mistake};
 use crate::explore::banner::told;
 use crate::explore::view::paragraphs;
 use crate::harm::Futures;
 use katakv_core::{AckLevel, Reply};
+use katakv_model_actors::process::text::counted;
 use katakv_model_mutants as mutants;
 use katakv_model_search::play::{Answer, Game};
 use katakv_model_trace::Trace;
@@ -128,7 +129,7 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
         differences = paragraphs("difference", futures.differences().iter().map(String::as_str)),
         findings = board::findings(wrong),
         mistakes = told(&mistakes),
-        count = stage::counted(fork - 1, "step"),
+        count = counted(fork - 1, "step"),
         alike = alike.get(1..).unwrap_or_default().join(" · "),
         common = picture(0, 0..fork),
         sections = sections,

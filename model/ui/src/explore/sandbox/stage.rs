@@ -38,11 +38,6 @@ pub(super) fn parts(game: &Game, cluster: &Cluster, step: Option<usize>, caption
     parts
 }
 
-/// Formats a count with its noun, as in `1 step` or `2 steps`.
-pub(super) fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
 /// The picture of a cluster, with its faults.
 pub(super) fn figure<'a>(game: &'a Game, cluster: &'a Cluster) -> Figure<'a> {
     let mut figure = Figure::of(&game.system, &cluster.state);
