@@ -55,6 +55,44 @@ fn wait_counts_the_followers_of_leaders_that_are_far_away() {
 }
 
 #[test]
+fn a_short_wait_learns_that_the_leaders_have_moved_away() {
+    let client = async |router| {
+        let connection = SharedConnection::open(router);
+        assert_eq!(ask(&connection, "SET a 1; WAIT 2 1000").await, "+OK :2");
+        sleep(5 * SECOND).await;
+        // Nothing tells yet that the leader is not dead.
+        assert_eq!(ask(&connection, "WAIT 2 100").await, ":0");
+        sleep(5 * SECOND).await;
+        assert_eq!(ask(&connection, "WAIT 2 100").await, ":2");
+    };
+    run_beside(NODES, &[], client, |cluster| {
+        pass(cluster, 2);
+        cluster.router_distance = Some(SECOND / 2);
+    });
+}
+
+#[test]
+fn a_distant_router_finds_the_successor_of_the_only_leader_that_it_knows() {
+    let client = async |router| {
+        let connection = SharedConnection::open(router);
+        ask(&connection, "GET a; GET a").await;
+        sleep(30 * SECOND).await;
+        ask(&connection, "GET a").await;
+        assert_eq!(ask(&connection, "SET a 1").await, "+OK");
+    };
+    for node in 0..NODES {
+        run_beside(NODES, &[], client, |cluster| {
+            cluster.router_distance = Some(SECOND / 2);
+            pass(cluster, 20);
+            cluster.add_fault(Fault {
+                ends: 600 * SECOND,
+                ..fault(FaultKind::Isolation, node, Duration::ZERO)
+            });
+        });
+    }
+}
+
+#[test]
 fn wait_does_not_count_a_follower_that_has_gone_since_it_synced_the_write() {
     for reset in ["PING", "RESET"] {
         let client = async move |router| {

@@ -23,21 +23,9 @@ use katakv_wire::connection::calls::CallError;
 use katakv_wire::wire::{Error, Response, Wait};
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
-use std::time::Duration;
 use tokio::time::Instant;
 
-/// A question to a leader may need a new connection, a redirect and a confirmation.
-const ROUND_TRIPS_PER_QUESTION: u32 = 4;
-
 impl Cluster {
-    /// See [`Client::time_for_question`](crate::client::Client::time_for_question).
-    pub(crate) fn time_for_question(&self, nearby: Duration) -> Duration {
-        let timeout = self.options.timeout;
-        let extra = |distance| timeout.min(distance * ROUND_TRIPS_PER_QUESTION);
-        let farthest = self.distances.farthest();
-        farthest.map_or(timeout.max(nearby), |distance| nearby + extra(distance))
-    }
-
     /// Has the leader of `partition` answer.
     pub(super) async fn ask_leader(
         &self,
@@ -115,6 +103,9 @@ impl Cluster {
                 ) = Box::pin(self.status_within(asked, probe)).await
             {
                 backoff.note_failure(node, probe);
+                if probe.has_run_long() {
+                    self.measure_distance(asked);
+                }
                 self.avoided.note(node, Some(&silence));
                 self.leaders.set(partition, None);
                 self.detours.forget(partition, node);
@@ -128,7 +119,6 @@ impl Cluster {
                 left
             };
             let attempt = backoff.attempt(node).farther_by(distance).with_wait(wait);
-            let follows_timeout = backoff.silence_of(node) > SILENCE;
             let (node, result) = match via {
                 Some(via) => Box::pin(self.ask_through(via, node, partition, body, wait_ms, attempt)).await,
                 None => (
@@ -138,7 +128,7 @@ impl Cluster {
                 ),
             };
             if !matches!(result, Err(AttemptError::Failed(_))) {
-                self.distances.note(asked, attempt.elapsed(), follows_timeout);
+                self.distances.note_reply(asked, attempt.elapsed());
             }
             let error = match result {
                 // It says that nothing was changed, which may be wrong for an earlier attempt.
@@ -168,7 +158,7 @@ impl Cluster {
             };
             // A leader that is silent only once may be busy, and a detour would add to the load.
             if let AttemptError::Failed(failure) = &error
-                && (!failure.maybe_applied() || follows_timeout)
+                && (!failure.maybe_applied() || backoff.silence_of(node) > SILENCE)
             {
                 out_of_reach.insert(node, Instant::now());
             }
@@ -192,6 +182,7 @@ impl Cluster {
                 }
                 AttemptError::Failed(_) if attempt.has_run_long() => {
                     backoff.note_failure(node, attempt);
+                    self.measure_distance(asked);
                     self.avoided.note(node, Some(&error));
                     self.leaders.set(partition, None);
                 }
