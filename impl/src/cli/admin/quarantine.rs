@@ -214,8 +214,10 @@ async fn apply(file: &Path, recreates: bool, client: &Client) -> Result<Code, Cl
     let mut lines: Vec<Line> = read_lines(file)?;
     // Different nodes may have lost operations of different failovers.
     lines.sort_by_key(|line| (line.partition, line.entry.id));
-    check_origin(file, &lines, client).await?;
-    let mut reapply = Reapply::default().recreating(recreates);
+    let is_restored = check_origin(file, &lines, client).await?;
+    let mut reapply = Reapply::default()
+        .recreating(recreates)
+        .after_restore(is_restored);
     let mut applied = AppliedFile::open(file, client, &mut reapply).await?;
     let (mut code, mut printed) = (Code::Ok, Ok(Code::Ok));
     for Line { partition, entry, .. } in lines {
@@ -258,8 +260,9 @@ async fn apply(file: &Path, recreates: bool, client: &Client) -> Result<Code, Cl
 }
 
 /// Versions tell which keys have changed since an operation only in the cluster that has lost it, or in one that was restored
-/// later. The `lines` are sorted, so each partition's last one has the latest epoch.
-async fn check_origin(file: &Path, lines: &[Line], client: &Client) -> Result<(), CliError> {
+/// later. Returns whether this is such a restored one. The `lines` are sorted, so each partition's last one has the latest epoch.
+async fn check_origin(file: &Path, lines: &[Line], client: &Client) -> Result<bool, CliError> {
+    let mut is_restored = false;
     let origins = lines
         .iter()
         .filter_map(|it| Some(((it.cluster.as_ref()?, it.partition), it.entry.id.epoch)));
@@ -279,8 +282,9 @@ async fn check_origin(file: &Path, lines: &[Line], client: &Client) -> Result<()
                  Nothing was applied. Write the values that you still need with `katakv put`"
             )));
         }
+        is_restored = true;
     }
-    Ok(())
+    Ok(is_restored)
 }
 
 /// A file with JSON in each line.

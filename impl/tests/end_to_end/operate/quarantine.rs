@@ -214,6 +214,19 @@ async fn a_lost_delete_neither_hides_a_later_one_nor_overtakes_a_lost_put() {
     }
 }
 
+/// The restored backup is of a cluster that has nothing to do with the lost operation, and whose epochs happen to be lower.
+#[tokio::test]
+async fn a_restored_value_of_another_history_is_not_overwritten() {
+    let nodes = Nodes::start().await;
+    let kept = nodes.put("k", "kept").await.at;
+    let mut entry = lost("k", 2);
+    entry.id.epoch = Epoch(kept.epoch.0 + 5000);
+    let mut reapply = Reapply::default().after_restore(true);
+    let applied = reapply.apply(&nodes.client(long_timeout()), &entry).await;
+    let (key, version) = ("k".into(), Some(kept));
+    assert_eq!(applied, Ok(Reapplied::Changed { key, version }));
+}
+
 /// A lost operation, as an export has it.
 fn lost(key: &str, index: u64) -> Entry {
     let (key, value) = (key.into(), "lost".into());

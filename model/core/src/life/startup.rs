@@ -241,7 +241,11 @@ mod tests {
             assert_eq!(node.epoch(), Epoch(expected));
         }
         node.lives = Default::default();
-        assert_eq!(told(startup, &mut node).len(), 2, "a restart needs it no more");
+        assert_eq!(
+            told(startup, &mut node),
+            [StartFact::NameVotes],
+            "after a restart"
+        );
     }
 
     #[test]
