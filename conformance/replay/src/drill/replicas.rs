@@ -1,10 +1,11 @@
 //! Replays a path of the model of replicas with faulty disks. After each event, the servers must settle as the model does.
 
 use super::{SECOND_VARIANT, lasting};
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use katakv_client::client::Session;
 use katakv_core::{
-    AckLevel, Bytes, Condition, EntryId, NodeId, Op, REPLICAS, Reply, RequestBody, Scan, Transaction,
+    AckLevel, Bytes, Condition, EntryId, Epoch, Fate, Index, NodeId, Op, REPLICAS, Reply, RequestBody, Scan,
+    Transaction,
 };
 use katakv_machines::STEP;
 use katakv_model_policy::replica::paths::{self, Settled};
@@ -79,6 +80,12 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
                 bail!("{node} answers {request} from its suspect store, {place}");
             }
         }
+        if let Event::Strike(node, model::Fault::Unreadable) = *event {
+            ensure!(
+                !denies_lost_write(node, cluster, probe)?,
+                "{node} says that its quarantine lacks a write, although it cannot read its store, {place}"
+            );
+        }
         // The model has no restarts, because a node's suspicion is on its disk.
         if let Some(node) = suspects.last().filter(|_| number == path.len()) {
             cluster.hosts[usize::from(node.0)].lose_power();
@@ -89,6 +96,32 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
         leader = expected.leader;
     }
     Ok(())
+}
+
+/// Whether `node` says that a truncated write is not in its quarantine. No leader has written the entry that it is asked about.
+fn denies_lost_write(node: NodeId, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<bool> {
+    let request = ClientRequest::Partition {
+        partition: probe.partition,
+        body: RequestBody::Fate {
+            at: EntryId::new(Epoch::ZERO, Index(1)),
+        },
+        wait: Wait::NONE,
+    };
+    let denies = probe.begin(async move |_, nodes| {
+        let reply = timeout(PROMPT, nodes.call(node, request)).await;
+        let Ok(Ok(ClientReply::Partition(response))) = reply else {
+            return Ok(false);
+        };
+        Ok(matches!(
+            response.reply,
+            Reply::Fate {
+                fate: Fate::Truncated,
+                lost: None,
+                ..
+            }
+        ))
+    });
+    finish(cluster, denies)
 }
 
 /// A kind of request that depends on what keys hold, and that `node` does not refuse. The model has one read for all of them.

@@ -102,6 +102,15 @@ impl Wait {
         let reply = ask(cluster, "WAIT 2 200".to_owned())?;
         let counted = reply.strip_prefix(':').and_then(|it| it.parse::<usize>().ok());
         let counted = counted.with_context(|| format!("WAIT fails, although no write is lost: {reply}"))?;
+        if self.then == Then::Nothing && !self.resets {
+            for command in ["WAIT 0 0", "WAITAOF 1 2 200"] {
+                let other = ask(cluster, command.to_owned())?;
+                ensure!(
+                    other == reply,
+                    "WAIT counts {counted} followers, but {command} answers {other}"
+                );
+            }
+        }
         let mut copies = 0;
         for follower in &replicas[1..] {
             copies += usize::from(has_value(cluster, *follower)?);
