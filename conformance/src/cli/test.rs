@@ -47,7 +47,8 @@ JSON with --promises or --replay:
   {result, promises: [{promise, result, why, judged}], offers, not_offered, seed, seconds, steps,
    walks, diverged, crashes, changes, scenarios: [{scenario, played, reached}], settings,
    longest_path, replayed, finding, findings}, or {result, error}
-  result    nothing found, failed, or error. Of a guarantee: nothing found, broken, or not tested
+  result    nothing found, failed, undecided, or error. Of a guarantee: nothing found, broken, or
+            not tested
   replayed  null, or {unchanged, saved, skipped}: steps of the file
   finding   null, or {kind, summary, steps, steps_before_shrinking, reproducible,
             replays: {tried, repeated}, answers, stderr, path, files}

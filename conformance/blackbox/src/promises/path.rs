@@ -72,7 +72,7 @@ pub struct Replayed {
     pub unchanged: usize,
     /// The steps that were not possible in any form, each with its number.
     pub skipped: Vec<String>,
-    /// The first of those whose message seems to have been renamed: the node never sends its kind, and an unknown one in its place.
+    /// The first of those whose message or timer seems to have been renamed: the node never uses that name, and has an unknown one in its place.
     pub renamed: Option<String>,
     pub alarm: Option<Alarm>,
 }
@@ -152,7 +152,7 @@ impl Path {
                 taken.steps.push(action);
             } else {
                 let text = printable(&format!("{number}. {step}"));
-                replaced.extend(self.replaced_kind(step, &world).map(|kind| (kind, text.clone())));
+                replaced.extend(self.is_replaced(step, &world).then(|| (step, text.clone())));
                 skipped.push(text);
             }
         }
@@ -164,7 +164,9 @@ impl Path {
                 taken = taken.with_recovery(level, lasting, steps, alarm);
             }
         }
-        let renamed = replaced.into_iter().find(|(kind, _)| !world.has_sent(*kind));
+        let renamed = replaced
+            .into_iter()
+            .find(|(step, _)| !world.has_sent_kind_of(step));
         Replayed {
             world,
             taken,
@@ -175,22 +177,20 @@ impl Path {
         }
     }
 
-    /// The kind of the message that `step` delivers, if its link has a message of a kind that this path never delivers.
-    fn replaced_kind(&self, step: &Action, world: &World) -> Option<u64> {
-        let Action::Deliver {
-            from, to, message, ..
-        } = step
-        else {
-            return None;
-        };
-        let is_known = |kind| {
-            let mut steps = self.steps.iter();
-            steps.any(|it| matches!(it, Action::Deliver { message, .. } if message.kind == kind))
-        };
-        let mut on_link = world.network.iter().filter(|it| (it.from, it.to) == (*from, *to));
-        on_link
-            .any(|it| !is_known(it.message.kind))
-            .then_some(message.kind)
+    /// Whether the link of `step` has a kind of message that this path never names, or the node does not offer its timer.
+    fn is_replaced(&self, step: &Action, world: &World) -> bool {
+        match step {
+            Action::Deliver { from, to, .. } => {
+                let is_known = |kind| {
+                    let mut steps = self.steps.iter();
+                    steps.any(|it| matches!(it, Action::Deliver { message, .. } if message.kind == kind))
+                };
+                let mut on_link = world.network.iter().filter(|it| (it.from, it.to) == (*from, *to));
+                on_link.any(|it| !is_known(it.message.kind))
+            }
+            Action::Timeout { timer, .. } => !world.setup.offers.timers.contains_key(timer),
+            _ => false,
+        }
     }
 
     pub fn limits_in_words(&self) -> String {

@@ -58,7 +58,7 @@ pub struct Effort {
     pub replayed: Option<(usize, usize)>,
     /// The steps that a replay could not take in any form.
     pub skipped: Vec<String>,
-    /// The first of those whose message the node now seems to call otherwise. The replay has then not tried the finding.
+    /// The first of those whose message or timer the node now seems to call otherwise. The replay has then not tried the finding.
     pub renamed: Option<String>,
     /// How well the finding replayed when it was saved.
     pub saved_replays: Option<Replays>,
@@ -235,8 +235,8 @@ impl Verdict {
         );
         if let Some(step) = &self.effort.renamed {
             text += &format!(
-                "UNDECIDED: the node never sends the message of this step, and another kind in its place:\n  {step}\n\
-                 If you have renamed that message, rename it in the file too. If your fix has removed it, delete the step.\n"
+                "UNDECIDED: the node never uses the message or timer of this step, and has another in its place:\n  {step}\n\
+                 If you have renamed it, rename it in the file too. If your fix has removed it, delete the step.\n"
             );
         }
         text
@@ -382,7 +382,10 @@ impl Verdict {
         let skipped = (!self.skipped().is_empty()).then(|| {
             Case::new(
                 "saved steps",
-                check::Verdict::NotExhausted,
+                match self.effort.renamed {
+                    Some(_) => check::Verdict::Fails,
+                    None => check::Verdict::NotExhausted,
+                },
                 self.skipped().replace('\n', " "),
             )
         });

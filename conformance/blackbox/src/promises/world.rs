@@ -176,14 +176,14 @@ impl World {
         self.nodes().try_for_each(|node| self.restart(nodes, node))
     }
 
-    pub fn nodes(&self) -> Range<u8> {
-        0..self.replicas.len() as u8
+    /// Whether `step` delivers a kind of message that any replica has sent.
+    pub fn has_sent_kind_of(&self, step: &Action) -> bool {
+        let mut sent = self.history.iter().flat_map(|it| &it.answer.messages);
+        matches!(step, Action::Deliver { message, .. } if sent.any(|(_, it)| it.kind == message.kind))
     }
 
-    /// Whether any replica has sent a message of this [kind](Payload::kind).
-    pub fn has_sent(&self, kind: u64) -> bool {
-        let mut sent = self.history.iter().flat_map(|it| &it.answer.messages);
-        sent.any(|(_, message)| message.kind == kind)
+    pub fn nodes(&self) -> Range<u8> {
+        0..self.replicas.len() as u8
     }
 
     /// The replica at this `distance` from `node`, with the ids in a ring.

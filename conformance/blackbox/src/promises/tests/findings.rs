@@ -98,14 +98,28 @@ fn a_saved_finding_is_a_regression_test() {
 }
 
 #[test]
-fn a_replay_does_not_pass_because_a_message_was_renamed() {
-    let renamed = read("conformance/examples/node/node.py").replace("\"request_vote\"", "\"campaign\"");
-    let verdict = plan(0, 1)
-        .replay(&script("python3", &renamed), &path(SAVED))
-        .unwrap();
-    let (text, json) = told(&verdict);
-    assert!(!verdict.passes() && json["result"] == "undecided", "{text}");
-    assert!(text.contains("rename it in the file too"), "{text}");
+fn a_replay_does_not_pass_because_a_message_or_a_timer_was_renamed() {
+    let source = read("conformance/examples/node/node.py");
+    let answer = r#"        self.output["leads"]"#;
+    let offers = r#"        self.output["offers"] = {"timers": {"elect": 10, "heartbeat": 1}}"#;
+    let other_timer = source.replace(answer, &format!("{offers}\n{answer}"));
+    for renamed in [
+        source.replace("\"request_vote\"", "\"campaign\""),
+        other_timer.replace("\"election\"", "\"elect\""),
+    ] {
+        let verdict = plan(0, 1)
+            .replay(&script("python3", &renamed), &path(SAVED))
+            .unwrap();
+        let (text, json) = told(&verdict);
+        assert!(!verdict.passes() && json["result"] == "undecided", "{text}");
+        assert!(text.contains("rename it in the file too"), "{text}");
+        assert!(
+            verdict
+                .cases()
+                .iter()
+                .any(|it| it.verdict == check::Verdict::Fails)
+        );
+    }
 }
 
 /// The path has every kind of step. With UPDATE_GOLDENFILES=1 this test writes the file again.
