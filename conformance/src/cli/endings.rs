@@ -68,17 +68,17 @@ fn departure<T>(replayed: Result<T, Box<Divergence>>, data_dir: &Path) -> anyhow
     Ok(Some(format!("at step {}: {what}", left.step)))
 }
 
-/// Replays each trace by itself, and requires the `expected` ending of each.
+/// Replays each of these numbered traces by itself, and requires the `expected` ending of each.
 pub(super) fn expect(
     expected: Expected,
-    traces: &[Claimed],
+    traces: &[(usize, &Claimed)],
     binary: Option<&Path>,
     data_dir: &Path,
 ) -> anyhow::Result<Part> {
     let mut text = String::new();
     let mut tests = Map::new();
     let mut unexpected = 0;
-    for (number, trace) in traces.iter().enumerate() {
+    for (number, trace) in traces {
         let (holds, ending) = ending(expected, trace, binary, &data_dir.join(number.to_string()))?;
         let verdict = if holds { "as expected" } else { "NOT AS EXPECTED" };
         text += &format!("Trace {number} is {verdict}: {ending}\n");
@@ -93,7 +93,7 @@ pub(super) fn expect(
     Ok(Part {
         text: text + &summary,
         summary,
-        holds: !traces.is_empty() && unexpected == 0,
+        holds: unexpected == 0,
         json: json!({"tests": tests}),
         ..Part::default()
     })
@@ -132,6 +132,10 @@ fn ending(
         )?,
     };
     Ok(match left {
+        Some(left) if expected == Expected::Violation && trace.mutant.is_some() => (
+            false,
+            format!("real nodes cannot be given all of this mutant's mistake, and leave the trace {left}"),
+        ),
         Some(left) => (
             expected == Expected::Divergence,
             format!("the nodes leave it {left}"),

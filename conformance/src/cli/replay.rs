@@ -10,6 +10,7 @@ use anyhow::{Context, ensure};
 use katakv_model_actors::process::terminal::{ParallelProgress, note};
 use katakv_model_actors::scopes::{Guarantee, Selection};
 use katakv_model_actors::{Scope, scopes};
+use katakv_model_search::shard::Shard;
 use katakv_model_search::watchdog;
 use katakv_model_trace::{Claimed, Question, Trace};
 use katakv_model_ui::report::{Edges, Report};
@@ -85,8 +86,20 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     }
     let numbered = from_file.iter().flatten().enumerate();
     let chosen = numbered.filter(|(number, _)| selection.trace.is_none_or(|only| only == *number));
+    if let Some(expected) = selection.expect {
+        ensure!(
+            saved.on_servers.is_empty() && saved.schedules.is_empty(),
+            "--expect takes only traces of the model, and no saved failure of servers"
+        );
+        let chosen = Vec::from_iter(chosen);
+        ensure!(
+            !chosen.is_empty(),
+            "there is no such trace. Traces are counted from 0"
+        );
+        let chosen = selection.shard.unwrap_or(Shard::first(1)).of(chosen)?;
+        return endings::expect(expected, &chosen, binary, data_dir);
+    }
     let claims = Vec::from_iter(chosen.filter_map(claim));
-    let claimed = selection.expect.and_then(|_| from_file.clone());
     let from_file = from_file.map(|all| Vec::from_iter(all.into_iter().map(|claimed| claimed.trace)));
     let scopes = match &from_file {
         Some(traces) => counted_scopes(traces)?,
@@ -121,15 +134,6 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     }
     if let Some(shard) = selection.shard {
         traces = shard.of(traces)?;
-    }
-    if let Some(expected) = selection.expect {
-        ensure!(
-            saved.on_servers.is_empty() && saved.schedules.is_empty(),
-            "--expect takes only traces of the model, and no saved failure of servers"
-        );
-        let mut chosen = claimed.unwrap_or_default();
-        chosen.retain(|it| traces.contains(&it.trace));
-        return endings::expect(expected, &chosen, binary, data_dir);
     }
     let violated = endings::violated(if is_from_file { &traces } else { &[] })?;
     let is_setup = !saved.on_servers.is_empty() || !saved.schedules.is_empty();
