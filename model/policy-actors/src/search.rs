@@ -64,7 +64,12 @@ impl fmt::Display for Finding {
         match self {
             Finding::Holds => f.write_str("every property holds"),
             Finding::Violated(found) => {
-                write!(f, "“{}” is VIOLATED after {} steps", found.property, found.steps)
+                let ending = if found.steps == 1 { "" } else { "s" };
+                write!(
+                    f,
+                    "“{}” is VIOLATED after {} step{ending}",
+                    found.property, found.steps
+                )
             }
             Finding::Unreached(name) => write!(f, "NOT SHOWN: “{name}” never happens"),
             Finding::Panicked => f.write_str("an assertion has FAILED"),

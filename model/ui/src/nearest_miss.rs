@@ -4,13 +4,16 @@
 //! there before the change, so the place where that path now ends points to the cause.
 
 use crate::{golden, trace_source};
+use katakv_core::Sound;
 use katakv_model_actors::properties::witnesses::{self, Witness};
+use katakv_model_actors::{Scope, System};
 use katakv_model_search::check::ScopeReport;
+use katakv_model_search::find::{self, Answer};
 use katakv_model_search::shortest;
 use katakv_model_trace::Trace;
 use std::fs;
 
-/// The part of a witness's golden trace that the protocol can still take.
+/// The part of a path to a witness that the protocol can still take.
 pub struct NearestMiss {
     /// The steps that are still possible.
     pub path: Trace,
@@ -18,40 +21,83 @@ pub struct NearestMiss {
     pub text: String,
 }
 
-/// The miss of the first witness that an exhausted search lacks, under the rules of `mutant` if there is one. `None` without the
-/// sources.
+/// A path that has led to a witness, as the lines of a trace.
+struct Guide {
+    scope: String,
+    steps: Vec<String>,
+    /// Where the path is from.
+    about: &'static str,
+}
+
+/// The miss of the first witness that an exhausted search lacks, under the rules of `mutant` if there is one. `None` if no path to
+/// that witness is known.
 pub fn of(reports: &[ScopeReport], mutant: Option<&str>) -> Option<NearestMiss> {
     let exhausted = reports.iter().filter(|report| report.exhausted);
-    let mut missing =
-        exhausted.flat_map(|report| report.missing.iter().map(|name| (report.scope.name, name)));
+    let mut missing = exhausted.flat_map(|report| report.missing.iter().map(|name| (report.scope, name)));
     missing.find_map(|(scope, name)| {
         let witness = witnesses::all().find(|it| it.name == *name)?;
-        follow(witness, None, mutant).or_else(|| follow(witness, Some(scope), mutant))
+        let follow = |guide: Guide| guide.follow(witness, mutant);
+        Guide::stored(witness).and_then(follow).or_else(|| match mutant {
+            Some(_) => follow(Guide::of_correct_rules(witness, scope)?),
+            None => follow(Guide {
+                scope: scope.name.to_owned(),
+                about: "its stored path. That path still works in another scope, so this scope's bounds may be what ends it",
+                ..Guide::stored(witness)?
+            }),
+        })
     })
 }
 
-/// Takes the golden trace of `witness` in `scope`, or else in its own. `None` if it still leads to the witness there.
-fn follow(witness: &Witness, scope: Option<&str>, mutant: Option<&str>) -> Option<NearestMiss> {
-    let stored = fs::read_to_string(trace_source::specs().join(golden::of_witness(witness))).ok()?;
-    let mut lines = stored.lines().skip_while(|line| !line.starts_with("scope: "));
-    let own = lines.next()?;
-    let scope = scope.map_or(own.to_owned(), |name| format!("scope: {name}"));
-    let head = mutant.map_or(scope.clone(), |name| format!("{scope}\nmutant: {name}"));
-    let steps = Vec::from_iter(lines.map(str::trim).filter(|line| !line.is_empty()));
-    // The reader falls back on the rules of an earlier release, which it names as a mutant.
-    let first = |count: usize| {
-        let path = Trace::from_text(&format!("{head}\n\n{}\n", steps[..count].join("\n"))).ok()?;
-        (path.mutant.as_deref() == mutant).then_some(path)
-    };
-    let path = (0..=steps.len()).rev().find_map(first)?;
-    let miss = match steps.get(path.steps.len()) {
-        Some(step) => format!("Its next step is no longer possible:\n  {step}"),
-        None if shortest::ends_with_witness(&path.system().ok()?, &path, witness) => return None,
-        None => "All its steps are still possible, but the last one no longer has that effect.".to_owned(),
-    };
-    let text = format!(
-        "“{}” never happens. The nearest state is at the end of this part of its stored path. {miss}",
-        witness.name
-    );
-    Some(NearestMiss { path, text })
+impl Guide {
+    /// The golden trace of `witness`, in its own scope.
+    fn stored(witness: &Witness) -> Option<Guide> {
+        let stored = fs::read_to_string(trace_source::specs().join(golden::of_witness(witness))).ok()?;
+        let mut lines = stored.lines();
+        let scope = lines.find_map(|line| line.strip_prefix("scope: "))?;
+        let steps = lines.map(str::trim).filter(|line| !line.is_empty());
+        Some(Guide {
+            scope: scope.to_owned(),
+            steps: steps.map(str::to_owned).collect(),
+            about: "its stored path",
+        })
+    }
+
+    /// The shortest path to `witness` in `scope`, under the correct rules.
+    fn of_correct_rules(witness: &Witness, scope: Scope) -> Option<Guide> {
+        let Answer::Found(steps) = find::witness(&System::new(scope, &Sound), witness, |_| {}) else {
+            return None;
+        };
+        let numbered = (1..).zip(steps).map(|(number, step)| format!("{number}. {step}"));
+        Some(Guide {
+            scope: scope.name.to_owned(),
+            steps: numbered.collect(),
+            about: "its path under the correct rules",
+        })
+    }
+
+    /// `None` if the path still leads to the witness.
+    fn follow(self, witness: &Witness, mutant: Option<&str>) -> Option<NearestMiss> {
+        let Guide { scope, steps, about } = self;
+        let rules = mutant.map(|name| format!("mutant: {name}\n")).unwrap_or_default();
+        // The reader falls back on the rules of an earlier release, which it names as a mutant.
+        let first = |count: usize| {
+            let text = format!("scope: {scope}\n{rules}\n{}\n", steps[..count].join("\n"));
+            Trace::from_text(&text)
+                .ok()
+                .filter(|path| path.mutant.as_deref() == mutant)
+        };
+        let path = (0..=steps.len()).rev().find_map(first)?;
+        let miss = match steps.get(path.steps.len()) {
+            Some(step) => format!("Its next step is no longer possible:\n  {step}"),
+            None if shortest::ends_with_witness(&path.system().ok()?, &path, witness) => return None,
+            None => {
+                "All its steps are still possible, but the last one no longer has that effect.".to_owned()
+            }
+        };
+        let name = witness.name;
+        let text = format!(
+            "“{name}” never happens. The nearest state is at the end of this part of {about}. {miss}"
+        );
+        Some(NearestMiss { path, text })
+    }
 }

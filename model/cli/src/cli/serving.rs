@@ -127,6 +127,10 @@ fn print(subject: Subject, mutant: Option<&str>, outcome: &Outcome, explores: bo
             (outcome.properties.iter()).for_each(|property| say(format_args!("  {property}")));
         }
         Finding::Violated(found) => {
+            say(format_args!("{}\n", subject.terms()));
+            for wrong in subject.mutants().iter().filter(|it| Some(it.name) == mutant) {
+                say(format_args!("What is wrong: {}\n", wrong.description));
+            }
             say(format_args!("{}\n{about}: {finding}", subject.tell(found)));
             if !explores {
                 let mutant = mutant.map(|it| format!(" --mutant {it}")).unwrap_or_default();

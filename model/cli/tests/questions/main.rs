@@ -338,6 +338,11 @@ fn a_mutant_without_a_counterexample_names_its_witness() {
     );
     for (scope, mutant, miss) in [
         (
+            "transfer",
+            "pre-vote-on-transfer",
+            "its path under the correct rules",
+        ),
+        (
             "quorum",
             "never-steps-down",
             "the last one no longer has that effect",
@@ -353,6 +358,16 @@ fn a_mutant_without_a_counterexample_names_its_witness() {
             assert!(checked.contains(said), "{checked}");
         }
     }
+    // The stored path of this witness still works in its own scope.
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("idle.toml");
+    let scope = "extends = \"quorum\"\nepochs = 1\nshows = [\"a follower installs a snapshot\"]\n";
+    std::fs::write(&file, scope).unwrap();
+    let checked = run(&["check", file.to_str().unwrap()], 1);
+    assert!(
+        checked.contains("never happens. The nearest state is"),
+        "{checked}"
+    );
     let printed = run(&["mutants", "window-blocks-probe", "--trace"], 0);
     for said in [
         witness,

@@ -74,7 +74,7 @@ impl Told for ActorModel<Process, Rules> {
                     let health = health.as_deref().unwrap_or("healthy, answers reads");
                     match role == old.0 {
                         true => format!("changes to: {health}"),
-                        false => format!("{role} ({health})"),
+                        false => format!("({health}) {role}"),
                     }
                 }
             };
