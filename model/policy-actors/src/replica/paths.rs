@@ -40,7 +40,7 @@ fn all() -> Vec<Vec<Event>> {
     paths
 }
 
-/// A few of [`all`]. Together they have each fault first at the leader and first at a follower, each cure of each fault, and
+/// A few of all paths. Together they have each fault first at the leader and first at a follower, each cure of each fault, and
 /// each fault beside a dead node.
 pub fn covering() -> Vec<Vec<Event>> {
     let all = Vec::from_iter(all().into_iter().map(|path| (goals(&path), path)));
