@@ -11,6 +11,13 @@ fn pass(cluster: &mut Cluster<'_>, seconds: u32) {
     cluster.run_until(seconds * SECOND, || false).unwrap();
 }
 
+fn from_now_on(kind: FaultKind, machine: usize) -> Fault {
+    Fault {
+        ends: 600 * SECOND,
+        ..fault(kind, machine, Duration::ZERO)
+    }
+}
+
 #[test]
 fn wait_without_writes_counts_the_followers_that_are_connected() {
     for (faults, followers) in [
@@ -72,6 +79,27 @@ fn a_short_wait_learns_that_the_leaders_have_moved_away() {
 }
 
 #[test]
+fn a_short_wait_finds_the_way_to_a_leader_whose_link_has_gone_silent() {
+    let client = async |router| {
+        let connection = SharedConnection::open(router);
+        assert_eq!(ask(&connection, "SET a 1; WAIT 2 1000").await, "+OK :2");
+        sleep(5 * SECOND).await;
+        // The first one has no time to tell a silent leader from a busy one.
+        ask(&connection, "WAIT 2 100").await;
+        assert_eq!(ask(&connection, "WAIT 2 100").await, ":2");
+    };
+    for node in 0..NODES {
+        run_beside(NODES, &[], client, |cluster| {
+            pass(cluster, 2);
+            cluster.add_fault(Fault {
+                other: node,
+                ..from_now_on(FaultKind::CutLink, ROUTER)
+            });
+        });
+    }
+}
+
+#[test]
 fn a_distant_router_finds_the_successor_of_the_only_leader_that_it_knows() {
     let client = async |router| {
         let connection = SharedConnection::open(router);
@@ -84,10 +112,7 @@ fn a_distant_router_finds_the_successor_of_the_only_leader_that_it_knows() {
         run_beside(NODES, &[], client, |cluster| {
             cluster.router_distance = Some(SECOND / 2);
             pass(cluster, 20);
-            cluster.add_fault(Fault {
-                ends: 600 * SECOND,
-                ..fault(FaultKind::Isolation, node, Duration::ZERO)
-            });
+            cluster.add_fault(from_now_on(FaultKind::Isolation, node));
         });
     }
 }
@@ -105,10 +130,7 @@ fn wait_does_not_count_a_follower_that_has_gone_since_it_synced_the_write() {
         for node in 0..NODES {
             run_beside(NODES, &[], client, |cluster| {
                 pass(cluster, 2);
-                cluster.add_fault(Fault {
-                    ends: 60 * SECOND,
-                    ..fault(FaultKind::Kill, node, Duration::ZERO)
-                });
+                cluster.add_fault(from_now_on(FaultKind::Kill, node));
             });
         }
     }
@@ -118,12 +140,7 @@ fn wait_does_not_count_a_follower_that_has_gone_since_it_synced_the_write() {
 #[test]
 fn wait_without_writes_follows_what_happens_while_it_waits() {
     let n2_returns: fn(&mut Cluster<'_>) = |cluster| cluster.end_faults(|_| true);
-    let n1_dies: fn(&mut Cluster<'_>) = |cluster| {
-        cluster.add_fault(Fault {
-            ends: 60 * SECOND,
-            ..fault(FaultKind::Kill, 1, Duration::ZERO)
-        });
-    };
+    let n1_dies: fn(&mut Cluster<'_>) = |cluster| cluster.add_fault(from_now_on(FaultKind::Kill, 1));
     let router_stops: fn(&mut Cluster<'_>) = |cluster| cluster.hosts[ROUTER].stop();
     for (change, reply, seconds) in [
         (n2_returns, ":2", 2..5),
@@ -215,10 +232,7 @@ fn wait_for_no_follower_does_not_wait_for_an_election() {
     run_beside(NODES, &[], client, |cluster| {
         pass(cluster, 2);
         for node in 0..NODES {
-            cluster.add_fault(Fault {
-                ends: 60 * SECOND,
-                ..fault(FaultKind::Kill, node, Duration::ZERO)
-            });
+            cluster.add_fault(from_now_on(FaultKind::Kill, node));
         }
     });
 }

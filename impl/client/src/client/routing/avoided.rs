@@ -41,6 +41,11 @@ impl Avoided {
         };
         self.nodes.lock().insert(node, (standing, Instant::now() + PAUSE));
     }
+
+    /// Whether `node` has been silent, and has not answered since.
+    pub(super) fn is_silent(&self, node: NodeId) -> bool {
+        matches!(self.nodes.lock().get(&node), Some((Standing::Silent, _)))
+    }
 }
 
 impl Cluster {

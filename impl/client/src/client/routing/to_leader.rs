@@ -119,6 +119,8 @@ impl Cluster {
                 left
             };
             let attempt = backoff.attempt(node).farther_by(distance).with_wait(wait);
+            // An operation with little time sees only one silence, so that of an earlier operation counts too.
+            let was_silent = backoff.silence_of(node) > SILENCE || self.avoided.is_silent(node);
             let (node, result) = match via {
                 Some(via) => Box::pin(self.ask_through(via, node, partition, body, wait_ms, attempt)).await,
                 None => (
@@ -158,7 +160,7 @@ impl Cluster {
             };
             // A leader that is silent only once may be busy, and a detour would add to the load.
             if let AttemptError::Failed(failure) = &error
-                && (!failure.maybe_applied() || backoff.silence_of(node) > SILENCE)
+                && (!failure.maybe_applied() || was_silent)
             {
                 out_of_reach.insert(node, Instant::now());
             }
