@@ -11,7 +11,7 @@
 //! | `alarm` | the promises, and what else ends a search |
 //! | `nodes` | the processes, as a function from a replica's inputs to its next answer |
 //! | `action`, `world` | the steps; the disks, timers and links that they change |
-//! | `closest` | the possible step that is most like a planned one |
+//! | `closest`, `renaming` | the possible step that is most like a planned one; the same under other names |
 //! | `connections` | links whose ends are told of each loss |
 //! | `judge` | what clients were told, and whether that fits together |
 //! | `recovery` | the faults end, perhaps but one, and a new write must succeed |
@@ -38,6 +38,7 @@ mod path;
 mod payload;
 mod plan;
 mod recovery;
+mod renaming;
 mod schedule;
 #[cfg(test)]
 pub(crate) mod schema;

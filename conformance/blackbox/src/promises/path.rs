@@ -5,6 +5,7 @@ use super::alarm::{Alarm, Guarantee, Kind};
 use super::nodes::Nodes;
 use super::offers::{Offers, REPLICAS_MIN, Setup, is_cluster_size};
 use super::recovery::{Fault, recover};
+use super::renaming::Renaming;
 use super::world::World;
 use crate::lines::{Level, json};
 use crate::printed::printable;
@@ -136,6 +137,24 @@ impl Path {
 
     /// Takes each step, or the closest one that is possible. A recovery has this `time_limit`.
     pub fn replay(&self, nodes: &mut Nodes, offers: &Offers, time_limit: f64) -> Replayed {
+        self.replay_by(nodes, offers, time_limit, World::closest)
+    }
+
+    /// The same for a node that may have [renamed](Renaming) what the steps name.
+    pub fn replay_renamed(&self, nodes: &mut Nodes, offers: &Offers, time_limit: f64) -> Replayed {
+        let mut renaming = Renaming::default();
+        self.replay_by(nodes, offers, time_limit, |world, step| {
+            renaming.closest(world, step)
+        })
+    }
+
+    fn replay_by(
+        &self,
+        nodes: &mut Nodes,
+        offers: &Offers,
+        time_limit: f64,
+        mut closest: impl FnMut(&World, &Action) -> Option<Action>,
+    ) -> Replayed {
         let mut world = self.world(offers);
         let mut taken = Path::new(&world.setup, Vec::new());
         let mut unchanged = 0;
@@ -146,7 +165,7 @@ impl Path {
             if outcome.is_err() {
                 break;
             }
-            if let Some(action) = world.closest(step) {
+            if let Some(action) = closest(&world, step) {
                 unchanged += usize::from(action == *step);
                 outcome = world.take(nodes, &action);
                 taken.steps.push(action);

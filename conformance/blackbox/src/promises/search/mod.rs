@@ -183,32 +183,39 @@ impl<'a> Search<'a> {
         path.recovery = level.or(Some(offers.levels[0]));
         self.effort.saved_replays = path.replays;
         self.effort.replayed = Some((0, path.steps.len()));
-        self.follow(&path, offers)?;
-        if !offers.deterministic {
-            for _ in 1..REPLAYS {
+        let times = if offers.deterministic { 1 } else { REPLAYS };
+        for time in 0..times {
+            if time > 0 {
                 self.nodes.renew();
-                self.follow(&path, offers)?;
+            }
+            self.follow(&path, offers)?;
+            if !self.effort.skipped.is_empty() {
+                let renamed = path.replay_renamed(&mut self.nodes, offers, TIME_LIMIT);
+                if renamed.alarm.is_some() {
+                    self.note(renamed)?;
+                }
             }
         }
         Ok(())
     }
 
     fn follow(&mut self, path: &Path, offers: &Offers) -> Result<World, Raised> {
-        let Replayed {
-            mut world,
-            taken,
-            unchanged,
-            skipped,
-            renamed,
-            alarm,
-        } = path.replay(&mut self.nodes, offers, TIME_LIMIT);
-        self.effort.collect(&mut world);
+        let replayed = path.replay(&mut self.nodes, offers, TIME_LIMIT);
+        self.note(replayed)
+    }
+
+    /// Counts the effort of a replay, and raises its alarm.
+    fn note(&mut self, mut replayed: Replayed) -> Result<World, Raised> {
+        self.effort.collect(&mut replayed.world);
         if let Some((count, _)) = &mut self.effort.replayed {
-            *count = unchanged;
-            self.effort.skipped = skipped;
-            self.effort.renamed = renamed;
+            *count = replayed.unchanged;
+            self.effort.skipped = replayed.skipped;
+            self.effort.renamed = replayed.renamed;
         }
-        alarm.map_or(Ok(world), |alarm| Err(Box::new((taken, alarm))))
+        match replayed.alarm {
+            Some(alarm) => Err(Box::new((replayed.taken, alarm))),
+            None => Ok(replayed.world),
+        }
     }
 
     fn steps(&self) -> usize {

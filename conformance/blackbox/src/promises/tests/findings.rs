@@ -98,18 +98,40 @@ fn a_saved_finding_is_a_regression_test() {
 }
 
 #[test]
-fn a_replay_does_not_pass_because_a_message_or_a_timer_was_renamed() {
-    let source = read("conformance/examples/node/node.py");
-    let answer = r#"        self.output["leads"]"#;
-    let offers = r#"        self.output["offers"] = {"timers": {"elect": 10, "heartbeat": 1}}"#;
-    let other_timer = source.replace(answer, &format!("{offers}\n{answer}"));
-    for renamed in [
-        source.replace("\"request_vote\"", "\"campaign\""),
-        other_timer.replace("\"election\"", "\"elect\""),
-    ] {
-        let verdict = plan(0, 1)
-            .replay(&script("python3", &renamed), &path(SAVED))
-            .unwrap();
+fn a_replay_finds_the_bug_again_after_messages_or_timers_were_renamed() {
+    let fixed = read("conformance/examples/node/node.py");
+    let buggy = fixed.replace(r#"record["epoch"], record["vote"]"#, r#"record["epoch"], None"#);
+    let exchanged = |source: &str, one: &str, other: &str| {
+        let [one, other] = [one, other].map(|name| format!("\"{name}\""));
+        let parts = source.split(&one).map(|part| part.replace(&other, &one));
+        Vec::from_iter(parts).join(&other)
+    };
+    let with_timers = |source: String, timers: &str| {
+        let answer = r#"        self.output["leads"]"#;
+        let offers = format!(r#"        self.output["offers"] = {{"timers": {timers}}}"#);
+        source.replace(answer, &format!("{offers}\n{answer}"))
+    };
+    let renamed = |source: &str| {
+        let (elect, swapped) = (
+            r#"{"elect": 10, "heartbeat": 1}"#,
+            r#"{"heartbeat": 10, "election": 1}"#,
+        );
+        let sources = [
+            exchanged(source, "request_vote", "campaign"),
+            with_timers(exchanged(source, "election", "elect"), elect),
+            exchanged(source, "request_vote", "vote"),
+            exchanged(source, "vote", "pre_voted"),
+            with_timers(exchanged(source, "election", "heartbeat"), swapped),
+        ];
+        let replay = |source: String| plan(0, 1).replay(&script("python3", &source), &path(SAVED));
+        sources.into_iter().map(move |source| replay(source).unwrap())
+    };
+    for verdict in renamed(&buggy) {
+        let (text, json) = told(&verdict);
+        assert_eq!(json["finding"]["kind"], "one-leader", "{text}");
+    }
+    // A guess may miss the bug, so a node that has a new name in place of a saved one does not pass.
+    for verdict in renamed(&fixed).take(2) {
         let (text, json) = told(&verdict);
         assert!(!verdict.passes() && json["result"] == "undecided", "{text}");
         assert!(text.contains("rename it in the file too"), "{text}");
