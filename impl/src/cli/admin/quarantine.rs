@@ -5,7 +5,7 @@ use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use clap::Subcommand;
 use katakv_client::client::{Client, Error, Reapplied, Reapply, Session, any_key_in};
-use katakv_core::{Entry, EntryId, NodeId, Partition, Payload};
+use katakv_core::{Entry, EntryId, Epoch, NodeId, Partition, Payload};
 use katakv_policy::founding::epochs::is_after_restore;
 use katakv_storage::disk::directory;
 use katakv_wire::text::{self, Lines};
@@ -52,6 +52,10 @@ pub(crate) enum Command {
         /// these from keys that never existed
         #[arg(long)]
         recreate: bool,
+        /// This cluster was restored from a backup of the cluster that has lost the operations. Without this flag, the
+        /// operations of another cluster are refused
+        #[arg(long)]
+        restored: bool,
         #[command(flatten)]
         target: Target,
     },
@@ -72,18 +76,10 @@ struct AppliedFile {
 }
 
 impl AppliedFile {
-    /// Opens it, and has `reapply` remember what it lists.
-    async fn open(
-        operations: &Path,
-        client: &Client,
-        reapply: &mut Reapply,
-    ) -> Result<AppliedFile, CliError> {
-        let status = client.status().await?;
-        let Some(node) = status.nodes.into_iter().flatten().next() else {
-            let attempts = status.failures.join("; ");
-            return Err(Error::unanswered(attempts, false).into());
-        };
-        let path = directory::with_suffix(operations, &format!(".applied-to-{}", node.cluster));
+    /// Opens the list of this `history`, and has `reapply` remember what it lists. A cluster that is restored again may have the
+    /// same id, but has none of those entries.
+    fn open(operations: &Path, history: HistoryId, reapply: &mut Reapply) -> Result<AppliedFile, CliError> {
+        let path = directory::with_suffix(operations, &format!(".applied-to-{history}"));
         let opened = File::options().create(true).append(true).open(&path);
         let file = opened.map_err(failed_at(&path))?;
         directory::sync_name(&path).map_err(failed_at(&path))?;
@@ -130,8 +126,13 @@ pub(crate) async fn run(command: Command) -> Result<Code, CliError> {
         Command::Apply {
             file,
             recreate,
+            restored,
             target,
-        } => apply(&file, recreate, &target.client(None)?).await,
+        } => {
+            let (client, lines) = (target.client(None)?, read_operations(&file)?);
+            check_origin(&file, &lines, &client, restored).await?;
+            apply(&file, lines, Reapply::default().recreating(recreate), &client).await
+        }
     }
 }
 
@@ -210,15 +211,23 @@ async fn each(
     Ok(code)
 }
 
-async fn apply(file: &Path, recreates: bool, client: &Client) -> Result<Code, CliError> {
+/// The operations of an export, in the order in which they were written.
+fn read_operations(file: &Path) -> Result<Vec<Line>, CliError> {
     let mut lines: Vec<Line> = read_lines(file)?;
     // Different nodes may have lost operations of different failovers.
     lines.sort_by_key(|line| (line.partition, line.entry.id));
-    let is_restored = check_origin(file, &lines, client).await?;
-    let mut reapply = Reapply::default()
-        .recreating(recreates)
-        .after_restore(is_restored);
-    let mut applied = AppliedFile::open(file, client, &mut reapply).await?;
+    Ok(lines)
+}
+
+async fn apply(
+    file: &Path,
+    lines: Vec<Line>,
+    mut reapply: Reapply,
+    client: &Client,
+) -> Result<Code, CliError> {
+    let partition = lines.first().map_or(Partition(0), |line| line.partition);
+    let (history, _) = ask_leader(client, partition).await?;
+    let mut applied = AppliedFile::open(file, history, &mut reapply)?;
     let (mut code, mut printed) = (Code::Ok, Ok(Code::Ok));
     for Line { partition, entry, .. } in lines {
         let result = match reapply.apply(client, &entry).await? {
@@ -259,32 +268,47 @@ async fn apply(file: &Path, recreates: bool, client: &Client) -> Result<Code, Cl
     }
 }
 
-/// Versions tell which keys have changed since an operation only in the cluster that has lost it, or in one that was restored
-/// later. Returns whether this is such a restored one. The `lines` are sorted, so each partition's last one has the latest epoch.
-async fn check_origin(file: &Path, lines: &[Line], client: &Client) -> Result<bool, CliError> {
-    let mut is_restored = false;
+/// Versions tell which keys have changed since an operation only in the cluster that has lost it, or in one that was restored from
+/// its backup. A cluster does not record whose backup it has, so the operator must say that it `is_restored`.
+async fn check_origin(
+    file: &Path,
+    lines: &[Line],
+    client: &Client,
+    is_restored: bool,
+) -> Result<(), CliError> {
+    // The lines are sorted, so each partition's last one has the latest epoch.
     let origins = lines
         .iter()
         .filter_map(|it| Some(((it.cluster.as_ref()?, it.partition), it.entry.id.epoch)));
     for ((origin, partition), lost_in) in BTreeMap::from_iter(origins) {
         let origin: HistoryId = origin.parse().map_err(failed_at(file))?;
-        let own = client.history(None, partition).await?;
+        let (own, epoch) = ask_leader(client, partition).await?;
         if origin.merge(own).is_ok() {
             continue;
         }
-        let mut session = Session::default();
-        let now = client
-            .get_linearizable(&mut session, any_key_in(partition))
-            .await?;
-        if !is_after_restore(lost_in, now.at.epoch) {
-            return Err(failed_at(file)(format!(
-                "it is from the cluster {origin}, and this is {own}, so nothing tells which keys have changed since. \
-                 Nothing was applied. Write the values that you still need with `katakv put`"
-            )));
-        }
-        is_restored = true;
+        let advice = match (is_after_restore(lost_in, epoch), is_restored) {
+            (true, true) => continue,
+            (true, false) => "If this cluster was restored from a backup of that one, add --restored",
+            (false, _) => "Write the values that you still need with `katakv put`",
+        };
+        return Err(failed_at(file)(format!(
+            "it is from the cluster {origin}, and this is {own}, so nothing tells which keys have changed since. \
+             Nothing was applied. {advice}"
+        )));
     }
-    Ok(is_restored)
+    Ok(())
+}
+
+/// The cluster's history, and the partition's epoch. Another replica may not have joined the cluster yet, and then names no bootstrap.
+async fn ask_leader(client: &Client, partition: Partition) -> Result<(HistoryId, Epoch), Error> {
+    let mut session = Session::default();
+    let read = client
+        .get_linearizable(&mut session, any_key_in(partition))
+        .await?;
+    let history = session
+        .history()
+        .expect("a reply binds its session to the cluster");
+    Ok((history, read.at.epoch))
 }
 
 /// A file with JSON in each line.
@@ -316,7 +340,7 @@ pub(crate) fn summary(payload: &Payload) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{Condition, Epoch, Index, Op, Transaction};
+    use katakv_core::{Condition, Index, Op, Transaction};
 
     #[test]
     fn an_exported_line_keeps_all_bytes() {

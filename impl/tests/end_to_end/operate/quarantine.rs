@@ -149,7 +149,9 @@ async fn a_cluster_that_was_made_anew_refuses_the_operations_of_the_former_one()
     // Its version is below that of the lost write.
     nodes.put("k", "newer").await;
     let apply = format!("quarantine apply {}", file.display());
-    nodes.cli().run(&apply, 1).await.notes("Nothing was applied");
+    for command in [format!("{apply} --restored"), apply] {
+        nodes.cli().run(&command, 1).await.notes("Nothing was applied");
+    }
     let client = nodes.client(long_timeout());
     assert_eq!(read(&client, "k").await.0.as_deref(), Some("newer"));
 }
@@ -167,21 +169,31 @@ async fn a_restored_cluster_takes_the_operations_of_the_saved_one_and_keeps_its_
     std::fs::write(dir.path().join("lost.jsonl"), export).unwrap();
     cli.run(&format!("backup {to}/backup"), 0).await;
 
-    for id in 0..3 {
-        let restore = format!("restore {to}/backup --cluster 2 --id {id} --data {to}/node{id}");
-        Cli::new("").run(&restore, 0).await;
+    // The second cluster has the id of the first one, and nothing of what was applied to it.
+    for again in ["first", "second"].map(|name| dir.path().join(name)) {
+        for id in 0..3 {
+            let data = again.join(format!("node{id}"));
+            let restore = format!(
+                "restore {to}/backup --cluster 2 --id {id} --data {}",
+                data.display()
+            );
+            Cli::new("").run(&restore, 0).await;
+        }
+        let restored = samples::Nodes::serve(&again, ClusterId(2), |_| {});
+        let client = restored.client();
+        put(&client, &other, "after the restore").await;
+        let apply = format!("quarantine apply {to}/lost.jsonl --timeout-ms 60000");
+        // The backup could as well have been of an unrelated cluster, whose values must stay.
+        let cli = Cli::with_nodes(restored.addresses);
+        cli.run(&apply, 1).await.notes("Nothing was applied");
+        let applied = cli.run(&format!("{apply} --restored"), 1).await;
+        applied.prints("put k=lost: applied as e");
+        assert_eq!(read(&client, "k").await.0.as_deref(), Some("lost"));
+        assert_eq!(
+            read(&client, &other).await.0.as_deref(),
+            Some("after the restore")
+        );
     }
-    let restored = samples::Nodes::serve(dir.path(), ClusterId(2), |_| {});
-    let client = restored.client();
-    put(&client, &other, "after the restore").await;
-    let apply = format!("quarantine apply {to}/lost.jsonl --timeout-ms 60000");
-    let applied = Cli::with_nodes(restored.addresses).run(&apply, 1).await;
-    applied.prints("put k=lost: applied as e");
-    assert_eq!(read(&client, "k").await.0.as_deref(), Some("lost"));
-    assert_eq!(
-        read(&client, &other).await.0.as_deref(),
-        Some("after the restore")
-    );
 }
 
 /// The export has a delete and then a put of `k`, or the other way round.
@@ -212,19 +224,6 @@ async fn a_lost_delete_neither_hides_a_later_one_nor_overtakes_a_lost_put() {
             Ok(Reapplied::WaitsFor(first.id))
         );
     }
-}
-
-/// The restored backup is of a cluster that has nothing to do with the lost operation, and whose epochs happen to be lower.
-#[tokio::test]
-async fn a_restored_value_of_another_history_is_not_overwritten() {
-    let nodes = Nodes::start().await;
-    let kept = nodes.put("k", "kept").await.at;
-    let mut entry = lost("k", 2);
-    entry.id.epoch = Epoch(kept.epoch.0 + 5000);
-    let mut reapply = Reapply::default().after_restore(true);
-    let applied = reapply.apply(&nodes.client(long_timeout()), &entry).await;
-    let (key, version) = ("k".into(), Some(kept));
-    assert_eq!(applied, Ok(Reapplied::Changed { key, version }));
 }
 
 /// A lost operation, as an export has it.

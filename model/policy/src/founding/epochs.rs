@@ -14,9 +14,6 @@ const FIRST: Range<u64> = 1 << 12..1 << 19;
 /// from the same backup before.
 pub const RESTORE_JUMP: Range<u64> = 1 << 20..1 << 21;
 
-/// Epochs that are further apart may belong to two histories.
-const ELECTIONS_BETWEEN_MAX: u64 = 1 << 10;
-
 /// The first epoch of the founding with this random `id`.
 pub(super) fn first(id: u64) -> Epoch {
     Epoch(FIRST.start + id % (FIRST.end - FIRST.start))
@@ -27,21 +24,9 @@ pub fn is_after_restore(earlier: Epoch, later: Epoch) -> bool {
     later.0.saturating_sub(earlier.0) >= FIRST.end.midpoint(RESTORE_JUMP.start)
 }
 
-/// Whether two epochs are so near that they are of one history, although their clusters have other ids or bootstraps.
-pub fn are_of_one_history(one: Epoch, other: Epoch) -> bool {
-    one.0.abs_diff(other.0) < ELECTIONS_BETWEEN_MAX
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_near_epochs_are_of_one_history() {
-        assert!(are_of_one_history(Epoch(5000), Epoch(6023)));
-        assert!(!are_of_one_history(Epoch(5000), Epoch(6024)));
-        assert!(!are_of_one_history(Epoch(1), first(0)));
-    }
 
     #[test]
     fn a_new_cluster_does_not_pass_for_a_restored_one() {

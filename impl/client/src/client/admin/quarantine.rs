@@ -13,7 +13,6 @@ use crate::client::operations::Client;
 use katakv_core::{
     Absence, AckLevel, Bytes, Condition, Entry, EntryId, Index, NodeId, Op, Partition, Transaction,
 };
-use katakv_policy::founding::epochs::are_of_one_history;
 use katakv_wire::session::Session;
 use katakv_wire::wire::{ClientReply, ClientRequest, Error, QuarantinePage};
 use std::collections::BTreeMap;
@@ -47,7 +46,6 @@ pub struct Reapply {
     /// such entry. Later entries must wait.
     waiting: BTreeMap<Bytes, EntryId>,
     recreates: bool,
-    is_restored: bool,
 }
 
 impl Reapply {
@@ -55,13 +53,6 @@ impl Reapply {
     #[must_use]
     pub fn recreating(self, recreates: bool) -> Reapply {
         Reapply { recreates, ..self }
-    }
-
-    /// Whether the cluster was restored since the operations were lost. The backup may then be of another history, whose versions
-    /// say nothing about the failover. So a key counts as changed unless its epoch is near that of the operation.
-    #[must_use]
-    pub fn after_restore(self, is_restored: bool) -> Reapply {
-        Reapply { is_restored, ..self }
     }
 
     /// An earlier `Reapply` has executed the lost entry as `at`.
@@ -112,9 +103,6 @@ impl Reapply {
                 .range((partition, EntryId::ZERO)..(partition, lost.id))
                 .any(|(_, own)| *own == version)
         };
-        let is_older = |version: EntryId| {
-            version < lost.id && (!self.is_restored || are_of_one_history(version.epoch, lost.id.epoch))
-        };
         let old_conditions = lost
             .payload
             .transaction()
@@ -129,7 +117,7 @@ impl Reapply {
                 .get_linearizable(&mut Session::default(), key.clone())
                 .await?;
             let version = got.version;
-            let unchanged = version.is_none_or(|version| is_older(version) || is_own(version));
+            let unchanged = version.is_none_or(|version| version < lost.id || is_own(version));
             if !unchanged || conditions.get(key).is_some_and(|expected| *expected != version) {
                 let key = key.clone();
                 return Ok(Reapplied::Changed { key, version });
