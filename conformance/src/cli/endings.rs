@@ -112,9 +112,19 @@ fn ending(
     let Some(violated) = violations(trace, &system) else {
         return Ok((false, "the model cannot take its steps any more".to_owned()));
     };
+    let on_nodes = |trace: &Trace, data_dir: &Path| {
+        let replayed = harness::replay_on(binary, std::slice::from_ref(trace), data_dir, 1, |_| {});
+        departure(replayed, data_dir)
+    };
     let left = match (expected, &trace.mutant) {
         (Expected::Divergence, None) => {
             return Ok((false, "it is no mutant's, so the nodes must follow it".to_owned()));
+        }
+        (Expected::Divergence, Some(_))
+            if let Some(left) = on_nodes(&without_mistake(trace)?, &data_dir.join("correct"))? =>
+        {
+            let why = format!("the nodes do not follow the correct protocol either, and leave it {left}");
+            return Ok((false, why));
         }
         (Expected::Violation, Some(_)) => {
             anyhow::ensure!(
@@ -126,10 +136,7 @@ fn ending(
                 data_dir,
             )?
         }
-        _ => departure(
-            harness::replay_on(binary, std::slice::from_ref(trace), data_dir, 1, |_| {}),
-            data_dir,
-        )?,
+        _ => on_nodes(trace, data_dir)?,
     };
     Ok(match left {
         Some(left) if expected == Expected::Violation && trace.mutant.is_some() => (
@@ -149,6 +156,18 @@ fn ending(
         },
         None => (true, format!("the nodes follow it into a violation:{violated}")),
     })
+}
+
+/// The first steps of a mutant's `trace`, as far as the correct protocol can take them. Nodes that leave these are broken, and
+/// would leave any trace.
+fn without_mistake(trace: &Trace) -> anyhow::Result<Trace> {
+    let mut correct = Trace {
+        mutant: None,
+        ..trace.clone()
+    };
+    let system = correct.system()?;
+    while correct.replay(&system).is_err() && correct.steps.pop().is_some() {}
+    Ok(correct)
 }
 
 /// How the trace violates what it was found for, such as a liveness property. The error says why it does not.

@@ -88,6 +88,10 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     let chosen = numbered.filter(|(number, _)| selection.trace.is_none_or(|only| only == *number));
     if let Some(expected) = selection.expect {
         ensure!(
+            from_file.is_some(),
+            "--expect is about saved traces: name them with --traces"
+        );
+        ensure!(
             saved.on_servers.is_empty() && saved.schedules.is_empty(),
             "--expect takes only traces of the model, and no saved failure of servers"
         );
@@ -148,7 +152,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
             servers::replay(&on_servers, Path::new(DIVERGENCE_FILE))?,
         ));
     }
-    let mistakes = match is_from_file && traces.len() < GENERATED_MIN {
+    let mistakes = match is_from_file && binary.is_none() && traces.len() < GENERATED_MIN {
         true => endings::with_mistakes(&traces, &data_dir.join("mistakes"))?,
         false => Vec::new(),
     };

@@ -8,6 +8,14 @@ fn path(dir: &Path) -> &str {
     dir.to_str().expect("a temporary path is text")
 }
 
+/// Another process writes the program: a child of another test could inherit the open file, which then cannot be run.
+fn install(program: &Path, script: &str) {
+    let text = program.with_extension("txt");
+    std::fs::write(&text, script).expect("the folder is writable");
+    let installed = Command::new("install").arg(text).arg(program).status();
+    assert!(installed.expect("install runs").success());
+}
+
 #[test]
 fn three_processes_fail_over() {
     let data_dir = tempfile::tempdir().unwrap();
@@ -207,6 +215,11 @@ fn a_saved_counterexample_passes_only_with_the_ending_that_is_expected() {
     std::fs::write(dir.path().join("mutant"), mutant).unwrap();
     let cycle = include_str!("../../../specs/traces/mutants/heartbeat-delays-the-question.trace");
     std::fs::write(dir.path().join("cycle"), cycle).unwrap();
+    let greeting = r#"{"ok": {"protocol": 1, "version": "0.9.0"}}"#;
+    install(
+        &dir.path().join("dies"),
+        &format!("#!/bin/sh\necho '{greeting}'\n"),
+    );
     for (args, expected, said) in [
         ("cycle --expect violation", 0, "can repeat for ever"),
         ("lost", 1, "add --expect violation"),
@@ -219,6 +232,11 @@ fn a_saved_counterexample_passes_only_with_the_ending_that_is_expected() {
         ),
         ("mutant --expect violation", 0, "both lead"),
         ("mutant --expect divergence", 0, "leave it at step"),
+        (
+            "mutant --expect divergence --binary ./dies",
+            1,
+            "has ended without an answer",
+        ),
         ("idle --expect divergence", 1, "every step of the mutant"),
     ] {
         let mut replay = program();
@@ -253,7 +271,7 @@ fn katakv() -> std::path::PathBuf {
     Path::new(env!("CARGO_BIN_EXE_katakv-conformance")).with_file_name("katakv")
 }
 
-/// These have a crash, a snapshot, a lost disk, a client and a key that expires.
+/// These have a crash, a snapshot, a lost disk, a client, a key that expires, and a transaction with two keys.
 #[test]
 fn processes_of_another_program_follow_traces() {
     let dir = tempfile::tempdir().unwrap();
@@ -264,6 +282,7 @@ fn processes_of_another_program_follow_traces() {
         "a-rebuilt-replica-votes",
         "the-client-gets-lost",
         "a-key-expires",
+        "a-transaction-is-applied",
     ] {
         let file = format!("{name}.trace");
         std::fs::copy(witnesses.join(&file), dir.path().join(file)).unwrap();
@@ -276,21 +295,18 @@ fn processes_of_another_program_follow_traces() {
         path(&katakv()),
     ]);
     assert_eq!(code, 0, "{out}{err}");
-    assert!(out.contains("5 traces"), "{out}");
+    assert!(out.contains("6 traces"), "{out}");
 }
 
 #[test]
 fn a_program_that_does_something_else_is_found_out() {
     let dir = tempfile::tempdir().unwrap();
-    let [text, wrong] = ["text", "wrong"].map(|name| dir.path().join(name));
+    let wrong = dir.path().join("wrong");
     let script = format!(
         "#!/bin/sh\n'{}' lockstep | sed -u s/Heartbeat/Election/\n",
         katakv().display()
     );
-    std::fs::write(&text, script).unwrap();
-    // Another process writes the program: a child of another test could inherit the open file, which then cannot be run.
-    let installed = Command::new("install").args([&text, &wrong]).status();
-    assert!(installed.unwrap().success());
+    install(&wrong, &script);
     let trace = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../specs/traces/witnesses/a-leader-serves.trace"

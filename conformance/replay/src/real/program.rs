@@ -169,7 +169,7 @@ impl Process {
 
     fn ask<T: DeserializeOwned>(&mut self, command: &Command) -> Result<T, NodeError> {
         let line = serde_json::to_string(command).map_err(failed)? + "\n";
-        self.lines.get_mut().write_all(line.as_bytes()).map_err(failed)?;
+        self.lines.get_mut().write_all(line.as_bytes()).map_err(broken)?;
         self.answer()
     }
 
@@ -179,12 +179,9 @@ impl Process {
             .take(LINE_BYTES_MAX)
             .read_until(b'\n', &mut line)
         {
-            Ok(0) => return Err(failed("it has ended without an answer")),
+            Ok(0) => return Err(broken(io::ErrorKind::BrokenPipe.into())),
             Ok(_) => {}
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                return Err(failed(format!("it has not answered for {ANSWER_TIMEOUT:?}")));
-            }
-            Err(error) => return Err(failed(error)),
+            Err(error) => return Err(broken(error)),
         }
         match serde_json::from_slice(&line) {
             Ok(Answer::Ok(answer)) => Ok(answer),
@@ -199,6 +196,17 @@ impl Drop for Process {
         // It may have ended by itself.
         let _ = self.child.kill();
         let _ = self.child.wait();
+    }
+}
+
+/// What an `error` of the socket says about the process.
+fn broken(error: io::Error) -> NodeError {
+    match error.kind() {
+        io::ErrorKind::WouldBlock => failed(format!("it has not answered for {ANSWER_TIMEOUT:?}")),
+        io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset => {
+            failed("it has ended without an answer")
+        }
+        _ => failed(error),
     }
 }
 
