@@ -3,9 +3,11 @@
 //! | file | what is compared |
 //! |---|---|
 //! | `replicas` | who answers and who leads, with the model of replicas with faulty disks |
+//! | `answers` | what each node then tells clients, backups, probes and operators, with its fault in that model |
 //! | `wait` | the reply to `WAIT`, with what the disks really hold |
 //! | `links` | the time to recover after a long or silent cut, with the promised time |
 
+mod answers;
 mod links;
 mod replicas;
 mod wait;
@@ -23,6 +25,9 @@ use links::Cut;
 use std::fmt;
 use std::time::Duration;
 use wait::Wait;
+
+/// A request counts as served only within this time, which has room for a few slow syncs.
+const PROMPT: Duration = Duration::from_millis(1500);
 
 /// One script.
 #[derive(Clone)]

@@ -1,12 +1,9 @@
 //! Replays a path of the model of replicas with faulty disks. After each event, the servers must settle as the model does.
 
-use super::{SECOND_VARIANT, lasting};
-use anyhow::{Context, bail, ensure};
+use super::{PROMPT, SECOND_VARIANT, answers, lasting};
+use anyhow::{Context, anyhow, bail};
 use katakv_client::client::Session;
-use katakv_core::{
-    AckLevel, Bytes, Condition, EntryId, Epoch, Fate, Index, NodeId, Op, REPLICAS, Reply, RequestBody, Scan,
-    Transaction,
-};
+use katakv_core::{AckLevel, NodeId, Op, REPLICAS, Reply, RequestBody, Transaction};
 use katakv_machines::STEP;
 use katakv_model_policy::replica::paths::{self, Settled};
 use katakv_model_policy::replica::{self as model, Event};
@@ -15,7 +12,6 @@ use katakv_simulation::outage::BULK_BYTES;
 use katakv_simulation::outage::probe::{Probe, finish};
 use katakv_simulation::plan::{Fault, FaultKind};
 use katakv_wire::wire::{ClientReply, ClientRequest, Wait};
-use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -23,8 +19,6 @@ use tokio::time::timeout;
 const SETTLED_WITHIN: Duration = Duration::from_secs(7);
 /// For how long the servers must then stay as they are. A leader reviews its leadership once a second.
 const STEADY: Duration = Duration::from_millis(1500);
-/// A request counts as served only within this time, which has room for a few slow syncs.
-const PROMPT: Duration = Duration::from_millis(1500);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// What clients see at one moment.
@@ -53,7 +47,6 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
         finish(cluster, probe.write(BULK_BYTES, AckLevel::All))?;
     }
     let (partition, mut leader) = (probe.partition, Some(NodeId(0)));
-    let mut suspects = BTreeSet::new();
     for (number, (event, expected)) in (1..).zip(path.iter().zip(paths::follow(path))) {
         // Any able replica may lead, but the next event must meet the model's leader.
         if let Some(leader) = leader {
@@ -63,31 +56,15 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
                 .with_context(|| format!("{leader} can serve, but cannot become the leader"))?;
         }
         cause(*event, cluster, probe)?;
-        match *event {
-            Event::Strike(node, model::Fault::Suspect) => suspects.extend([node]),
-            Event::StrikeAll(model::Fault::Suspect) => suspects.extend([0, 1, 2].map(NodeId)),
-            Event::Accept(node) | Event::Rebuild(node) | Event::Die(node) => {
-                suspects.retain(|it| *it != node)
-            }
-            _ => {}
-        }
         let place = format!("after event {number} of the replica model: {event}");
         if let Some(difference) = settle(&expected, cluster, probe)? {
             bail!("{difference}, {place}");
         }
-        for node in &suspects {
-            if let Some(request) = leak(*node, cluster, probe)? {
-                bail!("{node} answers {request} from its suspect store, {place}");
-            }
-        }
-        if let Event::Strike(node, model::Fault::Unreadable) = *event {
-            ensure!(
-                !denies_lost_write(node, cluster, probe)?,
-                "{node} says that its quarantine lacks a write, although it cannot read its store, {place}"
-            );
-        }
+        answers::check(*event, &expected, cluster, probe).map_err(|wrong| anyhow!("{wrong}, {place}"))?;
         // The model has no restarts, because a node's suspicion is on its disk.
-        if let Some(node) = suspects.last().filter(|_| number == path.len()) {
+        let mut faults = answers::living(&expected);
+        let suspect = faults.rfind(|(_, fault)| *fault == Some(model::Fault::Suspect));
+        if let Some((node, _)) = suspect.filter(|_| number == path.len()) {
             cluster.hosts[usize::from(node.0)].lose_power();
             if let Some(difference) = settle(&expected, cluster, probe)? {
                 bail!("{difference}, once the suspect {node} has restarted {place}");
@@ -96,106 +73,6 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
         leader = expected.leader;
     }
     Ok(())
-}
-
-/// Whether `node` says that a truncated write is not in its quarantine. No leader has written the entry that it is asked about.
-fn denies_lost_write(node: NodeId, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<bool> {
-    let request = ClientRequest::Partition {
-        partition: probe.partition,
-        body: RequestBody::Fate {
-            at: EntryId::new(Epoch::ZERO, Index(1)),
-        },
-        wait: Wait::NONE,
-    };
-    let denies = probe.begin(async move |_, nodes| {
-        let reply = timeout(PROMPT, nodes.call(node, request)).await;
-        let Ok(Ok(ClientReply::Partition(response))) = reply else {
-            return Ok(false);
-        };
-        Ok(matches!(
-            response.reply,
-            Reply::Fate {
-                fate: Fate::Truncated,
-                lost: None,
-                ..
-            }
-        ))
-    });
-    finish(cluster, denies)
-}
-
-/// A kind of request that depends on what keys hold, and that `node` does not refuse. The model has one read for all of them.
-fn leak(node: NodeId, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Option<&'static str>> {
-    let (partition, key, seen) = (probe.partition, || probe.key("hot", 0), EntryId::ZERO);
-    let scan = Scan {
-        prefix: Bytes::default(),
-        after: None,
-        keys_max: 1,
-        bytes_max: 1,
-    };
-    let write = |conditions, op| RequestBody::Transact {
-        transaction: Transaction {
-            conditions,
-            ops: vec![op],
-        },
-        level: AckLevel::Quorum,
-    };
-    let is_absent = Condition {
-        key: key(),
-        version: None,
-    };
-    let bodies = [
-        ("a session's read", RequestBody::Read { key: key(), seen }),
-        (
-            "a linearizable read",
-            RequestBody::LinearizableRead { key: key() },
-        ),
-        ("a scan", RequestBody::Scan { scan, seen }),
-        (
-            "a conditional write",
-            write(vec![is_absent], Op::Delete { key: key() }),
-        ),
-        (
-            "an increment",
-            write(Vec::new(), Op::Increment { key: key(), by: 1 }),
-        ),
-    ];
-    let wait = Wait::NONE;
-    let requests = bodies.map(|(name, body)| {
-        (
-            name,
-            ClientRequest::Partition {
-                partition,
-                body,
-                wait,
-            },
-        )
-    });
-    let (snapshot, after) = (None, None);
-    let backup = (
-        "a backup",
-        ClientRequest::SnapshotPage {
-            partition,
-            snapshot,
-            after,
-        },
-    );
-    let leaked = probe.begin(async move |_, nodes| {
-        for (name, request) in requests.into_iter().chain([backup]) {
-            let is_answered = match timeout(PROMPT, nodes.call(node, request)).await {
-                Ok(Ok(ClientReply::Partition(it))) => {
-                    it.node == node && !matches!(it.reply, Reply::Refused(_))
-                }
-                Ok(Ok(ClientReply::SnapshotPage { .. })) => true,
-                _ => false,
-            };
-            if is_answered {
-                return Ok(Some(name));
-            }
-        }
-        Ok(None)
-    });
-    finish(cluster, leaked)
 }
 
 fn cause(event: Event, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<()> {

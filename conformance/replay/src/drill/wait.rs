@@ -110,6 +110,12 @@ impl Wait {
                     "WAIT counts {counted} followers, but {command} answers {other}"
                 );
             }
+            // An empty list of lost writes has no line, so the last line is then that of `PING`.
+            let confirmed = ask(cluster, "PING; KATAKV CONFIRM".to_owned())?;
+            ensure!(
+                confirmed.starts_with(if self.followers == 0 { "-" } else { "+PONG" }),
+                "KATAKV CONFIRM answers {confirmed} for {self}"
+            );
         }
         let mut copies = 0;
         for follower in &replicas[1..] {

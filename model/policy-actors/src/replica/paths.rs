@@ -20,6 +20,10 @@ pub struct Settled {
     pub able: Vec<NodeId>,
     /// The one of them that leads in the model.
     pub leader: Option<NodeId>,
+    /// What is wrong with each replica.
+    pub faults: [Option<Fault>; 3],
+    /// The node that has died.
+    pub dead: Option<NodeId>,
 }
 
 /// Every sequence of faults and cures after which the world can do nothing more.
@@ -121,6 +125,8 @@ pub fn follow(path: &[Event]) -> Vec<Settled> {
             answers: REPLICAS.map(|node| server(&state, node).would_answer(&Sound)),
             leader: able.iter().copied().find(|node| server(&state, *node).is_free()),
             able,
+            faults: world(&state).faults,
+            dead: world(&state).dead,
         }
     };
     path.iter().map(settled).collect()
