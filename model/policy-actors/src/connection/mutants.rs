@@ -42,7 +42,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "floor-ignores-the-token",
         READS_ITS_WRITES,
-        "an uncommitted write raises the floor of its keys, and not that of its token",
+        "a read with a token ignores that token's uncommitted writes to other keys",
         fn floor(&self, positions: &Positions, _: &User, key: Option<&Bytes>) -> EntryId {
             Sound.floor(positions, &User::default(), key)
         }
@@ -50,7 +50,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "floor-ignores-reads-with-tokens",
         MONOTONIC,
-        "a read with a token does not raise the floor, so the next user may read an older state",
+        "a read with a token does not raise the floor, so a later read on the connection may return an older state",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             match observation {
                 Observation::Read(at) if user.identity != Identity::Connection => user.seen.record_read(at),
@@ -72,7 +72,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "entry-shared-in-doubt",
         WRITE_FINDS_LOSS,
-        "a session with writes in two epochs skips the check for a loss, so that its next write can be batched with others",
+        "the port never checks a token's earlier writes before it takes the next one, so it misses that one of them is lost",
         fn may_share_entry(&self, _: &User) -> bool {
             true
         }
@@ -114,7 +114,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "wait-ignores-the-doubt",
         WAIT_COVERS,
-        "WAIT covers only the last write without a token, and not the session's position in doubt",
+        "WAIT covers only the last write without a token, although a failover may have lost an earlier one",
         fn awaited(&self, positions: &Positions, _: &User) -> Vec<EntryId> {
             Sound.awaited(positions, &User::default())
         }

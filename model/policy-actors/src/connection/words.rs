@@ -10,8 +10,8 @@ use stateright::actor::{ActorModel, ActorModelAction};
 pub(crate) const PROMISES: &[Promise] = &[
     Promise {
         name: READS_ITS_WRITES,
-        says: "A read includes the earlier writes on its connection. A write that is not committed yet counts for its own key \
-               and its own user.",
+        says: "A read includes the earlier writes on its connection. A write that is not committed yet counts for any read of \
+               its key, and for any read by its user.",
         notice: "A client writes, reads on the same connection, and gets a state from before its write.",
     },
     Promise {
@@ -158,7 +158,7 @@ fn answer(Finished { call, answer, .. }: &Finished) -> String {
         (Answer::Done(at, None), Command::Watch) => format!("watched as of {at}"),
         (Answer::Done(at, None), _) => format!("no value, as of {at}"),
         (Answer::Done(at, Some(value)), _) => format!("{value}, as of {at}"),
-        (Answer::Followers(count), _) => format!("{count} followers"),
+        (Answer::Followers(count), _) => format!("a count of {count}"),
         _ => format!("{answer:?}"),
     }
 }

@@ -38,7 +38,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
     },
     Mutant {
         name: "accepted-store-never-serves",
-        description: "a store with a faulty table counts as suspect, whatever the operator has accepted",
+        description: "a replica goes on refusing reads, although the operator has accepted its suspect store",
         violates: ABLE_REPLICA_LEADS,
         rules: &Serves(|replica| {
             if replica.condition.files == Files::FaultyTable {

@@ -114,7 +114,7 @@ impl Told for ActorModel<Process, Rules> {
                 "the replicas hand the leadership back and forth without end".to_owned()
             }
             _ => format!(
-                "{seconds} s after the last fault or cure, {} could serve, but no such replica leads steadily",
+                "{seconds} s after the last fault or cure, {} could serve, but no such replica steadily leads and answers",
                 nodes(&|node| can_serve(state, node))
             ),
         }

@@ -54,7 +54,7 @@ impl Lacked {
         };
         let departure = Trace::new(mutant.scope, Some(mutant.name), steps[..number].to_vec());
         departure.replay(&trial.mutant.faulty).ok()?;
-        let mut mistake = trial.tell(number);
+        let mut mistake = trial.tell(number, false);
         mistake.consequence = format!("With the mistake, “{}” never happens.", witness.name);
         Some(Lacked {
             mutant,

@@ -91,7 +91,8 @@ impl Explainer {
                 )
             }));
         }
-        explained.mistakes = needed.iter().map(|place| trial.tell(*place)).collect();
+        let tell = |place: &usize| trial.tell(*place, needed.first() != Some(place));
+        explained.mistakes = needed.iter().map(tell).collect();
         if needed.is_empty() {
             let remark = "This needs no mistake of the mutant: the correct protocol can do the same.";
             explained.remarks.push(remark.to_owned());

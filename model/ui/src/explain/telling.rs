@@ -32,11 +32,11 @@ fn after<'a>(before: &'a State, transition: Option<&'a Transition>) -> After<'a>
 }
 
 impl Trial<'_> {
-    /// The mistake at `place`.
-    pub(super) fn tell(&self, place: usize) -> Mistake {
+    /// The mistake at `place`. It `is_repeated` if the violation also needs it in an earlier place.
+    pub(super) fn tell(&self, place: usize, is_repeated: bool) -> Mistake {
         let found = match place {
             0 => self.before_the_start(),
-            _ if place == self.afterwards() => self.in_an_answer().or_else(|| self.later()),
+            _ if place == self.afterwards() => self.in_an_answer().or_else(|| self.later(is_repeated)),
             _ => {
                 let told = self.in_step(&self.states[place - 1], &self.steps[place - 1]);
                 Some((format!("is in step {place}"), told))
@@ -260,7 +260,7 @@ impl Trial<'_> {
     }
 
     /// The first departure in a fair run from the end of the path.
-    fn later(&self) -> Option<(String, Told)> {
+    fn later(&self, is_repeated: bool) -> Option<(String, Told)> {
         let end = Point::faulty(self.states[self.steps.len()].clone(), None);
         let away = match self.harm {
             Harm::Misses(_, run) => run.away,
@@ -273,8 +273,9 @@ impl Trial<'_> {
             if let Some(action) = actions.find(|it| self.departs(&point.state, it)) {
                 let told = self.in_step(&point.state, action);
                 let action = short_text(&self.mutant.faulty, &point.state, action);
+                let again = if is_repeated { " again" } else { "" };
                 return Some((
-                    format!("comes after these steps. In one run from here it is at “{action}”"),
+                    format!("comes{again} after these steps. In one run from here it is at “{action}”"),
                     told,
                 ));
             }
