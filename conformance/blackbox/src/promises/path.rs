@@ -140,7 +140,7 @@ impl Path {
         self.replay_by(nodes, offers, time_limit, World::closest)
     }
 
-    /// The same for a node that may have [renamed](Renaming) what the steps name.
+    /// Replays the path on a node that may have [renamed](Renaming) its messages, timers or actions.
     pub fn replay_renamed(&self, nodes: &mut Nodes, offers: &Offers, time_limit: f64) -> Replayed {
         let mut renaming = Renaming::default();
         self.replay_by(nodes, offers, time_limit, |world, step| {
