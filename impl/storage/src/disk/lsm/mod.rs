@@ -57,6 +57,9 @@ const OPEN_FILES_MAX: usize = 128;
 /// How many new tables are merged into the first level at once. That level has as many tables.
 const NEW_TABLES: u8 = 8;
 
+/// How many new tables there may be, if the further ones are [small bursts of removals](is_burst_of_removals).
+const NEW_TABLES_WITH_BURSTS: u8 = 20;
+
 /// The size of the tables that a compaction writes.
 const TABLE_BYTES: u64 = 24 << 20;
 
@@ -134,12 +137,17 @@ impl LsmTree {
         })
     }
 
-    /// Whether the new tables may wait although there are enough of them. Those of a snapshot are small, and have no keys
-    /// in common, so they make reads no slower. To merge every few of them would rewrite the first level again and again.
-    fn gathers_disjoint_tables(&self) -> bool {
+    /// Whether the new tables may wait although there are enough of them, because merging every few small ones would rewrite the
+    /// first level again and again. Those of a snapshot have no keys in common, so they make reads no slower. And scans jump over
+    /// the bursts of removals.
+    fn gathers_small_tables(&self) -> bool {
         let version = self.tree.current_version();
-        let (new, enough) = (version.l0(), usize::from(NEW_TABLES));
-        new.table_count() >= enough && new.run_count() < enough && new.size() < FIRST_LEVEL_BYTES
+        let new = version.l0();
+        let counts = |run: &[Table]| !run.iter().all(is_burst_of_removals);
+        new.table_count() >= NEW_TABLES.into()
+            && new.iter().filter(|run| counts(run)).count() < NEW_TABLES.into()
+            && new.run_count() < NEW_TABLES_WITH_BURSTS.into()
+            && new.size() < FIRST_LEVEL_BYTES
     }
 
     /// After a failed write of the manifest nobody knows which one the disk has, and another attempt could overwrite that.
@@ -229,6 +237,11 @@ impl LsmTree {
     }
 }
 
+/// Whether `table` is small, and has many removed keys. The store flushes those early, so that scans can jump over them.
+fn is_burst_of_removals(table: &Table) -> bool {
+    table.tombstone_count() >= dead_ranges::REMOVED_MIN as u64 && table.metadata.file_size < TABLE_BYTES / 16
+}
+
 fn with_id(table: &Table) -> (u64, Table) {
     (table.id(), table.clone())
 }
@@ -277,7 +290,7 @@ impl Tree for LsmTree {
         if self.is_impaired() {
             return self.compact_above_damage().map(|()| !self.is_impaired());
         }
-        if self.gathers_disjoint_tables() {
+        if self.gathers_small_tables() {
             return Ok(false);
         }
         let before = self.tree.current_version().id();

@@ -190,6 +190,23 @@ fn small_tables_without_common_keys_are_merged_only_with_others_that_make_reads_
 }
 
 #[test]
+fn small_bursts_of_removals_seldom_make_a_compaction_rewrite_the_other_tables() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = LsmTree::open(dir.path()).unwrap();
+    for value in 1..NEW_TABLES {
+        write(&tree, [(0, Some(value)), (99, Some(value))]);
+    }
+    for tables in NEW_TABLES..=NEW_TABLES_WITH_BURSTS {
+        write(&tree, (0..=u8::MAX).map(|key| (key, None)));
+        assert_eq!(
+            tree.compact().unwrap(),
+            tables == NEW_TABLES_WITH_BURSTS,
+            "{tables}"
+        );
+    }
+}
+
+#[test]
 fn the_first_key_in_the_tables_may_be_a_removed_one() {
     let dir = tempfile::tempdir().unwrap();
     let tree = LsmTree::open(dir.path()).unwrap();
