@@ -4,6 +4,7 @@ use super::action::Action;
 use super::alarm::{Alarm, Guarantee, Kind};
 use super::nodes::Nodes;
 use super::offers::{Offers, REPLICAS_MIN, Setup, is_cluster_size};
+use super::payload::Payload;
 use super::recovery::{Fault, recover};
 use super::renaming::Renaming;
 use super::world::World;
@@ -73,7 +74,7 @@ pub struct Replayed {
     pub unchanged: usize,
     /// The steps that were not possible in any form, each with its number.
     pub skipped: Vec<String>,
-    /// The first of those whose message or timer seems to have been renamed: the node never uses that name, and has an unknown one in its place.
+    /// The first of those whose message or timer seems to have been renamed: the node never uses it, and has an unknown one in its place.
     pub renamed: Option<String>,
     pub alarm: Option<Alarm>,
 }
@@ -185,7 +186,7 @@ impl Path {
         }
         let renamed = replaced
             .into_iter()
-            .find(|(step, _)| !world.has_sent_kind_of(step));
+            .find(|(step, _)| !world.has_sent_form_of(step));
         Replayed {
             world,
             taken,
@@ -196,16 +197,20 @@ impl Path {
         }
     }
 
-    /// Whether the link of `step` has a kind of message that this path never names, or the node does not offer its timer.
+    /// Whether the link of `step` has a form of message that this path never names, or the node does not offer its timer.
     fn is_replaced(&self, step: &Action, world: &World) -> bool {
         match step {
             Action::Deliver { from, to, .. } => {
-                let is_known = |kind| {
+                let is_same_form =
+                    |one: &Payload, other: &Payload| one.has_form_of(other) && other.has_form_of(one);
+                let is_known = |sent: &Payload| {
                     let mut steps = self.steps.iter();
-                    steps.any(|it| matches!(it, Action::Deliver { message, .. } if message.kind == kind))
+                    steps.any(
+                        |it| matches!(it, Action::Deliver { message, .. } if is_same_form(sent, message)),
+                    )
                 };
                 let mut on_link = world.network.iter().filter(|it| (it.from, it.to) == (*from, *to));
-                on_link.any(|it| !is_known(it.message.kind))
+                on_link.any(|it| !is_known(&it.message))
             }
             Action::Timeout { timer, .. } => !world.setup.offers.timers.contains_key(timer),
             _ => false,

@@ -5,7 +5,7 @@ use crate::printed::{cut, parts};
 use katakv_model_actors::world::digest::digest;
 use katakv_model_ui::diagram::Caption;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
 /// The keys under which a message may name its kind.
@@ -54,6 +54,15 @@ impl Payload {
             label: cut(&label, LABEL_CHARACTERS_MAX),
             text,
         }
+    }
+
+    /// Whether this message is of the kind of a `saved` one, and has all its fields. A fix may add fields.
+    pub fn has_form_of(&self, saved: &Payload) -> bool {
+        let has_fields = |own: Value, saved: Value| {
+            let mut fields = saved.as_object().into_iter().flat_map(Map::keys);
+            fields.all(|field| own.get(field).is_some())
+        };
+        self.kind == saved.kind && has_fields(self.value(), saved.value())
     }
 
     /// How unlike `other` it is, if both are of one kind: first by what is no number, then by the numbers.

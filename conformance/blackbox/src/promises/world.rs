@@ -176,10 +176,10 @@ impl World {
         self.nodes().try_for_each(|node| self.restart(nodes, node))
     }
 
-    /// Whether `step` delivers a kind of message that any replica has sent.
-    pub fn has_sent_kind_of(&self, step: &Action) -> bool {
+    /// Whether `step` delivers a form of message that any replica has sent.
+    pub fn has_sent_form_of(&self, step: &Action) -> bool {
         let mut sent = self.history.iter().flat_map(|it| &it.answer.messages);
-        matches!(step, Action::Deliver { message, .. } if sent.any(|(_, it)| it.kind == message.kind))
+        matches!(step, Action::Deliver { message, .. } if sent.any(|(_, it)| it.has_form_of(message)))
     }
 
     pub fn nodes(&self) -> Range<u8> {
