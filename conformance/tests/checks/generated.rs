@@ -1,6 +1,7 @@
 //! The commands for generated tests and for whole servers. The tests themselves are the program `traces`.
 
 use super::cli::run;
+use crate::programs::install;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
@@ -122,17 +123,7 @@ fn another_program_takes_the_tests_of_lockstep_and_each_failure_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let (script, mark) = (dir.path().join("once.sh"), dir.path().join("started"));
     let text = format!("#!/bin/sh\nmkdir {mark:?} 2> /dev/null && exec {katakv:?} \"$@\"\n");
-    fs::write(dir.path().join("text"), text).unwrap();
-    // A child of another test's thread could hold a file open that this process has written, and so keep it from running.
-    let mut install = Command::new("install");
-    assert!(
-        install
-            .arg(dir.path().join("text"))
-            .arg(&script)
-            .status()
-            .unwrap()
-            .success()
-    );
+    install(&script, &text);
     let said = |flags: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_katakv-conformance"));
         command.args(["replay", "--generated", "failover::branch::", "--binary"]);
