@@ -118,12 +118,18 @@ pub(super) fn check_pattern(pattern: &Bytes) -> Result<(), Failure> {
 
 /// The keys that match. Others work in between: this process may be a node.
 async fn matching(pattern: &[u8], keys: Vec<Bytes>) -> Vec<Bytes> {
-    let mut found = Vec::new();
+    /// About a tenth of a millisecond, if each byte of the pattern is compared with each byte of each key.
+    const COMPARISONS_PER_TURN: usize = 64 << 10;
+    let (mut found, mut comparisons) = (Vec::new(), 0);
     for key in keys {
+        comparisons += pattern.len() * key.len();
         if matches(pattern, &key) {
             found.push(key);
         }
-        tokio::task::yield_now().await;
+        if comparisons >= COMPARISONS_PER_TURN {
+            comparisons = 0;
+            tokio::task::yield_now().await;
+        }
     }
     found
 }

@@ -103,7 +103,8 @@ impl Connection {
     {
         let mut running = JoinSet::new();
         for (place, work) in work.into_iter().enumerate() {
-            let executing = execute(self.fork(), work);
+            // The future is large, and spawning would copy it several times.
+            let executing = Box::pin(execute(self.fork(), work));
             running.spawn(async move { (place, executing.await) });
         }
         let mut results = Vec::new();
