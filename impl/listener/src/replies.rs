@@ -46,8 +46,8 @@ struct State {
     /// Whether the client has asked for signs of progress, and whether one is to be sent.
     wants_signs: bool,
     is_sign_due: bool,
-    /// The bootstrap that the client was last told.
-    bootstrap: Option<BootstrapId>,
+    /// The bootstrap that the client was last told, once it has been told.
+    bootstrap: Option<Option<BootstrapId>>,
     has_reader_ended: bool,
     has_writer_ended: bool,
 }
@@ -187,11 +187,11 @@ impl State {
             id,
             reply: ClientReply::Partition(response),
         } = &self.replies.front()?.frame
-            && response.bootstrap != self.bootstrap
+            && self.bootstrap != Some(response.bootstrap)
             && progress::asks_for_bootstrap(*id)
         {
-            self.bootstrap = response.bootstrap;
-            let (id, reply) = (progress::SIGN, ClientReply::Bootstrap(self.bootstrap));
+            self.bootstrap = Some(response.bootstrap);
+            let (id, reply) = (progress::SIGN, ClientReply::Bootstrap(response.bootstrap));
             let (frame, memory) = (ServerFrame { id, reply }, None);
             return Some(QueuedReply { frame, memory });
         }

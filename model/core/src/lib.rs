@@ -117,6 +117,7 @@ pub use crate::life::startup::{Arrival, Joined, StartFact, Startup};
 pub use crate::moves::stages::MembershipChange;
 pub use crate::node::Node;
 pub use crate::reads::fate::{Fate, fate};
+pub use crate::reads::keys::Found;
 pub use crate::reads::level_status::level_status;
 pub use crate::reads::linearizable::{Reads, WaitingRead};
 pub use crate::reads::scan::{Scan, ScanPage};

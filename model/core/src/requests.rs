@@ -28,6 +28,10 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                     let found = |store: &S, at| Reply::value(store, &key, at);
                     self.reply(id, self.session_read(seen, found));
                 }
+                RequestBody::ReadKeys { keys, seen } => {
+                    let found = |store: &S, at| Reply::values(store, &keys, at);
+                    self.reply(id, self.session_read(seen, found));
+                }
                 RequestBody::Scan { scan, seen } => {
                     let found = |store: &S, at| Reply::Page {
                         page: store.scan(&scan),

@@ -121,6 +121,7 @@ scripts! {
     quorum_heard_by_confirmations
     quorum_heard_from_slow_disks
     quorum_lost
+    read_keys
     reads_busy
     reads_confirmed
     reads_deposed

@@ -153,6 +153,13 @@ fn leak(node: NodeId, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Resul
             "a linearizable read",
             RequestBody::LinearizableRead { key: key() },
         ),
+        (
+            "a read of several keys",
+            RequestBody::ReadKeys {
+                keys: vec![key()],
+                seen,
+            },
+        ),
         ("a scan", RequestBody::Scan { scan, seen }),
         (
             "a conditional write",

@@ -112,7 +112,10 @@ impl PropertyChecks {
                     format!("{range} is reported as lost, and is committed")
                 })
             }
-            (Asked::Session(seen), Reply::Value { at, .. } | Reply::Page { at, .. }) => {
+            (
+                Asked::Session(seen),
+                Reply::Value { at, .. } | Reply::Values { at, .. } | Reply::Page { at, .. },
+            ) => {
                 let has_seen = history.has(seen) && at.index >= seen.index;
                 checks.require(Property::ReadYourWrites, has_seen, || {
                     format!("a session that has seen {seen} reads as of {at}")

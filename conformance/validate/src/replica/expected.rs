@@ -71,7 +71,11 @@ impl ExpectedEffects {
         let is_read = |effect: &Effect| {
             matches!(effect, Effect::Reply {
                 request,
-                reply: Reply::Value { .. } | Reply::StaleValue { .. } | Reply::Page { .. } | Reply::Fate { .. },
+                reply: Reply::Value { .. }
+                    | Reply::Values { .. }
+                    | Reply::StaleValue { .. }
+                    | Reply::Page { .. }
+                    | Reply::Fate { .. },
             } if *request == id)
         };
         if sum == Some(Checksum::of(&damaged, &mut self.scratch))

@@ -29,9 +29,10 @@ impl Batches {
             RequestBody::LinearizableRead { .. } => &mut queues.linearizable_reads,
             RequestBody::Scan { .. } => &mut queues.scans,
             // The fate of a lost write comes with the value that it had.
-            RequestBody::Read { .. } | RequestBody::StaleRead { .. } | RequestBody::Fate { .. } => {
-                &mut queues.other_reads
-            }
+            RequestBody::Read { .. }
+            | RequestBody::ReadKeys { .. }
+            | RequestBody::StaleRead { .. }
+            | RequestBody::Fate { .. } => &mut queues.other_reads,
             _ => &mut queues.others,
         };
         queue.push_back(request);

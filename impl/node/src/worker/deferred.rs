@@ -34,11 +34,8 @@ impl DeferredRequest {
         deadline: Instant,
     ) -> Option<DeferredRequest> {
         let waits_for = match body {
-            RequestBody::Read { seen, .. } | RequestBody::Scan { seen, .. } => {
-                (WaitsFor::Applied, seen.index)
-            }
             RequestBody::AwaitLevel { at, level } => (WaitsFor::Level(*level), at.index),
-            _ => return None,
+            _ => (WaitsFor::Applied, body.seen()?.index),
         };
         Some(DeferredRequest {
             partition,

@@ -246,7 +246,10 @@ impl Worker {
             false => DeferredRequest::new(partition, &body, since + wait),
         };
         let kind = match &body {
-            RequestBody::Read { .. } | RequestBody::StaleRead { .. } | RequestBody::Scan { .. } => Kind::Read,
+            RequestBody::Read { .. }
+            | RequestBody::ReadKeys { .. }
+            | RequestBody::StaleRead { .. }
+            | RequestBody::Scan { .. } => Kind::Read,
             RequestBody::LinearizableRead { .. } => Kind::LinearizableRead,
             _ if body.write_level().is_some() => Kind::Write,
             _ => Kind::Other,

@@ -4,6 +4,7 @@ mod commands;
 mod connections;
 mod conversation;
 mod guarantees;
+mod moments;
 mod port;
 
 use crate::route::router::route_for_redis;

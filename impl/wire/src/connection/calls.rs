@@ -84,8 +84,8 @@ struct State {
     is_version_checked: bool,
     /// When the last sign of progress has come.
     sign_at: Option<Instant>,
-    /// The bootstrap that the other end has named last.
-    bootstrap: Option<BootstrapId>,
+    /// The bootstrap that the other end has named last, if it has sent such a frame.
+    bootstrap: Option<Option<BootstrapId>>,
 }
 
 impl State {
@@ -118,6 +118,11 @@ impl PendingCalls {
     /// Whether the other end has sent a sign of progress.
     pub(crate) fn has_had_sign(&self) -> bool {
         self.state.lock().sign_at.is_some()
+    }
+
+    /// Whether the other end has shown that it is newer than 0.9.0, which names no bootstrap.
+    pub(crate) fn is_after_0_9_0(&self) -> bool {
+        self.state.lock().bootstrap.is_some()
     }
 
     /// When the calls have last made progress: the other end has said so, or replies are arriving over a slow link.
@@ -183,8 +188,8 @@ impl PendingCalls {
             state.sign_at = Some(Instant::now());
         }
         match &mut frame.reply {
-            ClientReply::Partition(response) => response.bootstrap = state.bootstrap,
-            ClientReply::Bootstrap(bootstrap) => state.bootstrap = *bootstrap,
+            ClientReply::Partition(response) => response.bootstrap = state.bootstrap.flatten(),
+            ClientReply::Bootstrap(bootstrap) => state.bootstrap = Some(*bootstrap),
             _ => {}
         }
         let sender = state.finish(frame.id);

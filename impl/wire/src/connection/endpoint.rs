@@ -11,9 +11,10 @@ use crate::security::{Credentials, Holder};
 use crate::stream::{ReadHalf, Socket, WriteHalf, in_process};
 use crate::timeout::Timeout;
 use crate::wire::{
-    AccessToken, ClientReply, ClientRequest, ClusterId, UpgradeFrame, UpgradeReply, UpgradeRequest, Wait,
-    progress,
+    AccessToken, ClientReply, ClientRequest, ClusterId, Error, UpgradeFrame, UpgradeReply, UpgradeRequest,
+    Wait, progress,
 };
+use katakv_core::RequestBody;
 use katakv_platform::tcp::BoxFuture;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -113,6 +114,16 @@ impl Endpoint {
         within: Timeout,
     ) -> Result<ClientReply, CallError> {
         let (connection, call) = self.begin_call(&mut request, within).await?;
+        // A node of 0.9.0 would close the connection, and so fail the other calls.
+        if let ClientRequest::Partition {
+            body: RequestBody::ReadKeys { .. },
+            ..
+        } = request
+            && !connection.calls.is_after_0_9_0()
+        {
+            let why = "the node may not know reads of several keys. Read them one by one";
+            return Ok(ClientReply::Failed(Error::Invalid(why.to_owned())));
+        }
         let result = super::send(call, (cluster, token), request, within).await;
         if !self.sends_signs() && connection.calls.has_had_sign() {
             self.has_had_sign.store(true, Ordering::Relaxed);

@@ -120,6 +120,7 @@ impl ClientRequest {
             ClientRequest::Status | ClientRequest::Watch { .. } => None,
             ClientRequest::Partition { body, .. } => Some(match body {
                 RequestBody::Read { .. }
+                | RequestBody::ReadKeys { .. }
                 | RequestBody::LinearizableRead { .. }
                 | RequestBody::StaleRead { .. }
                 | RequestBody::Scan { .. }

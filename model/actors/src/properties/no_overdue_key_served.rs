@@ -39,7 +39,7 @@ pub fn requests_on_overdue_keys(node: &MemNode, now_ms: u64) -> impl Iterator<It
     overdue.into_iter().flat_map(|key| requests_on(node, &key))
 }
 
-fn requests_on(node: &MemNode, key: &Bytes) -> [RequestBody; 8] {
+fn requests_on(node: &MemNode, key: &Bytes) -> [RequestBody; 9] {
     let version = node.store().version(key);
     let key = || key.clone();
     let seen = EntryId::ZERO;
@@ -61,6 +61,10 @@ fn requests_on(node: &MemNode, key: &Bytes) -> [RequestBody; 8] {
     [
         RequestBody::LinearizableRead { key: key() },
         RequestBody::Read { key: key(), seen },
+        RequestBody::ReadKeys {
+            keys: vec![key()],
+            seen,
+        },
         RequestBody::StaleRead { key: key() },
         RequestBody::Scan { scan, seen },
         RequestBody::Transact { transaction, level },

@@ -65,11 +65,13 @@ impl Read {
     }
 
     /// Handles a final reply: advances the token, and returns what the caller does next. `reply` answers
-    /// [`Read::request`], or a scan request that carried [`Token::position`].
+    /// [`Read::request`], or a scan or a read of several keys that carried [`Token::position`].
     pub fn receive(&mut self, token: &mut Token, reply: &Reply) -> Next {
         match reply {
             Reply::Value { at, .. } if self.asks_leader => self.leader_answered(token, *at),
-            Reply::Value { at, .. } | Reply::Page { at, .. } => self.replica_answered(token, *at),
+            Reply::Value { at, .. } | Reply::Values { at, .. } | Reply::Page { at, .. } => {
+                self.replica_answered(token, *at)
+            }
             Reply::Lost(range) => Next::Lost(*range),
             _ => Next::Invalid,
         }

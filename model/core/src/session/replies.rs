@@ -30,7 +30,13 @@ pub fn answers(body: &RequestBody, reply: &Reply) -> bool {
         (RequestBody::Scan { scan, seen }, Reply::Page { page, at }) => {
             may_include(*at, *seen) && page.items.len() <= scan.keys_max as usize
         }
-        (RequestBody::Read { .. } | RequestBody::Scan { .. }, Reply::Lost(_))
+        (RequestBody::ReadKeys { keys, seen }, Reply::Values { found, at }) => {
+            may_include(*at, *seen) && (found.len() == keys.len() || found.is_empty())
+        }
+        (
+            RequestBody::Read { .. } | RequestBody::ReadKeys { .. } | RequestBody::Scan { .. },
+            Reply::Lost(_),
+        )
         | (RequestBody::LinearizableRead { .. }, Reply::Value { .. })
         | (RequestBody::StaleRead { .. }, Reply::StaleValue { .. }) => true,
         (RequestBody::Fate { at }, Reply::Fate { at: of, .. })

@@ -45,6 +45,16 @@ pub const SCAN_KEYS_MAX: u32 = 1024;
 /// How many bytes of keys and values a page of a scan may have, but at least one key.
 pub const SCAN_BYTES_MAX: u32 = 256 << 10;
 
+/// How many keys one read may name.
+pub const READ_KEYS_MAX: usize = 8 << 10;
+
+/// How many bytes those keys may have together, and how many their values.
+pub const READ_BYTES_MAX: usize = 1 << 20;
+
+const _: () = assert!(
+    READ_KEYS_MAX * PART_OVERHEAD_BYTES + READ_BYTES_MAX + REQUEST_OVERHEAD_BYTES <= REQUEST_BYTES_MAX
+);
+
 /// Why a request is refused for good. Nothing was done. Do not send it again as it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InvalidRequest {
@@ -82,6 +92,13 @@ pub enum InvalidRequest {
     },
     /// A scan continues after a key that does not have its prefix: the cursor is of another scan.
     OutsidePrefix,
+    /// A read names too many keys, or they are too long together.
+    Keys {
+        /// The number of keys.
+        keys: usize,
+        /// Their length together.
+        bytes: usize,
+    },
 }
 
 impl RequestBody {
@@ -96,6 +113,13 @@ impl RequestBody {
                 return Err(InvalidRequest::Parts { ops, conditions });
             }
             check_bytes(transaction)?;
+        }
+        if let RequestBody::ReadKeys { keys, .. } = self {
+            let bytes = keys.iter().map(|key| key.len()).sum();
+            if keys.len() > READ_KEYS_MAX || bytes > READ_BYTES_MAX {
+                let keys = keys.len();
+                return Err(InvalidRequest::Keys { keys, bytes });
+            }
         }
         for key in self.keys() {
             check_key(key)?;
@@ -208,6 +232,10 @@ impl fmt::Display for InvalidRequest {
                 f,
                 "a page of {keys} keys and {bytes} bytes: 1 to {SCAN_KEYS_MAX} keys and at most {SCAN_BYTES_MAX} bytes are \
                  allowed"
+            ),
+            InvalidRequest::Keys { keys, bytes } => write!(
+                f,
+                "a read of {keys} keys with {bytes} bytes: at most {READ_KEYS_MAX} keys and {READ_BYTES_MAX} bytes are allowed"
             ),
             InvalidRequest::OutsidePrefix => f.write_str(
                 "the scan continues after a key that does not have its prefix: the cursor is of another scan",
@@ -363,6 +391,22 @@ mod tests {
             });
             assert_eq!(check(conditions.collect(), vec![largest.clone()]).is_ok(), fits);
         }
+    }
+
+    #[test]
+    fn a_read_is_bounded_in_its_keys_and_their_bytes() {
+        let is_valid = |count, bytes| {
+            let key = Bytes::from(vec![0; bytes]);
+            let partition = Partition::of_key(&key);
+            let read = RequestBody::ReadKeys {
+                keys: vec![key; count],
+                seen: EntryId::ZERO,
+            };
+            read.check(partition).is_ok()
+        };
+        let longest = READ_BYTES_MAX / KEY_BYTES_MAX;
+        assert!(is_valid(READ_KEYS_MAX, 1) && !is_valid(READ_KEYS_MAX + 1, 1));
+        assert!(is_valid(longest, KEY_BYTES_MAX) && !is_valid(longest + 1, KEY_BYTES_MAX));
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! What a replica answers.
 
-use crate::{Bytes, EntryId, Epoch, Fate, Index, NodeId, Outcome, Payload, REPLICAS, ScanPage, Store};
+use crate::limits::transaction_bytes;
+use crate::reads::keys::one_per_key;
+use crate::{Bytes, EntryId, Epoch, Fate, Found, Index, NodeId, Outcome, Payload, REPLICAS, ScanPage, Store};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -79,6 +81,15 @@ pub enum Reply {
     },
     /// Nothing was done. The request may be sent again, here or elsewhere.
     Refused(Refusal),
+    /// The answer to a read of several keys.
+    Values {
+        /// What each key has, in the request's order. Empty if the values take more than
+        /// [`READ_BYTES_MAX`](crate::limits::READ_BYTES_MAX): the client then reads the keys one by one.
+        #[serde(deserialize_with = "one_per_key")]
+        found: Vec<Option<Found>>,
+        /// The last entry of the state that was read. The session advances to it.
+        at: EntryId,
+    },
 }
 
 /// Why a request was not executed. The last four reasons come from the server around the protocol, and the
@@ -164,6 +175,9 @@ impl Reply {
             }
             Reply::Fate { lost, .. } => lost.as_ref().map_or(0, Payload::bytes),
             Reply::Page { page, .. } => page.bytes(),
+            Reply::Values { found, .. } => {
+                transaction_bytes(found.len(), found.iter().flatten().map(|it| &it.value))
+            }
             _ => 0,
         }
     }
@@ -242,6 +256,12 @@ impl fmt::Display for Reply {
             Reply::NotYet { at, copies } => write!(f, "{at} not yet, durable on {copies}"),
             Reply::Page { page, at } => write!(f, "{page}, as of {at}"),
             Reply::Refused(refusal) => write!(f, "refused: {refusal}"),
+            Reply::Values { found, at } => {
+                for found in found {
+                    write!(f, "{}, ", text(&found.as_ref().map(|it| it.value.clone())))?;
+                }
+                write!(f, "as of {at}")
+            }
         }
     }
 }

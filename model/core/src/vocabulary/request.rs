@@ -1,6 +1,7 @@
 //! What a client asks of a partition. The same type goes from the client through the router to the replica,
 //! and back comes a [`Reply`](crate::Reply).
 
+use crate::reads::keys::one_per_key;
 use crate::vocabulary::limits;
 use crate::{Absence, Bytes, EntryId, IdempotentWrite, Op, RequestId, Scan, Transaction};
 use serde::{Deserialize, Serialize};
@@ -111,6 +112,14 @@ pub enum RequestBody {
         /// The newest entry of this partition that the session has seen.
         seen: EntryId,
     },
+    /// As `Read`, for several keys of one state. A node of 0.9.0 cannot decode it.
+    ReadKeys {
+        /// The keys.
+        #[serde(deserialize_with = "one_per_key")]
+        keys: Vec<Bytes>,
+        /// The newest entry of this partition that the session has seen.
+        seen: EntryId,
+    },
 }
 
 impl RequestBody {
@@ -130,6 +139,7 @@ impl RequestBody {
             RequestBody::Idempotent { write, .. } => &mut write.transaction.ops,
             RequestBody::Register
             | RequestBody::Read { .. }
+            | RequestBody::ReadKeys { .. }
             | RequestBody::Scan { .. }
             | RequestBody::LinearizableRead { .. }
             | RequestBody::StaleRead { .. }
@@ -157,28 +167,30 @@ impl RequestBody {
 
     /// Every key that it names.
     pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
-        let key = match self {
-            RequestBody::Write { op, .. } => Some(op.key()),
+        let keys = match self {
+            RequestBody::Write { op, .. } => slice::from_ref(op.key()),
             RequestBody::Read { key, .. }
             | RequestBody::LinearizableRead { key }
-            | RequestBody::StaleRead { key } => Some(key),
+            | RequestBody::StaleRead { key } => slice::from_ref(key),
+            RequestBody::ReadKeys { keys, .. } => keys,
             RequestBody::Transact { .. }
             | RequestBody::Idempotent { .. }
             | RequestBody::Register
             | RequestBody::Scan { .. }
             | RequestBody::Fate { .. }
-            | RequestBody::AwaitLevel { .. } => None,
+            | RequestBody::AwaitLevel { .. } => &[],
         };
-        key.into_iter()
+        keys.iter()
             .chain(self.transaction().into_iter().flat_map(Transaction::keys))
     }
 
     /// A bound on its encoded size, and on that of the entry that it becomes. No valid request has more than
     /// [`REQUEST_BYTES_MAX`](crate::limits::REQUEST_BYTES_MAX).
     pub fn bytes(&self) -> usize {
-        let content = match self.transaction() {
-            Some(transaction) => transaction.bytes(),
-            None => {
+        let content = match (self, self.transaction()) {
+            (RequestBody::ReadKeys { keys, .. }, _) => limits::transaction_bytes(keys.len(), keys),
+            (_, Some(transaction)) => transaction.bytes(),
+            (_, None) => {
                 self.keys().map(|key| key.len()).sum::<usize>()
                     + self.ops().iter().map(Op::value_bytes).sum::<usize>()
             }
@@ -194,6 +206,7 @@ impl RequestBody {
             | RequestBody::Idempotent { level, .. } => Some(*level),
             RequestBody::Register => Some(AckLevel::Quorum),
             RequestBody::Read { .. }
+            | RequestBody::ReadKeys { .. }
             | RequestBody::Scan { .. }
             | RequestBody::LinearizableRead { .. }
             | RequestBody::StaleRead { .. }
@@ -205,7 +218,9 @@ impl RequestBody {
     /// The newest entry that the session has seen, if it is a session's read.
     pub fn seen(&self) -> Option<EntryId> {
         match self {
-            RequestBody::Read { seen, .. } | RequestBody::Scan { seen, .. } => Some(*seen),
+            RequestBody::Read { seen, .. }
+            | RequestBody::ReadKeys { seen, .. }
+            | RequestBody::Scan { seen, .. } => Some(*seen),
             RequestBody::Write { .. }
             | RequestBody::Transact { .. }
             | RequestBody::Idempotent { .. }
@@ -227,6 +242,7 @@ impl RequestBody {
             | RequestBody::LinearizableRead { .. }
             | RequestBody::AwaitLevel { .. } => true,
             RequestBody::Read { .. }
+            | RequestBody::ReadKeys { .. }
             | RequestBody::Scan { .. }
             | RequestBody::StaleRead { .. }
             | RequestBody::Fate { .. } => false,
@@ -241,6 +257,7 @@ impl RequestBody {
             RequestBody::Idempotent { .. }
             | RequestBody::Register
             | RequestBody::Read { .. }
+            | RequestBody::ReadKeys { .. }
             | RequestBody::Scan { .. }
             | RequestBody::LinearizableRead { .. }
             | RequestBody::StaleRead { .. }
@@ -276,6 +293,11 @@ impl fmt::Display for RequestBody {
             RequestBody::StaleRead { key } => write!(f, "get {key}, stale"),
             RequestBody::AwaitLevel { at, level } => write!(f, "await level {level} of {at}"),
             RequestBody::Scan { scan, seen } => write!(f, "{scan}{}", SeenText(*seen)),
+            RequestBody::ReadKeys { keys, seen } => {
+                f.write_str("get")?;
+                keys.iter().try_for_each(|key| write!(f, " {key}"))?;
+                SeenText(*seen).fmt(f)
+            }
         }
     }
 }

@@ -148,6 +148,10 @@ impl FromStr for Asked {
             },
             ["stale", key] => RequestBody::StaleRead { key: key.into() },
             ["read", key] => RequestBody::LinearizableRead { key: key.into() },
+            ["mget", ref keys @ .., seen] => RequestBody::ReadKeys {
+                keys: keys.iter().map(|key| (*key).into()).collect(),
+                seen: after(seen, "seen=")?.parse::<Id>()?.0,
+            },
             ["get", key] => read(key, EntryId::ZERO),
             ["get", key, "absent", "since", since] => read(key, absence(since)?),
             ["get", key, seen] => read(key, after(seen, "seen=")?.parse::<Id>()?.0),

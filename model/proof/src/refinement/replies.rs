@@ -58,8 +58,12 @@ impl<'a> Step<'a> {
                     )?;
                 }
                 (
-                    Reply::Value { at, .. } | Reply::Page { at, .. },
-                    Some(RequestBody::Read { seen, .. } | RequestBody::Scan { seen, .. }),
+                    Reply::Value { at, .. } | Reply::Values { at, .. } | Reply::Page { at, .. },
+                    Some(
+                        RequestBody::Read { seen, .. }
+                        | RequestBody::ReadKeys { seen, .. }
+                        | RequestBody::Scan { seen, .. },
+                    ),
                 ) => {
                     self.node.take("read", &[(*seen).into(), (*at).into()])?;
                 }

@@ -1,6 +1,7 @@
 //! The operations of a client. Each makes one request, and says what the reply means to the caller's session.
 //!
-//! - `read.rs`: reads of one key, and questions about a write; `scan.rs` and `cursor.rs`: pages of many keys;
+//! - `read.rs`: reads of one key, and questions about a write; `read_keys.rs`: of several keys;
+//! - `scan.rs` and `cursor.rs`: pages of many keys;
 //! - `confirm.rs`: finds out which writes of a session are lost; `merge.rs` combines two sessions;
 //! - `absence.rs`: whether a key has stayed absent; `log_end.rs`: how far a leader's log reaches;
 //! - `keys.rs`: puts keys into one partition, for transactions;
@@ -13,6 +14,7 @@ pub(crate) mod keys;
 mod log_end;
 mod merge;
 pub(crate) mod read;
+mod read_keys;
 pub(crate) mod scan;
 pub(crate) mod write;
 pub(crate) mod write_ids;

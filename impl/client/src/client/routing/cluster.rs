@@ -60,7 +60,7 @@ pub struct Cluster {
     pub(super) distances: Arc<Distances>,
     /// How long session reads take at each node, and whose turn it is.
     pub(super) spread: Arc<parking_lot::Mutex<Spread>>,
-    /// How long the pages of scans take at each node. Pages take too long to be compared with reads of one key.
+    /// The same for the pages of scans and for reads of several keys, which take too long to be compared with reads of one key.
     pub(super) scan_spread: Arc<parking_lot::Mutex<Spread>>,
 }
 

@@ -62,7 +62,7 @@ impl Cluster {
                     break;
                 };
                 let wait = Duration::from_millis(wait_ms.into()).min(left);
-                let is_read = matches!(body, RequestBody::Read { .. } | RequestBody::Scan { .. });
+                let is_read = body.seen().is_some();
                 let has_next = order
                     .get(place + 1)
                     .is_some_and(|(next, _)| *next < Standing::Silent);
@@ -149,7 +149,7 @@ impl Cluster {
 
     fn spread_of(&self, body: &RequestBody) -> &Mutex<Spread> {
         match body {
-            RequestBody::Scan { .. } => &self.scan_spread,
+            RequestBody::Scan { .. } | RequestBody::ReadKeys { .. } => &self.scan_spread,
             _ => &self.spread,
         }
     }

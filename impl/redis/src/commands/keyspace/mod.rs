@@ -1,7 +1,7 @@
 //! Executes commands on keys: reads what they need, and makes their changes as one transaction. If another
 //! client has changed one of the keys in between, they run again.
 //!
-//! - `view.rs`: what a command sees; `reads.rs` gets that as `known.rs`, and `moment.rs` as of one moment
+//! - `view.rs`: what a command sees; `fetch.rs` and `reads.rs` get that as `known.rs`, and `moment.rs` as of one moment
 //! - `jobs.rs`: what several commands do together; `attempt.rs` makes one entry of it, for as long as `deadline.rs` allows
 //! - `lanes.rs`: connections share entries; `turns.rs`: servers share a hot slot
 //! - `batches.rs`: pipelines; `split.rs`: commands whose keys are in several partitions; `snapshot.rs`: `MGET`
@@ -9,6 +9,7 @@
 mod attempt;
 mod batches;
 pub(crate) mod deadline;
+mod fetch;
 mod jobs;
 mod known;
 mod lanes;

@@ -2,7 +2,8 @@
 //!
 //! A value was there from its version until it was read, so reading it again extends that time. An absent key has no
 //! version, so a replica is asked whether the absence has lasted. Only the keys that keep changing have to be read from
-//! one state. A node answers reads that arrive together from one state.
+//! one state, which a shared request does. Values that are too large for that are requested at the same time, and a node answers
+//! reads that arrive together from one state.
 
 use super::{Connection, Detail, Known, READS_MAX};
 use crate::commands::user::User;
@@ -75,7 +76,8 @@ impl<'a> Moment<'a> {
         Vec::from_iter(keys.iter().filter(|key| known[*key].at < moment).cloned())
     }
 
-    async fn read_again(
+    /// Reads all these keys at the same time.
+    pub(super) async fn read_again(
         &mut self,
         connection: &Connection,
         keys: Vec<Bytes>,

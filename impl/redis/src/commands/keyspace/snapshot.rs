@@ -11,6 +11,7 @@ use crate::commands::user::User;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use futures_util::future::join_all;
+use katakv_core::limits::{READ_BYTES_MAX, READ_KEYS_MAX};
 use katakv_core::{Bytes, Partition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,14 +19,24 @@ use tokio::time::Instant;
 
 /// After so many rounds, a search across partitions goes on only for a fifth of the request timeout.
 const ROUNDS_MIN: usize = 8;
-/// After so many rounds, the keys of one partition are read as a transaction.
-const ROUNDS_BEFORE_TRANSACTION: usize = 4;
+/// After so many rounds, one request reads all keys of a partition, which finds one state however fast they change. The replica
+/// has them in its cache by then, so that request does not hold up others for long.
+const ROUNDS_BEFORE_ALL_KEYS: usize = 2;
+/// After so many further rounds, the keys of one partition are read as a transaction.
+const ROUNDS_BEFORE_TRANSACTION: usize = 2;
 
 /// The keys of one partition.
 struct Part {
     partition: Partition,
     keys: Vec<Bytes>,
     known: BTreeMap<Bytes, Known>,
+}
+
+impl Part {
+    fn fits_one_request(&self) -> bool {
+        let lengths = self.known.values().filter_map(Known::outline).map(|it| it.length);
+        self.keys.len() <= READ_KEYS_MAX && lengths.sum::<usize>() <= READ_BYTES_MAX
+    }
 }
 
 impl Connection {
@@ -77,6 +88,12 @@ impl Connection {
         self.load(user, keys.collect(), self.reads, &mut part.known)
             .await?;
         let mut moment = Moment::new(user, self.reads, began + self.client.timeout());
+        let is_found = moment.find(self, &part.keys, &mut part.known, ROUNDS_BEFORE_ALL_KEYS);
+        if !is_found.await? && part.fits_one_request() {
+            moment
+                .read_again(self, part.keys.clone(), &mut part.known)
+                .await?;
+        }
         moment.find(self, &part.keys, &mut part.known, rounds).await
     }
 

@@ -93,6 +93,20 @@ fn replies_of_a_replica() {
             "120000000cfbe8030007010801016b01760204010205",
         ),
         (
+            Reply::Values {
+                found: vec![
+                    None,
+                    version.map(|version| katakv_core::Found {
+                        value: "v".into(),
+                        version,
+                        expires_ms: Some(9),
+                    }),
+                ],
+                at,
+            },
+            "130000000cfbe8030007010a0200010176020401090205",
+        ),
+        (
             Refusal::NotLeader { leader: Some(NODE) }.into(),
             "0b0000000cfbe80300070109000101",
         ),

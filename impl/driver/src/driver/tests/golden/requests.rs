@@ -108,6 +108,13 @@ fn requests_to_a_partition() {
             RequestBody::Scan { scan, seen: at },
             "160000000cfbe803010700000309016b01026b6b07080205fa00",
         ),
+        (
+            RequestBody::ReadKeys {
+                keys: vec!["k".into(), "l".into()],
+                seen: at,
+            },
+            "130000000cfbe80301070000030a02016b016c0205fa00",
+        ),
     ] {
         let request = ClientRequest::Partition {
             partition: Partition(3),
