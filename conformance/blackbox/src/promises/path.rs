@@ -74,7 +74,7 @@ pub struct Replayed {
     pub unchanged: usize,
     /// The steps that were not possible in any form, each with its number.
     pub skipped: Vec<String>,
-    /// The first of those whose message or timer seems to have been renamed: the node never uses it, and has an unknown one in its place.
+    /// The first changed or skipped step whose message or timer seems to have been renamed: the node never uses it, and has an unknown one in its place.
     pub renamed: Option<String>,
     pub alarm: Option<Alarm>,
 }
@@ -166,14 +166,19 @@ impl Path {
             if outcome.is_err() {
                 break;
             }
-            if let Some(action) = closest(&world, step) {
-                unchanged += usize::from(action == *step);
-                outcome = world.take(nodes, &action);
-                taken.steps.push(action);
-            } else {
-                let text = printable(&format!("{number}. {step}"));
-                replaced.extend(self.is_replaced(step, &world).then(|| (step, text.clone())));
-                skipped.push(text);
+            let action = closest(&world, step);
+            let text = || printable(&format!("{number}. {step}"));
+            if action.as_ref() == Some(step) {
+                unchanged += 1;
+            } else if self.is_replaced(step, &world) {
+                replaced.push((step, text()));
+            }
+            match action {
+                Some(action) => {
+                    outcome = world.take(nodes, &action);
+                    taken.steps.push(action);
+                }
+                None => skipped.push(text()),
             }
         }
         if let (Ok(()), Some(level)) = (&outcome, self.recovery) {

@@ -224,19 +224,22 @@ impl Verdict {
         text + &self.skipped()
     }
 
-    /// The steps that a replay without a finding has left out. Empty if there are none.
+    /// The steps that a replay without a finding has left out, or could only guess at. Empty if there are none.
     fn skipped(&self) -> String {
-        if self.effort.skipped.is_empty() || !self.findings.is_empty() {
-            return String::new();
+        let mut text = String::new();
+        if !self.findings.is_empty() {
+            return text;
         }
-        let mut text = format!(
-            "These steps have become impossible, and were SKIPPED. Unless your fix explains that, the bug may still be there:\n  {}\n",
-            self.effort.skipped.join("\n  ")
-        );
+        if !self.effort.skipped.is_empty() {
+            text += &format!(
+                "These steps have become impossible, and were SKIPPED. Unless your fix explains that, the bug may still be there:\n  {}\n",
+                self.effort.skipped.join("\n  ")
+            );
+        }
         if let Some(step) = &self.effort.renamed {
             text += &format!(
                 "UNDECIDED: the node never uses the message or timer of this step, and has another in its place:\n  {step}\n\
-                 If you have renamed it, rename it in the file too. If your fix has removed it, delete the step.\n"
+                 If you have renamed it or a field of it, rename it in the file too. If your fix has removed either, delete it there.\n"
             );
         }
         text

@@ -189,7 +189,7 @@ impl<'a> Search<'a> {
                 self.nodes.renew();
             }
             self.follow(&path, offers)?;
-            if !self.effort.skipped.is_empty() {
+            if !self.effort.skipped.is_empty() || self.effort.renamed.is_some() {
                 let renamed = path.replay_renamed(&mut self.nodes, offers, TIME_LIMIT);
                 if renamed.alarm.is_some() {
                     self.note(renamed)?;

@@ -144,24 +144,28 @@ fn a_replay_finds_the_bug_again_after_messages_or_timers_were_renamed() {
     }
 }
 
-/// The node still uses every saved name, but for another message, whose fields have new names too.
+/// The node still uses every saved name of a message.
 #[test]
-fn a_replay_does_not_pass_after_two_messages_have_exchanged_their_names() {
-    let renames = [
+fn a_replay_does_not_pass_after_fields_were_renamed_or_messages_have_exchanged_their_names() {
+    let fields: &[_] = &[
+        ["last=self.log", "tail=self.log"],
+        [r#"message["last"]"#, r#"message["tail"]"#],
+    ];
+    let messages: &[_] = &[
         [r#""request_vote""#, r#""former""#],
         [r#", "vote")"#, r#", "request_vote")"#],
         [r#"case "vote""#, r#"case "request_vote""#],
         [r#""former""#, r#""vote""#],
-        ["last=self.log", "tail=self.log"],
-        [r#"message["last"]"#, r#"message["tail"]"#],
     ];
-    let source = read("conformance/examples/node/node.py");
-    let source = renames
-        .iter()
-        .fold(source, |source, [old, new]| source.replace(old, new));
-    let verdict = plan(0, 1).replay(&script("python3", &source), &path(SAVED));
-    let (text, json) = told(&verdict.unwrap());
-    assert_eq!(json["result"], "undecided", "{text}");
+    let mut source = read("conformance/examples/node/node.py");
+    for renames in [fields, messages] {
+        source = renames
+            .iter()
+            .fold(source, |source, [old, new]| source.replace(old, new));
+        let verdict = plan(0, 1).replay(&script("python3", &source), &path(SAVED));
+        let (text, json) = told(&verdict.unwrap());
+        assert_eq!(json["result"], "undecided", "{text}");
+    }
 }
 
 /// The path has every kind of step. With UPDATE_GOLDENFILES=1 this test writes the file again.
