@@ -1,7 +1,7 @@
 //! `katakv lockstep`.
 
 use crate::cli::exit::{CliError, Code};
-use katakv_core::{AckLevel, Input, InvalidRequest, PARTITIONS, Partition, REPLICAS, RequestBody};
+use katakv_core::{Input, PARTITIONS, REPLICAS};
 use katakv_node::lockstep::{Command, Lockstep, PROTOCOL};
 use serde_json::{Value, json};
 use std::error::Error;
@@ -96,30 +96,9 @@ fn check(command: &Command) -> Result<(), Box<dyn Error>> {
         Command::Handle(_, Input::Requests(requests)) => {
             let checked = requests
                 .iter()
-                .try_for_each(|request| check_limits(&request.body));
+                .try_for_each(|request| request.body.check_limits());
             Ok(checked.map_err(|error| error.to_string())?)
         }
         _ => Ok(()),
-    }
-}
-
-/// The keys of the model are in any partition, also those of one transaction. So its parts are then checked one by one.
-fn check_limits(body: &RequestBody) -> Result<(), InvalidRequest> {
-    let first = body
-        .keys()
-        .next()
-        .map_or(Partition(0), |key| Partition::of_key(key));
-    match body.check(first) {
-        Err(InvalidRequest::OtherPartition { .. }) => {
-            let reads = body.keys().cloned().map(|key| RequestBody::StaleRead { key });
-            let level = AckLevel::Quorum;
-            let writes = body
-                .ops()
-                .iter()
-                .cloned()
-                .map(|op| RequestBody::Write { op, level });
-            reads.chain(writes).try_for_each(|part| check_limits(&part))
-        }
-        checked => checked,
     }
 }

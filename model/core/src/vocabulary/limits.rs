@@ -107,6 +107,19 @@ impl RequestBody {
         if partition.0 >= PARTITIONS {
             return Err(InvalidRequest::NoSuchPartition(partition));
         }
+        self.check_limits()?;
+        let mut partitions = self.keys().map(|key| Partition::of_key(key));
+        match partitions.find(|of_key| *of_key != partition) {
+            Some(key) => Err(InvalidRequest::OtherPartition {
+                key,
+                request: partition,
+            }),
+            None => Ok(()),
+        }
+    }
+
+    /// As [`RequestBody::check`], but its keys may be in any partitions.
+    pub fn check_limits(&self) -> Result<(), InvalidRequest> {
         if let Some(transaction) = self.transaction() {
             let (ops, conditions) = (transaction.ops.len(), transaction.conditions.len());
             if ops + conditions == 0 || ops.max(conditions) > TRANSACTION_PARTS_MAX {
@@ -121,15 +134,7 @@ impl RequestBody {
                 return Err(InvalidRequest::Keys { keys, bytes });
             }
         }
-        for key in self.keys() {
-            check_key(key)?;
-            if Partition::of_key(key) != partition {
-                return Err(InvalidRequest::OtherPartition {
-                    key: Partition::of_key(key),
-                    request: partition,
-                });
-            }
-        }
+        self.keys().try_for_each(check_key)?;
         if let RequestBody::Scan { scan, .. } = self {
             let (keys, bytes) = (scan.keys_max, scan.bytes_max);
             if !(1..=SCAN_KEYS_MAX).contains(&keys) || bytes > SCAN_BYTES_MAX {
