@@ -7,6 +7,7 @@ use crate::driver::{Driver, Replica};
 use crate::metrics::Kind;
 use crate::reply_slot::ReplySlot;
 use katakv_core::{AckLevel, Partition, Refusal, Reply, Request, RequestBody, RequestId};
+use katakv_wire::wire::{ClientReply, Error};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
@@ -147,6 +148,16 @@ impl Requests {
                 return true;
             }
             withheld.push(body.clone());
+            if let RequestBody::ReadKeys { .. } = body {
+                // The other keys must not wait for this one.
+                let why = "one of the keys is about to expire. Read them one by one";
+                if let Some(pending) = self.pending.remove(id) {
+                    pending
+                        .reply_slot
+                        .send(ClientReply::Failed(Error::Invalid(why.to_owned())));
+                }
+                return false;
+            }
             // Only the leader removes a key out of turn, so a follower sends the client there.
             let is_for_leader = matches!(body, RequestBody::Read { .. }) && *follows_backlog;
             if !is_for_leader && now < pending.deadline && self.may_defer() {

@@ -68,6 +68,8 @@ pub(crate) struct Connection {
     pub(crate) timeouts: Option<Timeouts>,
     /// The present commands take long, and the client has closed its end, or unread requests may hide that.
     pub(crate) may_have_left: Arc<AtomicBool>,
+    /// The keys that were last read one by one had too many bytes for one reply. The next ones probably do, too.
+    pub(crate) reads_large_values: Arc<AtomicBool>,
     /// The versions that keys had when they were watched.
     pub(crate) watched: Vec<Condition>,
     /// A `WATCH` has timed out in this pipeline. The next `EXEC` must fail, whichever token it has.
@@ -124,6 +126,7 @@ impl Connection {
             is_shared: false,
             timeouts: None,
             may_have_left: Arc::default(),
+            reads_large_values: Arc::default(),
             access_token: None,
             is_writer: None,
             gateway,
@@ -157,6 +160,7 @@ impl Connection {
             client: self.client.clone(),
             access_token: self.access_token,
             may_have_left: Arc::clone(&self.may_have_left),
+            reads_large_values: Arc::clone(&self.reads_large_values),
             level: self.level,
             reads: self.reads,
             has_unread: self.has_unread,

@@ -1,9 +1,11 @@
-//! `MGET` returns one moment of a partition, however many of its keys change meanwhile.
+//! The keys of one partition share a request: they are of one moment, and none of them keeps the others from being read.
 
 use super::start;
 use crate::route::router::route_for_redis;
+use katakv_testkit::nodes::Nodes;
 use katakv_testkit::redis_client::RedisClient;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// The keys of one `MSET`, each followed by `value`. All groups are in one partition.
 fn group(number: usize, value: &str) -> String {
@@ -52,4 +54,26 @@ async fn values_that_are_too_large_for_one_reply_are_read_one_by_one() {
     }
     let answer = client.ask("MGET {a}0 {a}1 {a}2 {a}3").await;
     assert!(answer == format!("[{}]", values.join(" ")), "{answer:.200}");
+}
+
+#[tokio::test]
+async fn without_a_leader_an_overdue_key_fails_no_other_read_of_its_pipeline() {
+    let (mut nodes, _router, address) = start().await;
+    let mut client = RedisClient::connect(address).await;
+    assert_eq!(client.ask("MSET {a}1 1 {a}2 2 {a}3 3").await, "OK");
+    let ttl = Duration::from_secs(3);
+    let set = format!("SET {{a}}due 4 PX {}", ttl.as_millis());
+    assert_eq!(client.ask(&set).await, "OK");
+    let written = nodes.put("{a}last", "5").await;
+    // The leader has applied all of that.
+    Nodes::others(written.node)
+        .into_iter()
+        .for_each(|node| nodes.kill(node));
+    tokio::time::sleep(ttl).await;
+
+    assert_eq!(client.ask("READONLY").await, "OK");
+    let gets = ["1", "2", "3", "due"].map(|key| format!("GET {{a}}{key}"));
+    let answers = client.ask_together(&gets).await;
+    assert_eq!(answers[..3], ["1", "2", "3"]);
+    assert_ne!(answers[3], "4");
 }

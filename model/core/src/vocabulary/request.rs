@@ -294,7 +294,7 @@ impl fmt::Display for RequestBody {
             RequestBody::AwaitLevel { at, level } => write!(f, "await level {level} of {at}"),
             RequestBody::Scan { scan, seen } => write!(f, "{scan}{}", SeenText(*seen)),
             RequestBody::ReadKeys { keys, seen } => {
-                f.write_str("get")?;
+                f.write_str("mget")?;
                 keys.iter().try_for_each(|key| write!(f, " {key}"))?;
                 SeenText(*seen).fmt(f)
             }

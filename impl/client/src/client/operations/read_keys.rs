@@ -1,7 +1,7 @@
 //! Reads several keys of one partition with one request, from one state.
 //!
 //! Both reads return `None` if the caller has to read the keys one by one instead: the keys or their values exceed the
-//! [limits](katakv_core::limits::READ_BYTES_MAX), or the replica may run 0.9.0.
+//! [limits](katakv_core::limits::READ_BYTES_MAX), one key would hold up the others, or the replica may run 0.9.0.
 
 use super::keys::any_key_in;
 use super::read::GetResponse;

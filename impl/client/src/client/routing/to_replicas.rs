@@ -50,6 +50,7 @@ impl Cluster {
         let mut is_first_round = true;
         loop {
             let (mut undecided, mut is_heard) = (None::<Response>, false);
+            let mut is_busy = false;
             let mut order = self.order(partition, body).await;
             if let Some(pin) = pin {
                 let pinned = *pin.lock().get_or_insert(order[0]);
@@ -79,6 +80,9 @@ impl Cluster {
                 let attempt = attempt.or_silence(silence).with_wait(wait);
                 let began = Instant::now();
                 let result = self.ask(node, partition, body, asked, attempt).await;
+                if let Err(AttemptError::Rejected(error)) = result {
+                    return Err(error);
+                }
                 // Other failures say nothing about latency: a dead node refuses faster than any other answers.
                 if is_read && let Ok(_) | Err(AttemptError::Refused(Refusal::NotCaughtUp { .. })) = result {
                     self.spread_of(body).lock().record(node, began, Instant::now());
@@ -104,8 +108,8 @@ impl Cluster {
                         }) => {}
                         _ => undecided = Some(response),
                     },
-                    Err(AttemptError::Rejected(error)) => return Err(error),
                     Err(error) => {
+                        is_busy |= error == AttemptError::Refused(Refusal::Busy);
                         backoff.note_failure(node, attempt);
                         is_heard |= !matches!(error, AttemptError::Failed(_) | AttemptError::NoSuchNode);
                         self.follow_refusal(node, partition, &error).await;
@@ -118,6 +122,11 @@ impl Cluster {
             }
             if backoff.remaining().is_none() {
                 return Err(attempts.error(false));
+            }
+            // A replica that cannot read one of the keys says that it is busy, and may still have the others.
+            if is_busy && matches!(body, RequestBody::ReadKeys { .. }) {
+                let why = "no replica has all of the keys at hand. Read them one by one";
+                return Err(Error::Invalid(why.to_owned()));
             }
             if !is_heard {
                 self.look_elsewhere(partition).await;

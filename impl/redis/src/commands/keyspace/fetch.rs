@@ -7,9 +7,11 @@ use crate::settings::Reads;
 use futures_util::future::join_all;
 use katakv_client::client::{Error, GetResponse, Partition, Session, any_key_in};
 use katakv_core::Bytes;
+use katakv_core::limits::READ_BYTES_MAX;
 use katakv_policy::connection::Observation;
 use katakv_wire::wire::Cause;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// So many keys of one partition and user share a request. Fewer would save none, because the leader's state takes one more.
@@ -64,7 +66,8 @@ impl Connection {
             detail,
             session,
         };
-        if keys.len() >= SHARING_KEYS_MIN {
+        let may_share = keys.len() >= SHARING_KEYS_MIN;
+        if may_share && !self.reads_large_values.load(Ordering::Relaxed) {
             let mut session = user.session();
             let names = Vec::from_iter(keys.iter().map(|(key, _)| key.clone()));
             let found = Box::pin(self.fetch_together(user, &mut session, partition, &names, reads)).await;
@@ -85,7 +88,16 @@ impl Connection {
                 .await;
             read(key, found, Arc::new(session))
         });
-        join_all(each).await
+        let each = join_all(each).await;
+        if may_share {
+            let outlines = each
+                .iter()
+                .filter_map(|read| read.found.as_ref().ok()?.as_ref().ok()?.outline());
+            let bytes: usize = outlines.map(|outline| outline.length).sum();
+            self.reads_large_values
+                .store(bytes > READ_BYTES_MAX, Ordering::Relaxed);
+        }
+        each
     }
 
     /// As [`Connection::fetch`] for each key, or `None` if they have to be fetched one by one.

@@ -5,7 +5,7 @@
 //! those of the others. So the keys of one partition may change all the time.
 
 use super::moment::{Moment, changing_too_fast};
-use super::{Call, Connection, Detail, Job, Known, Stop, View};
+use super::{Call, Connection, Detail, Job, Known, READS_MAX, Stop, View};
 use crate::answer::Answer;
 use crate::commands::user::User;
 use crate::failure::Failure;
@@ -19,11 +19,8 @@ use tokio::time::Instant;
 
 /// After so many rounds, a search across partitions goes on only for a fifth of the request timeout.
 const ROUNDS_MIN: usize = 8;
-/// After so many rounds, one request reads all keys of a partition, which finds one state however fast they change. The replica
-/// has them in its cache by then, so that request does not hold up others for long.
-const ROUNDS_BEFORE_ALL_KEYS: usize = 2;
-/// After so many further rounds, the keys of one partition are read as a transaction.
-const ROUNDS_BEFORE_TRANSACTION: usize = 2;
+/// After so many rounds, the keys of one partition are read as a transaction.
+const ROUNDS_BEFORE_TRANSACTION: usize = 4;
 
 /// The keys of one partition.
 struct Part {
@@ -34,8 +31,10 @@ struct Part {
 
 impl Part {
     fn fits_one_request(&self) -> bool {
-        let lengths = self.known.values().filter_map(Known::outline).map(|it| it.length);
-        self.keys.len() <= READ_KEYS_MAX && lengths.sum::<usize>() <= READ_BYTES_MAX
+        let key_bytes: usize = self.keys.iter().map(|key| key.len()).sum();
+        let outlines = self.known.values().filter_map(Known::outline);
+        let value_bytes: usize = outlines.map(|outline| outline.length).sum();
+        self.keys.len() <= READ_KEYS_MAX && key_bytes.max(value_bytes) <= READ_BYTES_MAX
     }
 }
 
@@ -88,8 +87,12 @@ impl Connection {
         self.load(user, keys.collect(), self.reads, &mut part.known)
             .await?;
         let mut moment = Moment::new(user, self.reads, began + self.client.timeout());
-        let is_found = moment.find(self, &part.keys, &mut part.known, ROUNDS_BEFORE_ALL_KEYS);
-        if !is_found.await? && part.fits_one_request() {
+        // So many keys have come in several requests. One more finds one state, however fast they change. The replica has them
+        // in its cache by now, so that request does not hold up others for long.
+        if part.keys.len() > READS_MAX
+            && !moment.behind(&part.keys, &part.known).is_empty()
+            && part.fits_one_request()
+        {
             moment
                 .read_again(self, part.keys.clone(), &mut part.known)
                 .await?;
