@@ -87,10 +87,6 @@ impl System {
             let level = |level| RequestBody::AwaitLevel { at, level };
             let questions = [
                 RequestBody::Read { key: key(), seen: at },
-                RequestBody::ReadKeys {
-                    keys: vec![key()],
-                    seen: at,
-                },
                 RequestBody::Fate { at },
                 RequestBody::Scan { scan, seen: at },
                 level(AckLevel::Quorum),

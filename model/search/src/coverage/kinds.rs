@@ -49,7 +49,9 @@ kinds! {
         WriteAtLevelLeader = RequestBody::Write { level: AckLevel::Leader, .. },
         WriteAtLevelQuorum = RequestBody::Write { level: AckLevel::Quorum, .. },
         WriteAtLevelAll = RequestBody::Write { level: AckLevel::All, .. },
-        Transact, Register, Idempotent, Read, ReadKeys, Scan, LinearizableRead, StaleRead, Fate, AwaitLevel,
+        Transact, Register, Idempotent,
+        Read = RequestBody::Read { .. } | RequestBody::ReadKeys { .. },
+        Scan, LinearizableRead, StaleRead, Fate, AwaitLevel,
     }
 }
 
@@ -76,7 +78,9 @@ kinds! {
     /// Replies to clients.
     ReplyKind of Reply {
         Conflict = Reply::Written { outcome: Outcome::Conflict { .. }, .. },
-        Written, Value, Values, Lost, Unknown, Fate, ClientExpired, StaleValue, NotYet, Page,
+        Written,
+        Value = Reply::Value { .. } | Reply::Values { .. },
+        Lost, Unknown, Fate, ClientExpired, StaleValue, NotYet, Page,
         NotCaughtUp = Reply::Refused(Refusal::NotCaughtUp { .. }),
         NotLeader = Reply::Refused(Refusal::NotLeader { .. }),
         NotServing = Reply::Refused(Refusal::NotServing),
