@@ -1,12 +1,19 @@
 //! The command line: exit codes, the checks on three real processes, and simulated clusters.
 
-use crate::programs::install;
 pub(super) use crate::programs::{output, program, run};
 use std::path::Path;
 use std::process::Command;
 
 fn path(dir: &Path) -> &str {
     dir.to_str().expect("a temporary path is text")
+}
+
+/// Another process writes the program: a child of another test could inherit the open file, which then cannot be run.
+pub(super) fn install(program: &Path, script: &str) {
+    let text = program.with_extension("txt");
+    std::fs::write(&text, script).expect("the folder is writable");
+    let installed = Command::new("install").arg(text).arg(program).status();
+    assert!(installed.expect("install runs").success());
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! The commands for generated tests and for whole servers. The tests themselves are the program `traces`.
 
-use super::cli::run;
-use crate::programs::install;
+use super::cli::{install, run};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;

@@ -34,11 +34,3 @@ pub fn output(command: &mut Command) -> (i32, String, String) {
     let [out, err] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
     (output.status.code().expect("it was not killed"), out, err)
 }
-
-/// Another process writes the program: a child of another test could inherit the open file, which then cannot be run.
-pub fn install(program: &Path, script: &str) {
-    let text = program.with_extension("txt");
-    std::fs::write(&text, script).expect("the folder is writable");
-    let installed = Command::new("install").arg(text).arg(program).status();
-    assert!(installed.expect("install runs").success());
-}
