@@ -49,7 +49,8 @@ pub struct Explored {
 pub struct Judged {
     node: Arc<Node>,
     violated: OnceLock<u64>,
-    /// The next states that judging has computed, so that the checker need not compute them again.
+    /// The next states that judging has computed, so that the checker need not compute them again. Judging computes none
+    /// once the boundary admits no more states.
     successors: OnceLock<Vec<Judged>>,
 }
 
@@ -89,19 +90,22 @@ struct Search {
 impl Explored {
     /// `own` watches `system`. With a `states_max` of 0, only time and memory limit the search.
     pub fn new(
-        system: System,
+        mut system: System,
         names: &[&'static str],
         own: Own,
         states_max: usize,
         picture: Picture,
     ) -> Explored {
+        let states_max = if states_max == 0 { usize::MAX } else { states_max };
+        system.scope.stop = watchdog::within_free_memory(system.scope.stop);
+        system.scope.stop.states_max = states_max;
         Explored {
             listed: Listed::new(&system, names),
             system,
             has_failed: AtomicBool::default(),
             own,
             picture,
-            states_max: if states_max == 0 { usize::MAX } else { states_max },
+            states_max,
             is_stopped: Arc::default(),
             search: Mutex::default(),
             first: OnceLock::new(),
@@ -126,19 +130,20 @@ impl Explored {
     /// The digests along a shortest counterexample, or none. `None` if the search ends early for another reason than
     /// `states_max` or its share of the time.
     fn look_ahead(&self) -> Option<Vec<u64>> {
-        let watched = &self.system;
-        let mut system = self.own.watch(watched.fresh(), None).ok()?;
-        system.scope.stop = watchdog::within_free_memory(system.scope.stop);
-        system.scope.stop.states_max = self.states_max;
+        // The checker then finds most steps of the actors in the caches of this system.
+        let system = &self.system;
         let time_max = Duration::from_secs(system.scope.stop.seconds_max) / LOOK_AHEAD_SHARE;
         let (began, mut is_at_limit) = (Instant::now(), false);
         let mut goes_on = |so_far: &Tally| {
             is_at_limit = so_far.states == self.states_max || began.elapsed() >= time_max;
             !is_at_limit && !self.is_stopped.load(Ordering::Relaxed)
         };
-        match find::tallied(&system, &Goal::Violation, self.states_max, &mut goes_on) {
+        let answer = find::tallied(system, &Goal::Violation, self.states_max, &mut goes_on);
+        // The checker has yet to meet a gap of its own.
+        system.observed.has_gaps.store(false, Ordering::Relaxed);
+        match answer {
             Answer::Found(steps) => {
-                let path = Path::from_actions(watched, watched.init_states().pop()?, &steps)?;
+                let path = Path::from_actions(system, system.init_states().pop()?, &steps)?;
                 Some(path.into_states().iter().map(State::digest).collect())
             }
             Answer::Unreachable(_) => Some(Vec::new()),
@@ -172,10 +177,12 @@ impl Explored {
             return Some(violated);
         }
         search.deadline.as_mut()?.check().ok()?;
-        // A step that fails shows only when it is taken.
-        state
-            .successors
-            .get_or_init(|| self.next_states(&state.node.clone().into()));
+        // A step that fails shows only when it is taken. But most states wait in the queue until the boundary is closed.
+        if search.admitted < self.states_max {
+            state
+                .successors
+                .get_or_init(|| self.next_states(&state.node.clone().into()));
+        }
         (!system.observed.has_gaps.load(Ordering::Relaxed)).then_some(0)
     }
 
@@ -247,7 +254,8 @@ impl Model for Explored {
 
     /// Only the checker's states are judged. So a path can still be followed after the search has stopped.
     fn actions(&self, state: &Self::State, choices: &mut Vec<Choice>) {
-        if state.violated.get().is_some() && !self.goes_on_from(state) {
+        let is_expanded = || self.goes_on_from(state) && state.successors.get().is_some();
+        if state.violated.get().is_some() && !is_expanded() {
             return;
         }
         let steps = state.node.steps.get_or_init(|| {
@@ -262,12 +270,13 @@ impl Model for Explored {
     fn next_state(&self, state: &Self::State, Choice(steps, place): Choice) -> Option<Self::State> {
         let (parent, Step { action, next }) = (&state.node, &steps[place]);
         let mut known = next.lock().unwrap_or_else(PoisonError::into_inner);
-        let node = known.upgrade().or_else(|| {
-            self.guarded(|| {
-                let next = self.system.next_state(&parent.state, action.clone())?;
-                Some(self.node(next, Some((parent, action))))
-            })?
-        })?;
+        if let Some(node) = known.upgrade() {
+            return Some(node.into());
+        }
+        let node = self.guarded(|| {
+            let next = self.system.next_state(&parent.state, action.clone())?;
+            Some(self.node(next, Some((parent, action))))
+        })??;
         *known = Arc::downgrade(&node);
         Some(node.into())
     }
