@@ -6,6 +6,7 @@ use katakv_platform as platform;
 use parking_lot::Mutex;
 use rand::RngExt;
 use std::collections::VecDeque;
+use tokio::time::Instant;
 
 /// How many cursors each list keeps. An older one is an error: the scan has to start again.
 const CURSORS_MAX: usize = 4096;
@@ -17,6 +18,21 @@ pub(super) struct Position {
     pub(super) partitions: VecDeque<Partition>,
     /// `None` before the first page of that one.
     pub(super) cursor: Option<Cursor>,
+    /// The partitions that the scan leaves to other masters.
+    pub(super) omitted: Vec<Partition>,
+    pub(super) began: Instant,
+}
+
+impl Position {
+    /// Before the first page of these `partitions`.
+    pub(super) fn beginning(partitions: VecDeque<Partition>) -> Position {
+        Position {
+            omitted: Partition::all().filter(|it| !partitions.contains(it)).collect(),
+            partitions,
+            cursor: None,
+            began: Instant::now(),
+        }
+    }
 }
 
 /// Two lists of cursors with their numbers, oldest first: the unused ones, and those that have been used and may be used
@@ -55,10 +71,7 @@ mod tests {
     use super::*;
 
     fn position() -> Position {
-        Position {
-            partitions: [Partition(0)].into(),
-            cursor: None,
-        }
+        Position::beginning([Partition(0)].into())
     }
 
     #[test]

@@ -2,14 +2,16 @@
 //!
 //! A client of Redis Cluster sends such a command to each master in turn, which is a *sweep*. Two things can make it miss keys:
 //!
-//! - **A partition changes its leader during the sweep.** The former leader then still includes it in a scan, which may return
-//!   a key twice. The other commands must cover each key once, so they fail for a while. Their error is none that libraries
-//!   retry, because redis-py keeps the answers that it has, and asks only the remaining masters again.
+//! - **A partition changes its leader during the sweep.** The former leader then still includes it in scans for a while, and
+//!   so does any master whose scan is slow. So a sweep may return a key twice. The other commands must cover each key once, so
+//!   they fail for a while. Their error is none that libraries retry, because redis-py keeps the answers that it has, and asks
+//!   only the remaining masters again.
 //! - **Its list of masters lacks a node that has become one.** So a node that has lost a partition answers `CLUSTERDOWN` once,
 //!   which makes libraries fetch the list. A new connection does not show how old its client's list is, so the node also tells
 //!   each client address once.
 
 use super::state::Connection;
+use crate::cursors::Position;
 use crate::failure::{Code, Failure};
 use katakv_core::{PARTITIONS, Partition};
 use katakv_wire::local_leaders::LocalLeader;
@@ -23,8 +25,11 @@ use tokio::time::Instant;
 /// How long a sweep with one reply from each master may take, beside the time in which the masters read their keys.
 const SWEEP_TIME: Duration = Duration::from_secs(5);
 
-/// How long a scan still lists a partition that this node has handed over. A scan of all masters can take long.
+/// How long a scan still lists a partition that this node has handed over.
 const SCAN_TIME: Duration = Duration::from_mins(5);
+
+/// If no master's scan takes longer, even a sweep of ten masters leaves most of [`SCAN_TIME`] to the client's pauses.
+const QUICK_SCAN_TIME: Duration = Duration::from_secs(10);
 
 /// How many client addresses a node remembers. Those that it forgets are told again.
 const ADDRESSES_MAX: usize = 65_536;
@@ -91,6 +96,18 @@ impl Connection {
         Ok(Partition::all().filter(is_listed).collect())
     }
 
+    /// Has a slow scan list the partitions that may have moved during its sweep. Their former leaders may have stopped listing
+    /// them by the time that the client asks there.
+    pub(super) fn add_moved_partitions(&self, scan: &mut Position) {
+        if scan.began.elapsed() <= QUICK_SCAN_TIME {
+            return;
+        }
+        let leaders = &self.gateway.cluster.leaders;
+        let is_recent = |at| scan.began.saturating_duration_since(at) < SCAN_TIME;
+        let has_moved = |it: &mut Partition| leaders.elected_at(*it).is_some_and(is_recent);
+        scan.partitions.extend(scan.omitted.extract_if(.., has_moved));
+    }
+
     /// The latest of these moments among the node's partitions.
     fn latest(&self, moment: fn(LocalLeader) -> Option<Instant>) -> Option<Instant> {
         let leaders = &self.gateway.nodes.as_ref()?.leaders;
@@ -130,5 +147,43 @@ impl Connection {
             "the slots of this node have changed, so your list of masters may be old. Nothing was done. Ask for CLUSTER SLOTS, \
              and send the command to each master again, on the same connection",
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::connection::tests::connect;
+    use katakv_core::{Elected, Epoch, NodeId};
+    use tokio::time::advance;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_scan_lists_each_partition_once_that_has_moved_during_its_sweep() {
+        let (connection, _capacity) = connect(None);
+        let elect = |partition, epoch| {
+            let (epoch, leader) = (Epoch(epoch), NodeId(1));
+            let leaders = &connection.gateway.cluster.leaders;
+            leaders.record_election(Partition(partition), Elected { epoch, leader });
+        };
+        let listed = |scan: &mut Position| {
+            connection.add_moved_partitions(scan);
+            Vec::from_iter(scan.partitions.iter().map(|partition| partition.0))
+        };
+        (0..PARTITIONS).for_each(|partition| elect(partition, 1));
+        advance(SCAN_TIME).await;
+
+        // The client is still with the master before this one.
+        elect(3, 2);
+        advance(SCAN_TIME / 2).await;
+        let scan = &mut Position::beginning([Partition(0)].into());
+        assert_eq!(listed(scan), [0]);
+        advance(SCAN_TIME).await;
+        assert_eq!(listed(scan), [0, 3]);
+
+        elect(0, 2);
+        elect(3, 3);
+        elect(5, 2);
+        elect(6, 1);
+        assert_eq!(listed(scan), [0, 3, 5]);
     }
 }

@@ -84,7 +84,7 @@ async fn scan(connection: &mut Connection, user: &User, words: &[Bytes]) -> Resu
         .parse()
         .map_err(|_| invalid())?;
     let mut position = match number {
-        0 => beginning(connection.scanned_partitions().await?),
+        0 => Position::beginning(connection.scanned_partitions().await?),
         _ => connection.gateway.cursors.get(number).ok_or_else(invalid)?,
     };
     check_pattern(&pattern)?;
@@ -97,6 +97,7 @@ async fn scan(connection: &mut Connection, user: &User, words: &[Bytes]) -> Resu
         connection.reads,
     )
     .await?;
+    connection.add_moved_partitions(&mut position);
     let keys = if has_type {
         matching(&pattern, keys).await
     } else {
@@ -132,13 +133,6 @@ async fn matching(pattern: &[u8], keys: Vec<Bytes>) -> Vec<Bytes> {
         }
     }
     found
-}
-
-fn beginning(partitions: VecDeque<Partition>) -> Position {
-    Position {
-        partitions,
-        cursor: None,
-    }
 }
 
 /// The keys of the next page. `position` goes on.
@@ -198,7 +192,7 @@ async fn keys_matching(
     pattern: &Bytes,
     partitions: VecDeque<Partition>,
 ) -> Result<Vec<Answer>, Failure> {
-    let mut position = beginning(partitions);
+    let mut position = Position::beginning(partitions);
     let mut found = Vec::new();
     while !position.partitions.is_empty() {
         let prefix = literal_prefix(pattern);
@@ -232,7 +226,7 @@ pub(super) async fn count(
     user: &User,
     partitions: VecDeque<Partition>,
 ) -> Result<usize, Failure> {
-    let (mut position, mut count) = (beginning(partitions), 0);
+    let (mut position, mut count) = (Position::beginning(partitions), 0);
     while !position.partitions.is_empty() {
         count += page(
             connection,
@@ -264,7 +258,7 @@ fn remove_all<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [By
                 ));
             }
             has_begun = true;
-            remove_pages(connection, user, beginning(partitions)).await
+            remove_pages(connection, user, Position::beginning(partitions)).await
         });
         // An error such as `LOST` says that nothing was done, which is true of its page only.
         flushed.await.map_err(|failure| match has_begun {

@@ -7,11 +7,13 @@
 use katakv_core::{Directory, Elected, NodeId, PARTITIONS, Partition, REPLICAS, Refusal};
 use katakv_wire::placement::KnownLayout;
 use parking_lot::{Mutex, MutexGuard};
+use tokio::time::Instant;
 
 #[derive(Debug)]
 pub struct LeaderCache {
     layout: KnownLayout,
     directories: [Mutex<Directory>; PARTITIONS as usize],
+    elected_at: Mutex<[Option<Instant>; PARTITIONS as usize]>,
 }
 
 impl LeaderCache {
@@ -19,6 +21,7 @@ impl LeaderCache {
         LeaderCache {
             layout,
             directories: Default::default(),
+            elected_at: Mutex::default(),
         }
     }
 
@@ -34,8 +37,15 @@ impl LeaderCache {
     }
 
     /// An election was published. One of an older epoch than is known changes nothing.
-    pub(crate) fn record_election(&self, partition: Partition, result: Elected) {
-        self.directory(partition).hear(result);
+    pub fn record_election(&self, partition: Partition, result: Elected) {
+        if self.directory(partition).hear(result) {
+            self.elected_at.lock()[usize::from(partition.0)] = Some(Instant::now());
+        }
+    }
+
+    /// When this process has heard of the partition's latest election.
+    pub fn elected_at(&self, partition: Partition) -> Option<Instant> {
+        self.elected_at.lock()[usize::from(partition.0)]
     }
 
     fn directory(&self, partition: Partition) -> MutexGuard<'_, Directory> {
