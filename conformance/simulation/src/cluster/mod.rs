@@ -151,7 +151,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    fn node_config(&self, node: usize) -> ServerConfig {
+    pub fn node_config(&self, node: usize) -> ServerConfig {
         process::node_config(node, &self.nodes, &self.plan, self.record)
     }
 

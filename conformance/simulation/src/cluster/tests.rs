@@ -1,10 +1,5 @@
 //! Faults happen. Without them every cluster would keep its promises, and nobody would notice.
 
-mod moments;
-mod shared_connection;
-mod tokens;
-mod wait;
-
 use super::packets::fate;
 use super::*;
 use crate::data_dir::DataDir;

@@ -1,8 +1,8 @@
 //! `MGET` returns one moment, and `WATCH` notices every change, also of keys that come and go.
 
-use super::shared_connection::{SECOND, ask, run_against};
-use crate::plan::FaultKind;
-use crate::workload::SharedConnection;
+use super::{SECOND, ask, run_against};
+use katakv_simulation::SharedConnection;
+use katakv_simulation::plan::FaultKind;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use tokio::time::sleep;

@@ -1,9 +1,9 @@
 //! A differential test of `KATAKV WITH`: a Redis program gets the same replies with tokens as without.
 
-use super::shared_connection::{ask, run_against};
-use crate::plan::FaultKind;
-use crate::workload::SharedConnection;
+use super::{ask, run_against};
 use katakv_client::client::Session;
+use katakv_simulation::SharedConnection;
+use katakv_simulation::plan::FaultKind;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};

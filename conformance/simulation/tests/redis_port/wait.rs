@@ -1,8 +1,6 @@
 //! `WAIT` where the model of a connection ends: without writes, and across a recreated cluster.
 
-use super::shared_connection::{SECOND, ask, expect, run_against, run_beside};
 use super::*;
-use crate::workload::SharedConnection;
 use tokio::time::sleep;
 
 const ROUTER: usize = NODES;
