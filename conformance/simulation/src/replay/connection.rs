@@ -8,22 +8,24 @@ use super::Machines;
 use super::gate::{Attempt, Gate};
 use super::requests::REGISTERED;
 use crate::cluster::Cluster;
-use crate::cluster::process::{CLUSTER, redis_address};
+use crate::cluster::process::{CLUSTER, address, redis_address};
 use crate::data_dir::DataDir;
 use crate::plan::Plan;
 use crate::watchdog;
 use crate::workload::SharedConnection;
 use anyhow::{Context, bail, ensure};
-use katakv_client::client::{Session, any_key_in};
+use katakv_client::client::{Client, ClientOptions, Session, any_key_in};
 use katakv_core::session::Token;
-use katakv_core::{Bytes, EntryId, Epoch, Index, Outcome, Partition, REPLICAS, Refusal, Reply, RequestBody};
+use katakv_core::{EntryId, Epoch, Index, Outcome, Partition, REPLICAS, Refusal, Reply, RequestBody};
 use katakv_machines::STEP;
 use katakv_model_policy::connection::traces::Selection;
 use katakv_model_policy::connection::{Answer, Call, Command, Msg, Pipeline, Seen, Who};
 use std::future::pending;
+use std::mem::discriminant;
 use std::path::Path;
 use std::time::Duration;
 use tokio::sync::oneshot;
+use tokio::time::sleep;
 
 /// After this time every partition has a leader.
 const ELECTIONS: Duration = Duration::from_secs(1);
@@ -68,7 +70,17 @@ impl<'a> Port<'a> {
     fn start(record: &'a Path) -> anyhow::Result<Port<'a>> {
         let mut cluster = Cluster::new(&Plan::manual(0, REPLICAS), record);
         let gate = Gate::install(&cluster);
+        // This question makes the router connect to every node.
+        let router = address(&cluster.hosts[Machines::of(&cluster).router].machine);
+        cluster.operate(Box::pin(async move {
+            sleep(ELECTIONS / 2).await;
+            let _ = Client::with_router(router.into(), ClientOptions::default())
+                .status()
+                .await;
+            pending().await
+        }));
         cluster.run_until(ELECTIONS, || false)?;
+        gate.name_no_bootstrap(&cluster);
         Ok(Port {
             gate,
             held: Vec::new(),
@@ -124,10 +136,10 @@ impl<'a> Port<'a> {
             }
             Msg::Answers(answers, own) => {
                 let (calls, mut replies) = self.running.take().context("answers follow a pipeline")?;
-                // `WAIT` counts the copies of all writes at once, and ends at the first loss.
+                // `WAIT` and a linearizable read of several keys send requests side by side, and end at the first loss.
                 for Attempt { call, body, .. } in self.held.drain(..) {
                     ensure!(
-                        matches!(body, RequestBody::AwaitLevel { .. }),
+                        matches!(body, RequestBody::AwaitLevel { .. }) || reads_any_key(&body),
                         "the port also sends: {body}"
                     );
                     self.gate.reply(&self.cluster, call, Refusal::Busy.into());
@@ -154,9 +166,8 @@ impl<'a> Port<'a> {
             Some(_) => {
                 (real.transaction(), real.write_level()) == (request.transaction(), request.write_level())
             }
-            // `WAIT` reads any key of the partition to learn how far it has committed.
-            None if *real == linearizable_read(any_key_in(super::partition())) => {
-                matches!(request, RequestBody::LinearizableRead { .. })
+            None if reads_any_key(real) => {
+                discriminant(real) == discriminant(request) && real.seen() == request.seen()
             }
             None => real == request,
         };
@@ -198,8 +209,9 @@ fn elsewhere() -> Partition {
     others.next().expect("there are several partitions")
 }
 
-fn linearizable_read(key: Bytes) -> RequestBody {
-    RequestBody::LinearizableRead { key }
+/// The port reads any key of the partition to learn how far it has committed.
+fn reads_any_key(request: &RequestBody) -> bool {
+    request.keys().eq([&any_key_in(super::partition())])
 }
 
 /// The model has no registrations, and only one partition. Each of the others has one entry, which is on all disks.

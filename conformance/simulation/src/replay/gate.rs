@@ -19,7 +19,7 @@ use katakv_policy::upgrade::WireVersion;
 use katakv_wire::wire::greeting::{BOOTSTRAPS, FIRST};
 use katakv_wire::wire::{
     ClientFrame, ClientReply, ClientRequest, Hello, NodeFrame, PeerFrame, PeerNews, Response, ServerFrame,
-    SnapshotFrame, SnapshotPart, frame,
+    SnapshotFrame, SnapshotPart, frame, progress,
 };
 use parking_lot::{Mutex, MutexGuard};
 use serde::Serialize;
@@ -207,6 +207,16 @@ impl Gate {
             Direction::FromNode,
             &ServerFrame { id: call.id, reply },
         );
+    }
+
+    /// Sends on each connection the frame that precedes a node's first reply. A client that lacks it takes the node for one of 0.9.0.
+    pub fn name_no_bootstrap(&self, cluster: &Cluster<'_>) {
+        let ends = Vec::from_iter(self.traffic().writers.keys().copied());
+        let (id, reply) = (progress::SIGN, ClientReply::Bootstrap(None));
+        let frame = ServerFrame { id, reply };
+        for (link, direction) in ends.into_iter().filter(|end| end.1 == Direction::FromNode) {
+            self.write(cluster, link, direction, &frame);
+        }
     }
 
     /// Releases the held requests unchanged. From now on, only the replies to the replay's own calls are held.

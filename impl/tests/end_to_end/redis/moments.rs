@@ -75,5 +75,5 @@ async fn without_a_leader_an_overdue_key_fails_no_other_read_of_its_pipeline() {
     let gets = ["1", "2", "3", "due"].map(|key| format!("GET {{a}}{key}"));
     let answers = client.ask_together(&gets).await;
     assert_eq!(answers[..3], ["1", "2", "3"]);
-    assert_ne!(answers[3], "4");
+    assert!(answers[3].starts_with("CLUSTERDOWN"), "{}", answers[3]);
 }

@@ -1,5 +1,6 @@
 //! The application: which pipelines it sends, and what it has been told.
 
+use super::partition::FOREIGN_WRITE;
 use super::vocabulary::{A, Answer, B, Call, Command, Msg, Pipeline, Seen, Who};
 use Command::{Exec, Get, GetSet, Reset, Set, SetElsewhere, Wait, Watch};
 use katakv_core::AckLevel::{Leader, Quorum};
@@ -11,7 +12,7 @@ use std::collections::BTreeSet;
 /// anywhere, and each pipeline reads at the leader or at any replica. `GETSET` comes only last, because the port
 /// here lacks the server's retries of commands that have failed together. No read follows `RESET`, which ends the
 /// promises about reads.
-pub(super) const SCRIPTS: [&[Command]; 17] = [
+pub(super) const SCRIPTS: [&[Command]; 19] = [
     &[Set(Leader), Get(A), Get(B)],
     &[Set(Leader), Get(B), Get(A)],
     &[Set(Quorum), Get(B), Get(A)],
@@ -29,14 +30,16 @@ pub(super) const SCRIPTS: [&[Command]; 17] = [
     &[Watch, Get(A), Exec],
     &[Watch, Set(Leader), Exec, Get(B)],
     &[Set(Leader), Watch, Get(A), Exec],
+    &[Set(Leader), Get(B), Get(A), Get(B)],
+    &[Set(Leader), Get(B), Get(B), Get(B)],
 ];
 
 /// The application's state.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Application {
     pub(super) history: Vec<Finished>,
-    /// The calls that wait for their answers.
-    sent: Vec<Call>,
+    /// The pipeline that waits for its answers.
+    sent: Option<Pipeline>,
     /// Ann's token.
     pub(super) token: Token,
 }
@@ -48,6 +51,8 @@ pub(super) struct Finished {
     pub answer: Answer,
     /// How many calls had been answered when this one was sent.
     pub sent_after: usize,
+    /// Whether it has asked for the leader's state, and has got one without [`FOREIGN_WRITE`].
+    pub is_stale: bool,
 }
 
 impl Application {
@@ -55,7 +60,7 @@ impl Application {
     pub(super) fn new() -> Application {
         Application {
             history: Vec::new(),
-            sent: Vec::new(),
+            sent: None,
             token: Token::new(EntryId::new(Epoch(1), Index(1)), None),
         }
     }
@@ -85,7 +90,7 @@ impl Application {
     }
 
     pub(super) fn send(&mut self, pipeline: &Pipeline) -> Msg {
-        self.sent.clone_from(&pipeline.calls);
+        self.sent = Some(pipeline.clone());
         Msg::Pipeline(pipeline.clone(), Seen::of(self.token))
     }
 
@@ -94,8 +99,10 @@ impl Application {
         let merged = tokens.reduce(|one, other| one.merge(&other).expect("there are two epochs"));
         self.token = merged.unwrap_or(self.token);
         let sent_after = self.history.len();
-        for (call, (answer, _)) in self.sent.drain(..).zip(answers) {
+        let sent = self.sent.take().expect("answers follow a pipeline");
+        for (call, (answer, _)) in sent.calls.into_iter().zip(answers) {
             self.history.push(Finished {
+                is_stale: sent.reads_at_leader && matches!(answer, Answer::Done(at, _) if at < FOREIGN_WRITE),
                 call,
                 answer,
                 sent_after,

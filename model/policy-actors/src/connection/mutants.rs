@@ -164,4 +164,12 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
             search
         }
     ),
+    mutant!(
+        "early-read-always-counts",
+        LEADER_READS,
+        "keys that share a request count as read at the leader, even if the replica that answered was behind the leader",
+        fn may_use_early_read(&self, _: EntryId, _: EntryId) -> bool {
+            true
+        }
+    ),
 ];

@@ -5,7 +5,7 @@
 
 use super::vocabulary::list;
 use katakv_core::{
-    AckLevel, Bytes, EntryId, Epoch, Index, LostRange, Op, Outcome, Reply, RequestBody, Transaction,
+    AckLevel, Bytes, EntryId, Epoch, Found, Index, LostRange, Op, Outcome, Reply, RequestBody, Transaction,
 };
 use std::fmt;
 
@@ -36,12 +36,17 @@ pub struct Partition {
     request: Option<RequestBody>,
 }
 
+/// Another connection has just committed this write of the value 0, which a follower may still lack.
+pub(super) const FOREIGN_WRITE: EntryId = EntryId {
+    epoch: Epoch(1),
+    index: Index(2),
+};
+
 impl Partition {
-    /// Another connection has just written the value 0, which a follower may still lack.
     pub(super) fn new() -> Partition {
-        let at = |index| EntryId::new(Epoch(1), Index(index));
+        let first = EntryId::new(Epoch(1), Index(1));
         Partition {
-            log: vec![(at(1), None), (at(2), Some("0".into()))],
+            log: vec![(first, None), (FOREIGN_WRITE, Some("0".into()))],
             committed: 2,
             deposed: None,
             request: None,
@@ -61,11 +66,12 @@ impl Partition {
         events.extend(self.deposed.is_none().then_some(Event::Failover));
         match *request {
             RequestBody::Read { seen: at, .. }
+            | RequestBody::ReadKeys { seen: at, .. }
             | RequestBody::AwaitLevel {
                 at,
                 level: AckLevel::Quorum,
             } if self.is_pending(at) => {}
-            RequestBody::Read { seen, .. } if !self.is_lost(seen) => {
+            RequestBody::Read { seen, .. } | RequestBody::ReadKeys { seen, .. } if !self.is_lost(seen) => {
                 let applied = (seen.index.0 as usize).max(1)..self.committed;
                 events.extend(applied.map(Event::FollowerAnswersAt));
                 events.push(Event::LeaderAnswers);
@@ -108,7 +114,11 @@ impl Partition {
             RequestBody::AwaitLevel { at, .. } if at.epoch == self.last().epoch && *at > self.last() => {
                 Reply::NotYet { at: *at, copies: 0 }
             }
-            RequestBody::Read { seen: at, .. } | RequestBody::AwaitLevel { at, .. } if self.is_lost(*at) => {
+            RequestBody::Read { seen: at, .. }
+            | RequestBody::ReadKeys { seen: at, .. }
+            | RequestBody::AwaitLevel { at, .. }
+                if self.is_lost(*at) =>
+            {
                 let survivors = self.log.iter().filter(|(it, _)| it.epoch == at.epoch).count();
                 let first = Index(survivors as u64 + 1);
                 Reply::Lost(LostRange {
@@ -120,6 +130,17 @@ impl Partition {
             RequestBody::AwaitLevel { at, .. } if self.is_pending(*at) => written(*at, 1, Outcome::Done),
             RequestBody::AwaitLevel { at, .. } => written(*at, 2, Outcome::Done),
             RequestBody::Transact { transaction, .. } => self.append(transaction, needs_commit(&request)),
+            RequestBody::ReadKeys { keys, .. } => {
+                let found = self.last_write(applied).map(|(version, value)| Found {
+                    value,
+                    version,
+                    expires_ms: None,
+                });
+                Reply::Values {
+                    found: vec![found; keys.len()],
+                    at: self.log[applied - 1].0,
+                }
+            }
             _ => {
                 let (version, value) = self.last_write(applied).unzip();
                 let at = self.log[applied - 1].0;

@@ -8,7 +8,9 @@ use katakv_core::session::{Next, Read, Token};
 use katakv_core::{
     AckLevel, Bytes, Condition, EntryId, LostRange, Op, Outcome, Reply, RequestBody, Transaction,
 };
-use katakv_policy::connection::{ConnectionRules, FOLLOWERS, Identity, Name, Observation, Positions, User};
+use katakv_policy::connection::{
+    ConnectionRules, FOLLOWERS, Identity, Name, Observation, Positions, SHARING_KEYS_MIN, User,
+};
 use std::slice;
 
 /// The port's state.
@@ -79,6 +81,9 @@ struct Run<'a> {
 /// The error is the request whose reply has yet to come.
 type Waits<T> = Result<T, RequestBody>;
 
+/// The result of a read, and the copy of the session that the read has advanced.
+type Fetched = (Result<Found, LostRange>, Token);
+
 /// What a read has returned.
 #[derive(Clone)]
 struct Found {
@@ -125,7 +130,10 @@ impl Run<'_> {
     /// Sends the reads at the same time, and accepts the replies in order. Answers as many of the first calls as it can.
     fn read_together(&mut self, calls: &[Call]) -> Waits<Vec<Answer>> {
         let at_leader = self.pipeline.reads_at_leader;
-        let fetched = Waits::<Vec<_>>::from_iter(calls.iter().map(|call| self.fetch(call, at_leader)))?;
+        let fetched = match self.fetch_together(calls)? {
+            Some(fetched) => vec![fetched; calls.len()],
+            None => Waits::from_iter(calls.iter().map(|call| self.fetch(call, at_leader)))?,
+        };
         let mut answers = Vec::new();
         for (call, (found, seen)) in calls.iter().zip(fetched) {
             let is_lost = found.is_err();
@@ -146,19 +154,50 @@ impl Run<'_> {
         Ok(answers)
     }
 
+    /// Reads the keys with one request, if they have one session. `None` if they have to be read one by one.
+    fn fetch_together(&mut self, calls: &[Call]) -> Waits<Option<Fetched>> {
+        if calls.len() < SHARING_KEYS_MIN || calls.iter().any(|call| call.who == Who::Ann) {
+            return Ok(None);
+        }
+        let keys = Vec::from_iter(calls.iter().map(Call::key));
+        let mut seen = self.connection.own.seen;
+        let found = match self.pipeline.reads_at_leader {
+            true => self.read_newest_keys(&mut seen, &keys)?,
+            false => self.session_read(&mut seen, &keys, Read::session())?,
+        };
+        let is_below_floor = |found: &Found| calls.iter().any(|call| found.at < self.floor(call));
+        Ok((!found.as_ref().is_ok_and(is_below_floor)).then_some((found, seen)))
+    }
+
+    /// What the client library does for a linearizable read of several keys.
+    fn read_newest_keys(&mut self, seen: &mut Token, keys: &[&str]) -> Waits<Result<Found, LostRange>> {
+        let early = match self.session_read(&mut seen.clone(), keys, Read::session())? {
+            Ok(early) => early,
+            lost => return Ok(lost),
+        };
+        match self.session_read(seen, &[A], Read::leader_first())? {
+            Ok(newest) if self.rules.may_use_early_read(early.at, newest.at) => {
+                seen.record_read(early.at);
+                Ok(Ok(early))
+            }
+            Ok(_) => self.session_read(seen, keys, Read::session()),
+            lost => Ok(lost),
+        }
+    }
+
     /// Reads under a copy of the user's session, and again for as long as the result is below the floor.
-    fn fetch(&mut self, call: &Call, at_leader: bool) -> Waits<(Result<Found, LostRange>, Token)> {
+    fn fetch(&mut self, call: &Call, at_leader: bool) -> Waits<Fetched> {
         let mut seen = self.user(call).seen;
         let read = if at_leader {
             Read::leader_first()
         } else {
             Read::session()
         };
-        let mut found = self.session_read(&mut seen, call.key(), read)?;
+        let mut found = self.session_read(&mut seen, &[call.key()], read)?;
         while let floor = self.floor(call)
             && found.as_ref().is_ok_and(|found| found.at < floor)
         {
-            match self.session_read(&mut Token::new(floor, None), call.key(), Read::session())? {
+            match self.session_read(&mut Token::new(floor, None), &[call.key()], Read::session())? {
                 Ok(newer) => found = Ok(newer),
                 Err(range) => self.observe(call, Observation::FloorLost(range)),
             }
@@ -196,7 +235,7 @@ impl Run<'_> {
         if first.command == Command::GetSet {
             let user = *self.user(first);
             read = self
-                .session_read(&mut Token::default(), A, Read::leader_first())?
+                .session_read(&mut Token::default(), &[A], Read::leader_first())?
                 .ok();
             if !read
                 .as_ref()
@@ -334,12 +373,18 @@ impl Run<'_> {
     fn session_read(
         &mut self,
         token: &mut Token,
-        key: &str,
+        keys: &[&str],
         mut read: Read,
     ) -> Waits<Result<Found, LostRange>> {
         let mut first = None;
         let reply = loop {
-            let reply = self.ask(read.request(token, key.into()))?;
+            let reply = self.ask(match keys {
+                &[key] => read.request(token, key.into()),
+                _ => RequestBody::ReadKeys {
+                    keys: keys.iter().map(|&key| key.into()).collect(),
+                    seen: token.position(),
+                },
+            })?;
             match read.receive(token, &reply) {
                 Next::Request => first = first.or(Some(reply)),
                 Next::ReturnFirst => break first,
@@ -350,6 +395,11 @@ impl Run<'_> {
             Some(Reply::Value {
                 at, version, value, ..
             }) => Ok(Found { at, version, value }),
+            // All keys have the same value.
+            Some(Reply::Values { found, at }) => {
+                let (version, value) = found[0].clone().map(|it| (it.version, it.value)).unzip();
+                Ok(Found { at, version, value })
+            }
             Some(Reply::Lost(range)) => Err(range),
             _ => unreachable!("the partition refuses nothing"),
         })

@@ -9,6 +9,7 @@ use stateright::actor::{ActorModel, ActorModelState};
 
 pub(super) const READS_ITS_WRITES: &str = "a read includes the connection's writes";
 pub(super) const MONOTONIC: &str = "reads never go back in time";
+pub(super) const LEADER_READS: &str = "a read at the leader includes the writes of other connections";
 pub(super) const NO_LOST_UPDATE: &str = "WATCH loses no update";
 pub(super) const LOSS_IS_REPORTED: &str = "no value hides a lost write";
 pub(super) const WRITE_FINDS_LOSS: &str = "the second write after a loss fails";
@@ -18,9 +19,10 @@ pub(super) const WAIT_COVERS: &str = "WAIT covers every write";
 pub(super) type ModelState = ActorModelState<Process>;
 type Condition = fn(&ActorModel<Process>, &ModelState) -> bool;
 
-pub(super) const ALWAYS: [(&str, Condition); 7] = [
+pub(super) const ALWAYS: [(&str, Condition); 8] = [
     (READS_ITS_WRITES, |_, state| missed_write(state).is_none()),
     (MONOTONIC, |_, state| older_read(state).is_none()),
+    (LEADER_READS, |_, state| stale_read(state).is_none()),
     (NO_LOST_UPDATE, |_, state| lost_update(state).is_none()),
     (LOSS_IS_REPORTED, |_, state| hidden_loss(state).is_none()),
     (WRITE_FINDS_LOSS, |_, state| passed_loss(state).is_none()),
@@ -49,6 +51,10 @@ pub(super) fn older_read(state: &ModelState) -> Breach<'_> {
             .zip(later.read())
             .is_some_and(|(from, to)| from > to)
     })
+}
+
+pub(super) fn stale_read(state: &ModelState) -> Option<&Finished> {
+    history(state).iter().find(|it| it.is_stale)
 }
 
 /// If `EXEC` succeeds, it replaces the very value that was read after `WATCH`.

@@ -1,6 +1,7 @@
 //! The model's states and violations in words.
 
 use super::application::Finished;
+use super::partition::FOREIGN_WRITE;
 use super::properties::*;
 use super::vocabulary::{Answer, Call, Command, Msg, Seen};
 use super::{APPLICATION, Choice, PARTITION, PORT, Process, State};
@@ -18,6 +19,11 @@ pub(crate) const PROMISES: &[Promise] = &[
         name: MONOTONIC,
         says: "A read on a connection never returns an older state than an earlier read has.",
         notice: "A client sees the data go back in time.",
+    },
+    Promise {
+        name: LEADER_READS,
+        says: "With reads at the leader, which are the default, a read includes a write that another connection has committed before.",
+        notice: "One client's write is acknowledged, and another client then reads the value from before it.",
     },
     Promise {
         name: NO_LOST_UPDATE,
@@ -126,6 +132,12 @@ impl Told for ActorModel<Process> {
             LOSS_IS_REPORTED => (hidden_loss(state), ""),
             WRITE_FINDS_LOSS => (passed_loss(state), ""),
             WAIT_COVERS => (uncovered_write(state), ""),
+            LEADER_READS => {
+                let read = String::from_iter(stale_read(state).map(quoted));
+                return format!(
+                    "{read} misses {FOREIGN_WRITE}, which was committed before the first command"
+                );
+            }
             _ => {
                 let failed = String::from_iter(foreign_loss(state).map(quoted));
                 return format!("{failed} reports the loss of somebody else's write");

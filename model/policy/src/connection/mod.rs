@@ -15,11 +15,14 @@ mod log_end;
 pub use floor::{Floor, Name};
 pub use log_end::LogEnd;
 
-use katakv_core::session::Token;
+use katakv_core::session::{Token, may_include};
 use katakv_core::{Bytes, EntryId, LostRange, REPLICAS, Sound};
 
 /// How many followers a partition has.
 pub const FOLLOWERS: u8 = REPLICAS as u8 - 1;
+
+/// So many keys of one partition and user share a request. Fewer would save none, because the leader's state takes one more.
+pub const SHARING_KEYS_MIN: usize = 3;
 
 /// How the connection tells its users apart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -128,6 +131,12 @@ pub trait ConnectionRules {
             Some(key) => positions.floor.of(user.token_name(), key),
             None => positions.floor.highest(),
         }
+    }
+
+    /// Whether the values that a replica has read from the state at `at` count as linearizable. A linearizable read that was
+    /// sent together with theirs has found the state at `newest`.
+    fn may_use_early_read(&self, at: EntryId, newest: EntryId) -> bool {
+        may_include(at, newest)
     }
 
     /// Whether a command of `user` may share a log entry with others. Such an entry is written without a session, so it

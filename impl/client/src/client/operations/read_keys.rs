@@ -7,8 +7,9 @@ use super::keys::any_key_in;
 use super::read::GetResponse;
 use super::{Client, Route};
 use crate::client::routing::to_replicas::Pins;
-use katakv_core::session::{Read, Token, may_include};
-use katakv_core::{Bytes, Partition, Reply, RequestBody};
+use katakv_core::session::{Read, Token};
+use katakv_core::{Bytes, Partition, Reply, RequestBody, Sound};
+use katakv_policy::connection::ConnectionRules;
 use katakv_wire::session::Session;
 use katakv_wire::wire::{Error, Response};
 use std::sync::Arc;
@@ -26,6 +27,7 @@ impl Client {
             seen: token.position(),
         };
         let Response { node, reply, .. } = match self.read(session, partition, Read::session(), body).await {
+            // Whatever is wrong with the request as a whole, each key then gets its own answer.
             Err(Error::Invalid(_)) => return Ok(None),
             response => response?,
         };
@@ -72,7 +74,7 @@ impl Client {
             Err(error) => return error.map_or(Ok(None), Err),
         };
         match found.first().map(|first| first.at) {
-            Some(at) if may_include(at, newest) => {
+            Some(at) if Sound.may_use_early_read(at, newest) => {
                 session.record_read(partition, at);
                 Ok(Some(found))
             }

@@ -8,14 +8,11 @@ use futures_util::future::join_all;
 use katakv_client::client::{Error, GetResponse, Partition, Session, any_key_in};
 use katakv_core::Bytes;
 use katakv_core::limits::READ_BYTES_MAX;
-use katakv_policy::connection::Observation;
+use katakv_policy::connection::{Observation, SHARING_KEYS_MIN};
 use katakv_wire::wire::Cause;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-
-/// So many keys of one partition and user share a request. Fewer would save none, because the leader's state takes one more.
-const SHARING_KEYS_MIN: usize = 3;
 
 /// How long each replica may wait to reach the floor. One has just answered from an older state, and on a shared
 /// connection every user would wait for it in turn.

@@ -79,7 +79,7 @@ impl Model for Serving {
 
     fn properties(&self) -> Vec<Property<Self>> {
         // Stateright takes functions, not closures that capture.
-        let conditions: [fn(&Self, &Self::State) -> bool; 7] = [
+        let conditions: [fn(&Self, &Self::State) -> bool; 8] = [
             |model, state| model.keeps::<0>(state),
             |model, state| model.keeps::<1>(state),
             |model, state| model.keeps::<2>(state),
@@ -87,6 +87,7 @@ impl Model for Serving {
             |model, state| model.keeps::<4>(state),
             |model, state| model.keeps::<5>(state),
             |model, state| model.keeps::<6>(state),
+            |model, state| model.keeps::<7>(state),
         ];
         let promises = self.subject.promises().iter().enumerate();
         Vec::from_iter(promises.map(|(place, it)| Property::always(it.name, conditions[place])))
