@@ -70,6 +70,14 @@ CLIENT_LOADS = {
     "linearizable get of 17 bytes, 1 client": [*LINEARIZABLE, "--value-bytes", "17", "--clients", "1"],
     "session get": [*FEW_KEYS, "--reads", "100"],
 }
+#: The `bench` of 0.9.0 lacks these options, so this release's client also drives the earlier release's nodes.
+NEW_CLIENT_LOADS = {
+    "stale get": [*FEW_KEYS, "--reads", "100", "--read", "stale"],
+    "scan of 100 keys": [*FEW_KEYS, "--reads", "100", "--read", "scan"],
+    "put with a TTL": ["--write", "ttl"],
+    "transaction of two puts": ["--write", "transaction"],
+    "delete": ["--write", "delete"],
+}
 
 #: Runs a load once, and returns its operations per second.
 Run = Callable[[], float]
@@ -110,6 +118,16 @@ class Stores:
     commands: str
 
 
+def start_evenly(cluster: Cluster) -> None:
+    """Starts the nodes and the router, and spreads the leaders."""
+    for node in NODES:
+        cluster.start(node, *(["--redis", cluster.address(PORTS["node's port"])] if node == 0 else []))
+    cluster.start(ROUTER, "--redis", cluster.address(PORTS["router's port"]))
+    cluster.settle()
+    for partition in range(len(cluster.status()["partitions"])):
+        cluster.ask("transfer-leadership", f"p{partition}", "--to", partition % len(NODES))
+
+
 @contextmanager
 def filled_stores(programs: list[Path], settings: str) -> Iterator[Stores]:
     with ExitStack() as stack:
@@ -119,12 +137,7 @@ def filled_stores(programs: list[Path], settings: str) -> Iterator[Stores]:
         lines.write_text("".join(json.dumps({"key": key, "value": VALUE}) + "\n" for key in keys))
         clusters = [stack.enter_context(Cluster(folder / str(n), it, settings)) for n, it in enumerate(programs)]
         for cluster in clusters:
-            for node in NODES:
-                cluster.start(node, *(["--redis", cluster.address(PORTS["node's port"])] if node == 0 else []))
-            cluster.start(ROUTER, "--redis", cluster.address(PORTS["router's port"]))
-            cluster.settle()
-            for partition in range(len(cluster.status()["partitions"])):
-                cluster.ask("transfer-leadership", f"p{partition}", "--to", partition % len(NODES))
+            start_evenly(cluster)
             cluster.ask("import", lines)
         host = clusters[0].host
         options = ["--appendonly", "yes", "--appendfsync", "always", "--save", "", "--repl-diskless-sync-delay", "0"]
@@ -203,11 +216,19 @@ def measure_client(table: Table, programs: list[Path]) -> None:
         check(all(report["failed"] == 0 for report in reports), "every operation has succeeded")
         return [report["puts"]["per_second"] + report["gets"]["per_second"] for report in reports]
 
-    for load in filter(table.wants, CLIENT_LOADS):
+    def earlier(load: str) -> list[float]:
+        if load in CLIENT_LOADS:
+            return rates(programs[1], "--local", *CLIENT_LOADS[load])
+        with tempfile.TemporaryDirectory() as folder, Cluster(Path(folder), programs[1]) as cluster:
+            start_evenly(cluster)
+            return rates(programs[0], *cluster.by_nodes, *NEW_CLIENT_LOADS[load])
+
+    loads = CLIENT_LOADS | NEW_CLIENT_LOADS
+    for load in filter(table.wants, loads):
         rounds = []
         for _ in range(table.rounds):
-            ours, etcd = rates(programs[0], "--against", "etcd", *CLIENT_LOADS[load])
-            rounds.append([ours, *rates(programs[1], "--local", *CLIENT_LOADS[load]), etcd])
+            ours, etcd = rates(programs[0], "--against", "etcd", *loads[load])
+            rounds.append([ours, *earlier(load), etcd])
         table.row(load, "Rust client", rounds, "etcd")
 
 

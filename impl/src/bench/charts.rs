@@ -86,6 +86,7 @@ mod tests {
             keys: 10,
             value_bytes: 7,
             reads_percent: 0,
+            write: crate::bench::Write::Put,
         };
         let loads = [
             first,

@@ -70,6 +70,7 @@ mod tests {
             keys: 9,
             value_bytes: 8,
             reads_percent: 0,
+            write: crate::bench::Write::Put,
         };
         let mut measured = Measurements::new();
         measured.puts.record_n(1000 / puts, puts).unwrap();

@@ -30,12 +30,40 @@ pub struct Workload {
     pub value_bytes: usize,
     /// How many percent of the operations are reads.
     pub reads_percent: u8,
+    /// What the other operations are.
+    pub write: Write,
+}
+
+/// A kind of write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Write {
+    /// Set one key
+    Put,
+    /// Set one key for ten minutes. etcd needs a lease for that, and so a second request
+    Ttl,
+    /// Set two keys of one partition atomically
+    Transaction,
+    /// Remove one key, which need not exist
+    Delete,
+}
+
+/// That of [`Write::Ttl`].
+pub(super) const TTL: Duration = Duration::from_mins(10);
+
+/// The keys of a [`Write::Transaction`].
+pub(super) fn pair_of(key: &[u8]) -> [Vec<u8>; 2] {
+    [b"}a", b"}b"].map(|end| [b"{", key, end].concat())
 }
 
 /// A client of a store. It does one operation at a time. Its clones share its connections.
 pub trait StoreClient: Clone + Send + 'static {
-    /// Sets `key` to `value`. The error is for people.
-    fn put(&mut self, key: &[u8], value: &[u8]) -> impl Future<Output = Result<(), String>> + Send;
+    /// The error is for people.
+    fn write(
+        &mut self,
+        kind: Write,
+        key: &[u8],
+        value: &[u8],
+    ) -> impl Future<Output = Result<(), String>> + Send;
 
     /// Reads `key`, which may have no value.
     fn get(&mut self, key: &[u8]) -> impl Future<Output = Result<(), String>> + Send;
@@ -90,7 +118,7 @@ pub async fn fill<C: StoreClient>(load: Workload, clients: &[C]) -> Result<(), S
             let (mut random, mut value) = (StdRng::seed_from_u64(first), vec![0; load.value_bytes]);
             for number in (first..load.keys).step_by(FILL_WRITERS) {
                 random.fill_bytes(&mut value);
-                client.put(key(number).as_bytes(), &value).await?;
+                client.write(Write::Put, key(number).as_bytes(), &value).await?;
             }
             Ok(())
         });
@@ -134,7 +162,7 @@ async fn run<C: StoreClient>(load: Workload, mut client: C, seed: u64, begin: In
         let result = if reads {
             client.get(key.as_bytes()).await
         } else {
-            client.put(key.as_bytes(), &value).await
+            client.write(load.write, key.as_bytes(), &value).await
         };
         if sent < begin {
             continue;
@@ -171,7 +199,7 @@ mod tests {
     struct Counting(Arc<AtomicU64>);
 
     impl StoreClient for Counting {
-        async fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), String> {
+        async fn write(&mut self, _: Write, key: &[u8], value: &[u8]) -> Result<(), String> {
             assert!(key.starts_with(b"bench/") && value.len() == 7);
             tokio::time::sleep(Duration::from_millis(1)).await;
             match self.0.fetch_add(1, Ordering::Relaxed) % 3 {
@@ -196,6 +224,7 @@ mod tests {
             keys: 10,
             value_bytes: 7,
             reads_percent: 50,
+            write: Write::Put,
         };
         let clients = vec![Counting(puts.clone()), Counting(puts.clone())];
         let report = Report::of("fake".to_owned(), load, measure(load, clients).await);

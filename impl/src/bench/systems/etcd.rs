@@ -1,7 +1,8 @@
 //! etcd, in its own protocol, gRPC. The messages declare only the fields that are used. Their tags are those
 //! of etcd's `rpc.proto`.
 
-use crate::bench::StoreClient;
+use super::katakv::{ReadLevel, prefix_of};
+use crate::bench::workload::{StoreClient, TTL, Write, pair_of};
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
@@ -13,12 +14,47 @@ struct PutRequest {
     key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
     value: Vec<u8>,
+    #[prost(int64, tag = "3")]
+    lease: i64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct LeaseGrantResponse {
+    #[prost(int64, tag = "2")]
+    id: i64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct LeaseGrantRequest {
+    #[prost(uint64, tag = "1")]
+    seconds: u64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct TxnRequest {
+    #[prost(message, repeated, tag = "2")]
+    success: Vec<RequestOp>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct RequestOp {
+    #[prost(message, optional, tag = "2")]
+    put: Option<PutRequest>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct DeleteRangeRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    key: Vec<u8>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct RangeRequest {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
+    /// Empty for one key.
+    #[prost(bytes = "vec", tag = "2")]
+    range_end: Vec<u8>,
     /// Any member answers from its own state, which may be stale. Otherwise the read is linearizable.
     #[prost(bool, tag = "7")]
     serializable: bool,
@@ -49,7 +85,7 @@ struct ResponseHeader {
 #[derive(Clone)]
 pub struct Etcd {
     grpc: Grpc<Channel>,
-    serializable: bool,
+    reads: ReadLevel,
 }
 
 impl Etcd {
@@ -57,11 +93,11 @@ impl Etcd {
     ///
     /// # Errors
     /// A message for people: there is no server.
-    pub async fn connect(address: String, serializable: bool) -> Result<Etcd, String> {
+    pub async fn connect(address: String, reads: ReadLevel) -> Result<Etcd, String> {
         let endpoint = Endpoint::from_shared(address).map_err(|error| error.to_string())?;
         let channel = endpoint.connect().await.map_err(|error| error.to_string())?;
         let grpc = Grpc::new(channel);
-        Ok(Etcd { grpc, serializable })
+        Ok(Etcd { grpc, reads })
     }
 
     /// Whether the member at the other end says that it is the leader.
@@ -91,18 +127,46 @@ impl Etcd {
 }
 
 impl StoreClient for Etcd {
-    async fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), String> {
-        let (key, value) = (key.to_vec(), value.to_vec());
-        let Response {} = self
-            .call("/etcdserverpb.KV/Put", PutRequest { key, value })
-            .await?;
+    async fn write(&mut self, kind: Write, key: &[u8], value: &[u8]) -> Result<(), String> {
+        let put = |key: &[u8], lease| PutRequest {
+            key: key.to_vec(),
+            value: value.to_vec(),
+            lease,
+        };
+        let Response {} = match kind {
+            Write::Put => self.call("/etcdserverpb.KV/Put", put(key, 0)).await?,
+            Write::Ttl => {
+                let grant = LeaseGrantRequest {
+                    seconds: TTL.as_secs(),
+                };
+                let LeaseGrantResponse { id } = self.call("/etcdserverpb.Lease/LeaseGrant", grant).await?;
+                self.call("/etcdserverpb.KV/Put", put(key, id)).await?
+            }
+            Write::Transaction => {
+                let success = pair_of(key)
+                    .map(|key| RequestOp {
+                        put: Some(put(&key, 0)),
+                    })
+                    .into();
+                self.call("/etcdserverpb.KV/Txn", TxnRequest { success }).await?
+            }
+            Write::Delete => {
+                let delete = DeleteRangeRequest { key: key.to_vec() };
+                self.call("/etcdserverpb.KV/DeleteRange", delete).await?
+            }
+        };
         Ok(())
     }
 
     async fn get(&mut self, key: &[u8]) -> Result<(), String> {
+        let (key, range_end) = match self.reads {
+            ReadLevel::Scan => (prefix_of(key), [prefix_of(key), &[u8::MAX]].concat()),
+            _ => (key, Vec::new()),
+        };
         let request = RangeRequest {
             key: key.to_vec(),
-            serializable: self.serializable,
+            range_end,
+            serializable: self.reads != ReadLevel::Linearizable,
         };
         let Response {} = self.call("/etcdserverpb.KV/Range", request).await?;
         Ok(())

@@ -1,9 +1,10 @@
 //! KataKV, through its own client.
 
-use crate::bench::StoreClient;
+use crate::bench::workload::{StoreClient, TTL, Write, pair_of};
 use katakv_client::client::Client;
-use katakv_core::AckLevel;
+use katakv_core::{AckLevel, Op, Transaction};
 use katakv_wire::session::Session;
+use katakv_wire::wire::Error;
 
 /// What a read must see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -12,6 +13,15 @@ pub enum ReadLevel {
     Session,
     /// Every write acknowledged at level `quorum` or `all`. Only the leader can answer
     Linearizable,
+    /// Nothing. Any replica can answer, even without a leader
+    Stale,
+    /// As `session`, but a read is a scan of the hundred keys that share a prefix with its key
+    Scan,
+}
+
+/// That of a [`ReadLevel::Scan`].
+pub(super) fn prefix_of(key: &[u8]) -> &[u8] {
+    &key[..key.len().saturating_sub(2)]
 }
 
 /// A client with a session.
@@ -33,20 +43,52 @@ impl KataKv {
             reads,
         }
     }
+
+    async fn scan(&mut self, prefix: &[u8]) -> Result<(), Error> {
+        let mut cursor = None;
+        loop {
+            cursor = self
+                .client
+                .scan(&mut self.session, prefix, cursor.as_ref(), 100)
+                .await?
+                .next;
+            if cursor.is_none() {
+                return Ok(());
+            }
+        }
+    }
 }
 
 impl StoreClient for KataKv {
-    async fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), String> {
-        let written = self.client.put(&mut self.session, key, value, self.level).await;
+    async fn write(&mut self, kind: Write, key: &[u8], value: &[u8]) -> Result<(), String> {
+        let (client, session, level) = (&self.client, &mut self.session, self.level);
+        let written = match kind {
+            Write::Put => client.put(session, key, value, level).await,
+            Write::Ttl => client.put_with_ttl(session, key, value, TTL, level).await,
+            Write::Transaction => {
+                let put = |key: Vec<u8>| Op::Put {
+                    key: key.into(),
+                    value: value.into(),
+                };
+                let transaction = Transaction {
+                    conditions: Vec::new(),
+                    ops: pair_of(key).map(put).into(),
+                };
+                client.transact(session, transaction, level).await
+            }
+            Write::Delete => client.delete(session, key, level).await,
+        };
         written.map(drop).map_err(|error| error.to_string())
     }
 
     async fn get(&mut self, key: &[u8]) -> Result<(), String> {
         let session = &mut self.session;
         let got = match self.reads {
-            ReadLevel::Session => self.client.get(session, key).await,
-            ReadLevel::Linearizable => self.client.get_linearizable(session, key).await,
+            ReadLevel::Session => self.client.get(session, key).await.map(drop),
+            ReadLevel::Linearizable => self.client.get_linearizable(session, key).await.map(drop),
+            ReadLevel::Stale => self.client.get_stale(key).await.map(drop),
+            ReadLevel::Scan => self.scan(prefix_of(key)).await,
         };
-        got.map(drop).map_err(|error| error.to_string())
+        got.map_err(|error| error.to_string())
     }
 }

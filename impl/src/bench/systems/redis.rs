@@ -1,6 +1,6 @@
 //! Redis, in its own protocol.
 
-use crate::bench::StoreClient;
+use crate::bench::workload::{StoreClient, TTL, Write, pair_of};
 use ::redis::aio::MultiplexedConnection;
 use std::time::Duration;
 
@@ -31,9 +31,15 @@ impl Redis {
 }
 
 impl StoreClient for Redis {
-    async fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), String> {
+    async fn write(&mut self, kind: Write, key: &[u8], value: &[u8]) -> Result<(), String> {
         let mut both = ::redis::pipe();
-        both.cmd("SET").arg(key).arg(value).ignore();
+        match kind {
+            Write::Put => both.set(key, value),
+            Write::Ttl => both.set_ex(key, value, TTL.as_secs()),
+            Write::Transaction => both.mset(&pair_of(key).map(|key| (key, value))),
+            Write::Delete => both.del(key),
+        }
+        .ignore();
         if self.copies > 0 {
             // In one request with the write: WAIT counts the copies of this connection's writes.
             both.cmd("WAIT").arg(self.copies).arg(WAIT_MS);

@@ -1,7 +1,7 @@
 //! The options of `bench`, and the workloads that they ask for.
 
-use crate::bench::Workload;
 use crate::bench::systems::ReadLevel;
+use crate::bench::{Workload, Write};
 use crate::cli::args::level::Level;
 use crate::cli::args::target::Target;
 use crate::cli::args::typed;
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The options that only a load has.
-const OF_LOADS: [&str; 9] = [
+const OF_LOADS: [&str; 10] = [
     "against",
     "charts",
     "clients",
@@ -23,6 +23,7 @@ const OF_LOADS: [&str; 9] = [
     "shared",
     "value_bytes",
     "warm_up",
+    "write",
 ];
 
 /// Measure a cluster under load
@@ -78,6 +79,9 @@ pub(crate) struct Args {
     /// How many percent of the operations are reads. With reads, every key is written first
     #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = value_parser!(u8).range(0..=100))]
     pub(super) reads: u8,
+    /// What a write does. The results count each one as a put
+    #[arg(long, value_enum, default_value_t = Write::Put)]
+    pub(super) write: Write,
     /// When a write is acknowledged
     #[arg(long, value_enum, default_value_t = Level::Quorum)]
     pub(super) level: Level,
@@ -174,6 +178,7 @@ impl Args {
             keys: self.keys[0],
             value_bytes: self.value_bytes[0] as usize,
             reads_percent: self.reads,
+            write: self.write,
         };
         let mut workloads = vec![first];
         workloads.extend(self.clients[1..].iter().map(|clients| Workload {

@@ -12,7 +12,7 @@ use super::exit::{CliError, Code};
 use super::print;
 use super::process::shutdown;
 use crate::bench::systems::KataKv;
-use crate::bench::{Report, StoreClient, Workload, charts, fill, measure, ratios};
+use crate::bench::{Report, StoreClient, Workload, Write, charts, fill, measure, ratios};
 use args::OtherStore;
 use katakv_client::client::Client;
 use katakv_wire::session::Session;
@@ -128,10 +128,9 @@ async fn bench_other(args: &Args, store: OtherStore, dir: &Path) -> Result<Vec<R
     match store {
         OtherStore::Etcd => {
             let servers = Servers::etcd(dir).map_err(CliError::failed)?;
-            let serializable = args.read == ReadLevel::Session;
             let connect_to_leader = async |_| {
                 for member in servers.addresses() {
-                    let mut client = Etcd::connect(format!("http://{member}"), serializable).await?;
+                    let mut client = Etcd::connect(format!("http://{member}"), args.read).await?;
                     if client.leads().await? {
                         return Ok(client);
                     }
@@ -142,6 +141,9 @@ async fn bench_other(args: &Args, store: OtherStore, dir: &Path) -> Result<Vec<R
             let leader = connect_all(1, connect_to_leader).await?.remove(0);
             run_loads(args, &args.workloads(), "etcd", 1, async |_| Ok(leader.clone())).await
         }
+        OtherStore::Redis if args.read == ReadLevel::Scan => Err(CliError::usage(
+            "Redis cannot scan a prefix without reading all keys. Use `--against etcd`",
+        )),
         OtherStore::Redis => {
             let servers = Servers::redis(dir).map_err(CliError::failed)?;
             let address = format!("redis://{}", servers.addresses()[0]);
@@ -212,7 +214,10 @@ async fn connect_all<C: StoreClient>(
     let mut clients = Vec::new();
     while clients.len() < count {
         let client = match connect(clients.len()).await {
-            Ok(mut client) => client.put(b"bench/ready", b"yes").await.map(|()| client),
+            Ok(mut client) => client
+                .write(Write::Put, b"bench/ready", b"yes")
+                .await
+                .map(|()| client),
             Err(error) => Err(error),
         };
         match client {

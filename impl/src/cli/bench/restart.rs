@@ -1,8 +1,8 @@
 //! How long a cluster needs until every replica serves again, when all nodes were killed.
 
 use super::{Args, LocalCluster};
-use crate::bench::StoreClient;
 use crate::bench::systems::KataKv;
+use crate::bench::{StoreClient, Write};
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_node::disk_space::directory_bytes;
@@ -68,7 +68,9 @@ async fn write(client: &KataKv, from_mib: u32, to_mib: u32) -> Result<(), CliErr
             let mut value = vec![0; VALUE_BYTES];
             for number in numbers.skip(first as usize).step_by(CLIENTS as usize) {
                 rand::fill(&mut value[..]);
-                client.put(format!("restart/{number}").as_bytes(), &value).await?;
+                client
+                    .write(Write::Put, format!("restart/{number}").as_bytes(), &value)
+                    .await?;
             }
             Ok::<(), String>(())
         });
