@@ -5,13 +5,18 @@
 //! | `replicas` | who answers and who leads, with the model of replicas with faulty disks |
 //! | `answers` | what each node then tells clients, backups, probes and operators, with its fault in that model |
 //! | `wait` | the reply to `WAIT`, with what the disks really hold |
+//! | `outcomes` | the reply to a write that the router has not heard of in time, with what the write has done |
+//! | `cures` | what a follower may do after a restart without its fault, with what any follower may do |
 //! | `links` | the time to recover after a long or silent cut, with the promised time |
 
 mod answers;
+mod cures;
 mod links;
+mod outcomes;
 mod replicas;
 mod wait;
 
+use cures::Cure;
 use katakv_core::{Partition, REPLICAS};
 use katakv_model_policy::replica::{Event, paths};
 use katakv_simulation::cluster::Cluster;
@@ -22,6 +27,7 @@ use katakv_simulation::outage::probe::Probe;
 use katakv_simulation::plan::{Fault, FaultKind, Plan, Settings};
 use katakv_simulation::watchdog;
 use links::Cut;
+use outcomes::Back;
 use std::fmt;
 use std::time::Duration;
 use wait::Wait;
@@ -37,17 +43,27 @@ pub struct Drill(Script);
 enum Script {
     Replicas(Vec<Event>),
     Wait(Wait),
+    Outcomes(Back),
     Links(Cut),
+    Cures(Cure),
 }
 
 impl Drill {
     /// The drills in which this guarantee is at stake.
     pub fn of(guarantee: &str) -> Vec<Drill> {
         match guarantee {
-            "replication" => Wait::all().into_iter().map(Script::Wait).map(Drill).collect(),
+            "replication" => {
+                let waits = Wait::all().into_iter().map(Script::Wait);
+                waits.chain(Back::ALL.map(Script::Outcomes)).map(Drill).collect()
+            }
             "failover" => {
                 let replicas = paths::covering().into_iter().map(Script::Replicas);
-                replicas.chain(Cut::ALL.map(Script::Links)).map(Drill).collect()
+                let links = Cut::ALL.map(Script::Links);
+                replicas
+                    .chain(links)
+                    .chain(Cure::ALL.map(Script::Cures))
+                    .map(Drill)
+                    .collect()
             }
             _ => Vec::new(),
         }
@@ -58,7 +74,9 @@ impl Drill {
         match self.0 {
             Script::Replicas(_) => "faulty disks",
             Script::Wait(_) => "wait",
+            Script::Outcomes(_) => "outcomes",
             Script::Links(_) => "cut links",
+            Script::Cures(_) => "cures",
         }
     }
 
@@ -84,7 +102,9 @@ impl Drill {
             match &self.0 {
                 Script::Replicas(path) => replicas::replay(path, cluster, &mut probe),
                 Script::Wait(wait) => wait.run(cluster, &probe, replicas),
+                Script::Outcomes(back) => back.run(cluster, &probe),
                 Script::Links(cut) => cut.run(cluster, &mut probe, replicas),
+                Script::Cures(cure) => cure.run(cluster, &mut probe, replicas),
             }
         })
     }
@@ -95,7 +115,9 @@ impl fmt::Display for Drill {
         match &self.0 {
             Script::Replicas(path) => f.write_str(&replicas::name(path)),
             Script::Wait(wait) => wait.fmt(f),
+            Script::Outcomes(back) => back.fmt(f),
             Script::Links(cut) => cut.fmt(f),
+            Script::Cures(cure) => cure.fmt(f),
         }
     }
 }
