@@ -88,7 +88,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "shared-entry-hides-a-loss",
         LOSS_IS_REPORTED,
-        "a read that is answered from its session's first write in a new epoch does not check the session's earlier writes",
+        "the port answers a GET from the SET before it, and so never asks whether a failover has lost an earlier write of that user",
         fn must_check_shared_read(&self, _: &User) -> bool {
             false
         }
@@ -167,7 +167,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "early-read-always-counts",
         LEADER_READS,
-        "keys that share a request count as read at the leader, even if the replica that answered was behind the leader",
+        "the port reads several keys at any replica, and asks the leader how far it is, by a linearizable read. The port does not read again if the replica was behind",
         fn may_use_early_read(&self, _: EntryId, _: EntryId) -> bool {
             true
         }

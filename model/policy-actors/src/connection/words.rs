@@ -11,8 +11,8 @@ use stateright::actor::{ActorModel, ActorModelAction};
 pub(crate) const PROMISES: &[Promise] = &[
     Promise {
         name: READS_ITS_WRITES,
-        says: "A read includes the earlier writes on its connection. A write that is not committed yet counts for any read of \
-               its key, and for any read by its user.",
+        says: "A read includes the earlier writes on its connection. Even an uncommitted write is visible to later reads of \
+               its key, and to all later reads by its user.",
         notice: "A client writes, reads on the same connection, and gets a state from before its write.",
     },
     Promise {
@@ -135,7 +135,7 @@ impl Told for ActorModel<Process> {
             LEADER_READS => {
                 let read = String::from_iter(stale_read(state).map(quoted));
                 return format!(
-                    "{read} misses {FOREIGN_WRITE}, which was committed before the first command"
+                    "{read} misses {FOREIGN_WRITE}, in which another connection has set both keys to 0"
                 );
             }
             _ => {

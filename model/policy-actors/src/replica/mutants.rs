@@ -65,7 +65,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
     },
     Mutant {
         name: "stuck-leader-only-transfers",
-        description: "a leader whose transfers wait for its log neither falls silent nor steps down",
+        description: "a leader with a hung log only tries transfers, which wait for that log, and its heartbeats prevent an election",
         violates: ABLE_REPLICA_LEADS,
         rules: &HandsOver(|leader| (leader.attempt, leader.election_min) = (None, Duration::MAX)),
     },
@@ -92,7 +92,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
     },
     Mutant {
         name: "promotion-overtakes-transfer",
-        description: "a new leader hands over before a learner has answered, and then outgrows the log of its target",
+        description: "a new leader does not wait for a learner before it hands over. It then logs the learner's promotion, so its target lacks an entry and loses the election",
         violates: ABLE_REPLICA_LEADS,
         rules: &HandsOver(|leader| leader.is_new = false),
     },

@@ -84,7 +84,7 @@ impl Told for ActorModel<Process, Rules> {
         let is_new = |node: &NodeId| senders(before, is_snapshot).all(|it| it != *node);
         let snapshots = senders(after, is_snapshot).filter(is_new).map(|node| Note {
             lane: node.0.into(),
-            text: "sends a snapshot".to_owned(),
+            text: "sends a snapshot to the rebuilt replica".to_owned(),
             is_minor: false,
         });
         changes.chain(snapshots).collect()
@@ -128,7 +128,7 @@ fn role(state: &System, id: NodeId) -> String {
     let server = server(state, id);
     match (server.node.role(), server.node.transfer_target()) {
         _ if server.is_dead() => "is dead".to_owned(),
-        (Role::Leader(_), _) if server.is_silent => "leads, but sends nothing".to_owned(),
+        (Role::Leader(_), _) if server.is_silent => "stops its heartbeats, to be replaced".to_owned(),
         (_, Some(to)) => format!("hands over to {to}"),
         (Role::Leader(_), _) => "leads".to_owned(),
         (Role::Follower { leader: Some(it) }, _) => format!("follows {it}"),
