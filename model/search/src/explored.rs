@@ -4,9 +4,11 @@
 //! after 1,500 states. So a breadth-first search goes ahead of it. If that search finds a violation, the boundary
 //! admits no deeper state, and admits the states on the way there only by a shortest path.
 
+use crate::advice;
 use crate::find::{self, Answer, Goal, Tally};
 use crate::own::Own;
 use crate::watchdog::{self, Deadline};
+use katakv_model_actors::process::memory;
 use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::properties::listed::Judge;
 use katakv_model_actors::system::listed::Listed;
@@ -22,6 +24,9 @@ use std::time::{Duration, Instant};
 /// Stands for the violated properties in a state that cannot be judged or expanded.
 const UNKNOWN: u64 = u64::MAX;
 
+/// Why a search has ended at a panic, or at an expression that takes too long.
+const FAILED_STEP: &str = "could not compute a step";
+
 /// The breadth-first search gets one in so many parts of the time. It is so much faster than the checker that it still gets further.
 const LOOK_AHEAD_SHARE: u32 = 4;
 
@@ -34,14 +39,24 @@ pub struct Explored {
     listed: Listed,
     /// After a violation, the checker's remaining states are neither judged nor expanded.
     has_failed: AtomicBool,
-    own: Own,
     picture: Picture,
     /// The most states that the checker counts, repetitions included.
     states_max: usize,
-    is_stopped: Arc<AtomicBool>,
+    handle: Arc<Handle>,
     search: Mutex<Search>,
     /// A first state takes an election to compute.
     first: OnceLock<Vec<Judged>>,
+}
+
+/// What a page can do to the checker's search, and learn about it, beyond Stateright's own routes.
+#[derive(Default)]
+pub struct Handle {
+    /// Setting this flag ends the search.
+    pub is_stopped: AtomicBool,
+    /// Why the search has ended early, in words that follow "The search".
+    pub gap: OnceLock<String>,
+    /// The user's conditions, which the search evaluates.
+    pub own: Own,
 }
 
 /// A state, and the properties that it violates once the checker has asked.
@@ -60,8 +75,8 @@ struct Node {
     state: State,
     /// The number of steps that have led here.
     depth: u32,
-    /// Whether a user's expression cannot be evaluated here.
-    lacks_value: bool,
+    /// Why a user's expression cannot be evaluated here.
+    error: Option<String>,
     _parent: Option<Arc<Node>>,
     steps: OnceLock<Arc<[Step]>>,
 }
@@ -78,7 +93,7 @@ pub struct Choice(Arc<[Step]>, usize);
 #[derive(Default)]
 struct Search {
     /// Set when the checker begins.
-    deadline: Option<Deadline>,
+    deadline: Option<(Instant, Deadline)>,
     /// The states that the boundary has admitted.
     admitted: usize,
     /// The digests of the states along a shortest counterexample, if one is known.
@@ -103,18 +118,20 @@ impl Explored {
             listed: Listed::new(&system, names),
             system,
             has_failed: AtomicBool::default(),
-            own,
             picture,
             states_max,
-            is_stopped: Arc::default(),
+            handle: Arc::new(Handle {
+                own,
+                ..Handle::default()
+            }),
             search: Mutex::default(),
             first: OnceLock::new(),
         }
     }
 
-    /// Setting this flag ends the search.
-    pub fn stop_flag(&self) -> Arc<AtomicBool> {
-        Arc::clone(&self.is_stopped)
+    /// It stays valid while the model is served.
+    pub fn handle(&self) -> Arc<Handle> {
+        Arc::clone(&self.handle)
     }
 
     /// Serves Stateright's Explorer for ever. Its generic checker is compiled here, because this crate is always optimised.
@@ -127,27 +144,38 @@ impl Explored {
         self.search.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The digests along a shortest counterexample, or none. `None` if the search ends early for another reason than
-    /// `states_max` or its share of the time.
-    fn look_ahead(&self) -> Option<Vec<u64>> {
+    /// The digests along a shortest counterexample, or none. It is an error if the search ends early for another reason
+    /// than `states_max` or its share of the time.
+    fn look_ahead(&self) -> Result<Vec<u64>, String> {
         // The checker then finds most steps of the actors in the caches of this system.
         let system = &self.system;
         let time_max = Duration::from_secs(system.scope.stop.seconds_max) / LOOK_AHEAD_SHARE;
         let (began, mut is_at_limit) = (Instant::now(), false);
         let mut goes_on = |so_far: &Tally| {
             is_at_limit = so_far.states == self.states_max || began.elapsed() >= time_max;
-            !is_at_limit && !self.is_stopped.load(Ordering::Relaxed)
+            !is_at_limit && !self.handle.is_stopped.load(Ordering::Relaxed)
         };
         let answer = find::tallied(system, &Goal::Violation, self.states_max, &mut goes_on);
         // The checker has yet to meet a gap of its own.
         system.observed.has_gaps.store(false, Ordering::Relaxed);
         match answer {
             Answer::Found(steps) => {
-                let path = Path::from_actions(system, system.init_states().pop()?, &steps)?;
-                Some(path.into_states().iter().map(State::digest).collect())
+                let path =
+                    Path::from_actions(system, system.init_states().remove(0), &steps).ok_or(FAILED_STEP)?;
+                Ok(path.into_states().iter().map(State::digest).collect())
             }
-            Answer::Unreachable(_) => Some(Vec::new()),
-            Answer::NotExhausted(_) => is_at_limit.then(Vec::new),
+            Answer::NotExhausted(so_far) if !is_at_limit => {
+                Err(self.why_cut_off(so_far.seconds, so_far.memory_mib))
+            }
+            Answer::Unreachable(_) | Answer::NotExhausted(_) => Ok(Vec::new()),
+        }
+    }
+
+    fn why_cut_off(&self, seconds: f64, memory_mib: u64) -> String {
+        match advice::exceeded(&self.system.scope.stop, 0, seconds, memory_mib) {
+            _ if self.handle.is_stopped.load(Ordering::Relaxed) => "was stopped".to_owned(),
+            Some(limit) => format!("has reached {limit}"),
+            None => FAILED_STEP.to_owned(),
         }
     }
 
@@ -157,33 +185,45 @@ impl Explored {
             if self.has_failed.load(Ordering::Relaxed) {
                 return 0;
             }
-            let violated = guard_panic(|| self.judge(state)).flatten().unwrap_or(UNKNOWN);
+            let judged = guard_panic(|| self.judge(state)).unwrap_or_else(|| Err(FAILED_STEP.to_owned()));
+            let violated = judged.unwrap_or_else(|gap| {
+                self.handle.gap.get_or_init(|| gap);
+                UNKNOWN
+            });
             self.has_failed.store(violated != 0, Ordering::Relaxed);
             violated
         })
     }
 
-    fn judge(&self, state: &Judged) -> Option<u64> {
+    /// The violated properties, or why the search ends here without a verdict.
+    fn judge(&self, state: &Judged) -> Result<u64, String> {
         let (system, mut search) = (&self.system, self.search());
         if search.deadline.is_none() {
-            search.deadline = Some(Deadline::new(system.scope.stop));
+            search.deadline = Some((Instant::now(), Deadline::new(system.scope.stop)));
             search.shortest = self.look_ahead()?;
         }
-        if state.node.lacks_value || self.is_stopped.load(Ordering::Relaxed) {
-            return None;
+        if let Some(error) = &state.node.error {
+            return Err(format!("has met an error ({error})"));
         }
         let violated = properties::observe(system, &state.node.state);
         if violated != 0 {
-            return Some(violated);
+            return Ok(violated);
         }
-        search.deadline.as_mut()?.check().ok()?;
+        if let Some((began, deadline)) = &mut search.deadline
+            && (deadline.check().is_err() || self.handle.is_stopped.load(Ordering::Relaxed))
+        {
+            return Err(self.why_cut_off(began.elapsed().as_secs_f64(), memory::resident_mib()));
+        }
         // A step that fails shows only when it is taken. But most states wait in the queue until the boundary is closed.
         if search.admitted < self.states_max {
             state
                 .successors
                 .get_or_init(|| self.next_states(&state.node.clone().into()));
         }
-        (!system.observed.has_gaps.load(Ordering::Relaxed)).then_some(0)
+        if system.observed.has_gaps.load(Ordering::Relaxed) {
+            return Err(FAILED_STEP.to_owned());
+        }
+        Ok(0)
     }
 
     /// Judges `state` unless that is done, and returns whether the search goes on from there.
@@ -202,9 +242,12 @@ impl Explored {
     /// The node of `state`, to which a step has led from a parent unless it is the first.
     fn node(&self, state: State, from: Option<(&Arc<Node>, &Action)>) -> Arc<Node> {
         let arrival = from.map(|(parent, action)| (&parent.state, action));
+        // A state is flagged both where an expression is false and where it has no value.
+        let evaluated = state
+            .is_flagged()
+            .then(|| self.handle.own.violated_in(&self.system, &state, arrival));
         Arc::new(Node {
-            // A state is flagged both where an expression is false and where it has no value.
-            lacks_value: state.is_flagged() && self.own.violated_in(&self.system, &state, arrival).is_err(),
+            error: evaluated.and_then(Result::err),
             state,
             depth: from.map_or(0, |(parent, _)| parent.depth + 1),
             _parent: from.map(|(parent, _)| Arc::clone(parent)),

@@ -76,7 +76,7 @@ pub(crate) struct Args {
     /// The port on the loopback interface.
     #[arg(long, default_value_t = PORT)]
     port: u16,
-    /// "Run to completion" ends after so many states of this scope. It keeps its queue in memory.
+    /// "Run to completion" ends after so many states of this scope, or never with 0. It keeps its queue in memory.
     #[arg(long, value_name = "N", default_value_t = STATES_MAX)]
     states: usize,
     #[command(flatten)]

@@ -113,6 +113,44 @@ fn the_button_runs_staterights_checker_and_stop_ends_it() {
     browser.wait_for("element('#said').textContent.includes('was stopped')");
     let is_done = browser.value("host.fetch('/.status').then((it) => it.json()).then((it) => it.done)");
     assert_eq!(is_done, json!(true));
+
+    // Stateright's checker cannot go on, so after a reload the page's own search takes over.
+    browser.value("location.reload()");
+    browser.wait_for("document.querySelector('.banner .search')?.textContent.includes('was stopped')");
+    browser.click("nav button");
+    browser.wait_for("element('#said').textContent.startsWith('Searching')");
+}
+
+#[test]
+fn a_search_that_shows_less_than_that_all_holds_says_why() {
+    let Some(browser) = Browser::start() else { return };
+    for (argument, said, listed) in [
+        (
+            "--always=acks.filter(a, a.epoch > 3).all(a, a.copies > 7)",
+            "your property was not exercised",
+            "Not exercised: Always your own properties",
+        ),
+        (
+            "--always=n0.last < 2 || n0.log[5].epoch == 1",
+            "out of bounds",
+            "Cut off",
+        ),
+        ("--seconds=0", "has reached the time limit of 0 s", "Cut off"),
+        (
+            "--memory-mib=1",
+            "has reached the memory limit of 1 MiB",
+            "Cut off",
+        ),
+    ] {
+        let explorer = Explorer::start(&["tiny", argument]);
+        browser.open(&explorer.address);
+        browser.wait_for("document.body.ariaBusy === 'false'");
+        browser.click("nav button");
+        browser.wait_for(&format!("element('#said').textContent.includes({said:?})"));
+        browser.wait_for(&format!(
+            "element('.main-flex-left').innerText.includes({listed:?})"
+        ));
+    }
 }
 
 #[test]

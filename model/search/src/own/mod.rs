@@ -86,6 +86,11 @@ impl Own {
         }
     }
 
+    /// A part of a property that no evaluation has needed so far. That property is not exercised.
+    pub fn never_applied(&self) -> Option<&str> {
+        self.always.iter().find_map(|property| property.never_applied())
+    }
+
     /// The constraints as the end of a sentence about states.
     pub fn restriction(&self) -> String {
         let texts = Vec::from_iter(self.only.iter().map(|only| format!("`{}`", only.text())));

@@ -3,7 +3,7 @@
 use super::address::World;
 use katakv_model_search::find::{self, Answer, Goal, Tally};
 use katakv_model_search::own::onward;
-use katakv_model_search::watchdog;
+use katakv_model_search::{advice, watchdog};
 use katakv_model_trace::Question;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -99,9 +99,15 @@ impl Wanted {
                 } else {
                     "True"
                 };
-                Ok(json!({"end": "exhausted", "unique": unique, "wanted": wanted}))
+                Ok(
+                    json!({"end": "exhausted", "unique": unique, "wanted": wanted, "idle": own.never_applied()}),
+                )
             }
-            Answer::NotExhausted(so_far) => Ok(json!({"end": "cut off", "unique": so_far.unique})),
+            Answer::NotExhausted(so_far) => {
+                let limit = advice::exceeded(&system.scope.stop, 0, so_far.seconds, so_far.memory_mib);
+                let gap = limit.map(|limit| format!("has reached {limit}"));
+                Ok(json!({"end": "cut off", "unique": so_far.unique, "gap": gap}))
+            }
         }
     }
 }

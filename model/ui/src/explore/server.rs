@@ -9,7 +9,7 @@ use super::{ExploreError, Explorer, Setting, listed};
 use crate::diagram::Sight;
 use crate::trace_source;
 use katakv_model_actors::Scope;
-use katakv_model_search::explored::{Explored, Picture};
+use katakv_model_search::explored::{Explored, Handle, Picture};
 use katakv_model_search::own::Language;
 use katakv_model_trace::{Claimed, Trace};
 use serde_json::json;
@@ -20,7 +20,7 @@ use std::hash::{BuildHasher, Hash, RandomState};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{env, fs, thread};
 
@@ -54,8 +54,8 @@ const ADDITIONS: &str = concat!(
 pub enum Page {
     /// The stage, which shows the model's own pictures.
     Pictures,
-    /// The stage, and the [`Explorer`] that answers questions. The flag stops the search of the model.
-    Protocol(Explorer, Arc<AtomicBool>),
+    /// The stage, and the [`Explorer`] that answers questions. The handle is that of the model's search.
+    Protocol(Explorer, Arc<Handle>),
 }
 
 /// Serves on the loopback interface until the process ends.
@@ -91,7 +91,7 @@ impl<F: FnOnce(&str)> Server<F> {
         let picture: Picture = Box::new(move |steps, next| banner.page(steps, next, Sight::WIDTH));
         let system = world.system(&world.own).map_err(impossible)?;
         let model = Explored::new(system, &names, world.own, self.states_max, picture);
-        let page = Page::Protocol(Explorer { language, saved }, model.stop_flag());
+        let page = Page::Protocol(Explorer { language, saved }, model.handle());
         self.serve_before(move |hidden| model.serve(hidden), &address, page)
     }
 
@@ -116,7 +116,7 @@ impl<F: FnOnce(&str)> Server<F> {
     ) -> Result<(), ExploreError> {
         let ours = match page {
             Page::Pictures => None,
-            Page::Protocol(explorer, stop_flag) => Some((explorer, stop_flag)),
+            Page::Protocol(explorer, handle) => Some((explorer, handle)),
         };
         let Server {
             port,
@@ -149,9 +149,13 @@ impl<F: FnOnce(&str)> Server<F> {
                 (Ok(request), Some((explorer, _))) if request.url == "/.ask" => {
                     answer(&stream, &request, explorer)
                 }
-                (Ok(request), Some((_, stop_flag))) if request.url == "/.stop" && request.is_json => {
-                    stop_flag.store(true, Ordering::Relaxed);
+                (Ok(request), Some((_, handle))) if request.url == "/.stop" && request.is_json => {
+                    handle.is_stopped.store(true, Ordering::Relaxed);
                     http::respond(&stream, "200 OK", "")
+                }
+                (Ok(request), Some((_, handle))) if request.url == "/.doubts" => {
+                    let doubts = json!({"gap": handle.gap.get(), "idle": handle.own.never_applied()});
+                    http::respond(&stream, "200 OK", &doubts.to_string())
                 }
                 (Ok(request), _) => match files.get(&*request.url).filter(|_| request.method == "GET") {
                     Some(file) => http::respond(&stream, "200 OK", file),

@@ -16,17 +16,17 @@ let searching = new AbortController();
 /** How far "Run to completion" is, as a sentence. */
 let completion = NOT_BEGUN;
 
-/** @type {{json: StatusJson, progress: "Not begun" | "Running" | "Cut off" | "Done"} | undefined} */
+/** @type {{json: StatusJson, progress: "Not begun" | "Running" | "Cut off" | "Done", isIdle: boolean} | undefined} */
 let lastStatus;
 
 const grouped = (/** @type {number} */ count) => count.toLocaleString("en");
 const restriction = () => (here.setting.only ? `, only on paths where ${here.setting.only.join(" and ")}` : "");
 
-/** Stateright's checker cannot go on after "Stop". */
-let hasStoppedStateright = false;
+/** Stateright's checker cannot go on after "Stop", or after another early end. */
+let isStaterightSpent = false;
 
 /** Stateright's checker has the model of the command line. Any other model is searched as by "Find from here". */
-const isStaterights = () => !served.answers || (new Address(served.address).model === here.model && !hasStoppedStateright);
+const isStaterights = () => !served.answers || (new Address(served.address).model === here.model && !isStaterightSpent);
 
 /**
  * Searches from the end of `from`, and shows the progress. There is no result after an error, or if another search
@@ -80,7 +80,7 @@ async function findFrom(text, from, renews = false) {
     element("#renew").hidden = renews;
     element("#renew").onclick = () => findFrom(text, from, true);
   } else if (result) {
-    say(`The search was ${result.end} after ${grouped(result.unique)} states, nothing found so far.`);
+    say(endedEarly(result.gap ?? `was ${result.end}`, result.unique));
   }
 }
 
@@ -103,7 +103,7 @@ function propertiesIn(view) {
 /** Lists the properties: before a search with their value in the shown state, and then with what the search has found. */
 function showProperties() {
   if (!lastStatus) return;
-  const { json, progress } = lastStatus;
+  const { json, progress, isIdle } = lastStatus;
   const hasBegun = progress !== "Not begun";
   const { named, violated } = propertiesIn(element("#view"));
   // Stateright's checker reports each property that it has. Our own search reports only the violated ones.
@@ -119,6 +119,7 @@ function showProperties() {
     const isExample = property.expectation === "Sometimes";
     if (property.discoveryPath) property.summary = isExample ? "Example found: " : "Counterexample found: ";
     else if (violated.includes(property.name)) property.summary = "Violated here: ";
+    else if (property.name === OWN && isIdle && mark === marks.Done) property.summary = "Not exercised: ";
     else if (isExample && mark === marks.Done) property.summary = "Example not found: ";
     else if (property.expectation === "Eventually" && mark === marks.Done) property.summary = "No counterexample found: ";
     // Only the protocol's markup says which properties its state violates.
@@ -126,6 +127,10 @@ function showProperties() {
     if (property.name === OTHERS || (!hasBegun && served.answers)) property.expectation = isExample ? "Sometimes" : "";
   }
   status.properties = status.properties.filter((it) => it.name !== GOES_ON && (hasBegun || !served.answers || !it.expectation));
+  // Stateright has this property whenever an expression watches the search, even if that is only a constraint.
+  if (!here.setting.always && !here.setting.question) {
+    status.properties = status.properties.filter((it) => it.name !== OWN || it.discoveryPath);
+  }
   const others = status.properties.find((it) => it.name === OTHERS);
   if (others) others.name = status.properties.length === 1 ? "every safety property" : "every other safety property";
   if (served.answers) status.model = here.setting.scope;
@@ -143,34 +148,56 @@ const counterexamples = (json) => json.properties.filter(([kind, name, path]) =>
  * @param {"Not begun" | "Running" | "Cut off" | "Done"} progress
  * @param {string} text
  */
-function showStatus(json, progress, text) {
-  lastStatus = { json, progress };
+function showStatus(json, progress, text, isIdle = false) {
+  lastStatus = { json, progress, isIdle };
   completion = text;
   showCompletion();
 }
 
-const allHold = (/** @type {number} */ unique) =>
-  `The search has visited all ${grouped(unique)} unique states: every safety property holds in each${restriction()}.` +
-  " This search does not check liveness or recoverability.";
+/**
+ * Shows the end of a search that has visited every state, and has found no counterexample.
+ * @param {StatusJson} json
+ * @param {Doubts} doubts
+ */
+function showAllHold(json, { idle }) {
+  const sentences = [
+    `The search has visited all ${grouped(json.unique_state_count)} unique states: every safety property holds in each${restriction()}.`,
+    idle && `But your property was not exercised: \`${idle}\` never applied.`,
+    served.answers && here.setting.mutant && "So this scope does not show the mutant's bug, and may never trigger it.",
+    "This search does not check liveness or recoverability.",
+  ];
+  showStatus(json, "Done", sentences.filter(Boolean).join(" "), Boolean(idle));
+}
+
+/** Stateright counts no further state during the search that goes ahead of it. */
+const after = (/** @type {number} */ states) => (states > 1 ? ` after ${grouped(states)} states` : "");
+
+/**
+ * @param {string} gap
+ * @param {number} states
+ */
+const endedEarly = (gap, states) => `The search ${gap}${after(states)}, nothing found so far.`;
 
 async function watchStateright(hasBegun = false) {
   /** @type {StatusJson} */
   const json = await (await host.fetch("/.status")).json();
+  /** @type {Doubts} */
+  const doubts = served.answers && json.done ? await (await host.fetch("/.doubts")).json() : {};
   if (served.answers && new Address(served.address).model !== here.model) return;
-  const soFar = `${grouped(json.state_count)} states, nothing found so far.`;
   const isFound = counterexamples(json).length > 0;
-  const hasGap = json.properties.some(([, name, path]) => name === GOES_ON && path);
   if (!json.done && !hasBegun && json.state_count <= 1) return showStatus(json, "Not begun", NOT_BEGUN);
   if (!json.done) {
-    showStatus(json, "Running", isFound ? FOUND : `The search is running: ${soFar}`);
+    showStatus(json, "Running", isFound ? FOUND : `The search is running: nothing found${after(json.state_count)}.`);
     setTimeout(watchStateright, PROGRESS_MS, true);
-  } else if (hasGap) {
-    const why = hasStoppedStateright ? "was stopped" : "has met a limit, or an expression without a value,";
-    showStatus(json, "Cut off", `The search ${why} after ${soFar}`);
+  } else if (doubts.gap) {
+    isStaterightSpent = true;
+    showStatus(json, "Cut off", endedEarly(doubts.gap, json.state_count));
   } else if (served.statesMax && json.state_count >= served.statesMax) {
-    showStatus(json, "Cut off", isFound ? FOUND : `The search was cut off after ${soFar}`);
+    showStatus(json, "Cut off", isFound ? FOUND : endedEarly("was cut off", json.state_count));
+  } else if (isFound) {
+    showStatus(json, "Done", FOUND);
   } else {
-    showStatus(json, "Done", isFound ? FOUND : allHold(json.unique_state_count));
+    showAllHold(json, doubts);
   }
   if (!hasBegun || !served.answers) return;
   say(completion);
@@ -180,7 +207,7 @@ async function watchStateright(hasBegun = false) {
 function stopSearch() {
   if (element("#guarantee").hidden) searching.abort("stopped");
   if (!served.answers || !isStaterights() || lastStatus?.progress !== "Running") return;
-  hasStoppedStateright = true;
+  isStaterightSpent = true;
   host.fetch("/.stop", { method: "POST", headers: { "Content-Type": "application/json" } });
 }
 
@@ -228,8 +255,8 @@ async function searchScope() {
     status.properties = (violated.length ? violated : [OTHERS]).map((name) => ["Always", name, found.path.join("/")]);
   }
   if (result.end === "found") showStatus(status, "Done", FOUND);
-  else if (result.end === "exhausted") showStatus(status, "Done", allHold(result.unique));
-  else showStatus(status, "Cut off", `The search was ${result.end} after ${grouped(result.states)} states, nothing found so far.`);
+  else if (result.end === "exhausted") showAllHold(status, result);
+  else showStatus(status, "Cut off", endedEarly(result.gap ?? `was ${result.end}`, result.states));
   say(completion);
 }
 

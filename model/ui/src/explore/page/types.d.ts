@@ -52,7 +52,15 @@ interface Frame {
   pathSteps?: number;
 }
 
-interface Searched extends Figures {
+/** What keeps a search without a counterexample from showing that the properties hold. */
+interface Doubts {
+  /** Why it has ended early, in words that follow "The search". */
+  gap?: string | null;
+  /** A part of the user's property that has never applied. */
+  idle?: string | null;
+}
+
+interface Searched extends Figures, Doubts {
   end: "found" | "exhausted" | "cut off" | "stopped";
   address?: string;
   steps?: number;
