@@ -167,7 +167,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "early-read-always-counts",
         LEADER_READS,
-        "the port reads several keys at any replica, and asks the leader how far it is, by a linearizable read. The port does not read again if the replica was behind",
+        "the port reads several keys at any replica, and asks the leader how far it is, by a linearizable read of a. The port does not read again if the replica was behind",
         fn may_use_early_read(&self, _: EntryId, _: EntryId) -> bool {
             true
         }

@@ -3,7 +3,7 @@
 //! The port learns of the partition only through replies. So the partition takes its steps only while a request waits,
 //! which loses no behaviour.
 
-use super::vocabulary::list;
+use super::vocabulary::{A, list};
 use katakv_core::{
     AckLevel, Bytes, EntryId, Epoch, Found, Index, LostRange, Op, Outcome, Reply, RequestBody, Transaction,
 };
@@ -27,7 +27,7 @@ pub enum Event {
 /// The partition's state.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Partition {
-    /// The leader's log. An entry with a value writes it. To keep the log small, all keys have that value.
+    /// The leader's log. An entry with a value writes it to `a`. Only [`FOREIGN_WRITE`] writes the other key too.
     log: Vec<(EntryId, Option<Bytes>)>,
     /// How many entries are committed.
     committed: usize,
@@ -36,7 +36,7 @@ pub struct Partition {
     request: Option<RequestBody>,
 }
 
-/// Another connection has just committed this write of the value 0, which a follower may still lack.
+/// Another connection has just committed this write of the value 0 to both keys, which a follower may still lack.
 pub(super) const FOREIGN_WRITE: EntryId = EntryId {
     epoch: Epoch(1),
     index: Index(2),
@@ -131,18 +131,20 @@ impl Partition {
             RequestBody::AwaitLevel { at, .. } => written(*at, 2, Outcome::Done),
             RequestBody::Transact { transaction, .. } => self.append(transaction, needs_commit(&request)),
             RequestBody::ReadKeys { keys, .. } => {
-                let found = self.last_write(applied).map(|(version, value)| Found {
-                    value,
-                    version,
-                    expires_ms: None,
-                });
+                let found = |key| {
+                    self.read(key, applied).map(|(version, value)| Found {
+                        value,
+                        version,
+                        expires_ms: None,
+                    })
+                };
                 Reply::Values {
-                    found: vec![found; keys.len()],
+                    found: keys.iter().map(found).collect(),
                     at: self.log[applied - 1].0,
                 }
             }
             _ => {
-                let (version, value) = self.last_write(applied).unzip();
+                let (version, value) = self.read(request.keys().next()?, applied).unzip();
                 let at = self.log[applied - 1].0;
                 Reply::Value {
                     value,
@@ -179,7 +181,17 @@ impl Partition {
         self.log[self.log.len() - 1].0
     }
 
-    /// The version and the value after the first `entries` of the log.
+    /// The version and the value of `key` after the first `entries` of the log.
+    fn read(&self, key: &Bytes, entries: usize) -> Option<(EntryId, Bytes)> {
+        let last = if **key == *A.as_bytes() {
+            entries
+        } else {
+            FOREIGN_WRITE.index.0 as usize
+        };
+        self.last_write(entries.min(last))
+    }
+
+    /// The version and the value of `a` after the first `entries` of the log.
     pub(super) fn last_write(&self, entries: usize) -> Option<(EntryId, Bytes)> {
         self.log[..entries]
             .iter()
@@ -214,6 +226,7 @@ fn written(at: EntryId, copies: u8, outcome: Outcome) -> Reply {
 impl fmt::Display for Partition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let entries = self.log.iter().map(|(at, value)| match value {
+            Some(value) if *at == FOREIGN_WRITE => format!("{at} a=b={value}"),
             Some(value) => format!("{at} a={value}"),
             None => at.to_string(),
         });

@@ -131,7 +131,7 @@ impl Run<'_> {
     fn read_together(&mut self, calls: &[Call]) -> Waits<Vec<Answer>> {
         let at_leader = self.pipeline.reads_at_leader;
         let fetched = match self.fetch_together(calls)? {
-            Some(fetched) => vec![fetched; calls.len()],
+            Some(fetched) => fetched,
             None => Waits::from_iter(calls.iter().map(|call| self.fetch(call, at_leader)))?,
         };
         let mut answers = Vec::new();
@@ -155,7 +155,7 @@ impl Run<'_> {
     }
 
     /// Reads the keys with one request, if they have one session. `None` if they have to be read one by one.
-    fn fetch_together(&mut self, calls: &[Call]) -> Waits<Option<Fetched>> {
+    fn fetch_together(&mut self, calls: &[Call]) -> Waits<Option<Vec<Fetched>>> {
         if calls.len() < SHARING_KEYS_MIN || calls.iter().any(|call| call.who == Who::Ann) {
             return Ok(None);
         }
@@ -163,25 +163,29 @@ impl Run<'_> {
         let mut seen = self.connection.own.seen;
         let found = match self.pipeline.reads_at_leader {
             true => self.read_newest_keys(&mut seen, &keys)?,
-            false => self.session_read(&mut seen, &keys, Read::session())?,
+            false => self.read_keys(&mut seen, &keys, Read::session())?,
         };
-        let is_below_floor = |found: &Found| calls.iter().any(|call| found.at < self.floor(call));
-        Ok((!found.as_ref().is_ok_and(is_below_floor)).then_some((found, seen)))
+        let found = match found {
+            Ok(found) if calls.iter().any(|call| found[0].at < self.floor(call)) => return Ok(None),
+            Ok(found) => Vec::from_iter(found.into_iter().map(Ok)),
+            Err(lost) => vec![Err(lost); calls.len()],
+        };
+        Ok(Some(found.into_iter().map(|found| (found, seen)).collect()))
     }
 
     /// What the client library does for a linearizable read of several keys.
-    fn read_newest_keys(&mut self, seen: &mut Token, keys: &[&str]) -> Waits<Result<Found, LostRange>> {
-        let early = match self.session_read(&mut seen.clone(), keys, Read::session())? {
+    fn read_newest_keys(&mut self, seen: &mut Token, keys: &[&str]) -> Waits<Result<Vec<Found>, LostRange>> {
+        let early = match self.read_keys(&mut seen.clone(), keys, Read::session())? {
             Ok(early) => early,
             lost => return Ok(lost),
         };
-        match self.session_read(seen, &[A], Read::leader_first())? {
-            Ok(newest) if self.rules.may_use_early_read(early.at, newest.at) => {
-                seen.record_read(early.at);
+        match self.session_read(seen, A, Read::leader_first())? {
+            Ok(newest) if self.rules.may_use_early_read(early[0].at, newest.at) => {
+                seen.record_read(early[0].at);
                 Ok(Ok(early))
             }
-            Ok(_) => self.session_read(seen, keys, Read::session()),
-            lost => Ok(lost),
+            Ok(_) => self.read_keys(seen, keys, Read::session()),
+            Err(lost) => Ok(Err(lost)),
         }
     }
 
@@ -193,11 +197,11 @@ impl Run<'_> {
         } else {
             Read::session()
         };
-        let mut found = self.session_read(&mut seen, &[call.key()], read)?;
+        let mut found = self.session_read(&mut seen, call.key(), read)?;
         while let floor = self.floor(call)
             && found.as_ref().is_ok_and(|found| found.at < floor)
         {
-            match self.session_read(&mut Token::new(floor, None), &[call.key()], Read::session())? {
+            match self.session_read(&mut Token::new(floor, None), call.key(), Read::session())? {
                 Ok(newer) => found = Ok(newer),
                 Err(range) => self.observe(call, Observation::FloorLost(range)),
             }
@@ -235,7 +239,7 @@ impl Run<'_> {
         if first.command == Command::GetSet {
             let user = *self.user(first);
             read = self
-                .session_read(&mut Token::default(), &[A], Read::leader_first())?
+                .session_read(&mut Token::default(), A, Read::leader_first())?
                 .ok();
             if !read
                 .as_ref()
@@ -369,13 +373,19 @@ impl Run<'_> {
         Answer::Ok
     }
 
+    fn session_read(&mut self, token: &mut Token, key: &str, read: Read) -> Waits<Result<Found, LostRange>> {
+        Ok(self
+            .read_keys(token, &[key], read)?
+            .map(|mut found| found.remove(0)))
+    }
+
     /// What the client library does for a read: [`Read`] decides each step.
-    fn session_read(
+    fn read_keys(
         &mut self,
         token: &mut Token,
         keys: &[&str],
         mut read: Read,
-    ) -> Waits<Result<Found, LostRange>> {
+    ) -> Waits<Result<Vec<Found>, LostRange>> {
         let mut first = None;
         let reply = loop {
             let reply = self.ask(match keys {
@@ -394,12 +404,11 @@ impl Run<'_> {
         Ok(match reply {
             Some(Reply::Value {
                 at, version, value, ..
-            }) => Ok(Found { at, version, value }),
-            // All keys have the same value.
-            Some(Reply::Values { found, at }) => {
-                let (version, value) = found[0].clone().map(|it| (it.version, it.value)).unzip();
-                Ok(Found { at, version, value })
-            }
+            }) => Ok(vec![Found { at, version, value }]),
+            Some(Reply::Values { found, at }) => Ok(Vec::from_iter(found.into_iter().map(|found| {
+                let (version, value) = found.map(|it| (it.version, it.value)).unzip();
+                Found { at, version, value }
+            }))),
             Some(Reply::Lost(range)) => Err(range),
             _ => unreachable!("the partition refuses nothing"),
         })
