@@ -2,6 +2,7 @@
 
 use katakv_core::{NodeId, PARTITIONS, Partition};
 use parking_lot::Mutex;
+use std::sync::OnceLock;
 use tokio::time::Instant;
 
 /// What one replica knows of its leader.
@@ -17,16 +18,21 @@ pub struct LocalLeader {
 
 /// A [`LocalLeader`] for each partition.
 #[derive(Debug, Default)]
-pub struct LocalLeaders([Mutex<LocalLeader>; PARTITIONS as usize]);
+pub struct LocalLeaders {
+    partitions: [Mutex<LocalLeader>; PARTITIONS as usize],
+    /// When this process has started, unless its node is new in a new cluster. The process before it may have led any
+    /// partition, also one that has since left the node or its disk.
+    pub restarted_at: OnceLock<Instant>,
+}
 
 impl LocalLeaders {
     /// The default if this process has never had a replica of `partition`.
     pub fn of(&self, partition: Partition) -> LocalLeader {
-        *self.0[usize::from(partition.0)].lock()
+        *self.partitions[usize::from(partition.0)].lock()
     }
 
     /// Lets `change` update what is known of `partition`.
     pub fn update(&self, partition: Partition, change: impl FnOnce(&mut LocalLeader)) {
-        change(&mut self.0[usize::from(partition.0)].lock());
+        change(&mut self.partitions[usize::from(partition.0)].lock());
     }
 }

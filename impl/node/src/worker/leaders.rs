@@ -18,6 +18,7 @@ use tokio::time::Instant;
 pub(super) struct Leaders {
     reported: [ReportedLeader; PARTITIONS as usize],
     local: Arc<LocalLeaders>,
+    started: Instant,
     watchers: Arc<Watchers>,
     /// The first worker also answers the watchers that have waited long enough.
     is_first: bool,
@@ -44,6 +45,7 @@ impl Leaders {
         Leaders {
             reported: [none; PARTITIONS as usize],
             local,
+            started: none.since,
             watchers,
             is_first,
         }
@@ -85,6 +87,9 @@ impl Leaders {
             let (own, now) = (Some(node.id()), Some(Instant::now()));
             let has_restarted =
                 !reported.has_had_one && leader.is_none() && node.log().last() != EntryId::ZERO;
+            if has_restarted || !node.membership().is_voter() {
+                self.local.restarted_at.get_or_init(|| self.started);
+            }
             self.local.update(partition, |local| {
                 local.leader = leader;
                 if reported.leader == own || has_restarted {

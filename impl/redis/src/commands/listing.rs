@@ -90,7 +90,13 @@ impl Connection {
         let own = self.own_partitions().await?;
         self.report_loss()?;
         let scanned = mem::replace(&mut self.listing.scanned, Instant::now());
-        let lost_at = |partition| self.gateway.nodes.as_ref()?.leaders.of(partition).lost_at;
+        let lost_at = |partition| {
+            let leaders = &self.gateway.nodes.as_ref()?.leaders;
+            leaders
+                .of(partition)
+                .lost_at
+                .max(leaders.restarted_at.get().copied())
+        };
         let is_recent = |at: Instant| at > scanned || at.elapsed() < SCAN_TIME;
         let is_listed = |it: &Partition| own.contains(it) || lost_at(*it).is_some_and(is_recent);
         Ok(Partition::all().filter(is_listed).collect())

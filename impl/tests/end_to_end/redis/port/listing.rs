@@ -3,6 +3,7 @@
 use crate::support::cluster::{FOUNDERS, settled, until};
 use crate::{long_timeout, unused_address};
 use katakv_core::{NodeId, Partition};
+use katakv_testkit::cli::Cli;
 use katakv_testkit::nodes::{Nodes, read};
 use katakv_testkit::redis_client::RedisClient;
 
@@ -15,6 +16,36 @@ async fn once_settled(client: &mut RedisClient, command: &str) -> String {
     })
     .await;
     answer
+}
+
+/// All pages of a scan.
+async fn scan(client: &mut RedisClient) -> String {
+    let (mut cursor, mut listed) = ("0".to_owned(), String::new());
+    while listed.is_empty() || cursor != "0" {
+        let page = client.ask(&format!("SCAN {cursor}")).await;
+        assert!(page.starts_with('['), "{page}");
+        cursor = page[1..].split(' ').next().unwrap().to_owned();
+        listed += &page;
+    }
+    listed
+}
+
+/// A sweep that is under way has yet to ask this node for the partitions that it led.
+#[tokio::test]
+async fn a_node_that_has_forgotten_what_it_led_lists_every_partition() {
+    let (mut nodes, addresses) = (settled().await, [(); 3].map(|()| unused_address().to_string()));
+    let leader = nodes.put("only", "one").await.node;
+    let file = std::fs::read_to_string(nodes.file()).unwrap();
+    std::fs::write(nodes.file(), format!("redis_nodes = {addresses:?}\n{file}")).unwrap();
+    nodes.kill(leader);
+    std::fs::remove_dir_all(nodes.data(leader)).unwrap();
+    Cli::new("").run(&nodes.command("rebuild", leader), 0).await;
+    let address = &addresses[usize::from(leader.0)];
+    nodes.restart_with(leader, &format!("--redis {address}"));
+    nodes.wait_for_voter(leader).await;
+
+    let listed = scan(&mut RedisClient::connect(address.parse().unwrap()).await).await;
+    assert!(listed.contains("only"), "{listed}");
 }
 
 #[tokio::test]
@@ -76,12 +107,7 @@ async fn each_key_is_listed_and_counted_in_a_redis_cluster_also_across_a_change_
     let mut other_host = RedisClient::on(socket.connect(address(old)).await.unwrap());
     let told = other_host.ask("SCAN 0").await;
     assert!(told.starts_with("CLUSTERDOWN the slots"), "{told}");
-    let (mut cursor, mut listed) = ("0".to_owned(), String::new());
-    while listed.is_empty() || cursor != "0" {
-        let page = other_host.ask(&format!("SCAN {cursor}")).await;
-        cursor = page[1..].split(' ').next().unwrap().to_owned();
-        listed += &page;
-    }
+    let listed = scan(&mut other_host).await;
     assert!(listed.contains("only"), "{listed}");
 
     assert_eq!(
