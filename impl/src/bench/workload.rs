@@ -41,7 +41,7 @@ pub enum Write {
     Put,
     /// Set one key for ten minutes. etcd needs a lease for that, and so a second request
     Ttl,
-    /// Set two keys of one partition atomically
+    /// Set the key and a second one of its partition, atomically
     Transaction,
     /// Remove one key, which need not exist
     Delete,
@@ -50,9 +50,9 @@ pub enum Write {
 /// That of [`Write::Ttl`].
 pub(super) const TTL: Duration = Duration::from_mins(10);
 
-/// The keys of a [`Write::Transaction`].
+/// The keys of a [`Write::Transaction`]. The hash tag puts the second one into the partition of `key`.
 pub(super) fn pair_of(key: &[u8]) -> [Vec<u8>; 2] {
-    [b"}a", b"}b"].map(|end| [b"{", key, end].concat())
+    [key.to_vec(), [b"{", key, b"}"].concat()]
 }
 
 /// A client of a store. It does one operation at a time. Its clones share its connections.

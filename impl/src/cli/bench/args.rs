@@ -6,7 +6,7 @@ use crate::cli::args::level::Level;
 use crate::cli::args::target::Target;
 use crate::cli::args::typed;
 use crate::cli::process::dev::{PORT_MAX, recording};
-use clap::value_parser;
+use clap::{ValueEnum, value_parser};
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -168,6 +168,17 @@ pub(super) enum OtherStore {
 }
 
 impl Args {
+    /// The operations that a report counts as puts and gets although they are none, each after a comma.
+    pub(super) fn unusual_operations(&self) -> String {
+        let write = self
+            .write
+            .to_possible_value()
+            .filter(|_| self.write != Write::Put);
+        let is_get = matches!(self.read, ReadLevel::Session | ReadLevel::Linearizable);
+        let read = self.read.to_possible_value().filter(|_| !is_get);
+        String::from_iter(write.iter().chain(&read).map(|it| format!(", {}", it.get_name())))
+    }
+
     /// What to measure: first with the first number of each list, then with the others, one at a time. Large
     /// values come last: the disk is busy for a while after them.
     pub(super) fn workloads(&self) -> Vec<Workload> {

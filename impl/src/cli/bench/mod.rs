@@ -11,7 +11,7 @@ pub(crate) use args::Args;
 use super::exit::{CliError, Code};
 use super::print;
 use super::process::shutdown;
-use crate::bench::systems::KataKv;
+use crate::bench::systems::{KataKv, ReadLevel};
 use crate::bench::{Report, StoreClient, Workload, Write, charts, fill, measure, ratios};
 use args::OtherStore;
 use katakv_client::client::Client;
@@ -33,6 +33,11 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
 }
 
 async fn run_until_end(args: &Args) -> Result<Code, CliError> {
+    if args.reads == 0 && matches!(args.read, ReadLevel::Stale | ReadLevel::Scan) {
+        return Err(CliError::usage(
+            "--read has no effect without reads. Add `--reads 100`",
+        ));
+    }
     if !args.restart.is_empty() {
         return restart::run(args).await;
     }
@@ -124,7 +129,7 @@ async fn bench_katakv(
 #[cfg(feature = "against")]
 async fn bench_other(args: &Args, store: OtherStore, dir: &Path) -> Result<Vec<Report>, CliError> {
     use crate::bench::Servers;
-    use crate::bench::systems::{Etcd, ReadLevel, Redis};
+    use crate::bench::systems::{Etcd, Redis};
     match store {
         OtherStore::Etcd => {
             let servers = Servers::etcd(dir).map_err(CliError::failed)?;
@@ -182,7 +187,7 @@ async fn run_loads<C: StoreClient>(
     own_connections: usize,
     connect: impl AsyncFn(usize) -> Result<C, String>,
 ) -> Result<Vec<Report>, CliError> {
-    let mut reports = Vec::new();
+    let (system, mut reports) = (format!("{system}{}", args.unusual_operations()), Vec::new());
     for load in workloads.iter().copied() {
         let count = match args.shared {
             true => load.clients.min(own_connections),
@@ -200,7 +205,7 @@ async fn run_loads<C: StoreClient>(
             "{system}: {} clients, {} bytes, {} keys, {seconds} s",
             load.clients, load.value_bytes, load.keys
         ));
-        reports.push(Report::of(system.to_owned(), load, measure(load, clients).await));
+        reports.push(Report::of(system.clone(), load, measure(load, clients).await));
     }
     Ok(reports)
 }

@@ -37,6 +37,33 @@ async fn a_benchmark_of_reads_writes_every_key_first() {
     }
 }
 
+#[tokio::test]
+async fn each_kind_of_write_has_its_effect_and_its_name_in_the_report() {
+    let nodes = Nodes::start().await;
+    let (cli, key) = (nodes.cli(), format!("bench/{:012}", 0));
+    let bench = "bench --clients 1 --keys 1 --warm-up 0 --seconds 1";
+    for (options, name, probe, code) in [
+        (
+            "--write transaction",
+            "transaction",
+            format!("get {{{key}}} --json"),
+            0,
+        ),
+        ("--write delete", "delete", format!("get {key} --json"), 3),
+        (
+            "--write ttl --reads 50 --read scan",
+            "ttl, scan",
+            format!("get {key} --json"),
+            0,
+        ),
+    ] {
+        let report = cli.run(&format!("{bench} {options}"), 0).await.stdout;
+        assert!(report.contains(&format!("level quorum, {name} ")), "{report}");
+        cli.run(&probe, code).await;
+    }
+    cli.run(&format!("{bench} --read scan"), 2).await;
+}
+
 /// Nodes that are started for the run: on ports of their own, and with data that goes with them.
 #[tokio::test]
 async fn a_benchmark_starts_as_many_nodes_as_it_was_asked_for_and_restarts_them() {
