@@ -6,6 +6,7 @@ use super::properties::*;
 use super::vocabulary::{Answer, Call, Command, Msg, Seen};
 use super::{APPLICATION, Choice, PARTITION, PORT, Process, State};
 use crate::tour::{Note, Promise, Told};
+use katakv_core::{AckLevel, RequestBody};
 use stateright::actor::{ActorModel, ActorModelAction};
 
 pub(crate) const PROMISES: &[Promise] = &[
@@ -102,10 +103,7 @@ impl Told for ActorModel<Process> {
                 .iter_deliverable()
                 .filter_map(|sent| match sent.msg {
                     Msg::Pipeline(..) => None,
-                    Msg::Request(request) => Some(note(
-                        PORT,
-                        format!("asks “{}”", request.to_string().replace("{k}", "")),
-                    )),
+                    Msg::Request(request) => Some(note(PORT, asking(request))),
                     Msg::Reply(reply) => Some(note(PARTITION, format!("replies “{reply}”"))),
                     Msg::Answers(answers, _) => {
                         let tokens = answers.iter().filter_map(|(_, token)| *token).next_back();
@@ -152,6 +150,17 @@ impl Told for ActorModel<Process> {
             ),
             _ => format!("{} {verb} {}", quoted(later), quoted(earlier)),
         }))
+    }
+}
+
+fn asking(request: &RequestBody) -> String {
+    match request {
+        RequestBody::AwaitLevel {
+            at,
+            level: AckLevel::Leader,
+        } => format!("asks how many disks have {at}, if the log has it"),
+        RequestBody::AwaitLevel { at, .. } => format!("waits until {at} is committed or lost"),
+        _ => format!("asks “{}”", request.to_string().replace("{k}", "")),
     }
 }
 

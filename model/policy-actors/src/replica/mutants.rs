@@ -71,7 +71,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
     },
     Mutant {
         name: "hand-back-pause-never-ends",
-        description: "a halted leader that has ever begun a transfer keeps the partition",
+        description: "a halted leader hands over only once, so it keeps the partition if it gets it back",
         violates: ABLE_REPLICA_LEADS,
         rules: &HandsOver(|leader| {
             if let (Some(attempt), Some(_)) = (&mut leader.attempt, leader.replica.condition.halt) {
