@@ -137,9 +137,12 @@ impl<'a> Port<'a> {
             Msg::Answers(answers, own) => {
                 let (calls, mut replies) = self.running.take().context("answers follow a pipeline")?;
                 // `WAIT` and a linearizable read of several keys send requests side by side, and end at the first loss.
+                let has_loss = answers
+                    .iter()
+                    .any(|(answer, _)| matches!(answer, Answer::Lost(_)));
                 for Attempt { call, body, .. } in self.held.drain(..) {
                     ensure!(
-                        matches!(body, RequestBody::AwaitLevel { .. }) || reads_any_key(&body),
+                        matches!(body, RequestBody::AwaitLevel { .. }) || has_loss && reads_any_key(&body),
                         "the port also sends: {body}"
                     );
                     self.gate.reply(&self.cluster, call, Refusal::Busy.into());
