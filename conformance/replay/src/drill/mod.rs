@@ -124,16 +124,7 @@ impl fmt::Display for Drill {
 
 /// A fault of `machine` that begins now and stays, in the first of its [variants](Fault::variant).
 fn lasting(kind: FaultKind, machine: usize) -> Fault {
-    Fault {
-        number: 0,
-        kind,
-        begins: Duration::ZERO,
-        ends: UNTIL_HEALED,
-        machine,
-        other: (machine + 1) % REPLICAS,
-        third: (machine + 2) % REPLICAS,
-        severity: 0.0,
-    }
+    Fault::new(kind, machine, Duration::ZERO..UNTIL_HEALED)
 }
 
 /// The severity that selects the second variant of a fault.

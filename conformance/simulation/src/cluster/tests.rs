@@ -13,15 +13,9 @@ const HANGS: Duration = Duration::from_secs(10);
 
 fn fault(kind: FaultKind, machine: usize, begins: Duration) -> Fault {
     Fault {
-        number: 0,
-        kind,
-        begins,
-        ends: begins + LASTS,
-        machine,
-        other: (machine + 1) % NODES,
-        third: (machine + 2) % NODES,
         // A failing disk refuses nothing, so its node runs until the power fails.
         severity: if kind == FaultKind::FailingDisk { 0.0 } else { 1.0 },
+        ..Fault::new(kind, machine, begins..begins + LASTS)
     }
 }
 

@@ -1,7 +1,7 @@
 //! What can go wrong.
 
 use clap::ValueEnum;
-use katakv_core::NodeId;
+use katakv_core::{NodeId, REPLICAS};
 use katakv_platform::{DiskWork, Mechanism};
 use katakv_policy::faults::{Mishap, survives};
 use std::fmt;
@@ -226,6 +226,20 @@ impl FaultKind {
 }
 
 impl Fault {
+    /// The mildest fault of this kind, for a script on three nodes.
+    pub fn new(kind: FaultKind, machine: usize, during: Range<Duration>) -> Fault {
+        Fault {
+            number: 0,
+            kind,
+            begins: during.start,
+            ends: during.end,
+            machine,
+            other: (machine + 1) % REPLICAS,
+            third: (machine + 2) % REPLICAS,
+            severity: 0.0,
+        }
+    }
+
     /// When its peers must keep running, because the peers alone know what the node has forgotten.
     pub(super) fn needs_peers(&self) -> Option<(Duration, Duration)> {
         self.kind.goes_back().then(|| (self.begins, self.ends + RECALL))

@@ -23,14 +23,8 @@ const SECOND: Duration = Duration::from_secs(1);
 /// A fault of `machine` that lasts for a moment.
 fn fault(kind: FaultKind, machine: usize, begins: Duration) -> Fault {
     Fault {
-        number: 0,
-        kind,
-        begins,
-        ends: begins + SECOND / 10,
-        machine,
-        other: (machine + 1) % NODES,
-        third: (machine + 2) % NODES,
         severity: 1.0,
+        ..Fault::new(kind, machine, begins..begins + SECOND / 10)
     }
 }
 
