@@ -47,7 +47,7 @@ pub enum Write {
     Delete,
 }
 
-/// That of [`Write::Ttl`].
+/// How long the key of a [`Write::Ttl`] lives.
 pub(super) const TTL: Duration = Duration::from_mins(10);
 
 /// The keys of a [`Write::Transaction`]. The hash tag puts the second one into the partition of `key`.

@@ -129,7 +129,7 @@ impl Explored {
         }
     }
 
-    /// It stays valid while the model is served.
+    /// The handle of this search, which outlives the move of the model into its checker.
     pub fn handle(&self) -> Arc<Handle> {
         Arc::clone(&self.handle)
     }

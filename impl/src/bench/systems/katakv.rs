@@ -19,7 +19,7 @@ pub enum ReadLevel {
     Scan,
 }
 
-/// That of a [`ReadLevel::Scan`].
+/// The prefix that a [`ReadLevel::Scan`] reads: all of `key` but its last two digits.
 pub(super) fn prefix_of(key: &[u8]) -> &[u8] {
     &key[..key.len().saturating_sub(2)]
 }
