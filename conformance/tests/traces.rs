@@ -26,7 +26,7 @@ fn run(test: &Test) -> Result<(), Failed> {
 fn saved(file: &Path) -> Result<(), Failed> {
     let data_dir = temporary_in_memory()?;
     for (number, trace) in load(file)?.iter().enumerate() {
-        let violations = trace.violations(&trace.system()?)?;
+        let violations = trace.violations(&trace.cluster()?)?;
         if violations.is_empty() == trace.mutant.is_some() {
             return Err(format!(
                 "with the mutant {:?}, these are violated: {violations:?}",

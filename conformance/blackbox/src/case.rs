@@ -8,7 +8,7 @@ use crate::keys::Keys;
 use crate::lines::{Event, Level, Output, Reply, Request};
 use crate::stage::Stage;
 use katakv_core::{Effect, EntryId, Index, Input, Log, Message, NodeId, Role, Timer};
-use katakv_model_actors::{Action, MemNode, State, System, Transition};
+use katakv_model_actors::{Action, Cluster, MemNode, State, Transition};
 use serde::Serialize;
 use std::collections::{BTreeSet, VecDeque};
 
@@ -102,7 +102,7 @@ fn is_overtaken(node: &MemNode, from: NodeId, matched: Index) -> bool {
 /// A scope of a stage.
 pub struct World {
     pub stage: Stage,
-    pub system: System,
+    pub cluster: Cluster,
     pub keys: Keys,
     pub initial: State,
     empty: State,
@@ -110,19 +110,19 @@ pub struct World {
 }
 
 impl World {
-    pub fn new(stage: Stage, system: System, keys: Keys) -> World {
+    pub fn new(stage: Stage, cluster: Cluster, keys: Keys) -> World {
         World {
             stage,
             keys,
-            initial: system.initial(),
-            empty: system.empty(),
-            prelude: system.prelude(),
-            system,
+            initial: cluster.initial(),
+            empty: cluster.empty(),
+            prelude: cluster.prelude(),
+            cluster,
         }
     }
 
     pub fn perform(&self, state: &State, action: &Action) -> Transition {
-        self.system
+        self.cluster
             .perform(state, action)
             .expect("it is a path of the model")
     }
@@ -167,7 +167,7 @@ impl World {
                     0 => step.expected = None,
                     _ => view.ask(
                         after,
-                        &self.system.key().to_string(),
+                        &self.cluster.key().to_string(),
                         self.keys,
                         self.tokens(&transition.state),
                     ),
@@ -342,14 +342,14 @@ impl View {
 }
 
 /// `steps` from the initial state on, without those that are impossible.
-pub fn possible_steps(system: &System, steps: &[Action]) -> Vec<Action> {
-    let mut state = system.initial();
+pub fn possible_steps(cluster: &Cluster, steps: &[Action]) -> Vec<Action> {
+    let mut state = cluster.initial();
     let (mut possible, mut enabled) = (Vec::new(), Vec::new());
     for action in steps {
         enabled.clear();
-        system.enabled(&state, &mut enabled);
+        cluster.enabled(&state, &mut enabled);
         if enabled.contains(action)
-            && let Some(transition) = system.perform(&state, action)
+            && let Some(transition) = cluster.perform(&state, action)
         {
             state = transition.state;
             possible.push(action.clone());

@@ -11,7 +11,7 @@ use crate::stage::{Paths, Stage};
 use anyhow::Context;
 use katakv_core::{NodeId, REPLICAS, Sound};
 use katakv_model_actors::world::digest::{Digests, digest};
-use katakv_model_actors::{Action, MEMBERS, System};
+use katakv_model_actors::{Action, Cluster, MEMBERS};
 use katakv_model_search::graph::Graph;
 use katakv_model_search::mix::{dice::Dice, schedule::Schedule};
 use katakv_model_search::shard::Shard;
@@ -44,9 +44,9 @@ struct Source {
 }
 
 /// Other projects pass these cases, so their replicas start as in the model of 0.4.0: a vote does not name the candidate's log.
-fn as_released(system: System) -> System {
-    let [_today, of_0_4_0, ..] = System::RELEASES;
-    of_0_4_0(system).with_drained_start()
+fn as_released(cluster: Cluster) -> Cluster {
+    let [_today, of_0_4_0, ..] = Cluster::RELEASES;
+    of_0_4_0(cluster).with_drained_start()
 }
 
 impl Cases {
@@ -63,9 +63,9 @@ impl Cases {
                 Paths::LongWalks(_) => Keys::Several,
                 Paths::EveryEdge | Paths::Walks(_) => Keys::One,
             };
-            let world = Arc::new(World::new(stage, as_released(System::new(scope, &Sound)), keys));
+            let world = Arc::new(World::new(stage, as_released(Cluster::new(scope, &Sound)), keys));
             let paths = match kind {
-                Paths::EveryEdge => Graph::walk(&world.system, |before, action, transition| {
+                Paths::EveryEdge => Graph::walk(&world.cluster, |before, action, transition| {
                     let node = before.replica(action.node()).node();
                     assert!(
                         !world.is_beyond(node, transition),
@@ -87,7 +87,7 @@ impl Cases {
             } else {
                 Keys::One
             };
-            let world = World::new(stage, as_released(trace.system().expect("it has a scope")), keys);
+            let world = World::new(stage, as_released(trace.cluster().expect("it has a scope")), keys);
             cases.sources.extend(distinct(&Arc::new(world), &[trace.steps]));
         }
         // The cases with several keys come last. So each older case keeps its line among the test vectors,
@@ -161,7 +161,7 @@ fn walk(world: &World, number: u64, steps_max: usize) -> Vec<Action> {
     let mut state = world.initial.clone();
     let mut schedule = Schedule::new(Dice::new([world.stage as u64, number]), &state, None);
     let steps = std::iter::from_fn(|| {
-        let (action, transition) = schedule.step(&world.system, &state)?;
+        let (action, transition) = schedule.step(&world.cluster, &state)?;
         state = transition.state;
         Some(action)
     });

@@ -58,7 +58,7 @@ impl Failure {
             let mut fails = |steps: Vec<Action>| {
                 SHRINK_TIMEOUT.checked_sub(started.elapsed())?;
                 progress.show(|| format!("shrinking a failure of {} steps", stop.context.taken));
-                let mut steps = possible_steps(&world.system, &steps);
+                let mut steps = possible_steps(&world.cluster, &steps);
                 let mut process = idle.take().or_else(|| program.start().ok())?;
                 let found = run(&mut process, &world.case(node, &steps)).err();
                 if found
@@ -77,7 +77,7 @@ impl Failure {
             }
             progress.clear();
         }
-        let trace = Trace::new(world.system.scope.name, None, steps);
+        let trace = Trace::new(world.cluster.scope.name, None, steps);
         Failure {
             stage: world.stage,
             keys: world.keys,

@@ -83,7 +83,7 @@ impl Coverage {
     fn add_edges(&mut self, scope: &str, model: &ModelRun, first: usize) {
         for (taken, step) in model.path.iter().enumerate().skip(first.max(model.prelude.len())) {
             let before = model.state_after(taken);
-            let names = before.canonical_renaming(model.system.scope.symmetry);
+            let names = before.canonical_renaming(model.cluster.scope.symmetry);
             let edge = (
                 scope.to_owned(),
                 before.digest(),
@@ -193,7 +193,7 @@ pub struct Harness {
     data_dir: PathBuf,
     binary: Option<PathBuf>,
     model: Option<ModelRun>,
-    cluster: Option<RealCluster>,
+    real: Option<RealCluster>,
     coverage: Coverage,
     /// Whether the real nodes also run the trace's mutant. If false, only the model runs it.
     has_mistakes: bool,
@@ -207,7 +207,7 @@ impl Harness {
             data_dir,
             binary: None,
             model: None,
-            cluster: None,
+            real: None,
             coverage: Coverage::default(),
             has_mistakes: false,
             runs_client: true,
@@ -257,11 +257,11 @@ impl Harness {
         let resumed = self
             .prepare_nodes(trace, later)
             .map_err(|mismatch| (0, mismatch))?;
-        let (Some(model), Some(cluster)) = (&self.model, &mut self.cluster) else {
+        let (Some(model), Some(real)) = (&self.model, &mut self.real) else {
             unreachable!("both were just prepared");
         };
         let runs_mutant = self.has_mistakes && trace.mutant.is_some();
-        match step_nodes(cluster, model, resumed, shared, runs_mutant) {
+        match step_nodes(real, model, resumed, shared, runs_mutant) {
             // The mutant has made a real node fail, and a replica of the model has failed too. The two sides
             // agree, but cannot be reused for the next trace.
             Err((taken, Mismatch::Assertion | Mismatch::Node(_)))
@@ -299,7 +299,7 @@ impl Harness {
         // even in the same scope, and a new model chooses the start that fits the trace.
         self.model.take_if(|model| model.impossible_step(trace).is_some());
         if self.model.is_none() {
-            self.cluster = None;
+            self.real = None;
             shared = self.model.insert(ModelRun::new(trace)?).follow(trace);
         }
         Ok(shared)
@@ -309,31 +309,31 @@ impl Harness {
     /// Returns how many steps that partition has already taken: 0, unless it has gone through a restart
     /// together with an earlier trace.
     fn prepare_nodes(&mut self, trace: &Trace, later: &[Trace]) -> Result<usize, Mismatch> {
-        if let Some(resumed) = self.cluster.as_mut().and_then(RealCluster::resume) {
+        if let Some(resumed) = self.real.as_mut().and_then(RealCluster::resume) {
             return Ok(resumed);
         }
         // Reuse the running nodes, unless later traces will share a restart with this one: that needs new
         // nodes, whose partitions are all unused.
         let siblings = fork::siblings(trace, later);
-        if let Some(cluster) = &mut self.cluster
+        if let Some(real) = &mut self.real
             && siblings == 0
-            && cluster.next_partition()?
+            && real.next_partition()?
         {
             return Ok(0);
         }
         let model = self.model.as_ref().expect("the model is prepared first");
         // Close the old nodes first, since the new cluster removes their directory.
-        self.cluster = None;
-        let mut cluster = RealCluster::of(
+        self.real = None;
+        let mut real = RealCluster::of(
             self.binary.as_deref(),
             &self.data_dir.join("nodes"),
-            &model.system,
+            &model.cluster,
             siblings,
         )?;
         if self.has_mistakes {
-            cluster.build_in(model.system.rules);
+            real.build_in(model.cluster.rules);
         }
-        self.cluster = Some(cluster);
+        self.real = Some(real);
         Ok(0)
     }
 }
@@ -343,13 +343,13 @@ impl Harness {
 /// The nodes have already taken the first `resumed` steps. The first `shared` steps were fully compared in
 /// the previous trace. `runs_mutant` is true if both the nodes and the model run a mutant.
 fn step_nodes(
-    cluster: &mut RealCluster,
+    real: &mut RealCluster,
     model: &ModelRun,
     resumed: usize,
     shared: usize,
     runs_mutant: bool,
 ) -> Result<(), (usize, Mismatch)> {
-    let compare_enabled = |cluster: &mut RealCluster, enabled| match cluster.compare_enabled(enabled) {
+    let compare_enabled = |real: &mut RealCluster, enabled| match real.compare_enabled(enabled) {
         // Ignore a difference in the possible steps under a mutant. Once its bug has corrupted the state,
         // real nodes refuse messages that the model would still deliver.
         Err(_) if runs_mutant => Ok(()),
@@ -357,10 +357,10 @@ fn step_nodes(
     };
     let start = model.state_after(resumed);
     let at_start = if resumed > 0 {
-        guard_panic(|| cluster.compare_states(&model.system, start)).unwrap_or(Err(Mismatch::Assertion))
+        guard_panic(|| real.compare_states(&model.cluster, start)).unwrap_or(Err(Mismatch::Assertion))
     } else {
-        cluster.assume(&model.system, start);
-        compare_enabled(cluster, &model.empty.1)
+        real.assume(&model.cluster, start);
+        compare_enabled(real, &model.empty.1)
     };
     at_start.map_err(|mismatch| (resumed, mismatch))?;
 
@@ -374,16 +374,16 @@ fn step_nodes(
         let is_restart = fork::is_restart(&step.action);
         let result = guard_panic(|| {
             if Some(taken) < last_shared && !is_restart {
-                return cluster.repeat(&model.system, &step.action, &step.transition);
+                return real.repeat(&model.cluster, &step.action, &step.transition);
             }
-            cluster.perform(&model.system, &step.action, &step.transition)?;
-            compare_enabled(cluster, &step.enabled)
+            real.perform(&model.cluster, &step.action, &step.transition)?;
+            compare_enabled(real, &step.enabled)
         });
         result
             .unwrap_or(Err(Mismatch::Assertion))
             .map_err(|mismatch| (taken + 1, mismatch))?;
         if Some(taken) == last_restart {
-            cluster.fork(taken + 1);
+            real.fork(taken + 1);
         }
     }
     Ok(())

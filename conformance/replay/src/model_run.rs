@@ -1,11 +1,11 @@
 //! The model's side of a replay: the transitions that real nodes have to match.
 
-use katakv_model_actors::{Action, State, System, Transition};
+use katakv_model_actors::{Action, Cluster, State, Transition};
 use katakv_model_trace::{ReplayError, Trace};
 
 /// The model of one scope, and its path through the most recent trace.
 pub(super) struct ModelRun {
-    pub system: System,
+    pub cluster: Cluster,
     scope: String,
     mutant: Option<String>,
     /// The steps from empty disks to the scope's first state. Every path begins with them.
@@ -25,16 +25,16 @@ pub(super) struct ModelStep {
 impl ModelRun {
     /// The model of `trace`, before its first step.
     pub fn new(trace: &Trace) -> Result<ModelRun, ReplayError> {
-        let system = trace.system()?;
-        let empty = system.empty();
-        let enabled = enabled(&system, &empty);
+        let cluster = trace.cluster()?;
+        let empty = cluster.empty();
+        let enabled = enabled(&cluster, &empty);
         Ok(ModelRun {
             scope: trace.scope.clone(),
             mutant: trace.mutant.clone(),
-            prelude: system.prelude(),
+            prelude: cluster.prelude(),
             empty: (empty, enabled),
             path: Vec::new(),
-            system,
+            cluster,
         })
     }
 
@@ -55,7 +55,7 @@ impl ModelRun {
             };
             self.path.push(ModelStep {
                 action: action.clone(),
-                enabled: enabled(&self.system, &transition.state),
+                enabled: enabled(&self.cluster, &transition.state),
                 transition,
             });
         }
@@ -85,12 +85,12 @@ impl ModelRun {
         if !is_exempt && !enabled.contains(action) {
             return None;
         }
-        self.system.perform(self.state_after(self.path.len()), action)
+        self.cluster.perform(self.state_after(self.path.len()), action)
     }
 }
 
-fn enabled(system: &System, state: &State) -> Vec<Action> {
+fn enabled(cluster: &Cluster, state: &State) -> Vec<Action> {
     let mut actions = Vec::new();
-    system.enabled(state, &mut actions);
+    cluster.enabled(state, &mut actions);
     actions
 }

@@ -58,7 +58,7 @@ impl ServerTrace {
         if let Some((_, present)) = former {
             setup.outage = Some((*present).to_owned());
         }
-        replay(&self.trace.system()?, &self.trace.steps, &setup)
+        replay(&self.trace.cluster()?, &self.trace.steps, &setup)
     }
 
     /// Leaves out steps for as long as the servers still diverge.

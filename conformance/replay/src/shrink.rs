@@ -47,7 +47,7 @@ pub fn shrink_on(binary: Option<&Path>, trace: &Trace, data_dir: &Path) -> Shrun
 /// The trace without the steps that are impossible.
 pub fn possible(trace: &Trace) -> Option<Trace> {
     Some(Trace {
-        steps: katakv_blackbox::possible_steps(&trace.system().ok()?, &trace.steps),
+        steps: katakv_blackbox::possible_steps(&trace.cluster().ok()?, &trace.steps),
         ..trace.clone()
     })
 }

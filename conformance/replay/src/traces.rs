@@ -3,7 +3,7 @@
 use crate::shrink;
 use anyhow::{Context, anyhow, ensure};
 use katakv_core::Sound;
-use katakv_model_actors::{Scope, ScopeSet, System, scopes};
+use katakv_model_actors::{Cluster, Scope, ScopeSet, scopes};
 use katakv_model_search::check;
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_search::graph::Graph;
@@ -27,7 +27,7 @@ pub struct Suite {
 impl Suite {
     pub fn of(scope: Scope) -> anyhow::Result<Suite> {
         ensure_fits(scope)?;
-        let graph = Graph::walk(&System::new(scope, &Sound), |_, _, _| {});
+        let graph = Graph::walk(&Cluster::new(scope, &Sound), |_, _, _| {});
         let mut edges = BTreeMap::new();
         for edge in graph.edges.iter().flatten() {
             *edges.entry(EdgeClass::of(&edge.action)).or_default() += 1;
@@ -63,7 +63,7 @@ fn ensure_fits(mut scope: Scope) -> anyhow::Result<()> {
         return Ok(());
     }
     scope.stop.states_max = STATES_MAX;
-    let states = check::exhaust(System::new(scope, &Sound), 1, |_| {}).unique;
+    let states = check::exhaust(Cluster::new(scope, &Sound), 1, |_| {}).unique;
     ensure!(
         states < STATES_MAX,
         "`{}` has more than {STATES_MAX} states, too many to take every edge. Lower a bound with --with, or give \

@@ -3,7 +3,7 @@
 use super::args::Expected;
 use super::part::{Part, counted};
 use crate::machine::ensure_no_trouble;
-use katakv_model_actors::System;
+use katakv_model_actors::Cluster;
 use katakv_model_search::own::{Condition, Language, Shown};
 use katakv_model_trace::{Claimed, Trace};
 use katakv_model_ui::explain::Explainer;
@@ -14,25 +14,25 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// What the model says is violated at the end of `trace`, a line for each property. The replay names a step that is not possible.
-fn violations(trace: &Trace, system: &System) -> Option<String> {
-    let violations = trace.violations(system).ok()?;
+fn violations(trace: &Trace, cluster: &Cluster) -> Option<String> {
+    let violations = trace.violations(cluster).ok()?;
     Some(violations.iter().map(|it| format!("\n  {it}")).collect())
 }
 
 /// A paragraph for each trace of the correct protocol that ends in a violation. Real nodes that follow it have that violation too.
 pub(super) fn violated(traces: &[Trace]) -> anyhow::Result<Vec<String>> {
-    // The traces of one scope share the steps that its system has computed.
-    let mut systems = BTreeMap::new();
+    // The traces of one scope share the steps that its `Cluster` has computed.
+    let mut clusters = BTreeMap::new();
     let mut endings = Vec::new();
     for (number, trace) in traces.iter().enumerate().filter(|(_, it)| it.mutant.is_none()) {
-        let system = match systems.entry(&trace.scope) {
+        let cluster = match clusters.entry(&trace.scope) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(place) => place.insert(trace.system()?),
+            Entry::Vacant(place) => place.insert(trace.cluster()?),
         };
-        let found = match violations(trace, system) {
+        let found = match violations(trace, cluster) {
             Some(found) => found,
             // The trace may be of another release.
-            None => violations(trace, &trace.system()?).unwrap_or_default(),
+            None => violations(trace, &trace.cluster()?).unwrap_or_default(),
         };
         endings.extend((!found.is_empty()).then(|| format!("Trace {number} ends badly:{found}")));
     }
@@ -49,7 +49,7 @@ pub(super) fn with_mistakes(traces: &[Trace], data_dir: &Path) -> anyhow::Result
             None => format!(
                 "Real nodes with the mistake {mutant} take all {} steps as the model does.{}",
                 trace.steps.len(),
-                violations(trace, &trace.system()?).unwrap_or_default()
+                violations(trace, &trace.cluster()?).unwrap_or_default()
             ),
             Some(left) => {
                 format!("Real nodes cannot be given all of the mistake {mutant}. They leave the trace {left}")
@@ -108,8 +108,8 @@ fn ending(
 ) -> anyhow::Result<(bool, String)> {
     let trace = &claimed.trace;
     // An outdated trace would also make the nodes leave it, and then guard nothing.
-    let system = trace.system()?;
-    let Some(violated) = violations(trace, &system) else {
+    let cluster = trace.cluster()?;
+    let Some(violated) = violations(trace, &cluster) else {
         return Ok((false, "the model cannot take its steps any more".to_owned()));
     };
     let on_nodes = |trace: &Trace, data_dir: &Path| {
@@ -165,8 +165,8 @@ fn without_mistake(trace: &Trace) -> anyhow::Result<Trace> {
         mutant: None,
         ..trace.clone()
     };
-    let system = correct.system()?;
-    while correct.replay(&system).is_err() && correct.steps.pop().is_some() {}
+    let cluster = correct.cluster()?;
+    while correct.replay(&cluster).is_err() && correct.steps.pop().is_some() {}
     Ok(correct)
 }
 

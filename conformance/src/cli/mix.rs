@@ -5,7 +5,7 @@ use super::part::Part;
 use super::replay::diverged;
 use katakv_core::Timer;
 use katakv_model_actors::process::terminal::Progress;
-use katakv_model_actors::{Action, MEMBERS, System};
+use katakv_model_actors::{Action, Cluster, MEMBERS};
 use katakv_model_search::check::Verdict;
 use katakv_model_search::mix::{Features, Finding, Mixed, Plan};
 use katakv_model_search::recoverability;
@@ -73,7 +73,7 @@ fn path(finding: &Finding) -> anyhow::Result<show::Path> {
     }
     if finding.trace.steps.is_empty() {
         remarks.push("The path is empty, because the bounds of this scope are enough. From empty disks, a run without faults begins:".to_owned());
-        remarks.extend(first_steps(&finding.trace.system()?));
+        remarks.extend(first_steps(&finding.trace.cluster()?));
     }
     let claimed = finding.claimed();
     let text = claimed.printed(&[], &Vec::from_iter(remarks.iter().map(String::as_str)))?;
@@ -81,25 +81,25 @@ fn path(finding: &Finding) -> anyhow::Result<show::Path> {
 }
 
 /// The first election, and the deliveries and syncs that follow from it.
-fn first_steps(system: &System) -> Vec<String> {
-    let mut state = system.empty();
+fn first_steps(cluster: &Cluster) -> Vec<String> {
+    let mut state = cluster.empty();
     let election = Action::Timeout {
         node: MEMBERS[0],
         timer: Timer::Election,
     };
-    let mut next = system.perform(&state, &election).map(|it| (election, it.state));
+    let mut next = cluster.perform(&state, &election).map(|it| (election, it.state));
     let mut lines = Vec::new();
     while let Some((action, after)) = next
         && lines.len() < FIRST_STEPS
     {
-        let step = Description::of(system, &state, &action);
+        let step = Description::of(cluster, &state, &action);
         lines.push(format!(
             "  {}. {}",
             step.event,
             step.in_full().unwrap_or_default()
         ));
         state = after;
-        next = system.next_drain_step(&state);
+        next = cluster.next_drain_step(&state);
     }
     lines
 }

@@ -202,11 +202,11 @@ fn a_counterexample_is_replayed_with_its_mistake_and_without() {
 fn a_saved_counterexample_passes_only_with_the_ending_that_is_expected() {
     let dir = tempfile::tempdir().unwrap();
     let scope = "base with start=leading,writes=1,losses=2,losses_at_once=true";
-    let system = katakv_model_actors::System::new(
+    let cluster = katakv_model_actors::Cluster::new(
         katakv_model_actors::scopes::find(scope).unwrap(),
         &katakv_core::Sound,
     );
-    let lost = katakv_model_search::shortest::counterexample(&system, None, |_| {}).unwrap();
+    let lost = katakv_model_search::shortest::counterexample(&cluster, None, |_| {}).unwrap();
     std::fs::write(dir.path().join("lost"), serde_json::to_string(&lost).unwrap()).unwrap();
     std::fs::write(dir.path().join("harmless"), "scope: base\nn0 hears no leader\n").unwrap();
     let idle = "scope: base\nmutant: commit-on-one-copy\nn0 hears no leader\n";

@@ -28,7 +28,7 @@ fn the_coverage_counts_each_replayed_edge_once() {
         [3, 2]
     );
     assert_eq!(coverage.edges().values().sum::<usize>(), 5);
-    let prelude = traces[0].system().unwrap().prelude().len();
+    let prelude = traces[0].cluster().unwrap().prelude().len();
     assert_eq!(coverage.steps, 2 * prelude + 8);
 }
 

@@ -17,18 +17,18 @@ fn diverges(trace: &Trace, data_dir: &Path) -> Option<Box<Divergence>> {
 
 /// The trace with an additional step wherever the rest stays possible.
 fn padded(mut trace: Trace) -> Trace {
-    let system = trace.system().expect("its scope exists");
+    let cluster = trace.cluster().expect("its scope exists");
     let mut position = 0;
     while position < trace.steps.len() {
-        let states = trace.replay(&system).expect("it is possible");
+        let states = trace.replay(&cluster).expect("it is possible");
         let mut enabled = Vec::new();
-        system.enabled(&states[position], &mut enabled);
+        cluster.enabled(&states[position], &mut enabled);
         let mut longer = enabled.into_iter().map(|action| {
             let mut longer = trace.clone();
             longer.steps.insert(position, action);
             longer
         });
-        if let Some(longer) = longer.find(|longer| longer.replay(&system).is_ok()) {
+        if let Some(longer) = longer.find(|longer| longer.replay(&cluster).is_ok()) {
             trace = longer;
             position += 1;
         }

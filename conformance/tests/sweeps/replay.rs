@@ -1,7 +1,7 @@
 //! The replay of whole scopes, and of every mutant.
 
 use katakv_core::Sound;
-use katakv_model_actors::{Action, Scope, System, scopes};
+use katakv_model_actors::{Action, Cluster, Scope, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_mutants::Killer;
 use katakv_model_trace::Trace;
@@ -30,19 +30,19 @@ fn data_dir() -> tempfile::TempDir {
 #[test]
 fn the_traces_of_a_scope_take_every_edge() {
     let suite = suite("takeover");
-    let system = System::new(scope("takeover"), &Sound);
+    let cluster = Cluster::new(scope("takeover"), &Sound);
     let (mut taken, mut possible) = (HashSet::new(), HashSet::new());
     let (mut seen, mut enabled) = (HashSet::new(), Vec::new());
     for trace in &suite.traces {
-        let states = trace.replay(&system).unwrap();
+        let states = trace.replay(&cluster).unwrap();
         for (state, action) in zip(&states, &trace.steps) {
-            let names = state.canonical_renaming(system.scope.symmetry);
+            let names = state.canonical_renaming(cluster.scope.symmetry);
             let edge = |action: &Action| (state.digest(), action.renamed(names).to_string());
             taken.insert(edge(action));
             if seen.insert(state.digest()) {
                 enabled.clear();
-                system.enabled(state, &mut enabled);
-                enabled.retain(|action| system.perform(state, action).is_some());
+                cluster.enabled(state, &mut enabled);
+                enabled.retain(|action| cluster.perform(state, action).is_some());
                 possible.extend(enabled.iter().map(edge));
             }
         }
@@ -164,7 +164,7 @@ fn changes_only_answers(trace: &Trace) -> bool {
         ..trace.clone()
     };
     let replicas = |trace: &Trace| {
-        let states = trace.replay(&trace.system().ok()?).ok()?;
+        let states = trace.replay(&trace.cluster().ok()?).ok()?;
         Some(Vec::from_iter(
             states
                 .into_iter()

@@ -305,7 +305,7 @@ mod tests {
     #[test]
     fn the_story_of_a_key_has_its_requests_copies_and_answers_and_the_election() {
         let trace = katakv_model_ui::trace_source::find("tiny", Some("acknowledged at quorum"), 0).unwrap();
-        let system = trace.system().unwrap();
+        let cluster = trace.cluster().unwrap();
         let story = |key: &str, kept: &str| {
             let partition = Partition::of_key(key.as_bytes());
             let mut watch = Watch {
@@ -316,9 +316,9 @@ mod tests {
             let steps = trace
                 .steps
                 .iter()
-                .zip(trace.replay(&system).unwrap())
+                .zip(trace.replay(&cluster).unwrap())
                 .map(|(action, before)| {
-                    let step = system.perform(&before, action).unwrap();
+                    let step = cluster.perform(&before, action).unwrap();
                     let [before, after] =
                         [&before, &step.state].map(|state| state.replica(action.node()).node().clone());
                     RecordedStep {

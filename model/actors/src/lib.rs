@@ -1,7 +1,7 @@
 //! The model of KataKV: three replicas of one partition, their disks, a network and clients.
 //!
 //! The replicas run `katakv_core::step`, the same function that the server runs. The model is everything
-//! around it. A [`Scope`] bounds the world, a [`System`] is a scope with the rules of the protocol, and a
+//! around it. A [`Scope`] bounds the world, a [`Cluster`] is a scope with the rules of the protocol, and a
 //! search visits every [`State`]. Users take all of this from `katakv-model`, which has an example.
 //!
 //! Each module imports only those above it in this table.
@@ -11,10 +11,10 @@
 //! | [`process`] | Ctrl-C, memory figures, text |
 //! | [`world`] | replicas, disks, the network, clients, the router, and the ledger |
 //! | [`actors`] | replicas, clients and the router as Stateright actors |
-//! | [`system`] | a scope with its rules; states, actions and steps |
+//! | [`cluster`] | a scope with its rules; states, actions and steps |
 //! | [`properties`] | what must hold in every state, and the witnesses: what must happen somewhere |
 //! | [`transitions`] | what can happen next, and which state it leads to |
-//! | [`model`] | the system as a Stateright `Model` |
+//! | [`model`] | the cluster as a Stateright `Model` |
 //! | [`scopes`] | the bounded worlds that are searched |
 //! | `releases` | the models of earlier releases, for their stored traces |
 //! | [`words`] | states, steps and messages in words |
@@ -23,21 +23,21 @@
 //! count once.
 
 pub mod actors;
+pub mod cluster;
 pub mod model;
 pub mod process;
 pub mod properties;
 mod releases;
 pub mod scopes;
-pub mod system;
 pub mod transitions;
 pub mod words;
 pub mod world;
 
-pub use system::System;
-pub use system::action::{Action, Wish};
-pub use system::additions::Reduction;
-pub use system::state::State;
-pub use system::step::{Step, Transition};
+pub use cluster::Cluster;
+pub use cluster::action::{Action, Wish};
+pub use cluster::additions::Reduction;
+pub use cluster::state::State;
+pub use cluster::step::{Step, Transition};
 pub use world::client::{CLIENT, Client, SECOND_CLIENT, Script};
 pub use world::disk::Disk;
 pub use world::history::History;

@@ -1,23 +1,25 @@
-//! The system as a Stateright [`Model`]. It wraps the [`ActorModel`](stateright::actor::ActorModel) of the
+//! The cluster as a Stateright [`Model`]. It wraps the [`ActorModel`](stateright::actor::ActorModel) of the
 //! [actors](crate::actors), and adds what that lacks:
 //!
-//! - **budgets**, without which there would be no end of states: [`System::enabled`];
-//! - **disks that lose records**, and other events that are neither a message nor a timer: [`System::perform`];
+//! - **budgets**, without which there would be no end of states: [`Cluster::enabled`];
+//! - **disks that lose records**, and other events that are neither a message nor a timer:
+//!   [`Cluster::perform`];
 //! - **a history** of what clients were answered: the [`Ledger`](crate::Ledger);
 //! - **reductions**: see [`Reduction`](crate::Reduction). Symmetry is in the `Hash` of a [`State`], so Stateright's own is not needed.
 //!
 //! Stateright has no way to end a search, or to look at a step. So the methods below also have side effects: they count states and note
-//! witnesses in [`Observed`](crate::system::observed::Observed), and call the [watchers](crate::system::observed::Watcher) of a command
-//! such as `check --always`. A system of the library has no watchers.
+//! witnesses in [`Observed`](crate::cluster::observed::Observed), and call the
+//! [watchers](crate::cluster::observed::Watcher) of a command such as `check --always`. A cluster of the
+//! library has no watchers.
 
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
+use crate::cluster::step::Step;
 use crate::properties::witnesses;
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::State;
-use crate::system::step::Step;
 use stateright::{Model, Property};
 
-impl Model for System {
+impl Model for Cluster {
     type State = State;
     type Action = Action;
 
@@ -53,7 +55,7 @@ impl Model for System {
         Some(transition.state)
     }
 
-    fn properties(&self) -> Vec<Property<System>> {
+    fn properties(&self) -> Vec<Property<Cluster>> {
         let mut properties = self.listed().properties();
         properties.extend(self.additions.properties.iter().cloned());
         properties

@@ -1,23 +1,23 @@
 //! The models of earlier releases, in which their stored traces are still possible.
 
+use crate::cluster::Cluster;
 use crate::scopes;
-use crate::system::System;
 use crate::world::scope::Scope;
 use crate::world::start::Starts;
 
-impl System {
-    /// What makes a system that of today, of 0.4.0, of 0.3.0, of 0.6.0 and of 0.7.0. The Explorer's addresses have these
-    /// indexes. A stored trace is of the newest model in which it is possible.
-    pub const RELEASES: [fn(System) -> System; 5] = [
+impl Cluster {
+    /// What makes a cluster that of today, of 0.4.0, of 0.3.0, of 0.6.0 and of 0.7.0. The Explorer's
+    /// addresses have these indexes. A stored trace is of the newest model in which it is possible.
+    pub const RELEASES: [fn(Cluster) -> Cluster; 5] = [
         std::convert::identity,
-        System::with_former_starts,
-        System::with_former_nodes,
-        System::with_former_crashes,
-        System::with_former_scope,
+        Cluster::with_former_starts,
+        Cluster::with_former_nodes,
+        Cluster::with_former_crashes,
+        Cluster::with_former_scope,
     ];
 
-    /// The same system with the budgets and the network that its scope had in 0.7.0.
-    fn with_former_scope(self) -> System {
+    /// The same cluster with the budgets and the network that its scope had in 0.7.0.
+    fn with_former_scope(self) -> Cluster {
         let name = self.scope.name;
         let scope = Scope {
             name,
@@ -30,23 +30,23 @@ impl System {
         former
     }
 
-    /// The same system with the crashes that the model of 0.6.0 allows.
-    fn with_former_crashes(self) -> System {
+    /// The same cluster with the crashes that the model of 0.6.0 allows.
+    fn with_former_crashes(self) -> Cluster {
         let mut former = self.with_former_scope();
         former.release.has_former_crashes = true;
         former
     }
 
-    /// The same system with replicas that start as in the model of 0.4.0.
-    fn with_former_starts(self) -> System {
+    /// The same cluster with replicas that start as in the model of 0.4.0.
+    fn with_former_starts(self) -> Cluster {
         let starts = Starts::former(&self.scope, true);
         let mut former = self.with_former_crashes();
         former.release.starts = starts;
         former
     }
 
-    /// The same system with the nodes of 0.3.0.
-    fn with_former_nodes(self) -> System {
+    /// The same cluster with the nodes of 0.3.0.
+    fn with_former_nodes(self) -> Cluster {
         let starts = Starts::former(&self.scope, false);
         let mut former = self.with_former_crashes();
         former.release.starts = starts;

@@ -2,7 +2,7 @@
 
 use crate::expression::Cel;
 use katakv_model_actors::process::terminal::say;
-use katakv_model_actors::{Action, State, System, properties, scopes};
+use katakv_model_actors::{Action, Cluster, State, properties, scopes};
 use katakv_model_search::own::{Condition, Language, Moment, Own, Shown, Trouble};
 use katakv_model_search::shortest;
 use katakv_model_trace::{Claimed, Question, Trace, own_model};
@@ -18,7 +18,7 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// If there is no such property, the checker has no discovery for it, or the port cannot be used.
-pub fn explore(checker: &impl Checker<System>, property: &'static str, port: u16) -> Result<(), String> {
+pub fn explore(checker: &impl Checker<Cluster>, property: &'static str, port: u16) -> Result<(), String> {
     let names = Vec::from_iter(checker.model().properties().iter().map(|it| it.name));
     if !names.contains(&property) {
         return Err(format!(
@@ -29,9 +29,9 @@ pub fn explore(checker: &impl Checker<System>, property: &'static str, port: u16
     let found = checker
         .discovery(property)
         .ok_or_else(|| format!("the checker has found no counterexample or example for “{property}”"))?;
-    let mut system = checker.model().fresh();
-    system.scope = scopes::with_full_name(system.scope);
-    let mut own = system.additions.properties.iter();
+    let mut cluster = checker.model().fresh();
+    cluster.scope = scopes::with_full_name(cluster.scope);
+    let mut own = cluster.additions.properties.iter();
     let question = own
         .find(|it| it.name == property)
         .and_then(|it| match it.expectation {
@@ -39,14 +39,14 @@ pub fn explore(checker: &impl Checker<System>, property: &'static str, port: u16
             Expectation::Sometimes => Some(Question::Find(property.to_owned())),
             Expectation::Eventually => None,
         });
-    let steps = shortest_path(&system, property).unwrap_or_else(|| found.into_actions());
-    let language = Box::leak(Box::new(OwnProperties(system.additions.properties.clone())));
+    let steps = shortest_path(&cluster, property).unwrap_or_else(|| found.into_actions());
+    let language = Box::leak(Box::new(OwnProperties(cluster.additions.properties.clone())));
     let setting = Setting::new(&language.invariants());
-    let scope = system.scope.name;
-    let rules = system
+    let scope = cluster.scope.name;
+    let rules = cluster
         .additions
         .changes_steps()
-        .then(|| own_model::register(system));
+        .then(|| own_model::register(cluster));
     let mut claimed = Claimed::from(Trace::new(scope, rules.as_deref(), steps));
     claimed.claim.question = question;
     let server = Server {
@@ -60,23 +60,23 @@ pub fn explore(checker: &impl Checker<System>, property: &'static str, port: u16
 }
 
 /// A shortest path to a discovery for the property called `name`. `None` if the search gives up, or no single state decides it.
-fn shortest_path(system: &System, name: &str) -> Option<Vec<Action>> {
+fn shortest_path(cluster: &Cluster, name: &str) -> Option<Vec<Action>> {
     let search = |is_goal: &dyn Fn(&State) -> bool| {
-        Some(shortest::search(system, shortest::UNIQUE_MAX, is_goal).found?.0)
+        Some(shortest::search(cluster, shortest::UNIQUE_MAX, is_goal).found?.0)
     };
-    if let Some(own) = system.additions.properties.iter().find(|it| it.name == name) {
+    if let Some(own) = cluster.additions.properties.iter().find(|it| it.name == name) {
         return match own.expectation {
-            Expectation::Always => search(&|state| !(own.condition)(system, state)),
-            Expectation::Sometimes => search(&|state| (own.condition)(system, state)),
+            Expectation::Always => search(&|state| !(own.condition)(cluster, state)),
+            Expectation::Sometimes => search(&|state| (own.condition)(cluster, state)),
             Expectation::Eventually => None,
         };
     }
-    let bits = system.listed().bits_of(name)?;
-    search(&|state| properties::violated(system, state) & bits != 0)
+    let bits = cluster.listed().bits_of(name)?;
+    search(&|state| properties::violated(cluster, state) & bits != 0)
 }
 
 /// Expressions, and the names of a user's properties.
-struct OwnProperties(Vec<Property<System>>);
+struct OwnProperties(Vec<Property<Cluster>>);
 
 impl OwnProperties {
     /// The Explorer must check all of them, or it would say "Safety holds" in spite of one.
@@ -115,7 +115,7 @@ impl Language for OwnProperties {
 
 /// It switches off no reduction, because the user's scope says which ones are on.
 struct OwnProperty {
-    property: Property<System>,
+    property: Property<Cluster>,
     is_negated: bool,
 }
 
@@ -125,6 +125,6 @@ impl Condition for OwnProperty {
     }
 
     fn is_true(&self, moment: &Moment<'_>) -> Result<bool, Trouble> {
-        Ok((self.property.condition)(moment.system, moment.state) != self.is_negated)
+        Ok((self.property.condition)(moment.cluster, moment.state) != self.is_negated)
     }
 }

@@ -1,7 +1,7 @@
 //! Makes the model for a user of the library.
 
 use katakv_core::{Rules, Sound};
-use katakv_model_actors::{Scope, Start, System, scopes};
+use katakv_model_actors::{Cluster, Scope, Start, scopes};
 use std::any::TypeId;
 
 /// `scope` under `rules`, as a Stateright `Model`. The correct rules are [`Sound`]. With any others,
@@ -9,19 +9,19 @@ use std::any::TypeId;
 ///
 /// # Errors
 /// If the scope contradicts itself, or it begins with a leader and the rules elect none.
-pub fn model<R: Rules + Send + Sync + 'static>(scope: Scope, rules: R) -> Result<System, String> {
+pub fn model<R: Rules + Send + Sync + 'static>(scope: Scope, rules: R) -> Result<Cluster, String> {
     let scope = scopes::of_program(scope).map_err(|error| error.to_string())?;
-    let mut system = System::new(scope, Box::leak(Box::new(rules)));
+    let mut cluster = Cluster::new(scope, Box::leak(Box::new(rules)));
     if TypeId::of::<R>() != TypeId::of::<Sound>() {
-        system = system.with_own_rules();
+        cluster = cluster.with_own_rules();
     }
     // Hardly anything could happen in such a search, so every invariant would hold.
-    if scope.start != Start::Fresh && !system.initial().all().any(|it| it.node().serving()) {
+    if scope.start != Start::Fresh && !cluster.initial().all().any(|it| it.node().serving()) {
         return Err(format!(
             "the scope {} begins with a leader, but under these rules none serves. To see why, use `start=fresh`",
             scope.name
         ));
     }
     // `initial` has made the actors. They must be made again, when the user's settings are final.
-    Ok(system.fresh())
+    Ok(cluster.fresh())
 }

@@ -2,7 +2,7 @@
 //! to violate, or is a [CEL](https://cel.dev) expression over a state and its last step.
 
 use super::expression::{Cel, Expression};
-use katakv_model_actors::{DynRules, Scope, System};
+use katakv_model_actors::{Cluster, DynRules, Scope};
 use katakv_model_search::distinct::{self, Paths};
 use katakv_model_search::find::Goal;
 use katakv_model_search::own::{Language, Own};
@@ -63,7 +63,7 @@ impl Question {
         progress: impl FnMut(&Progress),
     ) -> Result<Answer, QuestionError> {
         let (found, _) =
-            self.ask_within(System::new(scope, rules), None, &mut Own::default(), 1, progress)?;
+            self.ask_within(Cluster::new(scope, rules), None, &mut Own::default(), 1, progress)?;
         Ok(found.paths.into_iter().next().map_or(found.end, Answer::Found))
     }
 
@@ -71,7 +71,7 @@ impl Question {
     /// Also returns the scope as it was searched.
     pub fn ask_within(
         &self,
-        system: System,
+        cluster: Cluster,
         mutant: Option<&str>,
         own: &mut Own,
         count: usize,
@@ -81,21 +81,21 @@ impl Question {
             // A search stops where an invariant is false. So to find where the expression is true, check its
             // negation as an invariant.
             let read = if *wanted { Cel::negation } else { Cel::condition };
-            let scopes = [system.scope];
+            let scopes = [cluster.scope];
             own.always
                 .push(read(&Cel(&scopes), text, &[]).map_err(QuestionError)?);
         }
-        let time = Duration::from_secs(system.scope.stop.seconds_max);
+        let time = Duration::from_secs(cluster.scope.stop.seconds_max);
         let goal = match self.asks {
             Asks::Named(goal) => goal,
             Asks::Expression { .. } => Goal::Flagged,
         };
-        let system = goal.prepare(own.watch(system, Some(time)).map_err(QuestionError)?);
-        let found = distinct::paths(&system, goal, count, progress);
+        let cluster = goal.prepare(own.watch(cluster, Some(time)).map_err(QuestionError)?);
+        let found = distinct::paths(&cluster, goal, count, progress);
         for steps in &found.paths {
-            own.violated(&system, &Trace::new(system.scope.name, mutant, steps.clone()))
+            own.violated(&cluster, &Trace::new(cluster.scope.name, mutant, steps.clone()))
                 .map_err(QuestionError)?;
         }
-        Ok((found, system.scope))
+        Ok((found, cluster.scope))
     }
 }

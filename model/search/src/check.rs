@@ -17,11 +17,11 @@ use crate::recoverability::{self, Drains, Recoverability};
 use crate::scenarios::WHOLE_DESIGN;
 use crate::{shortest, shrink};
 use katakv_core::Sound;
+use katakv_model_actors::cluster::listed::Listed;
 use katakv_model_actors::process::{interrupt, memory};
 use katakv_model_actors::properties::{self, steps_refine, subjects, witnesses};
 use katakv_model_actors::scopes::GUARANTEES;
-use katakv_model_actors::system::listed::Listed;
-use katakv_model_actors::{DynRules, Scope, ScopeSet, State, System};
+use katakv_model_actors::{Cluster, DynRules, Scope, ScopeSet, State};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::Trace;
 use stateright::{Checker, Expectation, Model};
@@ -49,56 +49,58 @@ pub(crate) fn run_watched(
 ) -> Result<ScopeReport, String> {
     crate::watchdog::release_memory();
     scope.stop.seconds_max = options.seconds_max.unwrap_or(scope.stop.seconds_max);
-    let mut search = |system: System, rules| {
-        let time_max = Duration::from_secs(system.scope.stop.seconds_max);
-        let mut system = own.watch(system, Some(time_max))?;
-        system
+    let mut search = |cluster: Cluster, rules| {
+        let time_max = Duration::from_secs(cluster.scope.stop.seconds_max);
+        let mut cluster = own.watch(cluster, Some(time_max))?;
+        cluster
             .watchers
             .extend(spent.map(|spent| Box::new(spent.clone()) as _));
-        let afterwards = own.constraints().watch(System::new(system.scope, rules), None)?;
-        Ok(search_and_explain(system, afterwards, options, &mut progress))
+        let afterwards = own
+            .constraints()
+            .watch(Cluster::new(cluster.scope, rules), None)?;
+        Ok(search_and_explain(cluster, afterwards, options, &mut progress))
     };
     if let Some(mutant) = mutant {
-        return search(System::new(scope, mutant.rules), mutant.rules);
+        return search(Cluster::new(scope, mutant.rules), mutant.rules);
     }
     if !options.coverage {
-        let system = System::new(scope, &Sound).with_refinement();
-        return beyond_the_proof(system, |system| search(system, &Sound));
+        let cluster = Cluster::new(scope, &Sound).with_refinement();
+        return beyond_the_proof(cluster, |cluster| search(cluster, &Sound));
     }
     // Rules are `'static`, and these take a few hundred bytes.
     let coverage: &'static Coverage = Box::leak(Box::default());
-    let mut system = System::new(scope, coverage)
+    let mut cluster = Cluster::new(scope, coverage)
         .with_all_witnesses()
         .with_refinement();
-    system.watchers.push(Box::new(coverage));
+    cluster.watchers.push(Box::new(coverage));
     // What happens after the search does not count as covered.
-    let mut report = beyond_the_proof(system, |system| search(system, &Sound))?;
+    let mut report = beyond_the_proof(cluster, |cluster| search(cluster, &Sound))?;
     report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
     Ok(report)
 }
 
 /// The same under any rules.
-pub fn run_system(
-    system: System,
+pub fn run_cluster(
+    cluster: Cluster,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
 ) -> ScopeReport {
-    let Ok(report) = beyond_the_proof(system, |system| {
-        let afterwards = System::new(system.scope, system.rules);
-        Ok::<_, Infallible>(search_and_explain(system, afterwards, options, &mut progress))
+    let Ok(report) = beyond_the_proof(cluster, |cluster| {
+        let afterwards = Cluster::new(cluster.scope, cluster.rules);
+        Ok::<_, Infallible>(search_and_explain(cluster, afterwards, options, &mut progress))
     });
     report
 }
 
-/// Has `search` search `system`. A step that leaves the proof ends that search, but says nothing about the other properties.
-/// So a second search then goes without the refinement check.
+/// Has `search` search `cluster`. A step that leaves the proof ends that search, but says nothing about the
+/// other properties. So a second search then goes without the refinement check.
 fn beyond_the_proof<E>(
-    system: System,
-    mut search: impl FnMut(System) -> Result<ScopeReport, E>,
+    cluster: Cluster,
+    mut search: impl FnMut(Cluster) -> Result<ScopeReport, E>,
 ) -> Result<ScopeReport, E> {
-    let (mut scope, rules) = (system.scope, system.rules);
-    let checking = system.fresh();
-    let first = search(system)?;
+    let (mut scope, rules) = (cluster.scope, cluster.rules);
+    let checking = cluster.fresh();
+    let first = search(cluster)?;
     let departure = first.counterexample.as_ref().and_then(|path| {
         let end = path.replay(&checking).ok()?.pop()?;
         let why = (steps_refine::PROPERTY.why)(&checking, &end)?;
@@ -109,7 +111,7 @@ fn beyond_the_proof<E>(
         return Ok(first);
     }
     scope.stop.seconds_max = scope.stop.seconds_max.saturating_sub(first.seconds as u64);
-    let mut second = search(System::new(scope, rules))?;
+    let mut second = search(Cluster::new(scope, rules))?;
     let is_of_proof =
         |name| witnesses::all().any(|it| it.name == name && it.of == steps_refine::PROPERTY.name);
     second.missing.retain(|name| !is_of_proof(*name));
@@ -121,18 +123,18 @@ fn beyond_the_proof<E>(
     })
 }
 
-/// Searches `system`. The follow-up searches, for a shortest counterexample and for stuck states, use
-/// `afterwards`: the same system with the user's constraints, but without the user's properties.
+/// Searches `cluster`. The follow-up searches, for a shortest counterexample and for stuck states, use
+/// `afterwards`: the same cluster with the user's constraints, but without the user's properties.
 fn search_and_explain(
-    mut system: System,
-    afterwards: System,
+    mut cluster: Cluster,
+    afterwards: Cluster,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
 ) -> ScopeReport {
-    let scope = system.scope;
-    let mut afterwards = afterwards.with_refinement_if(system.checks_refinement());
+    let scope = cluster.scope;
+    let mut afterwards = afterwards.with_refinement_if(cluster.checks_refinement());
     if scope.set == ScopeSet::Deep && !options.exhausts_deep_scopes {
-        let mut report = walk(&system, options, |so_far| progress(Stage::Search(so_far)));
+        let mut report = walk(&cluster, options, |so_far| progress(Stage::Search(so_far)));
         if let Some(trace) = &mut report.counterexample {
             shrink_violation(&afterwards, trace);
         }
@@ -140,9 +142,9 @@ fn search_and_explain(
     }
     let drains = scope.recoverability.then(Drains::default);
     if let Some(drains) = &drains {
-        system.watchers.push(Box::new(drains.clone()));
+        cluster.watchers.push(Box::new(drains.clone()));
     }
-    let mut report = exhaust(system, options.threads, |so_far| progress(Stage::Search(so_far)));
+    let mut report = exhaust(cluster, options.threads, |so_far| progress(Stage::Search(so_far)));
     let recovery = drains.filter(|_| report.exhausted).and_then(|drains| {
         let began = Instant::now();
         let recovery = drains.all_recover(&afterwards, || !must_end(&scope, began));
@@ -168,7 +170,7 @@ fn search_and_explain(
 fn require_scenario(report: &mut ScopeReport, rules: &'static DynRules) {
     let scope = report.scope;
     if report.exhausted && scope.name == WHOLE_DESIGN.scope && !scope.shows.is_empty() {
-        match find::scenario(System::new(scope, rules), &WHOLE_DESIGN) {
+        match find::scenario(Cluster::new(scope, rules), &WHOLE_DESIGN) {
             Answer::Found(_) => {}
             Answer::Unreachable(_) => report.missing.push(WHOLE_DESIGN.name),
             Answer::NotExhausted(_) => report.exhausted = false,
@@ -177,15 +179,15 @@ fn require_scenario(report: &mut ScopeReport, rules: &'static DynRules) {
 }
 
 /// Replaces the counterexample of `report` by a shortest one. Returns false if that search gives up.
-fn shorten_violation(system: &mut System, report: &mut ScopeReport, progress: impl FnMut(Stage)) -> bool {
-    let violates = |system: &System, state: &State| properties::violated(system, state) != 0;
-    let Some(steps) = find::shortest_again(system, shortest::UNIQUE_MAX, violates, progress) else {
+fn shorten_violation(cluster: &mut Cluster, report: &mut ScopeReport, progress: impl FnMut(Stage)) -> bool {
+    let violates = |cluster: &Cluster, state: &State| properties::violated(cluster, state) != 0;
+    let Some(steps) = find::shortest_again(cluster, shortest::UNIQUE_MAX, violates, progress) else {
         return false;
     };
-    let path = Trace::new(system.scope.name, None, steps);
+    let path = Trace::new(cluster.scope.name, None, steps);
     // The shortest path may end in another violation than the one that the search has met first.
-    if let Some(end) = path.replay(system).ok().and_then(|mut states| states.pop()) {
-        let nearest = properties::names(properties::violated(system, &end));
+    if let Some(end) = path.replay(cluster).ok().and_then(|mut states| states.pop()) {
+        let nearest = properties::names(properties::violated(cluster, &end));
         report.violated.retain(|name| !nearest.contains(name));
         report.violated.splice(..0, nearest);
     }
@@ -195,11 +197,11 @@ fn shorten_violation(system: &mut System, report: &mut ScopeReport, progress: im
 
 /// If `walk` ends in the violation of a built-in property, removes the steps that the violation does not
 /// need.
-fn shrink_violation(system: &System, walk: &mut Trace) {
-    let states = walk.replay(system).expect("the walk has taken these steps");
+fn shrink_violation(cluster: &Cluster, walk: &mut Trace) {
+    let states = walk.replay(cluster).expect("the walk has taken these steps");
     let end = &states[walk.steps.len()];
-    if let Some(property) = properties::ALL.iter().find(|it| !it.holds(system, end)) {
-        walk.steps = shrink::towards(system, &walk.steps, |state| !property.holds(system, state));
+    if let Some(property) = properties::ALL.iter().find(|it| !it.holds(cluster, end)) {
+        walk.steps = shrink::towards(cluster, &walk.steps, |state| !property.holds(cluster, state));
     }
 }
 
@@ -211,17 +213,17 @@ fn must_end(scope: &Scope, began: Instant) -> bool {
 /// Searches the state graph again, for states from which the cluster cannot recover. `of` is the total number
 /// of states, for progress reports. Returns `None` after Ctrl-C, or at the limit of memory or time.
 pub(crate) fn find_stuck_states(
-    system: &System,
+    cluster: &Cluster,
     of: usize,
     began: Instant,
     mut progress: impl FnMut(Stage),
 ) -> Option<Recoverability> {
     let mut reported = Instant::now();
-    recoverability::analyze(system, None, |unique| {
+    recoverability::analyze(cluster, None, |unique| {
         if reported.elapsed() >= POLL {
             reported = Instant::now();
             let memory_mib = memory::resident_mib();
-            if is_out_of_memory(memory_mib, &system.scope.stop) {
+            if is_out_of_memory(memory_mib, &cluster.scope.stop) {
                 return ControlFlow::Break(());
             }
             progress(Stage::Recoverability {
@@ -231,7 +233,7 @@ pub(crate) fn find_stuck_states(
                 memory_mib,
             });
         }
-        match must_end(&system.scope, began) {
+        match must_end(&cluster.scope, began) {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         }
@@ -239,9 +241,9 @@ pub(crate) fn find_stuck_states(
 }
 
 /// Takes random walks until a limit of the scope is reached or a property is violated.
-pub fn walk(system: &System, options: SearchOptions, progress: impl FnMut(Progress) + Send) -> ScopeReport {
+pub fn walk(cluster: &Cluster, options: SearchOptions, progress: impl FnMut(Progress) + Send) -> ScopeReport {
     let started = Instant::now();
-    let walked = random_walks::walk(system, options, progress);
+    let walked = random_walks::walk(cluster, options, progress);
     ScopeReport {
         states: walked.steps,
         unique: walked.unique,
@@ -249,24 +251,24 @@ pub fn walk(system: &System, options: SearchOptions, progress: impl FnMut(Progre
         walks: Some(walked.walks),
         counterexample: walked
             .violation
-            .map(|(_, steps)| Trace::new(system.scope.name, None, steps)),
-        ..report(system, started)
+            .map(|(_, steps)| Trace::new(cluster.scope.name, None, steps)),
+        ..report(cluster, started)
     }
 }
 
-/// Searches every state of a system, unless a limit of its scope or a violated property ends the search.
-pub fn exhaust(system: System, threads: usize, mut progress: impl FnMut(Progress)) -> ScopeReport {
-    let stop = system.scope.stop;
+/// Searches every state of a cluster, unless a limit of its scope or a violated property ends the search.
+pub fn exhaust(cluster: Cluster, threads: usize, mut progress: impl FnMut(Progress)) -> ScopeReport {
+    let stop = cluster.scope.stop;
     let started = Instant::now();
     let mut memory_mib = memory::resident_mib();
-    system.observed.expanded_max.get_or_init(|| stop.states_max);
-    system.observed.ends_at_violation.store(true, Ordering::Relaxed);
+    cluster.observed.expanded_max.get_or_init(|| stop.states_max);
+    cluster.observed.ends_at_violation.store(true, Ordering::Relaxed);
     // The report names each violated property itself, so Stateright needs only the guarantees.
     let guarantees = GUARANTEES
         .iter()
         .map(|it| (it.name, properties::bits(it.properties)));
-    let listed = Listed::of_groups(&system, guarantees);
-    let checker = system.with_listed(listed).checker().threads(threads).spawn_dfs();
+    let listed = Listed::of_groups(&cluster, guarantees);
+    let checker = cluster.with_listed(listed).checker().threads(threads).spawn_dfs();
     while !checker.is_done() {
         thread::sleep(POLL.min(started.elapsed() / 64));
         let observed = &checker.model().observed;
@@ -288,11 +290,11 @@ pub fn exhaust(system: System, threads: usize, mut progress: impl FnMut(Progress
         progress(so_far);
     }
     let checker = checker.join();
-    let system = checker.model();
-    let report = report(system, started);
+    let cluster = checker.model();
+    let report = report(cluster, started);
     let unique = checker.unique_state_count();
-    let expanded = system.observed.expanded.load(Ordering::Relaxed);
-    system.observed.has_ended.store(true, Ordering::Relaxed);
+    let expanded = cluster.observed.expanded.load(Ordering::Relaxed);
+    cluster.observed.has_ended.store(true, Ordering::Relaxed);
     let mut discoveries = checker.discoveries();
     let properties = checker.model().properties().into_iter();
     let violation = properties
@@ -304,24 +306,24 @@ pub fn exhaust(system: System, threads: usize, mut progress: impl FnMut(Progress
         left: unique - expanded,
         depth: checker.max_depth(),
         memory_mib: memory_mib.max(report.memory_mib),
-        exhausted: violation.is_none() && Exhaustive::of(system, unique, expanded).is_some(),
+        exhausted: violation.is_none() && Exhaustive::of(cluster, unique, expanded).is_some(),
         counterexample: violation.map(|path| {
-            let steps = [system.prefix.clone(), path.into_actions()].concat();
-            Trace::new(system.scope.name, None, steps)
+            let steps = [cluster.prefix.clone(), path.into_actions()].concat();
+            Trace::new(cluster.scope.name, None, steps)
         }),
         ..report
     }
 }
 
 /// What a search has observed, without what only the search itself knows.
-fn report(system: &System, started: Instant) -> ScopeReport {
-    let witnessed = system.observed.witnessed.bits();
+fn report(cluster: &Cluster, started: Instant) -> ScopeReport {
+    let witnessed = cluster.observed.witnessed.bits();
     let shown = witnesses::names(witnessed);
-    let mut exercised = subjects::properties(system.observed.subjects.bits());
-    exercised.retain(|property| system.vouches_for(property));
-    let must_show = system.scope.shows.iter().copied();
+    let mut exercised = subjects::properties(cluster.observed.subjects.bits());
+    exercised.retain(|property| cluster.vouches_for(property));
+    let must_show = cluster.scope.shows.iter().copied();
     ScopeReport {
-        scope: system.scope,
+        scope: cluster.scope,
         states: 0,
         unique: 0,
         left: 0,
@@ -330,7 +332,7 @@ fn report(system: &System, started: Instant) -> ScopeReport {
         memory_mib: memory::resident_mib(),
         exhausted: false,
         walks: None,
-        violated: properties::names(system.observed.violated.bits() as u64),
+        violated: properties::names(cluster.observed.violated.bits() as u64),
         exercised,
         missing: must_show.filter(|name| !shown.contains(name)).collect(),
         shown,
@@ -357,7 +359,7 @@ mod tests {
         }
         let verdict = |rules: &'static DynRules, states_max| {
             // The report of a small search stands in for that of ten million states.
-            let mut report = exhaust(System::new(Scope::BASE, &Sound), 1, |_| {});
+            let mut report = exhaust(Cluster::new(Scope::BASE, &Sound), 1, |_| {});
             report.scope = scopes::find(WHOLE_DESIGN.scope).unwrap();
             report.scope.stop.states_max = states_max;
             require_scenario(&mut report, rules);

@@ -7,7 +7,7 @@ use crate::reached::{Reached, Spent};
 use crate::shrink;
 use katakv_core::Sound;
 use katakv_model_actors::process::text::grouped;
-use katakv_model_actors::{Scope, State, System, scopes};
+use katakv_model_actors::{Cluster, Scope, State, scopes};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::{Claimed, Question, Trace};
 use std::collections::BTreeSet;
@@ -44,10 +44,10 @@ pub fn run(
     let is_known_to_recover = mutant.is_none() && scopes::names().contains(&scope.name);
     let may_be_stuck = scope.recoverability && !is_known_to_recover;
     let (mut scope, spent, mut found) = (own.fit(scope), Spent::default(), OwnReport::default());
-    let system = move || System::new(scope, mutant.map_or(&Sound, |mutant| mutant.rules));
+    let cluster = move || Cluster::new(scope, mutant.map_or(&Sound, |mutant| mutant.rules));
     // Removes from `own`, and returns, the user's property that is violated at the end of `trace`.
     let take_violated = |own: &mut Own, trace: &Trace| {
-        let violated = own.violated(&own.constraints().watch(system(), None)?, trace)?;
+        let violated = own.violated(&own.constraints().watch(cluster(), None)?, trace)?;
         Ok::<_, String>(violated.map(|place| own.always.remove(place)))
     };
     let report = loop {
@@ -57,7 +57,7 @@ pub fn run(
         }
         // With a constraint, the main search does not look for stuck states, so look for them now.
         if may_be_stuck && report.exhausted && report.recovery.is_none() && report.counterexample.is_none() {
-            let plain = own.constraints().watch(system(), None)?;
+            let plain = own.constraints().watch(cluster(), None)?;
             report.recovery = check::find_stuck_states(&plain, report.unique, Instant::now(), &mut progress);
             report.exhausted = report.recovery.is_some();
             report.counterexample = report.recovery.as_ref().and_then(|it| it.nearest.clone());
@@ -74,7 +74,7 @@ pub fn run(
         let Some(mut trace) = report.counterexample.take_if(|_| !is_built_in) else {
             break report;
         };
-        if !shorten(&own, system, &mut trace, &mut progress)? {
+        if !shorten(&own, cluster, &mut trace, &mut progress)? {
             found.with_long_path.insert(scope.name);
         }
         let Some(property) = take_violated(&mut own, &trace)? else {
@@ -100,7 +100,7 @@ pub fn run(
     // not depend on which violation came first, so they get a search of their own among the nearest states.
     while !report.violated.is_empty() && report.walks.is_none() && !own.always.is_empty() {
         let seconds = scope.stop.seconds_max.saturating_sub(report.seconds as u64);
-        let mut nearby = own.watch(system(), Some(Duration::from_secs(seconds)))?;
+        let mut nearby = own.watch(cluster(), Some(Duration::from_secs(seconds)))?;
         nearby.scope.stop.seconds_max = seconds;
         nearby.scope.stop.states_max = scope.stop.states_max.min(SHORTEST_AMONG);
         match find::until_stopped(&nearby, &Goal::Flagged, &mut |_| true) {
@@ -122,7 +122,7 @@ pub fn run(
     found
         .always
         .extend(others.map(|property| outcome(&**property, &own, &report, end.clone())));
-    found.reached.push(spent.total(&system()));
+    found.reached.push(spent.total(&cluster()));
     Ok((report, found))
 }
 
@@ -133,12 +133,12 @@ pub fn run(
 /// As [`Own::watch`].
 pub fn shorten(
     own: &Own,
-    system: impl Fn() -> System,
+    cluster: impl Fn() -> Cluster,
     path: &mut Trace,
     progress: impl FnMut(Stage),
 ) -> Result<bool, String> {
-    let watched = || own.watch(system(), Some(EVALUATION_TIMEOUT));
-    let is_flagged = |_: &System, state: &State| state.is_flagged();
+    let watched = || own.watch(cluster(), Some(EVALUATION_TIMEOUT));
+    let is_flagged = |_: &Cluster, state: &State| state.is_flagged();
     let shortest = find::shortest_again(&mut watched()?, SHORTEST_AMONG, is_flagged, progress);
     let is_shortest = shortest.is_some();
     path.steps = match shortest {

@@ -10,7 +10,7 @@ use katakv_core::{
     Rules, Sound,
 };
 use katakv_model_actors::words::records::without_ids;
-use katakv_model_actors::{DynRules, System};
+use katakv_model_actors::{Cluster, DynRules};
 use std::cell::RefCell;
 
 /// A call whose answer is wrong.
@@ -39,10 +39,10 @@ impl Decision {
     }
 }
 
-/// The first wrong decision in `run` whose correction changes the result of `run`. `run` gets a system like
+/// The first wrong decision in `run` whose correction changes the result of `run`. `run` gets a cluster like
 /// `mutant`.
 /// There is none if the mutant changes something around the core.
-pub fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T) -> Option<Decision> {
+pub fn decisive<T: PartialEq>(mutant: &Cluster, run: impl Fn(&Cluster) -> T) -> Option<Decision> {
     let watched = |corrected: Vec<Decision>| {
         let rules = mutant.rules;
         WATCH.set(Watch {
@@ -50,7 +50,7 @@ pub fn decisive<T: PartialEq>(mutant: &System, run: impl Fn(&System) -> T) -> Op
             corrected,
             wrong: Vec::new(),
         });
-        // A new system has no cached steps.
+        // A new `Cluster` has no cached steps.
         let result = run(&mutant.alike(mutant.scope, &Watched));
         (result, WATCH.with_borrow(|watch| watch.wrong.clone()))
     };

@@ -6,9 +6,9 @@
 use crate::find::{self, Answer, Goal};
 use crate::progress::Progress;
 use crate::shortest::Visit;
-use katakv_model_actors::system::step::Step;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::world::digest::digest;
-use katakv_model_actors::{Action, Renaming, State, System};
+use katakv_model_actors::{Action, Cluster, Renaming, State};
 use std::collections::HashSet;
 use std::convert::Infallible;
 
@@ -26,25 +26,25 @@ pub struct Paths {
 }
 
 /// Looks for `count` paths to `goal`.
-pub fn paths(system: &System, goal: Goal, count: usize, progress: impl FnMut(&Progress)) -> Paths {
+pub fn paths(cluster: &Cluster, goal: Goal, count: usize, progress: impl FnMut(&Progress)) -> Paths {
     let replay = Replay {
-        system,
+        cluster,
         goal,
-        outset: system.outset(),
+        outset: cluster.outset(),
     };
     let symmetries = Vec::from_iter(replay.outset.symmetries());
-    let shape_of = |path: &[Action]| shape(&path[system.prefix.len()..], &symmetries);
+    let shape_of = |path: &[Action]| shape(&path[cluster.prefix.len()..], &symmetries);
     let (mut direct, mut padded) = (Vec::new(), Vec::<Vec<Action>>::new());
     let (mut direct_shapes, mut padded_shapes) = (HashSet::new(), HashSet::new());
     let mut states_left = STATES_BEYOND;
     let is_enough = |met: &Visit<'_>| {
-        let is_goal = goal.is_met(system, met);
+        let is_goal = goal.is_met(cluster, met);
         if is_goal {
             let path = met.path();
             let shape = shape_of(&path);
             if direct_shapes.contains(&shape) {
                 return Ok(false);
-            } else if direct.is_empty() || !replay.has_needless_step(&path[system.prefix.len()..]) {
+            } else if direct.is_empty() || !replay.has_needless_step(&path[cluster.prefix.len()..]) {
                 direct_shapes.insert(shape);
                 if padded_shapes.remove(&shape) {
                     padded.retain(|other| shape_of(other) != shape);
@@ -61,7 +61,7 @@ pub fn paths(system: &System, goal: Goal, count: usize, progress: impl FnMut(&Pr
         let is_at_once = is_goal && met.step.is_none();
         Ok::<_, Infallible>(direct.len() == count || states_left == 0 || is_at_once)
     };
-    let Ok(end) = find::first(system, is_enough, progress);
+    let Ok(end) = find::first(cluster, is_enough, progress);
     Paths {
         direct: direct.len(),
         paths: direct.into_iter().chain(padded).take(count).collect(),
@@ -80,7 +80,7 @@ fn shape(steps: &[Action], symmetries: &[Renaming]) -> u64 {
 }
 
 struct Replay<'a> {
-    system: &'a System,
+    cluster: &'a Cluster,
     goal: Goal,
     outset: State,
 }
@@ -99,10 +99,10 @@ impl Replay<'_> {
         let mut state = self.outset.clone();
         steps.any(|action| {
             let mut enabled = Vec::new();
-            self.system.enabled(&state, &mut enabled);
+            self.cluster.enabled(&state, &mut enabled);
             let possible = enabled
                 .contains(action)
-                .then(|| self.system.follow(&state, action));
+                .then(|| self.cluster.follow(&state, action));
             let Some(transition) = possible.flatten() else {
                 return false;
             };
@@ -111,7 +111,7 @@ impl Replay<'_> {
                 action,
                 transition: &transition,
             };
-            let is_reached = self.goal.is_reached(self.system, &transition.state, Some(&step));
+            let is_reached = self.goal.is_reached(self.cluster, &transition.state, Some(&step));
             state = transition.state;
             is_reached
         })

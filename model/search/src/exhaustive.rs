@@ -1,6 +1,6 @@
 //! The evidence that a search needs before it may answer "holds" or "unreachable".
 
-use katakv_model_actors::System;
+use katakv_model_actors::Cluster;
 use std::sync::atomic::Ordering;
 
 /// Proof that a search has taken every step from every state that it has reached.
@@ -13,9 +13,9 @@ pub(crate) struct Exhaustive {
 }
 
 impl Exhaustive {
-    /// `None` if the search of `system` has not expanded each state, or has dropped a step.
-    pub(crate) fn of(system: &System, reached: usize, expanded: usize) -> Option<Exhaustive> {
-        let has_gaps = system.observed.has_gaps.load(Ordering::Relaxed);
+    /// `None` if the search of `cluster` has not expanded each state, or has dropped a step.
+    pub(crate) fn of(cluster: &Cluster, reached: usize, expanded: usize) -> Option<Exhaustive> {
+        let has_gaps = cluster.observed.has_gaps.load(Ordering::Relaxed);
         (reached == expanded && !has_gaps).then_some(Exhaustive { states: reached })
     }
 

@@ -1,4 +1,4 @@
-//! What Stateright's Explorer needs around a [`System`]: pictures, and a boundary for its checker.
+//! What Stateright's Explorer needs around a [`Cluster`]: pictures, and a boundary for its checker.
 //!
 //! That checker takes the newest states of a long queue first, so it is not breadth-first, and it looks at its limit only
 //! after 1,500 states. So a breadth-first search goes ahead of it. If that search finds a violation, the boundary
@@ -8,11 +8,11 @@ use crate::advice;
 use crate::find::{self, Answer, Goal, Tally};
 use crate::own::Own;
 use crate::watchdog::{self, Deadline};
+use katakv_model_actors::cluster::listed::Listed;
 use katakv_model_actors::process::memory;
 use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::properties::listed::Judge;
-use katakv_model_actors::system::listed::Listed;
-use katakv_model_actors::{Action, State, System, properties};
+use katakv_model_actors::{Action, Cluster, State, properties};
 use stateright::{Model, Path, Property};
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -33,9 +33,9 @@ const LOOK_AHEAD_SHARE: u32 = 4;
 /// Draws the end of a path. It also gets the steps that can follow, of which `None` is one that the model ignores.
 pub type Picture = Box<dyn Fn(&[Action], &[Option<Action>]) -> Option<String> + Send + Sync>;
 
-/// Wraps a system for the Explorer's checker, which has one thread.
+/// Wraps a cluster for the Explorer's checker, which has one thread.
 pub struct Explored {
-    system: System,
+    cluster: Cluster,
     listed: Listed,
     /// After a violation, the checker's remaining states are neither judged nor expanded.
     has_failed: AtomicBool,
@@ -103,20 +103,20 @@ struct Search {
 }
 
 impl Explored {
-    /// `own` watches `system`. With a `states_max` of 0, only time and memory limit the search.
+    /// `own` watches `cluster`. With a `states_max` of 0, only time and memory limit the search.
     pub fn new(
-        mut system: System,
+        mut cluster: Cluster,
         names: &[&'static str],
         own: Own,
         states_max: usize,
         picture: Picture,
     ) -> Explored {
         let states_max = if states_max == 0 { usize::MAX } else { states_max };
-        system.scope.stop = watchdog::within_free_memory(system.scope.stop);
-        system.scope.stop.states_max = states_max;
+        cluster.scope.stop = watchdog::within_free_memory(cluster.scope.stop);
+        cluster.scope.stop.states_max = states_max;
         Explored {
-            listed: Listed::new(&system, names),
-            system,
+            listed: Listed::new(&cluster, names),
+            cluster,
             has_failed: AtomicBool::default(),
             picture,
             states_max,
@@ -147,21 +147,21 @@ impl Explored {
     /// The digests along a shortest counterexample, or none. It is an error if the search ends early for another reason
     /// than `states_max` or its share of the time.
     fn look_ahead(&self) -> Result<Vec<u64>, String> {
-        // The checker then finds most steps of the actors in the caches of this system.
-        let system = &self.system;
-        let time_max = Duration::from_secs(system.scope.stop.seconds_max) / LOOK_AHEAD_SHARE;
+        // The checker then finds most steps of the actors in the caches of this cluster.
+        let cluster = &self.cluster;
+        let time_max = Duration::from_secs(cluster.scope.stop.seconds_max) / LOOK_AHEAD_SHARE;
         let (began, mut is_at_limit) = (Instant::now(), false);
         let mut goes_on = |so_far: &Tally| {
             is_at_limit = so_far.states == self.states_max || began.elapsed() >= time_max;
             !is_at_limit && !self.handle.is_stopped.load(Ordering::Relaxed)
         };
-        let answer = find::tallied(system, &Goal::Violation, self.states_max, &mut goes_on);
+        let answer = find::tallied(cluster, &Goal::Violation, self.states_max, &mut goes_on);
         // The checker has yet to meet a gap of its own.
-        system.observed.has_gaps.store(false, Ordering::Relaxed);
+        cluster.observed.has_gaps.store(false, Ordering::Relaxed);
         match answer {
             Answer::Found(steps) => {
-                let path =
-                    Path::from_actions(system, system.init_states().remove(0), &steps).ok_or(FAILED_STEP)?;
+                let path = Path::from_actions(cluster, cluster.init_states().remove(0), &steps)
+                    .ok_or(FAILED_STEP)?;
                 Ok(path.into_states().iter().map(State::digest).collect())
             }
             Answer::NotExhausted(so_far) if !is_at_limit => {
@@ -172,7 +172,7 @@ impl Explored {
     }
 
     fn why_cut_off(&self, seconds: f64, memory_mib: u64) -> String {
-        match advice::exceeded(&self.system.scope.stop, 0, seconds, memory_mib) {
+        match advice::exceeded(&self.cluster.scope.stop, 0, seconds, memory_mib) {
             _ if self.handle.is_stopped.load(Ordering::Relaxed) => "was stopped".to_owned(),
             Some(limit) => format!("has reached {limit}"),
             None => FAILED_STEP.to_owned(),
@@ -197,15 +197,15 @@ impl Explored {
 
     /// The violated properties, or why the search ends here without a verdict.
     fn judge(&self, state: &Judged) -> Result<u64, String> {
-        let (system, mut search) = (&self.system, self.search());
+        let (cluster, mut search) = (&self.cluster, self.search());
         if search.deadline.is_none() {
-            search.deadline = Some((Instant::now(), Deadline::new(system.scope.stop)));
+            search.deadline = Some((Instant::now(), Deadline::new(cluster.scope.stop)));
             search.shortest = self.look_ahead()?;
         }
         if let Some(error) = &state.node.error {
             return Err(format!("has met an error ({error})"));
         }
-        let violated = properties::observe(system, &state.node.state);
+        let violated = properties::observe(cluster, &state.node.state);
         if violated != 0 {
             return Ok(violated);
         }
@@ -220,7 +220,7 @@ impl Explored {
                 .successors
                 .get_or_init(|| self.next_states(&state.node.clone().into()));
         }
-        if system.observed.has_gaps.load(Ordering::Relaxed) {
+        if cluster.observed.has_gaps.load(Ordering::Relaxed) {
             return Err(FAILED_STEP.to_owned());
         }
         Ok(0)
@@ -234,7 +234,7 @@ impl Explored {
     /// A panic in `work` leaves a gap in the search.
     fn guarded<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
         let result = guard_panic(work);
-        let has_gaps = &self.system.observed.has_gaps;
+        let has_gaps = &self.cluster.observed.has_gaps;
         has_gaps.fetch_or(result.is_none(), Ordering::Relaxed);
         result
     }
@@ -245,7 +245,7 @@ impl Explored {
         // A state is flagged both where an expression is false and where it has no value.
         let evaluated = state
             .is_flagged()
-            .then(|| self.handle.own.violated_in(&self.system, &state, arrival));
+            .then(|| self.handle.own.violated_in(&self.cluster, &state, arrival));
         Arc::new(Node {
             error: evaluated.and_then(Result::err),
             state,
@@ -282,7 +282,7 @@ impl Judge for Explored {
         self.goes_on_from(state)
             && self
                 .listed
-                .is_first_example(index, &self.system, &state.node.state)
+                .is_first_example(index, &self.cluster, &state.node.state)
     }
 }
 
@@ -291,7 +291,7 @@ impl Model for Explored {
     type Action = Choice;
 
     fn init_states(&self) -> Vec<Self::State> {
-        let first = || vec![self.node(self.system.outset(), None).into()];
+        let first = || vec![self.node(self.cluster.outset(), None).into()];
         self.first.get_or_init(first).clone()
     }
 
@@ -303,7 +303,7 @@ impl Model for Explored {
         }
         let steps = state.node.steps.get_or_init(|| {
             let mut actions = Vec::new();
-            self.guarded(|| self.system.actions(&state.node.state, &mut actions));
+            self.guarded(|| self.cluster.actions(&state.node.state, &mut actions));
             let next = Mutex::default;
             Arc::from_iter(actions.into_iter().map(|action| Step { action, next: next() }))
         });
@@ -317,7 +317,7 @@ impl Model for Explored {
             return Some(node.into());
         }
         let node = self.guarded(|| {
-            let next = self.system.next_state(&parent.state, action.clone())?;
+            let next = self.cluster.next_state(&parent.state, action.clone())?;
             Some(self.node(next, Some((parent, action))))
         })??;
         *known = Arc::downgrade(&node);
@@ -357,7 +357,7 @@ impl Model for Explored {
     }
 
     fn format_action(&self, choice: &Choice) -> String {
-        self.system.format_action(choice.action())
+        self.cluster.format_action(choice.action())
     }
 
     /// Any markup may stand where the Explorer expects a picture.
@@ -408,14 +408,14 @@ mod tests {
     use super::*;
     use katakv_core::Sound;
     use katakv_model_actors::Scope;
-    use katakv_model_actors::system::observed::Watcher;
-    use katakv_model_actors::system::step::Arrival;
+    use katakv_model_actors::cluster::observed::Watcher;
+    use katakv_model_actors::cluster::step::Arrival;
     use stateright::Checker;
 
     struct PanicsInEachStep;
 
     impl Watcher for PanicsInEachStep {
-        fn admits(&self, _: &System, _: &mut State, arrival: Arrival<'_>) -> bool {
+        fn admits(&self, _: &Cluster, _: &mut State, arrival: Arrival<'_>) -> bool {
             assert!(arrival.is_none());
             true
         }
@@ -424,9 +424,9 @@ mod tests {
     #[test]
     fn a_panic_in_the_search_is_a_discovery() {
         let discoveries = |watchers| {
-            let mut system = System::new(Scope::BASE, &Sound);
-            system.watchers = watchers;
-            let model = Explored::new(system, &[], Own::default(), 1_000, Box::new(|_, _| None));
+            let mut cluster = Cluster::new(Scope::BASE, &Sound);
+            cluster.watchers = watchers;
+            let model = Explored::new(cluster, &[], Own::default(), 1_000, Box::new(|_, _| None));
             Vec::from_iter(model.checker().spawn_bfs().join().discoveries().into_keys())
         };
         assert!(discoveries(Vec::new()).is_empty());

@@ -6,11 +6,11 @@ use crate::recoverability;
 use crate::scenarios::{self, Scenario};
 use crate::shortest::{self, Visit};
 use katakv_core::Sound;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::process::memory;
 use katakv_model_actors::properties::witnesses::{self, Seen, Witness};
 use katakv_model_actors::properties::{Property, steps_refine};
-use katakv_model_actors::system::step::Step;
-use katakv_model_actors::{Action, State, System, properties, scopes};
+use katakv_model_actors::{Action, Cluster, State, properties, scopes};
 use katakv_model_trace::Trace;
 use std::cell::RefCell;
 use std::collections::HashSet;
@@ -30,21 +30,21 @@ pub enum Answer {
 }
 
 /// Looks for a witness.
-pub fn witness(system: &System, witness: &Witness, progress: impl FnMut(&Progress)) -> Answer {
-    let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(met.state.is_flagged() || met.shows(system, witness));
-    let Ok(answer) = first(system, is_it, progress);
+pub fn witness(cluster: &Cluster, witness: &Witness, progress: impl FnMut(&Progress)) -> Answer {
+    let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(met.state.is_flagged() || met.shows(cluster, witness));
+    let Ok(answer) = first(cluster, is_it, progress);
     answer
 }
 
 /// Looks for a path that passes every milestone of a scenario.
-pub(crate) fn scenario(system: System, scenario: &'static Scenario) -> Answer {
+pub(crate) fn scenario(cluster: Cluster, scenario: &'static Scenario) -> Answer {
     let goal = Goal::Scenario(scenario);
-    until_stopped(&goal.prepare(system), &goal, &mut |_| true)
+    until_stopped(&goal.prepare(cluster), &goal, &mut |_| true)
 }
 
 /// The shortest run of a scenario in its own scope. `None` if the protocol has no such run.
 pub fn trace_of(wanted: &'static Scenario) -> Option<Trace> {
-    match scenario(System::new(scopes::find(wanted.scope)?, &Sound), wanted) {
+    match scenario(Cluster::new(scopes::find(wanted.scope)?, &Sound), wanted) {
         Answer::Found(steps) => Some(Trace::new(wanted.scope, None, steps)),
         Answer::Unreachable(_) | Answer::NotExhausted(_) => None,
     }
@@ -52,7 +52,7 @@ pub fn trace_of(wanted: &'static Scenario) -> Option<Trace> {
 
 /// Looks for a state. Of those that have the same [facts](katakv_model_trace::facts), `is_it` sees only one.
 pub fn by_facts<E>(
-    system: &System,
+    cluster: &Cluster,
     mut is_it: impl FnMut(&State) -> Result<bool, E>,
     progress: impl FnMut(&Progress),
 ) -> Result<Answer, E> {
@@ -62,7 +62,7 @@ pub fn by_facts<E>(
         let is_new = met.is_new && asked.insert((met.state.property_digest, met.state.ledger.spent()));
         Ok(met.state.is_flagged() || (is_new && is_it(met.state)?))
     };
-    first(system, is_it, progress)
+    first(cluster, is_it, progress)
 }
 
 /// What a search looks for. Whatever the goal, a search also stops at a *flagged* state: one that a user's
@@ -127,50 +127,50 @@ impl Goal {
         matches!(self, Goal::ViolationOf(property) if property.name == steps_refine::PROPERTY.name)
     }
 
-    /// Adds to `system` what a search needs to detect the goal.
-    pub fn prepare(self, mut system: System) -> System {
+    /// Adds to `cluster` what a search needs to detect the goal.
+    pub fn prepare(self, mut cluster: Cluster) -> Cluster {
         if let Goal::Scenario(scenario) = self {
             // Milestones name replicas.
-            system.scope.symmetry = false;
-            system.watchers.push(Box::new(scenario));
+            cluster.scope.symmetry = false;
+            cluster.watchers.push(Box::new(scenario));
         }
         if self.needs_refinement() {
-            system.with_refinement()
+            cluster.with_refinement()
         } else {
-            system
+            cluster
         }
     }
 
     /// Whether the goal is reached in `state`, or by the `step` that has led there.
-    pub(crate) fn is_reached(self, system: &System, state: &State, step: Option<&Step<'_>>) -> bool {
+    pub(crate) fn is_reached(self, cluster: &Cluster, state: &State, step: Option<&Step<'_>>) -> bool {
         match self {
             _ if state.is_flagged() => true,
             Goal::Flagged | Goal::Scenario(_) => false,
             Goal::Witness(witness) => match witness.seen {
-                Seen::InState(seen) => seen(system, state),
+                Seen::InState(seen) => seen(cluster, state),
                 Seen::InStep(seen) => step.is_some_and(seen),
             },
-            Goal::Violation => properties::violated(system, state) != 0,
-            Goal::ViolationOf(property) => !property.holds(system, state),
+            Goal::Violation => properties::violated(cluster, state) != 0,
+            Goal::ViolationOf(property) => !property.holds(cluster, state),
         }
     }
 
     /// As [`Goal::is_reached`], but does not evaluate properties again in a state that the search has seen
     /// before.
-    pub(crate) fn is_met(self, system: &System, met: &Visit<'_>) -> bool {
+    pub(crate) fn is_met(self, cluster: &Cluster, met: &Visit<'_>) -> bool {
         match self {
             _ if met.state.is_flagged() => true,
-            Goal::Witness(witness) => met.shows(system, witness),
-            _ => met.is_new && self.is_reached(system, met.state, None),
+            Goal::Witness(witness) => met.shows(cluster, witness),
+            _ => met.is_new && self.is_reached(cluster, met.state, None),
         }
     }
 }
 
 /// Looks for `goal`, for as long as `goes_on` says yes.
-pub fn until_stopped(system: &System, goal: &Goal, goes_on: &mut dyn FnMut(&Progress) -> bool) -> Answer {
-    let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(goal.is_met(system, met));
-    let Ok(answer) = first(system, is_it, |so_far| {
-        system
+pub fn until_stopped(cluster: &Cluster, goal: &Goal, goes_on: &mut dyn FnMut(&Progress) -> bool) -> Answer {
+    let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(goal.is_met(cluster, met));
+    let Ok(answer) = first(cluster, is_it, |so_far| {
+        cluster
             .observed
             .has_gaps
             .fetch_or(!goes_on(so_far), Ordering::Relaxed);
@@ -181,17 +181,17 @@ pub fn until_stopped(system: &System, goal: &Goal, goes_on: &mut dyn FnMut(&Prog
 /// The shortest path to a state for which `is_it` holds, once another search has shown that there is one. Returns
 /// `None` after `unique_max` states, after Ctrl-C, or at the scope's limit of memory or time, which counts anew.
 pub(crate) fn shortest_again(
-    system: &mut System,
+    cluster: &mut Cluster,
     unique_max: usize,
-    is_it: impl Fn(&System, &State) -> bool,
+    is_it: impl Fn(&Cluster, &State) -> bool,
     mut progress: impl FnMut(Stage),
 ) -> Option<Vec<Action>> {
-    let stop = &mut system.scope.stop;
+    let stop = &mut cluster.scope.stop;
     stop.states_max = unique_max;
     stop.seconds_max = stop.seconds_max.max(1);
-    let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(met.is_new && is_it(system, met.state));
+    let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(met.is_new && is_it(cluster, met.state));
     let report = |so_far: &Progress| progress(Stage::Search(Progress { ..*so_far }));
-    match first(system, is_it, report) {
+    match first(cluster, is_it, report) {
         Ok(Answer::Found(steps)) => Some(steps),
         _ => None,
     }
@@ -226,32 +226,32 @@ impl Tally {
 
 /// As [`until_stopped`], for at most `states_max` states, repetitions included. `goes_on` also gets the final tally.
 pub fn tallied(
-    system: &System,
+    cluster: &Cluster,
     goal: &Goal,
     states_max: usize,
     goes_on: &mut dyn FnMut(&Tally) -> bool,
 ) -> Answer {
     let tally = RefCell::new(Tally::default());
     let stop_unless = |goes_on: bool| {
-        system.observed.has_gaps.fetch_or(!goes_on, Ordering::Relaxed);
+        cluster.observed.has_gaps.fetch_or(!goes_on, Ordering::Relaxed);
     };
     let is_it = |met: &Visit<'_>| {
         tally.borrow_mut().count(met);
         stop_unless(tally.borrow().states < states_max);
-        Ok::<_, Infallible>(goal.is_met(system, met))
+        Ok::<_, Infallible>(goal.is_met(cluster, met))
     };
-    let Ok(answer) = first(system, is_it, |_| stop_unless(goes_on(&tally.borrow())));
+    let Ok(answer) = first(cluster, is_it, |_| stop_unless(goes_on(&tally.borrow())));
     goes_on(&tally.into_inner());
     answer
 }
 
 /// Searches breadth-first, until `is_it` says yes or fails, or a limit of the scope is reached.
 pub(crate) fn first<E>(
-    system: &System,
+    cluster: &Cluster,
     mut is_it: impl FnMut(&Visit<'_>) -> Result<bool, E>,
     mut progress: impl FnMut(&Progress),
 ) -> Result<Answer, E> {
-    let scope = &system.scope;
+    let scope = &cluster.scope;
     let (started, mut polled) = (Instant::now(), Instant::now());
     let (mut states, mut unique, mut depth, mut answer) = (0, 0, 0, None);
     let so_far = |unique, states, queue, depth| Progress {
@@ -263,8 +263,8 @@ pub(crate) fn first<E>(
         seconds_max: scope.stop.seconds_max,
         memory_mib: memory::resident_mib(),
     };
-    let has_gaps = || system.observed.has_gaps.load(Ordering::Relaxed);
-    let reached = shortest::breadth_first(system, |met| {
+    let has_gaps = || cluster.observed.has_gaps.load(Ordering::Relaxed);
+    let reached = shortest::breadth_first(cluster, |met| {
         if has_gaps() {
             return ControlFlow::Break(());
         }
@@ -309,15 +309,15 @@ mod tests {
     #[test]
     fn the_search_for_a_shorter_path_reports_its_progress_and_keeps_the_time_limit() {
         let search = |seconds_max, pause| {
-            let mut system = System::new(scopes::find("tiny").unwrap(), &Sound);
-            system.scope.stop.seconds_max = seconds_max;
+            let mut cluster = Cluster::new(scopes::find("tiny").unwrap(), &Sound);
+            cluster.scope.stop.seconds_max = seconds_max;
             let first_state = Once::new();
-            let is_acknowledged = |_: &System, state: &State| {
+            let is_acknowledged = |_: &Cluster, state: &State| {
                 first_state.call_once(|| std::thread::sleep(pause));
                 !state.ledger.acks.is_empty()
             };
             let mut has_reported = false;
-            let path = shortest_again(&mut system, usize::MAX, is_acknowledged, |_| has_reported = true);
+            let path = shortest_again(&mut cluster, usize::MAX, is_acknowledged, |_| has_reported = true);
             (path, has_reported)
         };
         assert!(search(u64::MAX, Duration::ZERO).0.is_some());

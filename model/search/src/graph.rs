@@ -4,7 +4,7 @@
 //! differ only in the names of the replicas are one state. So the edges have canonical names, which are the same
 //! in every renaming of a state. Along a path, replicas keep their names.
 
-use katakv_model_actors::{Action, Renaming, State, System, Transition};
+use katakv_model_actors::{Action, Cluster, Renaming, State, Transition};
 use std::collections::{HashMap, VecDeque};
 
 /// In breadth-first order from the initial state, which is state 0.
@@ -36,10 +36,10 @@ const STEPS_MAX: usize = 60;
 const SEARCHED_MAX: usize = 200;
 
 impl Graph {
-    /// Walks the whole of a system. Calls `visit` for each edge with the state that it leaves, the action and
-    /// the result.
-    pub fn walk(system: &System, mut visit: impl FnMut(&State, &Action, &Transition)) -> Graph {
-        let (initial, symmetry) = (system.initial(), system.scope.symmetry);
+    /// Walks every state of a cluster. Calls `visit` for each edge with the state that it leaves, the action
+    /// and the result.
+    pub fn walk(cluster: &Cluster, mut visit: impl FnMut(&State, &Action, &Transition)) -> Graph {
+        let (initial, symmetry) = (cluster.initial(), cluster.scope.symmetry);
         let initial_names = initial.canonical_renaming(symmetry);
         let mut known = HashMap::from([(initial.digest(), 0)]);
         let mut frontier = VecDeque::from([initial]);
@@ -50,9 +50,9 @@ impl Graph {
             let names = state.canonical_renaming(symmetry);
             let mut of_state = Vec::new();
             enabled.clear();
-            system.enabled(&state, &mut enabled);
+            cluster.enabled(&state, &mut enabled);
             for action in enabled.drain(..) {
-                let Some(transition) = system.perform(&state, &action) else {
+                let Some(transition) = cluster.perform(&state, &action) else {
                     continue;
                 };
                 visit(&state, &action, &transition);

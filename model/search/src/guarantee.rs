@@ -9,7 +9,7 @@ use crate::scenarios::{self, Scenario};
 use crate::verdicts::PropertyVerdict;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::scopes::{self, Guarantee};
-use katakv_model_actors::{DynRules, Scope, System};
+use katakv_model_actors::{Cluster, DynRules, Scope};
 
 /// What is known of a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +82,7 @@ impl<'a> GuaranteeReport<'a> {
     pub fn with_scenarios(mut self, rules: &'static DynRules) -> GuaranteeReport<'a> {
         let exhausted = Vec::from_iter(self.scopes.iter().copied().filter(|report| report.exhausted));
         for scenario in scenarios::of(self.guarantee.name) {
-            let search = |scope| find::scenario(System::new(scope, rules), scenario);
+            let search = |scope| find::scenario(Cluster::new(scope, rules), scenario);
             let report = exhausted.iter().find(|it| it.scope.root_name() == scenario.scope);
             let occurrence = match report.map(|it| (it.scope, search(it.scope))) {
                 Some((_, Answer::Found(_))) => Occurrence::Occurs,
@@ -119,7 +119,7 @@ impl<'a> GuaranteeReport<'a> {
             if !is_lacking {
                 continue;
             }
-            match find::witness(&System::new(own, rules), witness, |_| {}) {
+            match find::witness(&Cluster::new(own, rules), witness, |_| {}) {
                 Answer::Unreachable(_) if is_required => self.impossible.push((witness.name, own.name)),
                 Answer::Unreachable(_) => {}
                 Answer::NotExhausted(_) => self.undecided.push((witness.name, own.name)),

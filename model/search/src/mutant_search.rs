@@ -4,7 +4,7 @@ use crate::liveness::BuiltIn;
 use crate::{check, recoverability, shortest};
 use katakv_model_actors::process::interrupt;
 use katakv_model_actors::properties::{self, Property};
-use katakv_model_actors::{State, System, scopes};
+use katakv_model_actors::{Cluster, State, scopes};
 use katakv_model_mutants::{Killer, Mutant};
 use katakv_model_proof::threads::side_by_side;
 use katakv_model_trace::Trace;
@@ -54,13 +54,13 @@ impl MutantResult {
 }
 
 /// The mutant's scope under its rules.
-pub fn system(mutant: &Mutant) -> System {
+pub fn cluster(mutant: &Mutant) -> Cluster {
     let mut scope = scopes::find(mutant.scope).expect("a mutant names a scope that exists");
     if let (Killer::Witness(name), []) = (&mutant.killed_by, scope.shows) {
         // A scope with other bounds names no witnesses.
         scope.shows = vec![*name].leak();
     }
-    System::new(scope, mutant.rules)
+    Cluster::new(scope, mutant.rules)
 }
 
 /// What catches a mutant that has no counterexample.
@@ -99,65 +99,65 @@ pub fn run(mutant: &'static Mutant) -> MutantResult {
 /// The shortest path on which a mutant violates this property, whatever else it violates before. `None` if the
 /// first [`shortest::UNIQUE_MAX`] states of its scope do not violate it.
 pub fn trace_until(mutant: &'static Mutant, property: &Property) -> Option<Trace> {
-    let system = system(mutant);
-    let is_violated = |state: &_| !property.holds(&system, state);
-    let (steps, _) = shortest::search(&system, shortest::UNIQUE_MAX, is_violated).found?;
+    let cluster = cluster(mutant);
+    let is_violated = |state: &_| !property.holds(&cluster, state);
+    let (steps, _) = shortest::search(&cluster, shortest::UNIQUE_MAX, is_violated).found?;
     Some(Trace::new(mutant.scope, Some(mutant.name), steps))
 }
 
 /// The shortest path on which a mutant leaves the proved protocol, and how it does. `None` if it does not within a few
 /// more states than it took to catch it.
 pub fn departure(caught: &MutantResult) -> Option<(Trace, String)> {
-    let system = system(caught.mutant).with_refinement();
-    let how = |state: &State| (properties::steps_refine::PROPERTY.why)(&system, state);
-    let search = shortest::search(&system, caught.unique + STATES_AFTER_KILL, |state| {
+    let cluster = cluster(caught.mutant).with_refinement();
+    let how = |state: &State| (properties::steps_refine::PROPERTY.why)(&cluster, state);
+    let search = shortest::search(&cluster, caught.unique + STATES_AFTER_KILL, |state| {
         how(state).is_some()
     });
     let (steps, state) = search.found?;
     Some((
-        Trace::new(system.scope.name, Some(caught.mutant.name), steps),
+        Trace::new(cluster.scope.name, Some(caught.mutant.name), steps),
         how(&state)?,
     ))
 }
 
 fn by_properties(result: &mut MutantResult, names: &[&str]) {
-    let system = system(result.mutant);
+    let cluster = cluster(result.mutant);
     let all = Cell::new(0);
     let violated = |state: &_| {
-        let violated = properties::violated(&system, state);
+        let violated = properties::violated(&cluster, state);
         all.set(all.get() | violated);
         violated
     };
-    let search = shortest::search_beyond(&system, shortest::UNIQUE_MAX, STATES_AFTER_KILL, |state| {
+    let search = shortest::search_beyond(&cluster, shortest::UNIQUE_MAX, STATES_AFTER_KILL, |state| {
         violated(state) != 0
     });
     // The others that the mutant should violate may be farther away than that.
     for name in &names[1..] {
         if !properties::names(all.get()).contains(name) {
-            shortest::search_beyond(&system, shortest::UNIQUE_MAX, 0, |state| {
+            shortest::search_beyond(&cluster, shortest::UNIQUE_MAX, 0, |state| {
                 properties::names(violated(state)).contains(name)
             });
         }
     }
     result.unique = search.unique;
     if let Some((steps, state)) = search.found {
-        let nearest = properties::violated(&system, &state);
+        let nearest = properties::violated(&cluster, &state);
         result.killed_by = properties::names(nearest);
         result.also = properties::names(all.get() & !nearest);
-        result.trace = Some(Trace::new(system.scope.name, Some(result.mutant.name), steps));
+        result.trace = Some(Trace::new(cluster.scope.name, Some(result.mutant.name), steps));
     }
 }
 
 fn by_liveness(result: &mut MutantResult, property: &'static BuiltIn) {
-    let mut system = system(result.mutant);
-    let outcome = property.check(system.scope, Some(result.mutant), |_| {});
+    let mut cluster = cluster(result.mutant);
+    let outcome = property.check(cluster.scope, Some(result.mutant), |_| {});
     result.trace = outcome.counterexample().map(|found| found.trace.clone());
     result
         .killed_by
         .extend(result.trace.as_ref().map(|_| property.name));
     result.unique = outcome.unique;
-    system.scope.recoverability = true;
-    let report = check::run_system(system, check::SearchOptions::with_threads(1), |_| {});
+    cluster.scope.recoverability = true;
+    let report = check::run_cluster(cluster, check::SearchOptions::with_threads(1), |_| {});
     let stuck = report
         .recovery
         .and_then(|recovery| recovery.nearest)
@@ -166,7 +166,7 @@ fn by_liveness(result: &mut MutantResult, property: &'static BuiltIn) {
 }
 
 fn by_witness(result: &mut MutantResult) {
-    let report = check::exhaust(system(result.mutant), 1, |_| {});
+    let report = check::exhaust(cluster(result.mutant), 1, |_| {});
     result.unique = report.unique;
     // A witness is missing only if every state was seen.
     result.killed_by = match report.exhausted {
@@ -177,9 +177,10 @@ fn by_witness(result: &mut MutantResult) {
 
 fn by_recoverability(result: &mut MutantResult) {
     let mutant = result.mutant;
-    let recovery = recoverability::analyze(&system(mutant), Some(mutant.name), |_| ControlFlow::Continue(()));
+    let recovery =
+        recoverability::analyze(&cluster(mutant), Some(mutant.name), |_| ControlFlow::Continue(()));
     let recovery = recovery.expect("nothing ends the search early");
-    let report = check::exhaust(system(mutant), 1, |_| {});
+    let report = check::exhaust(cluster(mutant), 1, |_| {});
     result
         .killed_by
         .extend((recovery.stuck > 0).then_some(recoverability::NAME));

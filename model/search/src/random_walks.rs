@@ -6,11 +6,11 @@
 
 use crate::options::SearchOptions;
 use crate::progress::Progress;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::process::memory;
 use katakv_model_actors::properties::{self, witnesses};
-use katakv_model_actors::system::step::Step;
 use katakv_model_actors::world::digest::{Digests, mix};
-use katakv_model_actors::{Action, State, System, Transition};
+use katakv_model_actors::{Action, Cluster, State, Transition};
 use serde::Serialize;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -61,14 +61,14 @@ impl RandomPath {
     }
 
     /// The next step from `state`, if any is possible.
-    fn step(&mut self, system: &System, state: &State) -> Option<(Action, Transition)> {
+    fn step(&mut self, cluster: &Cluster, state: &State) -> Option<(Action, Transition)> {
         self.actions.clear();
-        system.enabled(state, &mut self.actions);
+        cluster.enabled(state, &mut self.actions);
         while !self.actions.is_empty() {
             let count = self.actions.len() as u64;
             self.random = mix([self.random, count]);
             let action = self.actions.swap_remove((self.random % count) as usize);
-            if let Some(transition) = system.follow(state, &action) {
+            if let Some(transition) = cluster.follow(state, &action) {
                 return Some((action, transition));
             }
         }
@@ -77,10 +77,10 @@ impl RandomPath {
 }
 
 /// At most `steps_max` steps of one walk, from its beginning.
-pub fn path(system: &System, seed: u64, number: u64, steps_max: usize) -> Vec<Action> {
-    let (mut random_path, mut state) = (RandomPath::new(seed, number), system.initial());
+pub fn path(cluster: &Cluster, seed: u64, number: u64, steps_max: usize) -> Vec<Action> {
+    let (mut random_path, mut state) = (RandomPath::new(seed, number), cluster.initial());
     let steps = std::iter::from_fn(|| {
-        let (action, transition) = random_path.step(system, &state)?;
+        let (action, transition) = random_path.step(cluster, &state)?;
         state = transition.state;
         Some(action)
     });
@@ -89,7 +89,7 @@ pub fn path(system: &System, seed: u64, number: u64, steps_max: usize) -> Vec<Ac
 
 /// Walks until a limit of the scope is reached or a property is violated.
 pub(crate) fn walk(
-    system: &System,
+    cluster: &Cluster,
     options: SearchOptions,
     progress: impl FnMut(Progress) + Send,
 ) -> WalkReport {
@@ -102,8 +102,8 @@ pub(crate) fn walk(
         violation: None,
     };
     let search = Search {
-        system,
-        outset: system.outset(),
+        cluster,
+        outset: cluster.outset(),
         seed,
         started: Instant::now(),
         next: AtomicU64::new(from),
@@ -124,7 +124,7 @@ pub(crate) fn walk(
 const NO_PANIC: &str = "no thread panics while it holds a lock";
 
 struct Search<'a, P> {
-    system: &'a System,
+    cluster: &'a Cluster,
     outset: State,
     seed: u64,
     started: Instant,
@@ -142,7 +142,7 @@ impl<P: FnMut(Progress)> Search<'_, P> {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
             let (path, unique, is_violation) = self.one(number);
             let (report, progress) = &mut *self.report.lock().expect(NO_PANIC);
-            report.steps += path.len() - self.system.prefix.len();
+            report.steps += path.len() - self.cluster.prefix.len();
             report.unique += unique;
             report.depth = report.depth.max(path.len());
             let is_first = report.violation.as_ref().is_none_or(|(first, _)| number < *first);
@@ -151,7 +151,7 @@ impl<P: FnMut(Progress)> Search<'_, P> {
             }
             let mut is_over = is_violation;
             if number.is_multiple_of(CHECK_LIMITS_EVERY) {
-                let limits = self.system.scope.stop;
+                let limits = self.cluster.scope.stop;
                 let so_far = Progress {
                     unique: report.unique,
                     states: report.steps,
@@ -173,25 +173,25 @@ impl<P: FnMut(Progress)> Search<'_, P> {
     fn one(&self, number: u64) -> (Vec<Action>, usize, bool) {
         let mut random_path = RandomPath::new(self.seed, number);
         let mut state = self.outset.clone();
-        let (mut path, mut unique) = (self.system.prefix.clone(), 0);
-        if properties::observe(self.system, &state) != 0 {
+        let (mut path, mut unique) = (self.cluster.prefix.clone(), 0);
+        if properties::observe(self.cluster, &state) != 0 {
             return (path, unique, true);
         }
-        while path.len() < self.system.prefix.len() + STEPS_MAX
-            && let Some((action, transition)) = random_path.step(self.system, &state)
+        while path.len() < self.cluster.prefix.len() + STEPS_MAX
+            && let Some((action, transition)) = random_path.step(self.cluster, &state)
         {
             let step = Step {
                 before: &state,
                 action: &action,
                 transition: &transition,
             };
-            witnesses::observe_step(self.system, &step);
+            witnesses::observe_step(self.cluster, &step);
             state = transition.state;
             path.push(action);
             let shard = &self.seen[(state.digest() % SHARDS as u64) as usize];
             let is_new = shard.lock().expect(NO_PANIC).insert(state.digest());
             unique += usize::from(is_new);
-            if (is_new || state.is_flagged()) && properties::observe(self.system, &state) != 0 {
+            if (is_new || state.is_flagged()) && properties::observe(self.cluster, &state) != 0 {
                 return (path, unique, true);
             }
         }

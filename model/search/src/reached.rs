@@ -2,9 +2,9 @@
 //! run out before it.
 
 use katakv_core::{Index, Limits, Log};
-use katakv_model_actors::system::observed::Watcher;
-use katakv_model_actors::system::step::Arrival;
-use katakv_model_actors::{MemNode, Scope, State, System, properties};
+use katakv_model_actors::cluster::observed::Watcher;
+use katakv_model_actors::cluster::step::Arrival;
+use katakv_model_actors::{Cluster, MemNode, Scope, State, properties};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -120,16 +120,16 @@ fn raise(most: &AtomicU8, seen: u8) {
 }
 
 impl Watcher for Spent {
-    fn begins(&self, system: &System, state: &mut State, _: Arrival<'_>) {
-        self.note_budgets(&system.scope, state);
+    fn begins(&self, cluster: &Cluster, state: &mut State, _: Arrival<'_>) {
+        self.note_budgets(&cluster.scope, state);
         state
             .all()
             .for_each(|replica| self.note_commits(state, replica.node()));
     }
 
-    fn admits(&self, system: &System, state: &mut State, arrival: Arrival<'_>) -> bool {
+    fn admits(&self, cluster: &Cluster, state: &mut State, arrival: Arrival<'_>) -> bool {
         let Some((before, action)) = arrival else {
-            self.note_budgets(&system.scope, state);
+            self.note_budgets(&cluster.scope, state);
             return true;
         };
         let nodes = before.find(action.node()).zip(state.find(action.node()));
@@ -138,7 +138,7 @@ impl Watcher for Spent {
         if !Arc::ptr_eq(&before.ledger, &state.ledger)
             || nodes.is_some_and(|(old, new)| new.epoch() > old.epoch())
         {
-            self.note_budgets(&system.scope, state);
+            self.note_budgets(&cluster.scope, state);
         }
         if let Some((_, new)) = nodes.filter(|(old, new)| new.commit() > old.commit()) {
             self.note_commits(state, new);
@@ -166,13 +166,13 @@ impl Spent {
         raise(&self.0.committed_writes, writes.count() as u8);
     }
 
-    /// What the search of `system` has reached so far.
-    pub(crate) fn total(&self, system: &System) -> Reached {
+    /// What the search of `cluster` has reached so far.
+    pub(crate) fn total(&self, cluster: &Cluster) -> Reached {
         let both = self
             .0
             .budgets
             .iter()
-            .zip(bounds(&system.scope, &system.initial()));
+            .zip(bounds(&cluster.scope, &cluster.initial()));
         let budgets = both.map(|(most, (key, bound, at_start))| Budget {
             key,
             bound,
@@ -180,7 +180,7 @@ impl Spent {
             reached: most.load(Ordering::Relaxed),
         });
         Reached {
-            scope: system.scope,
+            scope: cluster.scope,
             leaders: self.0.leaders.load(Ordering::Relaxed),
             committed_writes: self.0.committed_writes.load(Ordering::Relaxed),
             budgets: budgets.collect(),

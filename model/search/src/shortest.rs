@@ -6,11 +6,11 @@
 
 use crate::exhaustive::Exhaustive;
 use crate::progress::is_out_of_memory;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::process::{memory, panic_guard::guard_panic};
 use katakv_model_actors::properties::witnesses::{Seen, Witness};
-use katakv_model_actors::system::step::Step;
 use katakv_model_actors::world::digest::Digest;
-use katakv_model_actors::{Action, State, System, properties};
+use katakv_model_actors::{Action, Cluster, State, properties};
 use katakv_model_trace::Trace;
 use std::cell::Cell;
 use std::collections::{HashMap, VecDeque};
@@ -34,34 +34,34 @@ pub struct Search {
 }
 
 /// Looks for the nearest state for which `is_it` holds, and gives up after `unique_max` states, or at the limit of memory.
-pub fn search(system: &System, unique_max: usize, is_it: impl Fn(&State) -> bool) -> Search {
-    nearest(system, unique_max, 0, |_| false, is_it)
+pub fn search(cluster: &Cluster, unique_max: usize, is_it: impl Fn(&State) -> bool) -> Search {
+    nearest(cluster, unique_max, 0, |_| false, is_it)
 }
 
 /// The shortest path to a state that violates a property, if there is one among the first [`UNIQUE_MAX`]
 /// states. `mutant` is the name of the rules, for the trace. `progress` is told how many unique states were
 /// looked at.
-pub fn counterexample(system: &System, mutant: Option<&str>, progress: impl Fn(usize)) -> Option<Trace> {
+pub fn counterexample(cluster: &Cluster, mutant: Option<&str>, progress: impl Fn(usize)) -> Option<Trace> {
     let unique = Cell::new(0);
-    let search = search(system, UNIQUE_MAX, |state| {
+    let search = search(cluster, UNIQUE_MAX, |state| {
         unique.set(unique.get() + 1);
         progress(unique.get());
-        properties::violated(system, state) != 0
+        properties::violated(cluster, state) != 0
     });
     let (steps, _) = search.found?;
-    Some(Trace::new(system.scope.name, mutant, steps))
+    Some(Trace::new(cluster.scope.name, mutant, steps))
 }
 
 /// As [`search`], but passes up to `beyond` more states to `is_it` after the first match, to find what else a
 /// mutant violates. States in which a replica has failed an assertion are not expanded. A search that skips
 /// such a state does not count as exhaustive.
 pub fn search_beyond(
-    system: &System,
+    cluster: &Cluster,
     unique_max: usize,
     beyond: usize,
     is_it: impl Fn(&State) -> bool,
 ) -> Search {
-    nearest(system, unique_max, beyond, has_failed, is_it)
+    nearest(cluster, unique_max, beyond, has_failed, is_it)
 }
 
 /// Whether a replica has failed an internal assertion. The model leaves such a replica unchanged, and
@@ -71,7 +71,7 @@ fn has_failed(state: &State) -> bool {
 }
 
 fn nearest(
-    system: &System,
+    cluster: &Cluster,
     unique_max: usize,
     beyond: usize,
     prunes: fn(&State) -> bool,
@@ -79,7 +79,7 @@ fn nearest(
 ) -> Search {
     let mut search = Search::default();
     let mut limit = unique_max;
-    let reached = pruning(system, prunes, |met| {
+    let reached = pruning(cluster, prunes, |met| {
         if met.is_new {
             search.unique += 1;
             if is_it(met.state) && search.found.is_none() {
@@ -88,7 +88,7 @@ fn nearest(
             }
         }
         let polls = met.is_new && search.unique.is_multiple_of(1024);
-        match search.unique >= limit || polls && is_out_of_memory(memory::resident_mib(), &system.scope.stop)
+        match search.unique >= limit || polls && is_out_of_memory(memory::resident_mib(), &cluster.scope.stop)
         {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
@@ -101,16 +101,16 @@ fn nearest(
 /// The shortest path to each witness: to a state that shows it, or over a step that does. `None` for those
 /// that `unique_max` states do not show.
 pub fn paths_to_witnesses(
-    system: &System,
+    cluster: &Cluster,
     unique_max: usize,
     witnesses: &[&'static Witness],
 ) -> Vec<Option<Vec<Action>>> {
     let mut paths = vec![None; witnesses.len()];
     let mut unique = 0;
-    breadth_first(system, |met| {
+    breadth_first(cluster, |met| {
         unique += usize::from(met.is_new);
         for (witness, path) in witnesses.iter().zip(&mut paths) {
-            if path.is_none() && met.shows(system, witness) {
+            if path.is_none() && met.shows(cluster, witness) {
                 *path = Some(met.path());
             }
         }
@@ -123,15 +123,15 @@ pub fn paths_to_witnesses(
 }
 
 /// Whether a trace shows a witness in its last state or over its last step.
-pub fn ends_with_witness(system: &System, trace: &Trace, witness: &Witness) -> bool {
-    let mut state = system.initial();
-    let mut shown = matches!(witness.seen, Seen::InState(seen) if seen(system, &state));
+pub fn ends_with_witness(cluster: &Cluster, trace: &Trace, witness: &Witness) -> bool {
+    let mut state = cluster.initial();
+    let mut shown = matches!(witness.seen, Seen::InState(seen) if seen(cluster, &state));
     for action in &trace.steps {
-        let Some(transition) = system.perform(&state, action) else {
+        let Some(transition) = cluster.perform(&state, action) else {
             return false;
         };
         shown = match witness.seen {
-            Seen::InState(seen) => seen(system, &transition.state),
+            Seen::InState(seen) => seen(cluster, &transition.state),
             Seen::InStep(seen) => seen(&Step {
                 before: &state,
                 action,
@@ -146,7 +146,7 @@ pub fn ends_with_witness(system: &System, trace: &Trace, witness: &Witness) -> b
 /// The states that a search has reached. Each has a place: the outset is 0, and nearer states come
 /// first.
 pub(crate) struct Reached<'a> {
-    system: &'a System,
+    cluster: &'a Cluster,
     outset: State,
     /// How each state was first reached: the place of the state before it, and which of the actions enabled
     /// there was taken.
@@ -165,12 +165,12 @@ impl Reached<'_> {
             place = before;
         }
         let mut state = self.outset.clone();
-        let mut path = self.system.prefix.clone();
+        let mut path = self.cluster.prefix.clone();
         for choice in choices.into_iter().rev() {
             let mut actions = Vec::new();
-            self.system.enabled(&state, &mut actions);
+            self.cluster.enabled(&state, &mut actions);
             let action = actions.swap_remove(choice);
-            let transition = self.system.perform(&state, &action);
+            let transition = self.cluster.perform(&state, &action);
             state = transition.expect("the search has taken this action").state;
             path.push(action);
         }
@@ -191,9 +191,9 @@ pub(crate) struct Visit<'a> {
 
 impl Visit<'_> {
     /// Whether the step shows `witness`, or the state does and is new.
-    pub(crate) fn shows(&self, system: &System, witness: &Witness) -> bool {
+    pub(crate) fn shows(&self, cluster: &Cluster, witness: &Witness) -> bool {
         match witness.seen {
-            Seen::InState(seen) => self.is_new && seen(system, self.state),
+            Seen::InState(seen) => self.is_new && seen(cluster, self.state),
             Seen::InStep(seen) => self.step.as_ref().is_some_and(|(_, step)| seen(step)),
         }
     }
@@ -210,19 +210,22 @@ impl Visit<'_> {
 }
 
 /// Shows every step to `visit`, the nearest states first, until it breaks.
-pub(crate) fn breadth_first(system: &System, visit: impl FnMut(Visit<'_>) -> ControlFlow<()>) -> Reached<'_> {
-    pruning(system, |_| false, visit)
+pub(crate) fn breadth_first(
+    cluster: &Cluster,
+    visit: impl FnMut(Visit<'_>) -> ControlFlow<()>,
+) -> Reached<'_> {
+    pruning(cluster, |_| false, visit)
 }
 
 /// As [`breadth_first`], without the steps from the states that `prunes` selects.
 fn pruning(
-    system: &System,
+    cluster: &Cluster,
     prunes: fn(&State) -> bool,
     mut visit: impl FnMut(Visit<'_>) -> ControlFlow<()>,
 ) -> Reached<'_> {
-    let initial = system.outset();
+    let initial = cluster.outset();
     let mut reached = Reached {
-        system,
+        cluster,
         outset: initial.clone(),
         steps: vec![(0, 0)],
         exhaustive: None,
@@ -246,9 +249,9 @@ fn pruning(
         expanded += 1;
         let has_failed = has_failed(&before);
         actions.clear();
-        system.enabled(&before, &mut actions);
+        cluster.enabled(&before, &mut actions);
         for (choice, action) in actions.iter().enumerate() {
-            let follow = || system.follow(&before, action);
+            let follow = || cluster.follow(&before, action);
             // After a failed assertion, a replica may be inconsistent with its disk, so the next step may
             // panic.
             let followed = if has_failed {
@@ -257,7 +260,7 @@ fn pruning(
                 Some(follow())
             };
             if followed.is_none() {
-                system.observed.has_gaps.store(true, Ordering::Relaxed);
+                cluster.observed.has_gaps.store(true, Ordering::Relaxed);
             }
             let Some(transition) = followed.flatten() else {
                 continue;
@@ -289,6 +292,6 @@ fn pruning(
             }
         }
     }
-    reached.exhaustive = Exhaustive::of(system, places.len(), expanded);
+    reached.exhaustive = Exhaustive::of(cluster, places.len(), expanded);
     reached
 }

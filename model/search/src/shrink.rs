@@ -1,9 +1,9 @@
 //! Shortens a path that shows a fault (Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*, 2002).
 
 use crate::outline::outline;
+use katakv_model_actors::cluster::step::Arrival;
 use katakv_model_actors::process::interrupt;
-use katakv_model_actors::system::step::Arrival;
-use katakv_model_actors::{Action, State, System};
+use katakv_model_actors::{Action, Cluster, State};
 
 /// Leaves out pieces of `steps` for as long as the rest shows the fault: large pieces first, and at last single steps, until none
 /// can go. `shows` gets the rest, and returns those of its steps that lead to the fault.
@@ -23,38 +23,38 @@ pub fn fewer_steps<S: Clone>(mut steps: Vec<S>, mut shows: impl FnMut(Vec<S>) ->
     steps
 }
 
-/// `path` without the steps that it does not need to reach a goal. The prefix of `system` stays.
-pub(crate) fn towards(system: &System, path: &[Action], is_goal: impl Fn(&State) -> bool) -> Vec<Action> {
-    let (prefix, onward) = path.split_at(system.prefix.len());
+/// `path` without the steps that it does not need to reach a goal. The prefix of `cluster` stays.
+pub(crate) fn towards(cluster: &Cluster, path: &[Action], is_goal: impl Fn(&State) -> bool) -> Vec<Action> {
+    let (prefix, onward) = path.split_at(cluster.prefix.len());
     let onward = fewer_steps(onward.to_vec(), |steps| {
-        let (taken, end) = follow(system, &steps, |state, _| !is_goal(state));
+        let (taken, end) = follow(cluster, &steps, |state, _| !is_goal(state));
         is_goal(&end).then_some(taken)
     });
     [prefix, &onward].concat()
 }
 
-/// Replays `steps` from the state where searches of `system` begin, while `goes_on` returns true. Returns the
-/// steps taken and the final state.
+/// Replays `steps` from the state where searches of `cluster` begin, while `goes_on` returns true. Returns
+/// the steps taken and the final state.
 ///
 /// Removing a step changes the epochs and indexes in later messages. So a step that is no longer possible is
 /// replaced by one of the same kind between the same nodes, or skipped if there is none.
 pub(crate) fn follow(
-    system: &System,
+    cluster: &Cluster,
     steps: &[Action],
     mut goes_on: impl FnMut(&State, Arrival<'_>) -> bool,
 ) -> (Vec<Action>, State) {
-    let (mut state, mut taken, mut steps) = (system.outset(), Vec::new(), steps.iter());
+    let (mut state, mut taken, mut steps) = (cluster.outset(), Vec::new(), steps.iter());
     let mut before = None;
     while goes_on(&state, before.as_ref().zip(taken.last()))
         && !interrupt::requested()
         && let Some(wanted) = steps.next()
     {
         let mut enabled = Vec::new();
-        system.enabled(&state, &mut enabled);
+        cluster.enabled(&state, &mut enabled);
         let same = enabled.iter().find(|action| *action == wanted);
         if let Some(action) =
             same.or_else(|| enabled.iter().find(|action| outline(action) == outline(wanted)))
-            && let Some(transition) = system.follow(&state, action)
+            && let Some(transition) = cluster.follow(&state, action)
         {
             before = Some(std::mem::replace(&mut state, transition.state));
             taken.push(action.clone());

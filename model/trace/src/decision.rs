@@ -3,11 +3,11 @@
 
 use crate::denial;
 use katakv_core::{Effect, Message, NodeId, Timer};
-use katakv_model_actors::system::step::Step;
-use katakv_model_actors::{Action, MemNode, System};
+use katakv_model_actors::cluster::step::Step;
+use katakv_model_actors::{Action, Cluster, MemNode};
 
 /// The decision of `step`, in words that follow the replica's name.
-pub(crate) fn of(system: &System, step: &Step<'_>) -> Option<String> {
+pub(crate) fn of(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     let (before, after) = step
         .replica()
         .filter(|(before, after)| before.refused() == after.refused())?;
@@ -20,7 +20,7 @@ pub(crate) fn of(system: &System, step: &Step<'_>) -> Option<String> {
         let mut all = sent(step).chain(held(before.node(), node));
         all.any(|(to, answer)| to == from && is_it(answer))
     };
-    let reason = || String::from_iter(denial::reason(system, step).map(|why| format!(": {why}")));
+    let reason = || String::from_iter(denial::reason(cluster, step).map(|why| format!(": {why}")));
     match *message {
         Message::RequestVote { .. }
             if answers(|it| matches!(it, Message::Vote { .. } | Message::VoteFor { .. })) =>

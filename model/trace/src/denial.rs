@@ -1,18 +1,18 @@
 //! Why a replica denies a vote or a pre-vote. The core takes the step again, and reports the rule that stops it.
 
 use katakv_core::{Branch, EntryId, Epoch, Membership, Message, NodeId, Rules};
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::process::panic_guard::guard_panic;
-use katakv_model_actors::system::step::Step;
-use katakv_model_actors::{DynRules, Protocol, System};
+use katakv_model_actors::{Cluster, DynRules, Protocol};
 use std::sync::{Mutex, OnceLock};
 
 /// `None` if the core returns before it considers the request, as it does for a dismissed sender.
-pub(crate) fn reason(system: &System, step: &Step<'_>) -> Option<String> {
+pub(crate) fn reason(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     let mut node = step.replica()?.0.node().clone();
     let mut input = step.transition.input.as_deref()?.clone();
-    system.rules.edit_input(&node, &mut input);
+    cluster.rules.edit_input(&node, &mut input);
     let watched = Watched {
-        protocol: system.rules,
+        protocol: cluster.rules,
         objection: Mutex::default(),
         reason: OnceLock::new(),
     };

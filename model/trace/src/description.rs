@@ -4,11 +4,11 @@
 
 use crate::{decision, outcome, wording};
 use katakv_core::{Effect, Message, NodeId, Timer};
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::process::text::{clauses, listed};
-use katakv_model_actors::system::step::Step;
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::words::subject;
-use katakv_model_actors::{Action, State, System};
+use katakv_model_actors::{Action, Cluster, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What happens in a step, and what comes of it.
@@ -26,8 +26,8 @@ impl Description {
     ///
     /// # Panics
     /// If that step is not possible.
-    pub fn of(system: &System, before: &State, action: &Action) -> Description {
-        let transition = &system.perform(before, action).expect("the step is possible");
+    pub fn of(cluster: &Cluster, before: &State, action: &Action) -> Description {
+        let transition = &cluster.perform(before, action).expect("the step is possible");
         let step = Step {
             before,
             action,
@@ -36,9 +36,9 @@ impl Description {
         Description {
             event: wording::event(&step),
             subject: subject(action),
-            results: outcome::of(system, &step),
+            results: outcome::of(cluster, &step),
             routine: routine(&step),
-            decision: decision::of(system, &step),
+            decision: decision::of(cluster, &step),
         }
     }
 

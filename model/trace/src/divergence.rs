@@ -52,7 +52,7 @@ fn lines(mut difference: Difference, values: [&dyn Debug; 2]) -> [String; 2] {
 mod tests {
     use super::*;
     use katakv_core::{Epoch, Message, NodeId, Sound};
-    use katakv_model_actors::{Action, Scope, System};
+    use katakv_model_actors::{Action, Cluster, Scope};
 
     #[test]
     fn only_the_effects_that_differ_are_told() {
@@ -71,9 +71,9 @@ mod tests {
 
     #[test]
     fn only_the_fields_that_differ_are_told() {
-        let (system, node, timer) = (System::new(Scope::BASE, &Sound), NodeId(0), Timer::Election);
-        let before = system.initial();
-        let after = system
+        let (cluster, node, timer) = (Cluster::new(Scope::BASE, &Sound), NodeId(0), Timer::Election);
+        let before = cluster.initial();
+        let after = cluster
             .perform(&before, &Action::Timeout { node, timer })
             .unwrap()
             .state;

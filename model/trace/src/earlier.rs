@@ -1,7 +1,7 @@
 //! What a reader must remember of earlier steps to understand a step.
 
 use katakv_core::{Effect, Epoch, Role};
-use katakv_model_actors::system::step::Step;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::{Action, Replica};
 
 /// Sentences on `step`, which follows the steps `earlier`.

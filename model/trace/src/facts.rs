@@ -2,21 +2,21 @@
 
 use katakv_core::{Entry, Log, MemLog, NodeId, Progress, Role, SessionRead, Store};
 use katakv_model_actors::properties::holds_write;
-use katakv_model_actors::{Ack, Disk, MemNode, State, System};
+use katakv_model_actors::{Ack, Cluster, Disk, MemNode, State};
 use serde_json::{Value, json};
 
 /// The variables.
 pub const NAMES: [&str; 8] = ["n0", "n1", "n2", "nodes", "acks", "writes", "crashes", "losses"];
 
 /// The value of one of [`NAMES`]. It depends only on what properties read, and on what is spent of the budgets.
-pub fn of(system: &System, state: &State, name: &str) -> Value {
-    let (ledger, node) = (&state.ledger, |id| node(system, state, id, |_| true));
+pub fn of(cluster: &Cluster, state: &State, name: &str) -> Value {
+    let (ledger, node) = (&state.ledger, |id| node(cluster, state, id, |_| true));
     match name {
         "n0" => node(NodeId(0)),
         "n1" => node(NodeId(1)),
         "n2" => node(NodeId(2)),
         "nodes" => state.all().map(|replica| node(replica.node().id())).collect(),
-        "acks" => ledger.acks.iter().map(|one| ack(system, state, one)).collect(),
+        "acks" => ledger.acks.iter().map(|one| ack(cluster, state, one)).collect(),
         "writes" => ledger.levels.len().into(),
         "crashes" => ledger.crashes.into(),
         "losses" => ledger.losses.into(),
@@ -25,12 +25,12 @@ pub fn of(system: &System, state: &State, name: &str) -> Value {
 }
 
 /// The fields of one replica that are wanted.
-pub fn node(system: &System, state: &State, id: NodeId, is_wanted: impl Fn(&str) -> bool) -> Value {
+pub fn node(cluster: &Cluster, state: &State, id: NodeId, is_wanted: impl Fn(&str) -> bool) -> Value {
     let (replica, name) = (state.replica(id), |id: Option<NodeId>| {
         id.map_or(String::new(), |id| id.to_string())
     });
     let node = replica.node();
-    let value = node.store().get(system.key());
+    let value = node.store().get(cluster.key());
     macro_rules! wanted {
         ({$($field:literal: $value:expr,)*}) => {
             [$(is_wanted($field).then(|| ($field, json!($value)))),*].into_iter().flatten().collect()
@@ -90,11 +90,11 @@ pub fn followers(node: &MemNode) -> Value {
     node.followers().map(follower).collect()
 }
 
-fn ack(system: &System, state: &State, ack: &Ack) -> Value {
-    let holds = |log: &MemLog| holds_write(system, state, log, ack);
+fn ack(cluster: &Cluster, state: &State, ack: &Ack) -> Value {
+    let holds = |log: &MemLog| holds_write(cluster, state, log, ack);
     let answer = |id| {
         let node = state.replica(id).node();
-        match system.rules.session_read(node.log(), node.applied(), ack.at) {
+        match cluster.rules.session_read(node.log(), node.applied(), ack.at) {
             SessionRead::Answer => "value",
             SessionRead::NotCaughtUp => "not caught up",
             SessionRead::Lost(_) => "LOST",

@@ -2,8 +2,8 @@
 
 use crate::outcome::fails_to_restart;
 use katakv_core::{Entry, EntryId, HardState, Index, Log, Op, Payload};
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::process::text::joined;
-use katakv_model_actors::system::step::Step;
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::words::standing;
 use katakv_model_actors::{Replica, State};

@@ -19,16 +19,16 @@ const ACKS: &str =
 impl Trace {
     /// The states along the trace, each with the step that has led there.
     pub fn to_itf(&self) -> Result<Value, ReplayError> {
-        let system = self.system()?;
-        let states = self.replay(&system)?;
+        let cluster = self.cluster()?;
+        let states = self.replay(&cluster)?;
         let steps = self.steps.iter().zip(&states);
-        let steps = steps.map(|(action, before)| Description::of(&system, before, action).event);
+        let steps = steps.map(|(action, before)| Description::of(&cluster, before, action).event);
         let steps = ["init".to_owned()].into_iter().chain(steps);
         let state = |(index, (state, step)): (_, (&State, _))| {
             let fact = |name: &str| {
                 (
                     name.to_owned(),
-                    with_big_integers(facts::of(&system, state, name)),
+                    with_big_integers(facts::of(&cluster, state, name)),
                 )
             };
             let mut variables: Map<_, _> = facts::NAMES.into_iter().map(fact).collect();

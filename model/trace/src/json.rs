@@ -2,7 +2,7 @@
 
 use crate::{Claim, Claimed, Trace, releases};
 use katakv_core::Sound;
-use katakv_model_actors::{System, scopes};
+use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants::{Mutant, RELEASED};
 use serde::Deserialize;
 use serde_json::Value;
@@ -33,25 +33,26 @@ impl Claimed {
 
 /// Gives a trace that is possible only under the rules of an earlier release the mutant that has them.
 pub(crate) fn under_their_rules(mut traces: Vec<Claimed>) -> Vec<Claimed> {
-    let mut systems = BTreeMap::new();
+    let mut clusters = BTreeMap::new();
     let paths = traces.iter_mut().map(|claimed| &mut claimed.trace);
     for trace in paths.filter(|trace| trace.mutant.is_none()) {
-        let both = systems.entry(trace.scope.clone()).or_insert_with(|| {
+        let both = clusters.entry(trace.scope.clone()).or_insert_with(|| {
             // Elsewhere no replica asks about its promises, or chooses an id.
             let scope =
                 scopes::find(&trace.scope).filter(|it| it.limits.recall_attempts > 0 || it.moves > 0)?;
-            let systems = |rules, has_mutant| {
+            let clusters = |rules, has_mutant| {
                 releases(has_mutant)
                     .iter()
-                    .map(move |of| of(System::new(scope, rules)))
+                    .map(move |of| of(Cluster::new(scope, rules)))
             };
-            let named = |mutant: Mutant| systems(mutant.rules, true).map(move |system| (mutant.name, system));
+            let named =
+                |mutant: Mutant| clusters(mutant.rules, true).map(move |cluster| (mutant.name, cluster));
             let former = Vec::from_iter(RELEASED.into_iter().flat_map(named));
-            Some((Vec::from_iter(systems(&Sound, false)), former))
+            Some((Vec::from_iter(clusters(&Sound, false)), former))
         });
         if let Some((sound, former)) = both
-            && sound.iter().all(|system| trace.replay(system).is_err())
-            && let Some((name, _)) = former.iter().find(|(_, system)| trace.replay(system).is_ok())
+            && sound.iter().all(|cluster| trace.replay(cluster).is_err())
+            && let Some((name, _)) = former.iter().find(|(_, cluster)| trace.replay(cluster).is_ok())
         {
             trace.mutant = Some((*name).to_owned());
         }
@@ -62,18 +63,18 @@ pub(crate) fn under_their_rules(mut traces: Vec<Claimed>) -> Vec<Claimed> {
 fn complete(json: &Value) -> Option<Trace> {
     let empty = Trace::new(json["scope"].as_str()?, json["mutant"].as_str(), Vec::new());
     let mut releases = releases(empty.mutant.is_some()).iter();
-    releases.find_map(|of| complete_in(&of(empty.system().ok()?), empty.clone(), json))
+    releases.find_map(|of| complete_in(&of(empty.cluster().ok()?), empty.clone(), json))
 }
 
-fn complete_in(system: &System, mut trace: Trace, json: &Value) -> Option<Trace> {
-    let mut state = system.initial();
+fn complete_in(cluster: &Cluster, mut trace: Trace, json: &Value) -> Option<Trace> {
+    let mut state = cluster.initial();
     for step in json["steps"].as_array()? {
         let mut enabled = Vec::new();
-        system.enabled(&state, &mut enabled);
+        cluster.enabled(&state, &mut enabled);
         // Where copies of a message differ only in a new field, the older model had one message: the first will do.
         let is_meant = |action: &_| serde_json::to_value(action).is_ok_and(|action| includes(&action, step));
         let action = enabled.into_iter().find(is_meant)?;
-        state = system.perform(&state, &action)?.state;
+        state = cluster.perform(&state, &action)?.state;
         trace.steps.push(action);
     }
     Some(trace)

@@ -40,7 +40,7 @@ pub use text::comment;
 pub use wording::short_text;
 
 use katakv_core::Sound;
-use katakv_model_actors::{Action, Loss, State, System, properties, scopes};
+use katakv_model_actors::{Action, Cluster, Loss, State, properties, scopes};
 use katakv_model_mutants as mutants;
 use serde::{Deserialize, Serialize};
 
@@ -85,8 +85,9 @@ impl Trace {
         }
     }
 
-    /// The system that the trace is of. If the trace is possible only in the model of an earlier release, it is that one.
-    pub fn system(&self) -> Result<System, ReplayError> {
+    /// The cluster that the trace is of. If the trace is possible only in the model of an earlier release, it
+    /// is that one.
+    pub fn cluster(&self) -> Result<Cluster, ReplayError> {
         let scope = scopes::find(&self.scope).ok_or_else(|| ReplayError::UnknownScope(self.scope.clone()))?;
         if let Some(own) = self.mutant.as_deref().and_then(own_model::find) {
             return Ok(own
@@ -97,32 +98,32 @@ impl Trace {
             |name: &String| mutants::find(name).ok_or_else(|| ReplayError::UnknownMutant(name.clone()));
         let mutant = self.mutant.as_ref().map(find).transpose()?;
         let today = || match mutant {
-            Some(mutant) => System::new(scope, mutant.rules),
-            None => System::new(scope, &Sound),
+            Some(mutant) => Cluster::new(scope, mutant.rules),
+            None => Cluster::new(scope, &Sound),
         };
         let releases = releases(mutant.is_some());
         let is_possible =
-            |of: &&fn(System) -> System| self.steps.is_empty() || self.replay(&of(today())).is_ok();
-        let system = releases
+            |of: &&fn(Cluster) -> Cluster| self.steps.is_empty() || self.replay(&of(today())).is_ok();
+        let cluster = releases
             .iter()
             .find(is_possible)
             .map_or_else(today, |of| of(today()));
         Ok(if mutant.is_some() {
-            system
+            cluster
         } else {
-            system.with_refinement()
+            cluster.with_refinement()
         })
     }
 
     /// The states along the trace: the initial one, and one after each step.
-    pub fn replay(&self, system: &System) -> Result<Vec<State>, ReplayError> {
-        let mut states = vec![system.initial()];
+    pub fn replay(&self, cluster: &Cluster) -> Result<Vec<State>, ReplayError> {
+        let mut states = vec![cluster.initial()];
         for (place, action) in self.steps.iter().enumerate() {
             let mut enabled = Vec::new();
-            system.enabled(&states[place], &mut enabled);
+            cluster.enabled(&states[place], &mut enabled);
             let transition = enabled
                 .contains(action)
-                .then(|| system.perform(&states[place], action));
+                .then(|| cluster.perform(&states[place], action));
             let transition = transition.flatten().ok_or(ReplayError::Impossible(place + 1))?;
             states.push(transition.state);
         }
@@ -131,28 +132,28 @@ impl Trace {
 
     /// Why properties are violated after the last step, a sentence for each. The last one also names an assumption about faults
     /// that a step is beyond.
-    pub fn violations(&self, system: &System) -> Result<Vec<String>, ReplayError> {
-        let states = self.replay(system)?;
+    pub fn violations(&self, cluster: &Cluster) -> Result<Vec<String>, ReplayError> {
+        let states = self.replay(cluster)?;
         let last = states.last().expect("there is the initial state");
-        let mut reasons = properties::reasons(system, last, properties::violated(system, last));
-        if let (Some(reason), Some(beyond)) = (reasons.last_mut(), self.beyond(system, &states)) {
+        let mut reasons = properties::reasons(cluster, last, properties::violated(cluster, last));
+        if let (Some(reason), Some(beyond)) = (reasons.last_mut(), self.beyond(cluster, &states)) {
             *reason += &format!(" {beyond}");
         }
         Ok(reasons)
     }
 
     /// A sentence on the first step that is beyond the assumptions about faults, if there is one.
-    fn beyond(&self, system: &System, states: &[State]) -> Option<String> {
+    fn beyond(&self, cluster: &Cluster, states: &[State]) -> Option<String> {
         let mut steps = (1..).zip(self.steps.iter().zip(states));
         steps.find_map(|(number, (action, before))| {
             let assumption = match action {
                 Action::Lose {
                     loss: Loss::Latest(_),
                     ..
-                } if system.scope.trusts_old_disks() => {
+                } if cluster.scope.trusts_old_disks() => {
                     "with recall_attempts=0, no disk goes back, and every lost one is rebuilt"
                 }
-                _ => system.beyond(before, action)?,
+                _ => cluster.beyond(before, action)?,
             };
             Some(format!(
                 "Step {number} is beyond the assumption that {assumption}."
@@ -161,21 +162,24 @@ impl Trace {
     }
 
     /// The steps as numbered sentences, one a line.
-    pub fn describe(&self, system: &System) -> Result<String, ReplayError> {
-        let states = self.replay(system)?;
+    pub fn describe(&self, cluster: &Cluster) -> Result<String, ReplayError> {
+        let states = self.replay(cluster)?;
         let steps = (1..).zip(self.steps.iter().zip(&states));
         Ok(steps
             .map(|(number, (action, before))| {
-                format!("{number:>4}. {}\n", Description::of(system, before, action).event)
+                format!(
+                    "{number:>4}. {}\n",
+                    Description::of(cluster, before, action).event
+                )
             })
             .collect())
     }
 }
 
 /// The models that a trace may be of, the newest first. The nodes of 0.3.0 are not sound, so they need a mutant.
-fn releases(has_mutant: bool) -> &'static [fn(System) -> System] {
-    static NEWEST_FIRST: [fn(System) -> System; 5] = {
-        let [today, of_0_4_0, of_0_3_0, of_0_6_0, of_0_7_0] = System::RELEASES;
+fn releases(has_mutant: bool) -> &'static [fn(Cluster) -> Cluster] {
+    static NEWEST_FIRST: [fn(Cluster) -> Cluster; 5] = {
+        let [today, of_0_4_0, of_0_3_0, of_0_6_0, of_0_7_0] = Cluster::RELEASES;
         [today, of_0_7_0, of_0_6_0, of_0_4_0, of_0_3_0]
     };
     let [sound @ .., _] = &NEWEST_FIRST;

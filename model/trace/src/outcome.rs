@@ -6,14 +6,14 @@ use katakv_core::{
     Effect, Entry, EntryId, Index, Input, Log, Message, Promise, Reply, RequestBody, RequestId, Role,
     SessionRead, Store,
 };
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::process::text::{joined, listed};
-use katakv_model_actors::system::step::Step;
 use katakv_model_actors::words::records::record_text;
-use katakv_model_actors::{Action, MemNode, Replica, State, System};
+use katakv_model_actors::{Action, Cluster, MemNode, Replica, State};
 use std::sync::Arc;
 
 /// A phrase for each result, in words that follow the step's subject.
-pub(crate) fn of(system: &System, step: &Step<'_>) -> Vec<String> {
+pub(crate) fn of(cluster: &Cluster, step: &Step<'_>) -> Vec<String> {
     match step.replica() {
         // After one failure, the model does not record whether a restart fails as well.
         Some((before, _)) if before.refused() && is_restart(step.action) => Vec::new(),
@@ -27,7 +27,7 @@ pub(crate) fn of(system: &System, step: &Step<'_>) -> Vec<String> {
             };
             vec![words.to_owned()]
         }
-        Some((before, after)) => at_replica(system, step, before, after),
+        Some((before, after)) => at_replica(cluster, step, before, after),
         None => at_client(step.action, step.before, &step.transition.state),
     }
 }
@@ -40,7 +40,7 @@ pub(crate) fn fails_to_restart(step: &Step<'_>) -> bool {
             .is_some_and(|(before, after)| after.refused() && !before.refused())
 }
 
-fn at_replica(system: &System, step: &Step<'_>, before: &Replica, after: &Replica) -> Vec<String> {
+fn at_replica(cluster: &Cluster, step: &Step<'_>, before: &Replica, after: &Replica) -> Vec<String> {
     let (old, new) = (before.node(), after.node());
     let mut phrases = Vec::from_iter(report(step));
     if !decision::loses_quorum(step) {
@@ -59,7 +59,7 @@ fn at_replica(system: &System, step: &Step<'_>, before: &Replica, after: &Replic
     for ack in &step.transition.state.ledger.acks {
         let is_lost = |node: &MemNode| {
             matches!(
-                system.rules.session_read(node.log(), node.applied(), ack.at),
+                cluster.rules.session_read(node.log(), node.applied(), ack.at),
                 SessionRead::Lost(_)
             )
         };

@@ -2,8 +2,8 @@
 //! heartbeats". A step that lacks that result gets other words.
 
 use katakv_core::{Effect, Message, Role};
-use katakv_model_actors::system::step::Step;
-use katakv_model_actors::{Action, Replica, State, System};
+use katakv_model_actors::cluster::step::Step;
+use katakv_model_actors::{Action, Cluster, Replica, State};
 
 /// Gets the replica after a step, and the step's effects.
 type HasResult = fn(&Replica, &[Effect]) -> bool;
@@ -45,9 +45,9 @@ pub(crate) fn event(step: &Step<'_>) -> String {
 }
 
 /// The sentence of a step as a list abbreviates it, without details such as the record that is synced.
-pub fn short_text(system: &System, before: &State, action: &Action) -> String {
+pub fn short_text(cluster: &Cluster, before: &State, action: &Action) -> String {
     let usual = action.to_string();
-    match &attempt(&usual).and_then(|_| system.perform(before, action)) {
+    match &attempt(&usual).and_then(|_| cluster.perform(before, action)) {
         Some(transition) => corrected(
             usual,
             &Step {

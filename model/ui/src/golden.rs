@@ -13,7 +13,7 @@ use crate::trace_source;
 pub use crate::trace_source::golden_file as of_mutant;
 use katakv_core::Sound;
 use katakv_model_actors::properties::witnesses::{self, Witness};
-use katakv_model_actors::{ScopeSet, System, scopes};
+use katakv_model_actors::{Cluster, ScopeSet, scopes};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
 use katakv_model_search::shortest;
 use katakv_model_trace::{ReplayError, Trace};
@@ -73,7 +73,7 @@ pub fn files(
             continue;
         }
         progress(scope.name);
-        let paths = shortest::paths_to_witnesses(&System::new(scope, &Sound), shortest::UNIQUE_MAX, &shown);
+        let paths = shortest::paths_to_witnesses(&Cluster::new(scope, &Sound), shortest::UNIQUE_MAX, &shown);
         for (witness, steps) in shown.into_iter().zip(paths) {
             let Some(steps) = steps else { continue };
             let trace = Trace::new(scope.name, None, steps);
@@ -137,7 +137,7 @@ fn about_mutant(mutant: &Mutant, explained: &Explained) -> Result<String, Replay
         format!("What is wrong: {}.", mutant.description),
     );
     about.extend(explained.failure().map(|failure| format!("\n{failure}")));
-    for violation in trace.violations(&trace.system()?)? {
+    for violation in trace.violations(&trace.cluster()?)? {
         about += &format!("\nAfter the last step, {violation}");
     }
     Ok(about)

@@ -7,7 +7,7 @@
 
 use crate::explain::Explainer;
 use katakv_model_actors::{Action, Msg, properties};
-use katakv_model_search::play::{Cluster, Command, Game, Harm, Verb, system_for, walk};
+use katakv_model_search::play::{Command, Game, GameState, Harm, Verb, cluster_for, walk};
 use katakv_model_search::watchdog::Deadline;
 use katakv_model_trace::{Trace, short_text};
 
@@ -46,11 +46,11 @@ pub struct Futures {
 impl Futures {
     /// Both games at the end of `path`.
     pub fn new(path: &Trace, deadline: &mut Deadline) -> Result<Futures, String> {
-        let wrong = Game::new(system_for(path)?, path, deadline)?;
+        let wrong = Game::new(cluster_for(path)?, path, deadline)?;
         let explainer = Explainer::of(&wrong.trace).map_err(|error| error.to_string())?;
         let (steps, path_difference) = explainer.sound_steps(&wrong.states);
         let path = Trace::new(&wrong.trace.scope, None, steps);
-        let sound = Game::new(system_for(&path)?, &path, deadline)?;
+        let sound = Game::new(cluster_for(&path)?, &path, deadline)?;
         Ok(Futures {
             wrong,
             sound,
@@ -79,7 +79,8 @@ impl Futures {
         let is_routine = !path.iter().any(is_notable);
         let steps = game.states.iter().zip(path);
         let notable = steps.filter(|(_, step)| is_routine || is_notable(step));
-        let mut events = Vec::from_iter(notable.map(|(before, step)| short_text(&game.system, before, step)));
+        let mut events =
+            Vec::from_iter(notable.map(|(before, step)| short_text(&game.cluster, before, step)));
         if events.len() > EVENTS_MAX {
             events.truncate(EVENTS_MAX);
             events.push("…".to_owned());
@@ -122,7 +123,7 @@ impl Futures {
         walks: u64,
         goes_on: &mut dyn FnMut(u64) -> Result<(), String>,
     ) -> Result<Option<Vec<Command>>, String> {
-        if self.wrong.cluster.client.harm.is_some() {
+        if self.wrong.current.client.harm.is_some() {
             // The client is already harmed. Only deliver what is in flight, so that the correct protocol's
             // game also has an answer to compare.
             return Ok(Some(vec![Verb::Settle.into()]));
@@ -151,13 +152,15 @@ impl Futures {
         Ok(best.map(|(_, commands)| commands))
     }
 
-    fn finding(&self, end: &Cluster) -> Option<Finding> {
+    fn finding(&self, end: &GameState) -> Option<Finding> {
         match end.client.harm {
             Some(Harm::WrongAnswer(_)) => Some(Finding::WrongAnswer),
             Some(Harm::Retraction(_)) => Some(Finding::Retraction),
             Some(Harm::NoAnswer(_)) => Some(Finding::NoAnswer),
             None if self.wrong.violated_at.is_some() => None,
-            None => (properties::violated(&self.wrong.system, &end.state) != 0).then_some(Finding::Violation),
+            None => {
+                (properties::violated(&self.wrong.cluster, &end.state) != 0).then_some(Finding::Violation)
+            }
         }
     }
 

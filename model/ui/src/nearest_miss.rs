@@ -6,7 +6,7 @@
 use crate::{golden, trace_source};
 use katakv_core::Sound;
 use katakv_model_actors::properties::witnesses::{self, Witness};
-use katakv_model_actors::{Scope, System};
+use katakv_model_actors::{Cluster, Scope};
 use katakv_model_search::check::ScopeReport;
 use katakv_model_search::find::{self, Answer};
 use katakv_model_search::shortest;
@@ -64,7 +64,7 @@ impl Guide {
 
     /// The shortest path to `witness` in `scope`, under the correct rules.
     fn of_correct_rules(witness: &Witness, scope: Scope) -> Option<Guide> {
-        let Answer::Found(steps) = find::witness(&System::new(scope, &Sound), witness, |_| {}) else {
+        let Answer::Found(steps) = find::witness(&Cluster::new(scope, &Sound), witness, |_| {}) else {
             return None;
         };
         let numbered = (1..).zip(steps).map(|(number, step)| format!("{number}. {step}"));
@@ -89,7 +89,7 @@ impl Guide {
         let path = (0..=steps.len()).rev().find_map(first)?;
         let miss = match steps.get(path.steps.len()) {
             Some(step) => format!("Its next step is no longer possible:\n  {step}"),
-            None if shortest::ends_with_witness(&path.system().ok()?, &path, witness) => return None,
+            None if shortest::ends_with_witness(&path.cluster().ok()?, &path, witness) => return None,
             None => {
                 "All its steps are still possible, but the last one no longer has that effect.".to_owned()
             }

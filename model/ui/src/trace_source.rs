@@ -4,7 +4,7 @@ use crate::explain::Explainer;
 use katakv_core::Sound;
 use katakv_model_actors::process::suggest;
 use katakv_model_actors::properties::witnesses;
-use katakv_model_actors::{Scope, System, scopes};
+use katakv_model_actors::{Cluster, Scope, scopes};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::{mutant_search, random_walks, shortest};
@@ -97,7 +97,7 @@ pub(crate) fn specs() -> &'static Path {
 pub fn golden_counterexample(mutant: &Mutant) -> Option<Trace> {
     let trace = Trace::read(&specs().join(golden_file(mutant))).ok()?.pop()?;
     let is_its_own = trace.scope == mutant.scope && trace.mutant.as_deref() == Some(mutant.name);
-    let violations = trace.violations(&trace.system().ok()?).ok()?;
+    let violations = trace.violations(&trace.cluster().ok()?).ok()?;
     let fails_its_claim = || Some(Explainer::of(&trace).ok()?.explain().ok()?.failure().is_some());
     (is_its_own && (!violations.is_empty() || fails_its_claim()?)).then_some(trace)
 }
@@ -114,7 +114,7 @@ fn check_only(name: &str, place: usize) -> Result<(), SourceError> {
 /// prints.
 pub fn walk(name: &str, seed: u64, number: u64, steps_max: usize) -> Result<Trace, SourceError> {
     let scope = scope(name)?.ok_or_else(|| SourceError::UnknownScope(name.to_owned()))?;
-    let steps = random_walks::path(&System::new(scope, &Sound), seed, number, steps_max);
+    let steps = random_walks::path(&Cluster::new(scope, &Sound), seed, number, steps_max);
     Ok(Trace::new(scope.name, None, steps))
 }
 
@@ -122,7 +122,7 @@ pub fn walk(name: &str, seed: u64, number: u64, steps_max: usize) -> Result<Trac
 pub fn of_mutant(mutant: &'static Mutant) -> Option<Trace> {
     match mutant.killed_by {
         Killer::Properties(_) if BuiltIn::catching(mutant).is_none() => {
-            shortest::counterexample(&mutant_search::system(mutant), Some(mutant.name), |_| {})
+            shortest::counterexample(&mutant_search::cluster(mutant), Some(mutant.name), |_| {})
         }
         Killer::Witness(_) => None,
         Killer::Properties(_) | Killer::Stuck => mutant_search::run(mutant).trace,
@@ -133,8 +133,8 @@ fn of_witness(scope: Scope, name: &str) -> Result<Trace, SourceError> {
     let witness = witnesses::all().find(|witness| witness.name == name);
     let witness =
         witness.ok_or_else(|| SourceError::UnknownWitness(name.to_owned(), scope.shows.to_vec()))?;
-    let system = System::new(scope, &Sound);
-    let paths = shortest::paths_to_witnesses(&system, shortest::UNIQUE_MAX, &[witness]);
+    let cluster = Cluster::new(scope, &Sound);
+    let paths = shortest::paths_to_witnesses(&cluster, shortest::UNIQUE_MAX, &[witness]);
     let steps = paths.into_iter().flatten().next();
     let steps = steps.ok_or_else(|| SourceError::NotFound(format!("{name:?} in {}", scope.name)))?;
     Ok(Trace::new(scope.name, None, steps))
@@ -163,8 +163,8 @@ fn of_file(name: &str, place: usize) -> Result<Claimed, SourceError> {
     // It may name a scope that does not exist, or take steps that are not possible.
     let states = claimed
         .trace
-        .system()
-        .and_then(|system| claimed.trace.replay(&system));
+        .cluster()
+        .and_then(|cluster| claimed.trace.replay(&cluster));
     states.map_err(|error| no_trace(&error))?;
     Ok(claimed)
 }

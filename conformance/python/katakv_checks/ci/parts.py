@@ -204,7 +204,7 @@ PARTS = (
         "the program of specs/library.md, outside the workspace",
         "computing",
         (".ci/library",),
-        paths=r"specs/library\.md|model/cli/(Cargo\.toml|src/(lib|explore|model)\.rs)|model/actors/src/system/additions\.rs|\.ci/library",
+        paths=r"specs/library\.md|model/cli/(Cargo\.toml|src/(lib|explore|model)\.rs)|model/actors/src/cluster/additions\.rs|\.ci/library",
         seconds=150,
     ),
     Part(

@@ -19,7 +19,7 @@ use super::real::Mismatch;
 use application::Application;
 use katakv_core::session::Token;
 use katakv_core::{EntryId, NodeId, Reply, RequestBody};
-use katakv_model_actors::{Action, CLIENT, Client, Msg, SECOND_CLIENT, State, System};
+use katakv_model_actors::{Action, CLIENT, Client, Cluster, Msg, SECOND_CLIENT, State};
 
 /// What a client of the model does in one step.
 enum Event {
@@ -49,14 +49,14 @@ struct ClientStep {
 /// Replays what each client does on the model's path. Returns how many requests were compared, or the number
 /// of the step that diverges, and how.
 pub(super) fn replay(model: &ModelRun) -> Result<usize, (usize, Mismatch)> {
-    let system = &model.system;
+    let cluster = &model.cluster;
     let mut requests = 0;
     for name in [CLIENT, SECOND_CLIENT] {
         let mut steps = Vec::new();
         for (number, step) in (1..).zip(&model.path) {
             let after = &step.transition.state;
             if let Some(client) = client(after, name)
-                && let Some(event) = event(system, name, model.state_after(number - 1), &step.action, after)
+                && let Some(event) = event(cluster, name, model.state_after(number - 1), &step.action, after)
             {
                 let token = client.token();
                 steps.push(ClientStep {
@@ -68,7 +68,7 @@ pub(super) fn replay(model: &ModelRun) -> Result<usize, (usize, Mismatch)> {
             }
         }
         if !steps.is_empty() {
-            requests += transport::run(Application::follow(name, system.key(), &steps))?;
+            requests += transport::run(Application::follow(name, cluster.key(), &steps))?;
         }
     }
     Ok(requests)
@@ -79,7 +79,7 @@ fn client(state: &State, name: NodeId) -> Option<&Client> {
 }
 
 /// What the client `name` does in the step from `before` to `after`, if anything.
-fn event(system: &System, name: NodeId, before: &State, action: &Action, after: &State) -> Option<Event> {
+fn event(cluster: &Cluster, name: NodeId, before: &State, action: &Action, after: &State) -> Option<Event> {
     let old = client(before, name)?;
     let new = client(after, name)?;
     match action {
@@ -104,7 +104,7 @@ fn event(system: &System, name: NodeId, before: &State, action: &Action, after: 
             _ => Event::Receives {
                 from: *from,
                 reply: reply.clone(),
-                result: system.give_reply(&mut old.clone(), *id, reply),
+                result: cluster.give_reply(&mut old.clone(), *id, reply),
             },
         }),
         _ => None,

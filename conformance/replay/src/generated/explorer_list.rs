@@ -20,11 +20,11 @@ fn line(test: &Test) -> String {
         Case::RedisPort(_) | Case::Drill(_) => return format!("{}\n", test.name),
         Case::Outdated(error) => panic!("{}: {error:#}", test.name),
     };
-    let system = trace.system().unwrap();
+    let cluster = trace.cluster().unwrap();
     let mut path = "0".to_owned();
-    for (before, step) in trace.replay(&system).unwrap().iter().zip(&trace.steps) {
+    for (before, step) in trace.replay(&cluster).unwrap().iter().zip(&trace.steps) {
         let mut enabled = Vec::new();
-        system.enabled(before, &mut enabled);
+        cluster.enabled(before, &mut enabled);
         path += &format!("/{}", enabled.iter().position(|it| it == step).unwrap());
     }
     format!("{}\t{engine}\t{}\t{path}\n", test.name, trace.scope)

@@ -159,12 +159,12 @@ fn check_script(name: &str, trace: &Trace) -> anyhow::Result<()> {
 
 /// The ways in which `trace` is replayed, each with the end of its test's name.
 fn cases_of(trace: Trace) -> anyhow::Result<Vec<(&'static str, Case)>> {
-    let system = trace.system()?;
-    let obstacle = obstacle_of_trace(&system, &trace.steps)?;
+    let cluster = trace.cluster()?;
+    let obstacle = obstacle_of_trace(&cluster, &trace.steps)?;
     let mut cases = vec![("", Case::Lockstep(trace.clone(), obstacle))];
     if obstacle.is_none() {
         let mut on_servers = ServerTrace::of(trace);
-        if system.scope.client.is_some() {
+        if cluster.scope.client.is_some() {
             on_servers.servers.through_redis = true;
             cases.push(("::on_servers_through_redis", Case::Servers(on_servers.clone())));
             on_servers.servers.through_redis = false;

@@ -3,7 +3,7 @@
 use crate::real::answer_as;
 use anyhow::ensure;
 use katakv_core::{Log, Sound, fate};
-use katakv_model_actors::{Action, Msg, State, System, Transition, scopes};
+use katakv_model_actors::{Action, Cluster, Msg, State, Transition, scopes};
 use katakv_model_mutants::{Killer, Mutant};
 use katakv_model_trace::Trace;
 use katakv_simulation::replay::obstacle_of_step;
@@ -21,8 +21,8 @@ const STATES_MAX: usize = 20_000;
 
 /// The correct protocol and a mutant, in the same scope.
 pub(super) struct Contrast {
-    sound: System,
-    wrong: System,
+    sound: Cluster,
+    wrong: Cluster,
 }
 
 /// The test for `mutant`, in the smallest scope that has its steps.
@@ -56,8 +56,8 @@ impl Contrast {
     pub fn new(mutant: &Mutant, scope: &str) -> anyhow::Result<Contrast> {
         let scope = scopes::by_name(scope)?;
         Ok(Contrast {
-            sound: System::new(scope, &Sound),
-            wrong: System::new(scope, mutant.rules),
+            sound: Cluster::new(scope, &Sound),
+            wrong: Cluster::new(scope, mutant.rules),
         })
     }
 

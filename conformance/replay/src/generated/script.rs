@@ -10,10 +10,10 @@ use std::iter;
 
 /// The steps of `trace` with their results, records, messages and replies, and the logs before and after them.
 pub(super) fn of(trace: &Trace) -> anyhow::Result<String> {
-    let system = trace.system()?;
+    let cluster = trace.cluster()?;
     let mut effects = vec![Vec::new()];
-    for (before, action) in trace.replay(&system)?.iter().zip(&trace.steps) {
-        let transition = system.perform(before, action);
+    for (before, action) in trace.replay(&cluster)?.iter().zip(&trace.steps) {
+        let transition = cluster.perform(before, action);
         let all = transition.iter().flat_map(|it| it.effects.iter());
         effects.push(all.filter_map(describe).collect());
     }

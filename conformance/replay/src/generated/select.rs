@@ -3,11 +3,11 @@
 use super::{HEADING, mutant, name, script, stored};
 use anyhow::Context;
 use katakv_core::{Branch, Coverage, Rules, Sound};
+use katakv_model_actors::cluster::observed::Watcher;
+use katakv_model_actors::cluster::step::Arrival;
 use katakv_model_actors::process::terminal::Progress;
 use katakv_model_actors::scopes::{self, Guarantee};
-use katakv_model_actors::system::observed::Watcher;
-use katakv_model_actors::system::step::Arrival;
-use katakv_model_actors::{Action, Scope, State, System};
+use katakv_model_actors::{Action, Cluster, Scope, State};
 use katakv_model_mutants::{self as mutants, Killer, Mutant, guarantees};
 use katakv_model_search::find::{self, Answer, Goal};
 use katakv_model_search::{mutant_search, scenarios};
@@ -70,7 +70,7 @@ pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
     for (title, about, scope) in goals(guarantee)? {
         progress.show(|| format!("searching: {title}"));
         let goal = Goal::named(title).context("a scope names an unknown witness")?;
-        let steps = shortest(|| System::new(scope, &Sound), goal)
+        let steps = shortest(|| Cluster::new(scope, &Sound), goal)
             .with_context(|| format!("“{title}” never happens in {}", scope.name))?;
         selected.push(Selected {
             name: name(&[guarantee.name, title]),
@@ -145,7 +145,7 @@ pub(super) fn mutants_of(guarantee: &Guarantee) -> impl Iterator<Item = &'static
 }
 
 fn counterexample(mutant: &'static Mutant) -> Option<Trace> {
-    let for_servers = path(for_servers(mutant_search::system(mutant)), Goal::Violation);
+    let for_servers = path(for_servers(mutant_search::cluster(mutant)), Goal::Violation);
     for_servers
         .map(|steps| Trace::new(mutant.scope, None, steps))
         .or_else(|| trace_source::of_mutant(mutant))
@@ -159,15 +159,15 @@ fn add_branches(guarantee: &Guarantee, scope: &str, selected: &mut Vec<Selected>
     scope.stop.states_max = STATES_MAX;
     loop {
         let covered = branches_of(selected.iter().map(|it| &it.trace))?;
-        let system = || {
+        let cluster = || {
             let recorder = Recorder::leaked();
-            let mut system = System::new(scope, recorder);
-            system
+            let mut cluster = Cluster::new(scope, recorder);
+            cluster
                 .watchers
                 .push(Box::new(OtherBranch(recorder, covered.clone())));
-            system
+            cluster
         };
-        let Some(steps) = shortest(system, Goal::Flagged) else {
+        let Some(steps) = shortest(cluster, Goal::Flagged) else {
             return Ok(());
         };
         let trace = Trace::new(scope.name, None, steps);
@@ -189,30 +189,30 @@ fn add_branches(guarantee: &Guarantee, scope: &str, selected: &mut Vec<Selected>
     }
 }
 
-fn shortest(system: impl Fn() -> System, goal: Goal) -> Option<Vec<Action>> {
-    path(for_servers(system()), goal).or_else(|| path(system(), goal))
+fn shortest(cluster: impl Fn() -> Cluster, goal: Goal) -> Option<Vec<Action>> {
+    path(for_servers(cluster()), goal).or_else(|| path(cluster(), goal))
 }
 
-fn path(system: System, goal: Goal) -> Option<Vec<Action>> {
-    match find::until_stopped(&goal.prepare(system), &goal, &mut |_| true) {
+fn path(cluster: Cluster, goal: Goal) -> Option<Vec<Action>> {
+    match find::until_stopped(&goal.prepare(cluster), &goal, &mut |_| true) {
         Answer::Found(steps) => Some(steps),
         Answer::Unreachable(_) | Answer::NotExhausted(_) => None,
     }
 }
 
-/// The part of `system` that whole servers can take.
-fn for_servers(mut system: System) -> System {
+/// The part of `cluster` that whole servers can take.
+fn for_servers(mut cluster: Cluster) -> Cluster {
     struct WithoutObstacles;
 
     impl Watcher for WithoutObstacles {
-        fn admits(&self, _: &System, _: &mut State, arrival: Arrival<'_>) -> bool {
+        fn admits(&self, _: &Cluster, _: &mut State, arrival: Arrival<'_>) -> bool {
             arrival.is_none_or(|(before, action)| obstacle_of_step(&[], before, action).is_none())
         }
     }
 
-    system.scope.stop.states_max = STATES_MAX;
-    system.watchers.push(Box::new(WithoutObstacles));
-    system
+    cluster.scope.stop.states_max = STATES_MAX;
+    cluster.watchers.push(Box::new(WithoutObstacles));
+    cluster
 }
 
 /// Flags the state after a step that takes any branch but these. The model computes each step of a replica once, so the
@@ -221,11 +221,11 @@ struct OtherBranch(&'static Recorder, BTreeSet<Branch>);
 
 impl Watcher for OtherBranch {
     /// The setup tries steps that it does not take.
-    fn begins(&self, _: &System, _: &mut State, _: Arrival<'_>) {
+    fn begins(&self, _: &Cluster, _: &mut State, _: Arrival<'_>) {
         self.0.take();
     }
 
-    fn admits(&self, _: &System, state: &mut State, _: Arrival<'_>) -> bool {
+    fn admits(&self, _: &Cluster, state: &mut State, _: Arrival<'_>) -> bool {
         let OtherBranch(recorder, covered) = self;
         if !recorder.take().is_subset(covered) {
             state.flag();
@@ -241,11 +241,11 @@ pub(super) fn branches_of<'a>(
     let recorder = Recorder::leaked();
     let mut branches = BTreeSet::new();
     for trace in traces {
-        let sound = trace.system()?;
-        let system = sound.alike(sound.scope, recorder);
-        let mut state = system.empty();
+        let sound = trace.cluster()?;
+        let cluster = sound.alike(sound.scope, recorder);
+        let mut state = cluster.empty();
         for action in sound.prelude().iter().chain(&trace.steps) {
-            state = system
+            state = cluster
                 .perform(&state, action)
                 .context("a step is not possible")?
                 .state;
@@ -260,7 +260,7 @@ pub(super) fn branches_of<'a>(
 struct Recorder(Mutex<BTreeSet<Branch>>);
 
 impl Recorder {
-    /// A system needs rules that live for ever.
+    /// A `Cluster` needs `'static` rules.
     fn leaked() -> &'static Recorder {
         Box::leak(Box::default())
     }

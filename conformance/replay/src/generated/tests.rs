@@ -29,10 +29,10 @@ fn each_scenario_witness_and_mutant_has_a_trace_that_shows_what_its_name_says() 
         };
         for (title, ..) in goals(guarantee).unwrap() {
             let trace = trace_of(&[guarantee.name, title]);
-            let system = trace.system().unwrap();
+            let cluster = trace.cluster().unwrap();
             let shows_it = match Goal::named(title) {
-                Some(Goal::Scenario(scenario)) => scenario.missed_by(&system, &trace.steps).is_none(),
-                Some(Goal::Witness(witness)) => shortest::ends_with_witness(&system, trace, witness),
+                Some(Goal::Scenario(scenario)) => scenario.missed_by(&cluster, &trace.steps).is_none(),
+                Some(Goal::Witness(witness)) => shortest::ends_with_witness(&cluster, trace, witness),
                 _ => false,
             };
             assert!(shows_it, "{title}: {AGAIN}");
@@ -94,18 +94,18 @@ const ONLY_IN_THE_SCRIPT: &str = "last-publication-wins";
 
 /// Whether real nodes that get `rules` after the setup steps differ from the correct model.
 fn fails_on_nodes_with(rules: &'static DynRules, trace: &Trace, data_dir: &Path) -> bool {
-    let system = trace.system().unwrap();
-    let mut nodes = RealCluster::new(data_dir, system.scope).unwrap();
-    let mut state = system.empty();
+    let cluster = trace.cluster().unwrap();
+    let mut nodes = RealCluster::new(data_dir, cluster.scope).unwrap();
+    let mut state = cluster.empty();
     let mut take = |nodes: &mut RealCluster, action: &Action| {
-        let next = system.perform(&state, action).unwrap();
+        let next = cluster.perform(&state, action).unwrap();
         state = next.state.clone();
-        guard_panic(|| nodes.perform(&system, action, &next)).unwrap_or(Err(Mismatch::Assertion))?;
+        guard_panic(|| nodes.perform(&cluster, action, &next)).unwrap_or(Err(Mismatch::Assertion))?;
         let mut enabled = Vec::new();
-        system.enabled(&state, &mut enabled);
+        cluster.enabled(&state, &mut enabled);
         nodes.compare_enabled(&enabled)
     };
-    for action in system.prelude() {
+    for action in cluster.prelude() {
         take(&mut nodes, &action).expect(&trace.scope);
     }
     nodes.build_in(rules);
@@ -143,7 +143,7 @@ fn every_trace_has_steps_and_whole_servers_follow_nine_in_ten() {
     let mut is_followed = BTreeMap::new();
     for (name, trace) in GUARANTEES.iter().flat_map(traces) {
         assert!(!trace.steps.is_empty(), "{name}");
-        let obstacle = obstacle_of_trace(&trace.system().unwrap(), &trace.steps).unwrap();
+        let obstacle = obstacle_of_trace(&trace.cluster().unwrap(), &trace.steps).unwrap();
         let compacts = trace
             .steps
             .iter()

@@ -105,7 +105,7 @@ pub fn tests(guarantee: &str) -> Vec<Test> {
 impl Fault {
     /// The index of the step at which this fault hits a node with unflushed changes, and `trace` until that node has synced its log.
     fn hit_in(&self, mut trace: Trace) -> Option<(Trace, usize)> {
-        let states = trace.replay(&trace.system().ok()?).ok()?;
+        let states = trace.replay(&trace.cluster().ok()?).ok()?;
         let at = (0..trace.steps.len()).find(|at| {
             let node = trace.steps[*at].node();
             let [before, after] = [*at, at + 1].map(|taken| states[taken].replica(node));

@@ -70,13 +70,13 @@ fn take_steps(schedule: &Schedule, data_dir: &Path, at: &mut Divergence) -> Resu
     if !is_valid {
         return Err(Mismatch::NotEnabled);
     }
-    let system = &model.system;
+    let cluster = &model.cluster;
     let partition = Partition(schedule.partition);
-    let mut cluster = RealCluster::with_background(data_dir, system, partition, schedule.segment_bytes)?;
+    let mut real = RealCluster::with_background(data_dir, cluster, partition, schedule.segment_bytes)?;
     let mut states = vec![model.state_after(0)];
     let (prelude, path) = model.path.split_at(model.prelude.len());
     for step in prelude {
-        cluster.repeat(system, &step.action, &step.transition)?;
+        real.repeat(cluster, &step.action, &step.transition)?;
         states.push(&step.transition.state);
     }
     for taken in 0..=path.len() {
@@ -84,31 +84,30 @@ fn take_steps(schedule: &Schedule, data_dir: &Path, at: &mut Divergence) -> Resu
         let step = path[..taken].last();
         states.extend(step.map(|step| &step.transition.state));
         let moment = |node| Moment {
-            system,
+            cluster,
             node,
             states: &states,
             may_flush: may_flush(node, &trace.steps[taken..]),
         };
         if let Some(step) = step.filter(|step| !is_at_client(&step.action)) {
             at.action = step.action.to_string();
-            cluster.repeat(system, &step.action, &step.transition)?;
+            real.repeat(cluster, &step.action, &step.transition)?;
             let node = step.action.node();
             if schedule.reads_first(taken, node) {
-                cluster.compare_node(&moment(node), touches_store(&step.action, &states))?;
+                real.compare_node(&moment(node), touches_store(&step.action, &states))?;
             }
         }
         let mut compactable = BTreeMap::new();
         for inserted in schedule.after(taken) {
             at.action = format!("after which {} {}", inserted.node, inserted.step);
             let now = moment(inserted.node);
-            cluster
-                .server_step(inserted.step, &now, compactable.entry(inserted.node).or_default())
+            real.server_step(inserted.step, &now, compactable.entry(inserted.node).or_default())
                 .map_err(|error| {
                     error
                         .downcast()
                         .unwrap_or_else(|other| Mismatch::Node(other.into()))
                 })?;
-            cluster.compare_node(
+            real.compare_node(
                 &now,
                 matches!(inserted.step, ServerStep::Store | ServerStep::BrokenTransfer),
             )?;

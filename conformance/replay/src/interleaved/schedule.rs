@@ -34,7 +34,7 @@ impl Schedule {
     /// Inserts server steps into `trace`, whose checksum is the seed.
     pub fn of(mut trace: Trace) -> anyhow::Result<Schedule> {
         trace.steps.truncate(realizable(&trace.steps));
-        let states = trace.replay(&trace.system()?)?;
+        let states = trace.replay(&trace.cluster()?)?;
         let mut random = StdRng::seed_from_u64(checksum(&trace).into());
         // One node does little background work, so that changes pile up in its memtable.
         let lazy = NodeId(random.random_range(0..3));

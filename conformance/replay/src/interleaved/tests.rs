@@ -75,21 +75,21 @@ fn a_power_failure_keeps_only_a_finished_flush_and_is_compared_with_the_model() 
     let trace = Trace::new("base with start=Leading", None, Vec::new());
     let mut model = ModelRun::new(&trace).unwrap();
     model.follow(&trace);
-    let system = &model.system;
+    let cluster = &model.cluster;
     let states = Vec::from_iter((0..=model.path.len()).map(|steps| model.state_after(steps)));
     stepped(|| {
-        let mut cluster = RealCluster::with_background(dir.path(), system, Partition(3), 300).unwrap();
+        let mut real = RealCluster::with_background(dir.path(), cluster, Partition(3), 300).unwrap();
         for step in &model.path {
-            cluster.repeat(system, &step.action, &step.transition).unwrap();
+            real.repeat(cluster, &step.action, &step.transition).unwrap();
         }
         let now = Moment {
-            system,
+            cluster,
             node: N0,
             states: &states,
             may_flush: true,
         };
         let mut take =
-            |step, now: &Moment<'_>, mut index| cluster.server_step(step, now, &mut index).map(|()| index);
+            |step, now: &Moment<'_>, mut index| real.server_step(step, now, &mut index).map(|()| index);
         let checkpoint = ServerStep::Checkpoint { worker: 0 };
         let failure = ServerStep::PowerFailure { syncs_ago: 0 };
         // The flush is not begun, before its write, after its write, and finished.
@@ -108,7 +108,7 @@ fn a_power_failure_keeps_only_a_finished_flush_and_is_compared_with_the_model() 
             "the recovered epoch differs\n  model: Epoch(0)\n  node:  Epoch(1)"
         );
         for has_touched_store in [false, true] {
-            assert!(cluster.compare_node(&outdated, has_touched_store).is_err());
+            assert!(real.compare_node(&outdated, has_touched_store).is_err());
         }
     });
 }
@@ -188,8 +188,8 @@ fn the_store_is_read_after_each_change_unless_the_flusher_runs_first() {
         step: ServerStep::Store,
     }];
     assert_eq!([1, 2].map(|steps| schedule.reads_first(steps, N0)), [false, true]);
-    let system = schedule.trace.system().unwrap();
-    let (empty, leading) = (system.empty(), system.initial());
+    let cluster = schedule.trace.cluster().unwrap();
+    let (empty, leading) = (cluster.empty(), cluster.initial());
     assert!(touches_store(&Action::Sync { node: N0 }, &[&empty, &leading]));
     assert!(!touches_store(&Action::Sync { node: N0 }, &[&empty, &empty]));
     assert!(touches_store(&Action::Compact { node: N0 }, &[&empty, &empty]));

@@ -3,7 +3,7 @@
 
 use super::schedule::realizable;
 use katakv_core::{NodeId, Role, Sound, Timer};
-use katakv_model_actors::{Action, CLIENT, State, System, scopes};
+use katakv_model_actors::{Action, CLIENT, Cluster, State, scopes};
 use katakv_model_trace::Trace;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -41,21 +41,21 @@ pub fn walk(number: u64) -> Trace {
 /// A walk through `scope`. `allows` gets the steps so far, and the state before the last of them.
 pub fn walk_in(scope: &str, number: u64, allows: fn(&[Action], &State) -> bool) -> Trace {
     let scope = scopes::by_name(scope).expect("the bounds are valid");
-    let system = System::new(scope, &Sound);
+    let cluster = Cluster::new(scope, &Sound);
     let mut random = StdRng::seed_from_u64(number);
-    let mut state = system.initial();
+    let mut state = cluster.initial();
     let mut steps = Vec::new();
     let mut enabled = Vec::new();
     // At first no replica is cut off, so that a later snapshot has data to replace.
     let mut cut_off = CLIENT;
-    system.enabled(&state, &mut enabled);
+    cluster.enabled(&state, &mut enabled);
     while steps.len() < STEPS
         && let Ok(action) = enabled
             .choose_weighted(&mut random, |action| weight(action, &state, cut_off))
             .cloned()
     {
         enabled.retain(|other| *other != action);
-        let transition = system.perform(&state, &action);
+        let transition = cluster.perform(&state, &action);
         steps.push(action);
         let Some(transition) = transition.filter(|_| allows(&steps, &state)) else {
             steps.pop();
@@ -63,7 +63,7 @@ pub fn walk_in(scope: &str, number: u64, allows: fn(&[Action], &State) -> bool) 
         };
         state = transition.state;
         enabled.clear();
-        system.enabled(&state, &mut enabled);
+        cluster.enabled(&state, &mut enabled);
         if random.random_ratio(1, PHASE_STEPS) {
             cut_off = NodeId(random.random_range(0..3));
         }

@@ -16,7 +16,7 @@ use katakv_core::{
     RequestId, Snapshot, SnapshotData, Sound, Timer,
 };
 use katakv_model_actors::{
-    Action, Disks, DynRules, Loss, MEMBERS, Msg, Replica, Scope, State, System, Transition,
+    Action, Cluster, Disks, DynRules, Loss, MEMBERS, Msg, Replica, Scope, State, Transition,
 };
 use katakv_model_trace::divergence;
 use katakv_node::lockstep::Done;
@@ -43,36 +43,36 @@ pub struct RealCluster {
 impl RealCluster {
     /// Three nodes with empty directories below `data_dir`. What is there is removed.
     pub fn new(data_dir: &Path, scope: Scope) -> Result<RealCluster, NodeError> {
-        RealCluster::of(None, data_dir, &System::new(scope, &Sound), 0)
+        RealCluster::of(None, data_dir, &Cluster::new(scope, &Sound), 0)
     }
 
-    /// Starts new nodes for the model `system`. With a `binary`, each node is a process of that program.
+    /// Starts new nodes for the model `cluster`. With a `binary`, each node is a process of that program.
     pub fn of(
         binary: Option<&Path>,
         data_dir: &Path,
-        system: &System,
+        cluster: &Cluster,
         siblings: u8,
     ) -> Result<RealCluster, NodeError> {
         let host = binary.map_or(Host::Here, |binary| Host::Process(binary.to_owned()));
-        RealCluster::on(&host, data_dir, system, siblings, Partition(0))
+        RealCluster::on(&host, data_dir, cluster, siblings, Partition(0))
     }
 
     fn on(
         host: &Host,
         data_dir: &Path,
-        system: &System,
+        cluster: &Cluster,
         siblings: u8,
         partition: Partition,
     ) -> Result<RealCluster, NodeError> {
-        let scope = system.scope;
+        let scope = cluster.scope;
         if data_dir.exists() {
             fs::remove_dir_all(data_dir)?;
         }
         let ids = || MEMBERS.into_iter().chain(scope.newcomers());
         let nodes = ids().map(|id| RealNode::new(data_dir, id, scope.limits, host.clone()));
-        let mut cluster = RealCluster {
+        let mut real = RealCluster {
             nodes: nodes.collect::<Result<_, _>>()?,
-            unstarted: ids().map(|id| system.unstarted(id)).collect(),
+            unstarted: ids().map(|id| cluster.unstarted(id)).collect(),
             partition,
             network: SimulatedNetwork::new(scope.network),
             enabled_steps: EnabledSteps::new(scope),
@@ -80,9 +80,9 @@ impl RealCluster {
             siblings,
             fork: None,
         };
-        cluster.nodes.iter_mut().for_each(|node| node.siblings = siblings);
-        cluster.begin()?;
-        Ok(cluster)
+        real.nodes.iter_mut().for_each(|node| node.siblings = siblings);
+        real.begin()?;
+        Ok(real)
     }
 
     /// Brings the replicas of an unused partition to where the model's begin.
@@ -120,41 +120,41 @@ impl RealCluster {
     /// transition.
     pub fn perform(
         &mut self,
-        system: &System,
+        cluster: &Cluster,
         action: &Action,
         expected: &Transition,
     ) -> Result<(), Mismatch> {
         if is_at_client(action) {
             return Ok(());
         }
-        self.execute(system, action, expected)?;
-        self.compare_states(system, &expected.state)
+        self.execute(cluster, action, expected)?;
+        self.compare_states(cluster, &expected.state)
     }
 
     /// Compares the whole state of every node with the model's `state`, and the nodes' answers to queries.
-    pub fn compare_states(&mut self, system: &System, state: &State) -> Result<(), Mismatch> {
-        self.assume(system, state);
+    pub fn compare_states(&mut self, cluster: &Cluster, state: &State) -> Result<(), Mismatch> {
+        self.assume(cluster, state);
         for node in &mut self.nodes {
             compare(node, self.partition, state, node.replica().id())?;
         }
-        let bodies = queries(system, state);
+        let bodies = queries(cluster, state);
         state
             .all()
-            .try_for_each(|replica| self.query(system, state, replica.node().id(), bodies.clone()))
+            .try_for_each(|replica| self.query(cluster, state, replica.node().id(), bodies.clone()))
     }
 
     /// Takes a step and compares only its effects. In an earlier trace with the same prefix,
     /// [`RealCluster::perform`] has already compared the state after this step.
     pub fn repeat(
         &mut self,
-        system: &System,
+        cluster: &Cluster,
         action: &Action,
         expected: &Transition,
     ) -> Result<(), Mismatch> {
         if is_at_client(action) {
             return Ok(());
         }
-        self.execute(system, action, expected)?;
+        self.execute(cluster, action, expected)?;
         let id = action.node();
         self.nodes[place(id)].assume(expected.state.replica(id).node());
         self.enabled_steps.drop_stale(&self.nodes, &mut self.network);
@@ -162,7 +162,7 @@ impl RealCluster {
     }
 
     /// Takes a step on its node, and compares the effects.
-    fn execute(&mut self, system: &System, action: &Action, expected: &Transition) -> Result<(), Mismatch> {
+    fn execute(&mut self, cluster: &Cluster, action: &Action, expected: &Transition) -> Result<(), Mismatch> {
         let (id, partition) = (action.node(), self.partition);
         let mut effects = match action {
             Action::Crash { keep, store, .. } => {
@@ -204,7 +204,7 @@ impl RealCluster {
                 self.input(id, input)?
             }
         };
-        while system.scope.disks == Disks::Immediate
+        while cluster.scope.disks == Disks::Immediate
             && let records @ 1.. = self.nodes[place(id)].records.unsynced()
         {
             effects.extend(self.input(id, Input::Synced(records as u32))?);
@@ -237,8 +237,8 @@ impl RealCluster {
     }
 
     /// Takes from the model which faults may come in `state`.
-    pub fn assume(&mut self, system: &System, state: &State) {
-        self.enabled_steps.assume(system, state);
+    pub fn assume(&mut self, cluster: &Cluster, state: &State) {
+        self.enabled_steps.assume(cluster, state);
     }
 
     /// Compares which steps are possible next: `enabled` are the model's.
@@ -250,7 +250,7 @@ impl RealCluster {
     /// Sends `node` requests that change nothing, and compares its answers with the model's.
     fn query(
         &mut self,
-        system: &System,
+        cluster: &Cluster,
         state: &State,
         node: NodeId,
         bodies: Vec<RequestBody>,
@@ -262,8 +262,8 @@ impl RealCluster {
         let input = Input::Requests(bodies.into_iter().zip(0..).map(request).collect());
         let mut expected = Vec::new();
         let mut replica = state.replica(node).node().clone();
-        system.rules.step(&mut replica, input.clone(), &mut expected);
-        answer_as(system.rules, &replica, &input, &mut expected);
+        cluster.rules.step(&mut replica, input.clone(), &mut expected);
+        answer_as(cluster.rules, &replica, &input, &mut expected);
         let effects = self.input(node, input)?;
         same_effects(node, &expected, &effects)
     }
@@ -315,14 +315,14 @@ impl RealCluster {
 
 /// A stale read; a session read, the levels and the fate of each acknowledged write; and the fate of the last
 /// entry of each log. In the model these are properties and not steps, since they change nothing.
-fn queries(system: &System, state: &State) -> Vec<RequestBody> {
+fn queries(cluster: &Cluster, state: &State) -> Vec<RequestBody> {
     let acks = &state.ledger.acks;
     let last = state.all().map(|replica| replica.node().log().last());
     let entries: BTreeSet<EntryId> = acks.iter().map(|ack| ack.at).chain(last).collect();
-    let key = system.key().clone();
+    let key = cluster.key().clone();
     let mut bodies = vec![RequestBody::StaleRead { key }];
     for ack in acks {
-        let (key, at) = (system.key().clone(), ack.at);
+        let (key, at) = (cluster.key().clone(), ack.at);
         bodies.push(RequestBody::Read { key, seen: at });
         let levels = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All];
         bodies.extend(levels.map(|level| RequestBody::AwaitLevel { at, level }));
@@ -370,13 +370,13 @@ mod tests {
     /// flight. Also returns what the model enables.
     fn during_an_election(data_dir: &Path) -> (RealCluster, Vec<Action>) {
         let scope = scopes::find("tiny").expect("the scope exists");
-        let system = System::new(scope, &Sound);
-        let mut cluster = RealCluster::new(data_dir, scope).unwrap();
-        let (mut state, mut enabled) = (system.empty(), Vec::new());
+        let cluster = Cluster::new(scope, &Sound);
+        let mut real = RealCluster::new(data_dir, scope).unwrap();
+        let (mut state, mut enabled) = (cluster.empty(), Vec::new());
         for step in 0..=3 {
             enabled.clear();
-            system.enabled(&state, &mut enabled);
-            cluster.compare_enabled(&enabled).unwrap();
+            cluster.enabled(&state, &mut enabled);
+            real.compare_enabled(&enabled).unwrap();
             let is_next = |action: &&Action| match action {
                 Action::Timeout { .. } => step == 0 && action.node() == NodeId(0),
                 Action::Sync { .. } => step == 1,
@@ -384,17 +384,17 @@ mod tests {
                 _ => false,
             };
             if let Some(action) = enabled.iter().find(is_next) {
-                let transition = system.perform(&state, action).unwrap();
-                cluster.perform(&system, action, &transition).unwrap();
+                let transition = cluster.perform(&state, action).unwrap();
+                real.perform(&cluster, action, &transition).unwrap();
                 state = transition.state;
             }
         }
-        (cluster, enabled)
+        (real, enabled)
     }
 
     /// Replaces the message in flight by the same one from another sender or of another partition.
-    fn resend(cluster: &mut RealCluster, from: Option<NodeId>, partition: Partition) {
-        let envelope = cluster.network.deliverable().next().cloned();
+    fn resend(real: &mut RealCluster, from: Option<NodeId>, partition: Partition) {
+        let envelope = real.network.deliverable().next().cloned();
         let envelope = envelope.expect("one is in flight");
         let (ends, message) = ([from.unwrap_or(envelope.from), envelope.to], envelope.message);
         let mut bytes = Vec::new();
@@ -402,8 +402,8 @@ mod tests {
             &mut bytes,
             &NodeFrame::Message(PeerFrame::new(partition, message.clone())),
         );
-        cluster.network.clear();
-        cluster.network.send(ends, partition, message, &bytes).unwrap();
+        real.network.clear();
+        real.network.send(ends, partition, message, &bytes).unwrap();
     }
 
     #[test]
@@ -412,21 +412,17 @@ mod tests {
         const HERE: Partition = Partition(0);
         // What is changed, and a step that only the model then has, and one that only the nodes have.
         let cases: [(Change, &str, &str); 5] = [
-            (|cluster| cluster.network.clear(), "n0 → n2", ""),
-            (|cluster| resend(cluster, Some(VOTER), HERE), "n0 → n2", "n1 → n2"),
-            (
-                |cluster| resend(cluster, None, Partition(1)),
-                "its bytes name p1",
-                "",
-            ),
-            (|cluster| cluster.nodes[2].clear_timer(HERE), "n2", ""),
-            (|cluster| cluster.nodes[1].finish_trace().unwrap(), "n1", "n1"),
+            (|real| real.network.clear(), "n0 → n2", ""),
+            (|real| resend(real, Some(VOTER), HERE), "n0 → n2", "n1 → n2"),
+            (|real| resend(real, None, Partition(1)), "its bytes name p1", ""),
+            (|real| real.nodes[2].clear_timer(HERE), "n2", ""),
+            (|real| real.nodes[1].finish_trace().unwrap(), "n1", "n1"),
         ];
         for (change, only_model, only_real) in cases {
             let data_dir = tempfile::tempdir().unwrap();
-            let (mut cluster, enabled) = during_an_election(data_dir.path());
-            change(&mut cluster);
-            let mismatch = cluster.compare_enabled(&enabled).unwrap_err();
+            let (mut real, enabled) = during_an_election(data_dir.path());
+            change(&mut real);
+            let mismatch = real.compare_enabled(&enabled).unwrap_err();
             let [model, real] = mismatch.sides().expect("the steps differ");
             assert!(model.contains(only_model), "{mismatch}");
             assert!(
@@ -439,9 +435,9 @@ mod tests {
     #[test]
     fn the_same_nodes_serve_one_trace_in_each_partition() {
         let data_dir = tempfile::tempdir().unwrap();
-        let mut cluster = RealCluster::new(data_dir.path(), Scope::BASE).unwrap();
+        let mut real = RealCluster::new(data_dir.path(), Scope::BASE).unwrap();
         let further =
-            std::iter::repeat_with(|| cluster.next_partition().unwrap()).take_while(|is_unused| *is_unused);
+            std::iter::repeat_with(|| real.next_partition().unwrap()).take_while(|is_unused| *is_unused);
         assert_eq!(1 + further.count(), usize::from(katakv_core::PARTITIONS));
     }
 }

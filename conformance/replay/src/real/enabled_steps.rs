@@ -26,7 +26,7 @@ use katakv_core::{
     Effect, EntryId, Log, Message, NodeId, Partition, Reply, Snapshot, SnapshotData, Sound, StartFact, Store,
     Timer,
 };
-use katakv_model_actors::{Action, Loss, MemNode, Msg, Scope, State, StoreAfterCrash, System, Wish};
+use katakv_model_actors::{Action, Cluster, Loss, MemNode, Msg, Scope, State, StoreAfterCrash, Wish};
 
 #[derive(Clone)]
 pub struct EnabledSteps {
@@ -69,11 +69,11 @@ impl EnabledSteps {
     }
 
     /// Which faults may overlap, and how far a disk may go back, is an assumption, and nothing that a node can show. So it is taken from the model.
-    pub fn assume(&mut self, system: &System, state: &State) {
-        self.budget.rules = system.rules;
+    pub fn assume(&mut self, cluster: &Cluster, state: &State) {
+        self.budget.rules = cluster.rules;
         self.beyond.clear();
         for node in state.all().map(|replica| replica.node().id()) {
-            let losses = system
+            let losses = cluster
                 .scope
                 .losses
                 .1
@@ -86,7 +86,7 @@ impl EnabledSteps {
                 timer: Timer::Election,
             }]);
             self.beyond
-                .extend(faults.filter(|fault| !system.assumes(state, fault)));
+                .extend(faults.filter(|fault| !cluster.assumes(state, fault)));
         }
     }
 
@@ -304,7 +304,7 @@ mod tests {
     #[test]
     fn a_step_that_was_taken_acknowledges_no_version_with_a_conflict() {
         let (condition, version) = (0, None);
-        let state = katakv_model_actors::System::new(Scope::BASE, &katakv_core::Sound).empty();
+        let state = katakv_model_actors::Cluster::new(Scope::BASE, &katakv_core::Sound).empty();
         for (outcome, versions) in [(Outcome::Done, 1), (Outcome::Conflict { condition, version }, 0)] {
             let mut steps = EnabledSteps::new(Scope::BASE);
             let (request, at, copies) = (RequestId(1), EntryId::ZERO, 2);

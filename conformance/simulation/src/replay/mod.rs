@@ -48,7 +48,7 @@ use anyhow::{Context, ensure};
 use disk::Disk;
 use gate::{Gate, Sent};
 use katakv_core::{Limits, MembershipChange, Message, NodeId, Partition, REPLICAS};
-use katakv_model_actors::{Action, MEMBERS, System, Wish};
+use katakv_model_actors::{Action, Cluster as ModelCluster, MEMBERS, Wish};
 use katakv_model_ui::diagram::TraceSteps;
 use katakv_server::server::ServerConfig;
 use katakv_validate::excerpt::{Selection, excerpt};
@@ -156,7 +156,7 @@ impl Divergence {
 
 /// The real side of a replay.
 struct Servers<'a> {
-    system: &'a System,
+    model: &'a ModelCluster,
     gate: Gate,
     machines: Machines,
     configs: Vec<ServerConfig>,
@@ -171,17 +171,17 @@ struct Servers<'a> {
     cluster: Cluster<'a>,
 }
 
-/// Replays `steps` of `system`, and then the ending.
+/// Replays `steps` of `model`, and then the ending.
 ///
 /// # Errors
 /// If the steps are no path of the model, the outage is unknown, or the machine has no room for the event logs.
-pub fn replay(system: &System, steps: &[Action], setup: &Setup) -> anyhow::Result<Verdict> {
+pub fn replay(model: &ModelCluster, steps: &[Action], setup: &Setup) -> anyhow::Result<Verdict> {
     let outage = setup.outage.as_deref().map(Outage::named).transpose()?;
-    if let Some(obstacle) = obstacle_of_trace(system, steps)? {
+    if let Some(obstacle) = obstacle_of_trace(model, steps)? {
         return Ok(Verdict::NotFollowed(obstacle));
     }
     let record = DataDir::in_memory(None)?;
-    let prelude = system.prelude();
+    let prelude = model.prelude();
     let mut begun: usize = 0;
     let command = Vec::from_iter(std::env::args_os().map(|word| word.display().to_string())).join(" ");
     if let Some(outage) = outage.filter(|it| !it.load.follows_trace()) {
@@ -203,7 +203,7 @@ pub fn replay(system: &System, steps: &[Action], setup: &Setup) -> anyhow::Resul
         }));
     }
     let (result, during, timeline) = watchdog::watch(&command, record.path(), || {
-        let mut servers = Servers::new(system, &[&prelude, steps].concat(), setup, record.path());
+        let mut servers = Servers::new(model, &[&prelude, steps].concat(), setup, record.path());
         let actions = prelude.iter().chain(steps).inspect(|_| begun += 1);
         let result = servers
             .follow(actions)
@@ -233,12 +233,12 @@ pub fn replay(system: &System, steps: &[Action], setup: &Setup) -> anyhow::Resul
 }
 
 impl<'a> Servers<'a> {
-    /// A cluster with the limits of `system`, and the nodes that `actions` need. No node has run yet.
-    fn new(system: &'a System, actions: &[Action], setup: &Setup, record: &'a Path) -> Servers<'a> {
+    /// A cluster with the limits of `model`, and the nodes that `actions` need. No node has run yet.
+    fn new(model: &'a ModelCluster, actions: &[Action], setup: &Setup, record: &'a Path) -> Servers<'a> {
         // The real clients must not evict each other.
         let limits = Limits {
             clients_max: Limits::of_server().clients_max,
-            ..system.scope.limits
+            ..model.scope.limits
         };
         let named = actions.iter().map(|action| match action {
             Action::Ask {
@@ -259,13 +259,13 @@ impl<'a> Servers<'a> {
         let configs = configure(&mut cluster, &plan, actions);
         let nodes = Vec::from_iter(cluster.nodes.placement.nodes());
         let mut servers = Servers {
-            system,
+            model,
             gate: Gate::install(&cluster),
             machines: Machines::of(&cluster),
             configs,
             disks: Vec::from_iter(nodes.iter().map(|node| Disk::install(&cluster, *node, record))),
             sessions: Sessions::start(&mut cluster, setup.seed),
-            requests: Requests::new(system, setup),
+            requests: Requests::new(model, setup),
             sent: BTreeMap::new(),
             during: "before the first step".to_owned(),
             cluster,

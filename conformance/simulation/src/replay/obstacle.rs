@@ -5,7 +5,9 @@ use katakv_core::{
     Epoch, Input, MemLog, MemStore, MembershipChange, NodeId, Request, RequestBody, Role, StartFact, Timer,
     recover,
 };
-use katakv_model_actors::{Action, Loss, MEMBERS, Msg, State, StoreAfterCrash, System, Wish};
+use katakv_model_actors::{
+    Action, Cluster as ModelCluster, Loss, MEMBERS, Msg, State, StoreAfterCrash, Wish,
+};
 
 /// Why whole servers cannot follow a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -41,9 +43,9 @@ pub enum Obstacle {
 /// The obstacle of the first step that has one.
 ///
 /// # Errors
-/// If `steps` are no path of `system`.
-pub fn obstacle_of_trace(system: &System, steps: &[Action]) -> anyhow::Result<Option<Obstacle>> {
-    let mut state = system.initial();
+/// If `steps` are no path of `model`.
+pub fn obstacle_of_trace(model: &ModelCluster, steps: &[Action]) -> anyhow::Result<Option<Obstacle>> {
+    let mut state = model.initial();
     let first = state.replica(MEMBERS[0]);
     let empty = recover(
         *first.node().config(),
@@ -57,10 +59,10 @@ pub fn obstacle_of_trace(system: &System, steps: &[Action]) -> anyhow::Result<Op
     }
     for (taken, action) in steps.iter().enumerate() {
         let mut enabled = Vec::new();
-        system.enabled(&state, &mut enabled);
+        model.enabled(&state, &mut enabled);
         let next = enabled
             .contains(action)
-            .then(|| system.perform(&state, action))
+            .then(|| model.perform(&state, action))
             .flatten();
         let next =
             next.with_context(|| format!("step {} is not possible in the model: {action}", taken + 1))?;

@@ -17,7 +17,7 @@ use katakv_core::{
     RequestId,
 };
 use katakv_machines::STEP;
-use katakv_model_actors::{Action, CLIENT, Msg, State, System};
+use katakv_model_actors::{Action, CLIENT, Cluster as ModelCluster, Msg, State};
 use katakv_wire::wire::{ClientReply, ClientRequest, Hello, Wait, frame};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -58,11 +58,11 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    pub fn new(system: &System, setup: &Setup) -> Requests {
+    pub fn new(model: &ModelCluster, setup: &Setup) -> Requests {
         let mut others = Vec::from_iter(0..IN_TRACE);
         others.rotate_left(usize::from(setup.through_redis));
         Requests {
-            actor: system.scope.client.map(|_| others.remove(0)),
+            actor: model.scope.client.map(|_| others.remove(0)),
             others,
             first_epochs: BTreeMap::new(),
             prepared: BTreeMap::new(),
@@ -136,7 +136,7 @@ impl Servers<'_> {
         let is_for_session = match action {
             Action::Write { count, .. } => *count == 1,
             // The gate could not tell the reads of a second session from those of the actor.
-            Action::Read { .. } => self.system.scope.client.is_none(),
+            Action::Read { .. } => self.model.scope.client.is_none(),
             _ => false,
         };
         for request in requests {
@@ -181,7 +181,7 @@ impl Servers<'_> {
             real.push(format!("to request {}: {}", id.0, describe_reply(&reply)));
             // The actor's replies wait for a step of their own.
             if let ClientReply::Partition(response) = reply
-                && self.system.scope.sender_of(id) != Some(CLIENT)
+                && self.model.scope.sender_of(id) != Some(CLIENT)
             {
                 gate.reply(&self.cluster, call, response.reply);
             }
@@ -202,7 +202,7 @@ impl Servers<'_> {
         else {
             return Ok(());
         };
-        let is_retried = self.system.scope.router.is_some() && request.body.write_level().is_some();
+        let is_retried = self.model.scope.router.is_some() && request.body.write_level().is_some();
         let gives_up = match reply {
             Reply::Refused(_) => request.body.needs_leader() && !is_retried,
             reply => matches!(reply, Reply::Unknown { .. }),

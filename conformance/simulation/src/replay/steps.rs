@@ -25,11 +25,11 @@ impl Servers<'_> {
         self.cluster.operate(own_connections(&self.cluster));
         self.settle(&Vec::from_iter(0..self.cluster.hosts.len()))?;
         self.gate.traffic().holds_messages = true;
-        let mut state = self.system.empty();
+        let mut state = self.model.empty();
         for action in actions {
             self.during = action.to_string();
             let next = self
-                .system
+                .model
                 .perform(&state, action)
                 .context("the step is not possible in the model")?;
             for disk in &self.disks {
@@ -83,7 +83,7 @@ impl Servers<'_> {
             _ => unreachable!("the step has an obstacle: {action}"),
         }
         self.settle(&[machine])?;
-        while self.system.scope.disks == Disks::Immediate && self.disks[machine].release_sync() {
+        while self.model.scope.disks == Disks::Immediate && self.disks[machine].release_sync() {
             self.settle(&[machine])?;
         }
         Ok(())
@@ -175,7 +175,7 @@ impl Servers<'_> {
         }
         for read in reads {
             let mut effects = Vec::new();
-            self.system
+            self.model
                 .rules
                 .step(&mut replica, no_op_request(read.clone()), &mut effects);
             let model = effects.iter().filter_map(|effect| match effect {

@@ -2,7 +2,7 @@
 //! model checks exhaustively. Otherwise servers would run code that the model has never checked.
 
 use katakv_core::{Branch, Coverage, Rules};
-use katakv_model_actors::{ScopeSet, System, scopes};
+use katakv_model_actors::{Cluster, ScopeSet, scopes};
 use katakv_model_search::{random_walks, unseen};
 use katakv_simulation::data_dir::DataDir;
 use katakv_simulation::plan::{LeftOut, Seed};
@@ -61,10 +61,10 @@ fn each_branch_that_servers_take_is_in_an_exhaustive_scope_or_has_a_reason() {
     // Random paths stand in for the exhaustive searches, since they take only seconds. A search reaches every
     // branch that a path through the same scope reaches.
     let exhaustive = scopes::of(ScopeSet::Full).into_iter();
-    let systems = Vec::from_iter(exhaustive.map(|scope| System::new(scope, &IN_SCOPES)));
+    let clusters = Vec::from_iter(exhaustive.map(|scope| Cluster::new(scope, &IN_SCOPES)));
     for number in 0..PATHS_MAX {
-        for system in &systems {
-            random_walks::path(system, 0, number, 100);
+        for cluster in &clusters {
+            random_walks::path(cluster, 0, number, 100);
         }
         missing.retain(|branch| !IN_SCOPES.0.lock().contains(branch));
         if missing.is_empty() {

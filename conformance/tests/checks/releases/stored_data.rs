@@ -59,7 +59,7 @@ fn scope_files_open_and_so_do_traces_with_restarts_and_moves() {
             let traces = traces::load(&samples.path(&format!("{scope}.jsonl"))).unwrap();
             assert!(traces.len() >= 20, "{scope}");
             for trace in traces {
-                let states = trace.replay(&trace.system().unwrap());
+                let states = trace.replay(&trace.cluster().unwrap());
                 assert!(states.is_ok(), "{trace:?}: {:?}", states.err());
             }
         }

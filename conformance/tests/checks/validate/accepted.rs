@@ -201,14 +201,14 @@ fn a_killed_process_may_lack_its_last_events() {
 
 /// How many snapshots are installed and how many disks are lost in a trace.
 fn snapshots_and_losses(trace: &Trace) -> (usize, usize) {
-    let system = trace.system().unwrap();
+    let cluster = trace.cluster().unwrap();
     let installs = |effect: &&Effect| match effect {
         Effect::Persist(Record { base, .. }) => matches!(base, Some(Base::Installed(_))),
         _ => false,
     };
-    let (mut state, mut snapshots, mut losses) = (system.empty(), 0, 0);
-    for action in system.prelude().iter().chain(&trace.steps) {
-        let transition = system.perform(&state, action).unwrap();
+    let (mut state, mut snapshots, mut losses) = (cluster.empty(), 0, 0);
+    for action in cluster.prelude().iter().chain(&trace.steps) {
+        let transition = cluster.perform(&state, action).unwrap();
         snapshots += transition.effects.iter().filter(installs).count();
         losses += usize::from(matches!(action, Action::Lose { .. }));
         state = transition.state;

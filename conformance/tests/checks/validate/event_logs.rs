@@ -7,7 +7,7 @@ use katakv_core::{
     Partition, REPLICAS, Request, RequestBody, RequestId, SnapshotData, Timer, rebuild, recover, stored,
 };
 use katakv_model_actors::process::panic_guard::guard_panic;
-use katakv_model_actors::{Action, Disks, Replica, State, StoreAfterCrash, System, Transition};
+use katakv_model_actors::{Action, Cluster, Disks, Replica, State, StoreAfterCrash, Transition};
 use katakv_model_trace::Trace;
 use katakv_node::event_log::{Checksum, End, Event, EventLogWriter};
 use katakv_wire::wire::ClusterId;
@@ -30,13 +30,13 @@ const MEMBERS: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
 
 impl EventLogs {
     pub fn of(trace: &Trace) -> EventLogs {
-        EventLogs::under(&trace.system().unwrap(), trace)
+        EventLogs::under(&trace.cluster().unwrap(), trace)
     }
 
     /// The same, with other rules than the trace names.
-    pub fn under(system: &System, trace: &Trace) -> EventLogs {
-        let (mut event_logs, state) = EventLogs::until(system, trace);
-        event_logs.query_all_replicas(system, &state);
+    pub fn under(cluster: &Cluster, trace: &Trace) -> EventLogs {
+        let (mut event_logs, state) = EventLogs::until(cluster, trace);
+        event_logs.query_all_replicas(cluster, &state);
         event_logs.stop();
         event_logs
     }
@@ -44,9 +44,9 @@ impl EventLogs {
     /// The same, but at the end each node crashes twice and restarts: first it loses nothing, then its whole
     /// store, which its log restores.
     pub fn of_restarted(trace: &Trace) -> EventLogs {
-        let system = trace.system().unwrap();
-        let (mut event_logs, mut state) = EventLogs::until(&system, trace);
-        event_logs.query_all_replicas(&system, &state);
+        let cluster = trace.cluster().unwrap();
+        let (mut event_logs, mut state) = EventLogs::until(&cluster, trace);
+        event_logs.query_all_replicas(&cluster, &state);
         for node in MEMBERS {
             for store in [StoreAfterCrash::Kept, StoreAfterCrash::Lost] {
                 let of = state.replica(node).disk().unsynced().len() as u8;
@@ -56,7 +56,7 @@ impl EventLogs {
                     of,
                     store,
                 };
-                state = system.perform(&state, &crash).unwrap().state;
+                state = cluster.perform(&state, &crash).unwrap().state;
                 event_logs.restart(node, &state);
             }
         }
@@ -67,43 +67,50 @@ impl EventLogs {
     /// The same, but before the end every message arrives, every record is synced and the leaders go on. So what the
     /// last steps have begun is decided.
     pub fn of_settled(trace: &Trace) -> EventLogs {
-        let system = trace.system().unwrap();
-        let (mut event_logs, mut state) = EventLogs::until(&system, trace);
+        let cluster = trace.cluster().unwrap();
+        let (mut event_logs, mut state) = EventLogs::until(&cluster, trace);
         for _ in 0..SETTLING_STEPS {
             let mut actions = Vec::new();
-            system.enabled(&state, &mut actions);
+            cluster.enabled(&state, &mut actions);
             let settles = |action: &Action| match action {
                 Action::Sync { .. } | Action::Deliver { .. } => true,
                 Action::Timeout { timer, .. } => *timer == Timer::Heartbeat,
                 _ => false,
             };
-            let possible = |action| Some((system.perform(&state, &action)?, action));
+            let possible = |action| Some((cluster.perform(&state, &action)?, action));
             let next = actions.into_iter().filter(settles).find_map(possible);
             let Some((transition, action)) = next else { break };
-            event_logs.add(&system, &state, &action, &transition, 0);
+            event_logs.add(&cluster, &state, &action, &transition, 0);
             state = transition.state;
         }
         event_logs.stop();
         event_logs
     }
 
-    fn until(system: &System, trace: &Trace) -> (EventLogs, State) {
-        let mut state = system.empty();
+    fn until(cluster: &Cluster, trace: &Trace) -> (EventLogs, State) {
+        let mut state = cluster.empty();
         let mut event_logs = EventLogs(MEMBERS.map(|node| vec![started(node, state.replica(node))]));
         // A name for each snapshot that may be received.
-        for (name, action) in (1..).zip(system.prelude().iter().chain(&trace.steps)) {
-            let transition = system.perform(&state, action).unwrap();
-            event_logs.add(system, &state, action, &transition, name);
+        for (name, action) in (1..).zip(cluster.prelude().iter().chain(&trace.steps)) {
+            let transition = cluster.perform(&state, action).unwrap();
+            event_logs.add(cluster, &state, action, &transition, name);
             state = transition.state;
         }
         (event_logs, state)
     }
 
     /// A step of the model, from `before` on.
-    fn add(&mut self, system: &System, before: &State, action: &Action, transition: &Transition, name: u64) {
+    fn add(
+        &mut self,
+        cluster: &Cluster,
+        before: &State,
+        action: &Action,
+        transition: &Transition,
+        name: u64,
+    ) {
         let node = action.node();
         match transition.input.as_deref() {
-            Some(input) => self.input(node, system, before, input.clone(), name),
+            Some(input) => self.input(node, cluster, before, input.clone(), name),
             None if matches!(action, Action::Crash { .. } | Action::Lose { .. }) => {
                 self.restart(node, &transition.state);
             }
@@ -112,10 +119,10 @@ impl EventLogs {
     }
 
     /// Some requests are no steps in the model. So at the end, each replica is asked about each acknowledged write.
-    fn query_all_replicas(&mut self, system: &System, state: &State) {
+    fn query_all_replicas(&mut self, cluster: &Cluster, state: &State) {
         let acks = state.ledger.acks.iter();
         let bodies = acks.flat_map(|ack| {
-            let (key, at, level) = (system.key().clone(), ack.at, AckLevel::All);
+            let (key, at, level) = (cluster.key().clone(), ack.at, AckLevel::All);
             [
                 RequestBody::StaleRead { key: key.clone() },
                 RequestBody::Read { key, seen: at },
@@ -126,12 +133,12 @@ impl EventLogs {
         let requests = bodies.zip((QUESTIONS.0..).map(RequestId));
         let requests: Vec<Request> = requests.map(|(body, id)| Request { id, body }).collect();
         for node in MEMBERS.into_iter().filter(|_| !requests.is_empty()) {
-            self.input(node, system, state, Input::Requests(requests.clone()), 0);
+            self.input(node, cluster, state, Input::Requests(requests.clone()), 0);
         }
     }
 
     /// An input, and what the replica does then. If its disk syncs at once, it hears of that next.
-    fn input(&mut self, node: NodeId, system: &System, state: &State, mut input: Input, name: u64) {
+    fn input(&mut self, node: NodeId, cluster: &Cluster, state: &State, mut input: Input, name: u64) {
         let mut replica = state.replica(node).node().clone();
         if let Input::Receive { from, message } = &input
             && replica.validate(*from, message).is_err()
@@ -146,7 +153,7 @@ impl EventLogs {
         }
         loop {
             let mut effects = Vec::new();
-            let step = || system.rules.step(&mut replica, input.clone(), &mut effects);
+            let step = || cluster.rules.step(&mut replica, input.clone(), &mut effects);
             if guard_panic(step).is_none() {
                 // It ends the process.
                 let partition = PARTITION;
@@ -154,7 +161,7 @@ impl EventLogs {
             }
             self.step(node, input, &effects, name);
             let records = replica.records_in_flight();
-            if records == 0 || system.scope.disks != Disks::Immediate {
+            if records == 0 || cluster.scope.disks != Disks::Immediate {
                 return;
             }
             input = Input::Synced(records);

@@ -3,7 +3,7 @@
 use super::event_logs::{EventLogs, QUESTIONS};
 use super::tampered::is_message;
 use katakv_core::{Effect, EntryId, Fate, Input, LostRange, Message, Outcome, Refusal, Reply, Role, Timer};
-use katakv_model_actors::{DynRules, MemNode, Protocol, System};
+use katakv_model_actors::{Cluster, DynRules, MemNode, Protocol};
 use katakv_model_mutants as mutants;
 use katakv_model_ui::trace_source;
 use katakv_node::event_log::Event;
@@ -135,8 +135,8 @@ fn value(at: EntryId) -> Reply {
 fn rejects_wrong(wrong: &'static DynRules, expected: &str) {
     let suite = Suite::named("takeover").unwrap();
     let mut rejections = sample(suite.traces, 200).filter_map(|(_, trace)| {
-        let system = System::new(trace.system().unwrap().scope, wrong);
-        validated(&EventLogs::under(&system, &trace), wrong)
+        let cluster = Cluster::new(trace.cluster().unwrap().scope, wrong);
+        validated(&EventLogs::under(&cluster, &trace), wrong)
     });
     assert_breaks(rejections.next(), expected);
 }

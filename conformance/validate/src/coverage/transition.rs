@@ -202,7 +202,7 @@ mod tests {
     use katakv_core::{
         Base, Entries, EpochHistory, HardState, NodeId, Record, Refusal, Reply, RequestId, Sound, Tail,
     };
-    use katakv_model_actors::{System, scopes};
+    use katakv_model_actors::{Cluster, scopes};
     use katakv_model_search::graph::Graph;
 
     /// With entries up to 5, of which 4 are committed and 3 applied.
@@ -310,8 +310,8 @@ mod tests {
     #[test]
     fn a_leader_is_new_until_its_barrier_is_committed() {
         let (mut new, mut serving) = (0, 0);
-        let system = System::new(scopes::find("tiny").unwrap(), &Sound);
-        Graph::walk(&system, |_, _, transition| {
+        let cluster = Cluster::new(scopes::find("tiny").unwrap(), &Sound);
+        Graph::walk(&cluster, |_, _, transition| {
             for node in katakv_model_actors::MEMBERS {
                 let node = transition.state.replica(node).node();
                 match ReplicaRole::of(node) {

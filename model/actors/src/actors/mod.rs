@@ -11,8 +11,8 @@
 //! | `process` | the one type that an `ActorModel` needs for all three | |
 //! | `step_cache` | steps of single replicas, each computed once | |
 //!
-//! Stateright takes each step, but [`System::enabled`](crate::System::enabled) says which steps there are, in place of
-//! `ActorModel::actions`: that one knows no budgets, and would offer a timer for ever.
+//! Stateright takes each step, but [`Cluster::enabled`](crate::Cluster::enabled) says which steps there are,
+//! in place of `ActorModel::actions`: that one knows no budgets, and would offer a timer for ever.
 //!
 //! An actor's address is its [`NodeId`]. A router takes the address [`CLIENT`], since replicas see only the router, and its client
 //! comes next.

@@ -1,7 +1,7 @@
 //! Steps of single replicas, each computed once.
 //!
 //! What a replica does depends only on its own state and on what happens to it. The same pair occurs in
-//! hundreds of states of the whole system. So each step is computed once, and the states share the resulting
+//! hundreds of states of the whole cluster. So each step is computed once, and the states share the resulting
 //! replica.
 //!
 //! This is a cache, not a reduction: it may forget any step at any time.

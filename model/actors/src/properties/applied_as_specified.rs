@@ -1,6 +1,6 @@
 use super::oracle::Oracle;
 use super::queries::{entries, nodes};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use crate::process::text::joined;
 
 pub(super) const PROPERTY: Property = Property {
@@ -12,7 +12,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     nodes(state).find_map(|node| {
         let (id, applied, store) = (node.id(), node.applied(), node.store());
         let expected = Oracle::replay(entries(state, node.log(), applied.index));

@@ -1,7 +1,7 @@
 //! `read your writes` from outside: what a client with a session token really gets, through messages.
 
 use super::queries::{is_lost, nodes, write_text};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 
 pub(super) const PROPERTY: Property = Property {
     name: "client reads its writes",
@@ -11,15 +11,15 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
-    stale_read(system, state).or_else(|| unreported_loss(system, state))
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    stale_read(cluster, state).or_else(|| unreported_loss(cluster, state))
 }
 
 /// A session covers the whole partition, so a read must also report the loss of a write to another key.
-fn unreported_loss(system: &System, state: &State) -> Option<String> {
+fn unreported_loss(cluster: &Cluster, state: &State) -> Option<String> {
     let lost = state.ledger.acks.iter().find(|ack| {
         state.clients().any(|client| client.relies_on(ack.at))
-            && nodes(state).any(|node| is_lost(system, state, node, ack))
+            && nodes(state).any(|node| is_lost(cluster, state, node, ack))
     })?;
     Some(format!(
         "the write {} was acknowledged to the client and is lost, but a later read of its session has \
@@ -28,9 +28,9 @@ fn unreported_loss(system: &System, state: &State) -> Option<String> {
     ))
 }
 
-fn stale_read(system: &System, state: &State) -> Option<String> {
+fn stale_read(cluster: &Cluster, state: &State) -> Option<String> {
     state.clients().find(|client| client.stale)?;
-    let number = system.scope.first_client_write();
+    let number = cluster.scope.first_client_write();
     let ack = state.ledger.acks.iter().find(|ack| ack.write == number);
     let write = ack.map_or(format!("v{number}"), write_text);
     Some(format!(

@@ -1,7 +1,7 @@
 //! Evaluated for every acknowledged write at every replica whose log is compacted.
 
 use super::queries::{nodes, write_text};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::{Index, Log, MemLog, SessionRead};
 
 pub(super) const PROPERTY: Property = Property {
@@ -12,13 +12,13 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
     let mut compacted = nodes(state).filter(|node| node.log().compacted().index > Index::ZERO);
     compacted.find_map(|node| {
         let whole = whole(state, node.log());
         state.ledger.acks.iter().find_map(|ack| {
-            let answer = system.rules.session_read(node.log(), node.applied(), ack.at);
-            let expected = system.rules.session_read(&whole, node.applied(), ack.at);
+            let answer = cluster.rules.session_read(node.log(), node.applied(), ack.at);
+            let expected = cluster.rules.session_read(&whole, node.applied(), ack.at);
             (answer != expected).then(|| {
                 let (id, write) = (node.id(), write_text(ack));
                 let (answer, expected) = (answer_text(answer), answer_text(expected));

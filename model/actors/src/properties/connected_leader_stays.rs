@@ -1,7 +1,7 @@
 //! A replica that was cut off or crashed disturbs nobody when it comes back.
 
 use super::queries::nodes;
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use crate::world::nodes::MEMBERS;
 use crate::world::scope::Start;
 use katakv_core::{Epoch, Index, Log, NodeId};
@@ -19,8 +19,8 @@ pub(super) const PROPERTY: Property = Property {
 const LEADER: NodeId = MEMBERS[0];
 const FIRST_EPOCH: Epoch = Epoch(1);
 
-fn why(system: &System, state: &State) -> Option<String> {
-    if !system.scope.limits.pre_vote || system.scope.start != Start::Leading || system.scope.moves > 0 {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    if !cluster.scope.limits.pre_vote || cluster.scope.start != Start::Leading || cluster.scope.moves > 0 {
         return None;
     }
     let suspects = |member: &NodeId| state.ledger.has_suspected_leader(*member);

@@ -1,8 +1,8 @@
 use super::queries::{MemNode, nodes};
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::state::State;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::state::State;
+use crate::cluster::step::Step;
 use katakv_core::{AckLevel, Effect, EntryId, Log, Reply};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -20,7 +20,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     acknowledged(step).find_map(|at| {
         let mut later = successors(&step.transition.state, at);
         let other = later.find(|node| node.log().epoch_at(at.index) != Some(at.epoch))?;

@@ -1,7 +1,7 @@
 use super::queries::{MemNode, last_committed_group, last_committed_members, nodes};
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::step::Step;
 use katakv_core::{EntryId, Log, Message, Role};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -12,10 +12,12 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         even if an earlier group had left it out.",
     source: "Ongaro's thesis, §4.2.3: disruptive servers",
     why,
-    holds: |system, step| system.scope.moves == 0 || !(wins(step) || disturbs(step) || leaves_unasked(step)),
+    holds: |cluster, step| {
+        cluster.scope.moves == 0 || !(wins(step) || disturbs(step) || leaves_unasked(step))
+    },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (before, after) = step.replica()?;
     let (id, epoch) = (after.node().id(), after.node().epoch().0);
     let members = last_committed_members(step.before);

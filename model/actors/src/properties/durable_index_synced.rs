@@ -2,7 +2,7 @@
 //! only after a rare order of messages and a crash, so this property checks the index itself.
 
 use super::queries::entry_text;
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::Log;
 
 pub(super) const PROPERTY: Property = Property {
@@ -12,7 +12,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     // A replica that has failed keeps its last state, whatever has become of its disk. A disk that recovery
     // refuses has no log to compare. Both violate `no valid message is refused`.
     state

@@ -1,5 +1,5 @@
 use super::queries::{MemNode, pairs};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::Role;
 
 pub(super) const PROPERTY: Property = Property {
@@ -9,7 +9,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     let leads = |node: &MemNode| matches!(node.role(), Role::Leader(_));
     let (one, other) =
         pairs(state).find(|(one, other)| one.epoch() == other.epoch() && leads(one) && leads(other))?;

@@ -1,5 +1,5 @@
 use super::queries::{entries, nodes};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use crate::world::scope::Start;
 use katakv_core::{Entry, EntryId, Log, Payload};
 
@@ -10,8 +10,8 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
-    if system.scope.start != Start::Registered {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    if cluster.scope.start != Start::Registered {
         return None;
     }
     nodes(state).find_map(|node| {

@@ -1,8 +1,8 @@
 use super::queries::is_member;
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::state::State;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::state::State;
+use crate::cluster::step::Step;
 use crate::world::replica::Replica;
 use katakv_core::{EntryId, Epoch, HardState, Log, MemLog, Message, MessageClass, NodeId, Promise, Role};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (before, after) = step.replica()?;
     let id = before.node().id();
     if let Some((from, _, Message::VoteFor { last, .. })) =

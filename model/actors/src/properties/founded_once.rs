@@ -1,6 +1,6 @@
 use super::forgotten_promises_never_count::has_forgotten;
 use super::queries::{MemNode, nodes};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use crate::world::scope::Start;
 use katakv_core::{EntryId, Log, Membership};
 
@@ -12,7 +12,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
     let is_empty = |node: &&MemNode| {
         node.membership() == Membership::Original
             && node.log().last() == EntryId::ZERO
@@ -22,7 +22,7 @@ fn why(system: &System, state: &State) -> Option<String> {
     // founder must still have its first directory, and every promise that a peer remembers. A rollback can leave the first
     // leader so, as a crash before its barrier is synced does.
     let may_lag = |id| {
-        system.scope.start == Start::Fresh
+        cluster.scope.start == Start::Fresh
             || (state.replica(id).past().is_founder && !has_forgotten(state, id))
     };
     let founds = |node: &&MemNode| {

@@ -1,6 +1,6 @@
 use super::queries::{entry_text, first_difference, nodes};
 use super::reported_fates_correct::{can_win, votes_text};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::Log;
 
 pub(super) const PROPERTY: Property = Property {
@@ -11,9 +11,9 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
     state.has_newcomers().then_some(())?;
-    let mut electable = nodes(state).filter(|node| can_win(system, state, node, node.log().last()));
+    let mut electable = nodes(state).filter(|node| can_win(cluster, state, node, node.log().last()));
     electable.find_map(|candidate| {
         nodes(state).find_map(|node| {
             let at = first_difference(state, candidate.log(), node.log(), node.commit())?;
@@ -22,7 +22,7 @@ fn why(system: &System, state: &State) -> Option<String> {
                 node.id(),
                 entry_text(state, node.log(), at),
                 candidate.id(),
-                votes_text(system, state, candidate, candidate.log().last())
+                votes_text(cluster, state, candidate, candidate.log().last())
             ))
         })
     })

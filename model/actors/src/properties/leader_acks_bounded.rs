@@ -1,5 +1,5 @@
 use super::queries::{holds_write, is_recovering, leader_acks, write_text};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use crate::process::text::listed;
 use crate::world::ledger::Ack;
 use katakv_core::REPLICAS;
@@ -13,14 +13,14 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
-    let bound = system.scope.limits.leader_acks_max;
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    let bound = cluster.scope.limits.leader_acks_max;
     let is_at_risk = |ack: &&Ack| {
         let had_it = state.all().filter(|replica| {
             let id = replica.node().id();
             is_recovering(state, id)
                 || state.ledger.has_gone_back(id)
-                || holds_write(system, state, replica.disk().log(), ack)
+                || holds_write(cluster, state, replica.disk().log(), ack)
         });
         had_it.count() <= REPLICAS / 2
     };

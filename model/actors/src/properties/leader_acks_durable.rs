@@ -1,5 +1,5 @@
 use super::queries::{entry_text, holds_write, leader_acks, write_text};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 
 pub(super) const PROPERTY: Property = Property {
     name: "leader acknowledgements durable",
@@ -10,11 +10,13 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
     let mut acks = leader_acks(state);
     let missing = acks.find(|ack| {
         let disk = state.replica(ack.node).disk();
-        !ack.is_disk_lost && disk.hard().epoch <= ack.at.epoch && !holds_write(system, state, disk.log(), ack)
+        !ack.is_disk_lost
+            && disk.hard().epoch <= ack.at.epoch
+            && !holds_write(cluster, state, disk.log(), ack)
     })?;
     Some(format!(
         "{} was acknowledged by {} at level leader, and its synced disk has {} at that index",

@@ -1,5 +1,5 @@
 use super::queries::{entry_text, first_difference, leaders, nodes};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 
 pub(super) const PROPERTY: Property = Property {
     name: "leader completeness",
@@ -9,7 +9,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     leaders(state).find_map(|(leader, _)| {
         let mut earlier = nodes(state).filter(|node| node.epoch() <= leader.epoch());
         earlier.find_map(|node| {

@@ -1,8 +1,8 @@
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::State;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
+use crate::cluster::step::Step;
 use crate::world::network::Msg;
 use katakv_core::{Membership, Message, NodeId, Progress};
 
@@ -24,7 +24,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (leader, learner) = (step.action.node(), passed_over(step.before, step.action)?);
     let at = progress(step.before, leader, learner)?.promoted_at;
     Some(format!(

@@ -1,5 +1,5 @@
 use super::queries::{is_learner, nodes};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::Role;
 
 pub(super) const PROPERTY: Property = Property {
@@ -10,7 +10,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     let follows = |member| matches!(state.replica(member).node().role(), Role::Follower { .. });
     let mut learners = nodes(state)
         .map(|node| node.id())

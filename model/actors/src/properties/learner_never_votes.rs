@@ -1,7 +1,7 @@
 use super::queries::is_learner;
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::step::Step;
 use katakv_core::{Message, MessageClass};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -13,7 +13,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     holds: |_, step| !step.sends(is_of_a_voter) || !is_learner(&step.transition.state, step.action.node()),
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (to, message) = step.sent(is_of_a_voter)?;
     Some(format!(
         "{} sends “{message}” to {to}, although it must stay a learner until it has committed its \

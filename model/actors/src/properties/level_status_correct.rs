@@ -2,7 +2,7 @@
 //! is right is covered by the properties of acknowledgements and fates.
 
 use super::queries::{MemNode, leaders};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::{AckLevel, EntryId, Log, Reply};
 
 pub(super) const PROPERTY: Property = Property {
@@ -17,16 +17,16 @@ pub(super) const PROPERTY: Property = Property {
 
 const LEVELS: [AckLevel; 3] = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All];
 
-fn why(system: &System, state: &State) -> Option<String> {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
     leaders(state).find_map(|(node, _)| {
         let acks = state.ledger.acks.iter();
         let mut statuses = acks.flat_map(|ack| LEVELS.map(|level| (ack.at, level)));
-        statuses.find_map(|(at, level)| wrong_status(system, node, at, level))
+        statuses.find_map(|(at, level)| wrong_status(cluster, node, at, level))
     })
 }
 
 /// What is wrong with the leader's report about `level` of the entry `at`.
-fn wrong_status(system: &System, node: &MemNode, at: EntryId, level: AckLevel) -> Option<String> {
+fn wrong_status(cluster: &Cluster, node: &MemNode, at: EntryId, level: AckLevel) -> Option<String> {
     let (id, commit) = (node.id(), node.commit());
     let owner = |index| node.log().epoch_at(index);
     let has_it = owner(at.index) == Some(at.epoch);
@@ -41,7 +41,7 @@ fn wrong_status(system: &System, node: &MemNode, at: EntryId, level: AckLevel) -
         true => !has_it,
         false => owner(commit) > Some(at.epoch),
     };
-    match system.rules.level_status(node, at, level) {
+    match cluster.rules.level_status(node, at, level) {
         Reply::Written { .. } if !has_it => Some(format!(
             "{id} would report that {at} has reached level {level}, and does not hold it"
         )),

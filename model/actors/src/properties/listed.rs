@@ -4,9 +4,9 @@
 
 use super::witnesses::{self, Seen};
 use super::{FLAGGED, bits, observe, reasons, violated};
-use crate::system::System;
-use crate::system::listed::{Example, Listed};
-use crate::system::state::State;
+use crate::cluster::Cluster;
+use crate::cluster::listed::{Example, Listed};
+use crate::cluster::state::State;
 use stateright::{Model, Property};
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -47,9 +47,9 @@ pub trait Judge: Model {
 
 impl Listed {
     /// Lists these groups of invariants, each as a name and its [`bits`], and one more for all the others. Only ten groups count.
-    pub fn of_groups(system: &System, groups: impl IntoIterator<Item = (&'static str, u64)>) -> Listed {
+    pub fn of_groups(cluster: &Cluster, groups: impl IntoIterator<Item = (&'static str, u64)>) -> Listed {
         let mut always = Vec::from_iter(groups.into_iter().filter(|(_, bits)| *bits != 0).take(NAMED_MAX));
-        let own = (!system.watchers.is_empty()).then_some(("your own properties", FLAGGED));
+        let own = (!cluster.watchers.is_empty()).then_some(("your own properties", FLAGGED));
         let listed = always.iter().chain(&own).fold(0, |all, (_, bits)| all | bits);
         always.push(("every other property", !listed));
         always.extend(own);
@@ -60,8 +60,8 @@ impl Listed {
     }
 
     /// Lists the invariants with these names one by one, and the witnesses of the scope too.
-    pub fn new(system: &System, names: &[&'static str]) -> Listed {
-        let required = witnesses::all().filter(|it| system.scope.shows.contains(&it.name));
+    pub fn new(cluster: &Cluster, names: &[&'static str]) -> Listed {
+        let required = witnesses::all().filter(|it| cluster.scope.shows.contains(&it.name));
         let examples = required.filter_map(|witness| match witness.seen {
             Seen::InState(is_shown_by) => Some(Example {
                 name: witness.name,
@@ -73,7 +73,7 @@ impl Listed {
         });
         Listed {
             sometimes: examples.take(SOMETIMES_MAX).collect(),
-            ..Listed::of_groups(system, names.iter().map(|name| (*name, bits(&[name]))))
+            ..Listed::of_groups(cluster, names.iter().map(|name| (*name, bits(&[name]))))
         }
     }
 
@@ -82,7 +82,7 @@ impl Listed {
         self.always.iter().find(|it| it.0 == name).map(|it| it.1)
     }
 
-    /// The properties, for a system or for a model that wraps one.
+    /// The properties, for a cluster or for a model that wraps one.
     pub fn properties<J: Judge>(&self) -> Vec<Property<J>> {
         let holds: [Condition<J>; NAMED_MAX + 2] = conditions!(holds: 0 1 2 3 4 5 6 7 8 9 10 11);
         let shows: [Condition<J>; SOMETIMES_MAX] = conditions!(is_first_example: 0 1 2 3 4 5 6 7);
@@ -96,23 +96,23 @@ impl Listed {
 
     /// Whether `state` is the first that shows a witness. Stateright would replace an example by each later one, whose path is
     /// usually longer.
-    pub fn is_first_example(&self, index: usize, system: &System, state: &State) -> bool {
+    pub fn is_first_example(&self, index: usize, cluster: &Cluster, state: &State) -> bool {
         let example = &self.sometimes[index];
         !example.is_found.load(Ordering::Relaxed)
-            && (example.is_shown_by)(system, state)
+            && (example.is_shown_by)(cluster, state)
             && !example.is_found.swap(true, Ordering::Relaxed)
     }
 }
 
-impl System {
+impl Cluster {
     /// The built-in properties as Stateright sees them.
     pub fn listed(&self) -> &Listed {
         self.listed.get_or_init(|| Listed::new(self, &NAMED))
     }
 
-    /// The same system, which gives Stateright its built-in properties in another way.
-    pub fn with_listed(self, listed: Listed) -> System {
-        System {
+    /// Chooses how the cluster gives Stateright its built-in properties.
+    pub fn with_listed(self, listed: Listed) -> Cluster {
+        Cluster {
             listed: listed.into(),
             ..self
         }
@@ -124,7 +124,7 @@ impl System {
     }
 }
 
-impl Judge for System {
+impl Judge for Cluster {
     /// The first call for a state evaluates all invariants, and the others find the result in the cache. The last call also records
     /// what the state shows, and may end the search.
     fn holds(&self, index: usize, state: &State) -> bool {

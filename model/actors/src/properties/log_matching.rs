@@ -1,7 +1,7 @@
 //! Session tokens rest on this property: an epoch and an index name one entry.
 
 use super::queries::{entry_text, first_difference, pairs};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::{EntryId, Index, Log};
 
 pub(super) const PROPERTY: Property = Property {
@@ -11,7 +11,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     pairs(state).find_map(|(one, other)| {
         // By index, because the two may have dropped different numbers of entries.
         let shorter = one.log().last().index.min(other.log().last().index);

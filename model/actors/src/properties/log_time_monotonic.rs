@@ -1,5 +1,5 @@
 use super::queries::{entries, nodes};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::{Log, Op, Payload};
 
 pub(super) const PROPERTY: Property = Property {
@@ -10,8 +10,8 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
-    system.scope.ttl?;
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    cluster.scope.ttl?;
     nodes(state).find_map(|node| {
         let mut latest_ms = 0;
         let mut timed = entries(state, node.log(), node.log().last().index)

@@ -1,5 +1,5 @@
 use super::queries::{holds_write, is_payload_of, leader_acks, write_text};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use crate::world::ledger::Ack;
 use katakv_core::Entry;
 
@@ -13,13 +13,13 @@ pub(super) const PROPERTY: Property = Property {
 
 /// Only level leader counts: writes of the other levels are never lost, and may be acknowledged before the
 /// leader's own disk has them.
-fn why(system: &System, state: &State) -> Option<String> {
-    if !system.scope.limits.quarantine {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    if !cluster.scope.limits.quarantine {
         return None;
     }
     let mut acks = leader_acks(state).filter(|ack| !ack.is_disk_lost);
     acks.find_map(|ack| {
-        let place = missing_from(system, state, ack)?;
+        let place = missing_from(cluster, state, ack)?;
         Some(format!(
             "{} acknowledged {} and has it neither {place}",
             ack.node,
@@ -29,19 +29,19 @@ fn why(system: &System, state: &State) -> Option<String> {
 }
 
 /// Where the replica that acknowledged a write does not have it any more.
-fn missing_from(system: &System, state: &State, ack: &Ack) -> Option<&'static str> {
+fn missing_from(cluster: &Cluster, state: &State, ack: &Ack) -> Option<&'static str> {
     let replica = state.replica(ack.node);
     let (node, disk) = (replica.node(), replica.disk());
     let contains = |quarantine: &[Entry]| {
-        let is_it = |entry: &Entry| entry.id == ack.at && is_payload_of(system, &entry.payload, ack);
+        let is_it = |entry: &Entry| entry.id == ack.at && is_payload_of(cluster, &entry.payload, ack);
         quarantine.iter().any(is_it)
     };
-    if !holds_write(system, state, node.log(), ack) && !contains(node.store().in_quarantine()) {
+    if !holds_write(cluster, state, node.log(), ack) && !contains(node.store().in_quarantine()) {
         return Some("in its log nor in quarantine");
     }
     let truncated = disk.quarantined().get(&ack.at);
-    let on_disk = holds_write(system, state, disk.log(), ack)
-        || truncated.is_some_and(|payload| is_payload_of(system, payload, ack))
+    let on_disk = holds_write(cluster, state, disk.log(), ack)
+        || truncated.is_some_and(|payload| is_payload_of(cluster, payload, ack))
         || contains(replica.flushed().in_quarantine());
     (!on_disk).then_some("on its disk nor in quarantine there")
 }

@@ -70,8 +70,8 @@ mod transfer_target_caught_up;
 pub mod witnesses;
 mod wrong_value;
 
-use crate::system::System;
-use crate::system::state::State;
+use crate::cluster::Cluster;
+use crate::cluster::state::State;
 pub(crate) use forgotten_promises_never_count::lacks_promise;
 pub use no_overdue_key_served::requests_on_overdue_keys;
 pub use queries::entry_at;
@@ -90,13 +90,13 @@ pub struct Property {
     pub source: &'static str,
     /// Why it does not hold: one sentence that names replicas and entries, without its full stop. `None` if
     /// it holds.
-    pub why: fn(&System, &State) -> Option<String>,
+    pub why: fn(&Cluster, &State) -> Option<String>,
 }
 
 impl Property {
     /// Whether it holds in a state.
-    pub fn holds(&self, system: &System, state: &State) -> bool {
-        (self.why)(system, state).is_none()
+    pub fn holds(&self, cluster: &Cluster, state: &State) -> bool {
+        (self.why)(cluster, state).is_none()
     }
 }
 
@@ -164,23 +164,23 @@ const _: () = assert!(
 const FLAGGED: u64 = 1 << 63;
 
 /// The properties that `state` violates, as bits in the order of [`ALL`].
-pub fn violated(system: &System, state: &State) -> u64 {
-    let bit = |index: usize| u64::from(!ALL[index].holds(system, state)) << index;
-    if system.property_cache.contains(state.property_digest) {
+pub fn violated(cluster: &Cluster, state: &State) -> u64 {
+    let bit = |index: usize| u64::from(!ALL[index].holds(cluster, state)) << index;
+    if cluster.property_cache.contains(state.property_digest) {
         return cached::UNCACHED.iter().copied().map(bit).sum();
     }
     let violated = (0..ALL.len()).map(bit).sum();
     if violated == 0 {
-        system.property_cache.insert(state.property_digest);
+        cluster.property_cache.insert(state.property_digest);
     }
     violated
 }
 
-/// The same. It also records them with the system, and the witnesses that the state shows. The highest bit is for a flagged state.
-pub fn observe(system: &System, state: &State) -> u64 {
-    let violated = violated(system, state);
-    system.observed.violated.set_where(violated.into(), |_| true);
-    witnesses::observe_state(system, state);
+/// The same, and records them and the witnesses in `cluster`. The highest bit is for a flagged state.
+pub fn observe(cluster: &Cluster, state: &State) -> u64 {
+    let violated = violated(cluster, state);
+    cluster.observed.violated.set_where(violated.into(), |_| true);
+    witnesses::observe_state(cluster, state);
     if state.is_flagged() {
         violated | FLAGGED
     } else {
@@ -189,10 +189,10 @@ pub fn observe(system: &System, state: &State) -> u64 {
 }
 
 /// Why these properties are violated, a sentence for each.
-pub fn reasons(system: &System, state: &State, violated: u64) -> Vec<String> {
+pub fn reasons(cluster: &Cluster, state: &State, violated: u64) -> Vec<String> {
     let is_violated = |(place, _): &(usize, &Property)| violated >> place & 1 == 1;
     let reason = |(_, property): (usize, &Property)| {
-        let why = (property.why)(system, state)?;
+        let why = (property.why)(cluster, state)?;
         Some(format!("“{}” is violated: {why}.", property.name))
     };
     ALL.iter()

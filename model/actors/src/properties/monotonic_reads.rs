@@ -1,4 +1,4 @@
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 
 pub(super) const PROPERTY: Property = Property {
     name: "monotonic reads",
@@ -8,10 +8,10 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
     let client = state.clients().find(|client| client.non_monotonic)?;
     Some(if client.has_read {
-        let write = system.scope.first_client_write();
+        let write = cluster.scope.first_client_write();
         format!("the client has read v{write}, and then got a reply from an older state")
     } else {
         format!(

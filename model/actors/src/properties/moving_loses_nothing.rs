@@ -1,5 +1,5 @@
 use super::queries::{holds_write, last_committed_members, quorum_acks, write_text};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use crate::process::text::listed;
 use katakv_core::{AckLevel, Members, NodeId};
 
@@ -12,13 +12,13 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
     state.has_newcomers().then_some(())?;
     let members = last_committed_members(state);
     quorum_acks(state).find_map(|ack| {
         let has_it = |node: &NodeId| {
             state.ledger.has_lost_disk(*node)
-                || holds_write(system, state, state.replica(*node).disk().log(), ack)
+                || holds_write(cluster, state, state.replica(*node).disk().log(), ack)
         };
         let copies = |group: Members| group.replicas.into_iter().filter(has_it).count();
         let copies = copies(members).max(copies(members.finished()));

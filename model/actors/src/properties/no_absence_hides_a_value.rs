@@ -3,7 +3,7 @@
 
 use super::oracle::Oracle;
 use super::queries::{entries, nodes};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::{Absence, Log};
 
 pub(super) const PROPERTY: Property = Property {
@@ -14,11 +14,11 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
-    if system.scope.transactions == 0 {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    if cluster.scope.transactions == 0 {
         return None;
     }
-    let key = system.key();
+    let key = cluster.key();
     nodes(state).find_map(|node| {
         let (mut oracle, mut absent_at) = (Oracle::default(), Vec::new());
         for entry in entries(state, node.log(), node.log().last().index) {
@@ -29,7 +29,7 @@ fn why(system: &System, state: &State) -> Option<String> {
             }
             let is_confirmed = |&since: &_| {
                 let absences = [(key.clone(), Absence { since })].into();
-                system.rules.confirms(node, &absences)
+                cluster.rules.confirms(node, &absences)
             };
             if let Some(since) = absent_at.drain(..).find(is_confirmed) {
                 return Some(format!(

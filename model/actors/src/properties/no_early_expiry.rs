@@ -1,9 +1,9 @@
 use super::oracle::Oracle;
 use super::queries::entries;
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::step::Step;
 use crate::world::ledger::Ledger;
 use katakv_core::{Bytes, Effect, Entry, EntryId, Log, Op, Payload, RequestBody, Store};
 
@@ -14,18 +14,18 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     source: "Gray and Cheriton, Leases: An Efficient Fault-Tolerant Mechanism for Distributed File Cache \
         Consistency, 1989: a term counts from when it is granted",
     why,
-    holds: |system, step| expired_early(system, step).is_none() && removed_early(system, step).is_none(),
+    holds: |cluster, step| expired_early(cluster, step).is_none() && removed_early(cluster, step).is_none(),
 };
 
-fn why(system: &System, step: &Step<'_>) -> Option<String> {
-    if let Some(key) = removed_early(system, step) {
+fn why(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
+    if let Some(key) = removed_early(cluster, step) {
         let id = step.action.node();
         return Some(format!(
             "for a waiting request, {id} would remove {key} although that key is not due, or a client has written it again in between"
         ));
     }
-    let (at, accepted_ms) = expired_early(system, step)?;
-    let (id, ttl) = (step.action.node(), system.scope.ttl?);
+    let (at, accepted_ms) = expired_early(cluster, step)?;
+    let (id, ttl) = (step.action.node(), cluster.scope.ttl?);
     Some(format!(
         "{id} has accepted {at} at the time {accepted_ms} of its clock, with a TTL of {ttl}, and expires it \
          at the time {}",
@@ -35,7 +35,7 @@ fn why(system: &System, step: &Step<'_>) -> Option<String> {
 
 /// A leader that can expire keys can also remove them out of turn. Returns a key that such a removal would delete
 /// before its deadline, or after a client has written it again.
-fn removed_early(system: &System, step: &Step<'_>) -> Option<Bytes> {
+fn removed_early(cluster: &Cluster, step: &Step<'_>) -> Option<Bytes> {
     let Action::Expire { node } = step.action else {
         return None;
     };
@@ -43,7 +43,7 @@ fn removed_early(system: &System, step: &Step<'_>) -> Option<Bytes> {
     let node = replica.node();
     let keys = || node.store().data().keys().cloned();
     let reads = Vec::from_iter(keys().map(|key| RequestBody::LinearizableRead { key }));
-    let removal = system.rules.removal_for(node, &reads, replica.clock_ms())?;
+    let removal = cluster.rules.removal_for(node, &reads, replica.clock_ms())?;
     let removal = Payload::Transaction(removal.transaction()?.clone().into());
     let due = node.store().deadlines().due(replica.clock_ms(), usize::MAX);
     keys().find(|key| {
@@ -64,8 +64,8 @@ fn removed_early(system: &System, step: &Step<'_>) -> Option<Bytes> {
 }
 
 /// A write that the step expires too early, and what the leader's clock showed when it accepted that write.
-fn expired_early(system: &System, step: &Step<'_>) -> Option<(EntryId, u64)> {
-    let (Action::Expire { node }, Some(ttl)) = (step.action, system.scope.ttl) else {
+fn expired_early(cluster: &Cluster, step: &Step<'_>) -> Option<(EntryId, u64)> {
+    let (Action::Expire { node }, Some(ttl)) = (step.action, cluster.scope.ttl) else {
         return None;
     };
     let (state, clock_ms) = (&step.transition.state, step.before.replica(*node).clock_ms());
@@ -74,10 +74,10 @@ fn expired_early(system: &System, step: &Step<'_>) -> Option<(EntryId, u64)> {
     let too_early = |expiry: &Entry, time_ms: u64| {
         let before = Oracle::replay(entries(state, log, expiry.id.index.previous()));
         before.due(time_ms).find_map(|(value, version)| {
-            let write = system
+            let write = cluster
                 .write_of(value)
                 .filter(|_| version.epoch == expiry.id.epoch)?;
-            let place = Ledger::first_clock(&system.scope, version.epoch) + usize::from(write);
+            let place = Ledger::first_clock(&cluster.scope, version.epoch) + usize::from(write);
             // The client actor's writes all count from 0.
             let accepted_ms = *state.ledger.accepted_at_ms.get(place).unwrap_or(&0);
             (clock_ms < accepted_ms + u64::from(ttl)).then_some((*version, accepted_ms))

@@ -1,8 +1,8 @@
 use super::exactly_once::write_id;
 use super::queries::{entry_at, entry_text};
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::step::Step;
 use crate::world::scope::Start;
 use katakv_core::{AckLevel, Effect, EntryId, Reply, RequestId};
 
@@ -14,13 +14,13 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     source: "RIFL, Lee et al. 2015: a completion record is durable, or lost, together with the operation it \
         is about",
     why,
-    holds: |system, step| {
-        system.scope.start != Start::Registered
+    holds: |cluster, step| {
+        cluster.scope.start != Start::Registered
             || answers(step).all(|(request, at, done)| is_true(step, request, at, done))
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (request, at, _) = answers(step).find(|(request, at, done)| !is_true(step, *request, *at, *done))?;
     let state = &step.transition.state;
     let node = state.replica(step.action.node()).node();

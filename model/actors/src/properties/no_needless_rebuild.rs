@@ -1,7 +1,7 @@
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::step::Step;
 use katakv_core::Message;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -21,7 +21,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (before, _) = step.replica()?;
     Some(format!(
         "{} has become a learner, although its disk has lost nothing that it had synced",

@@ -1,7 +1,7 @@
 //! A node asks `awaits_expiry` before it passes a request to `step`. That is a function of one replica's state
 //! and clock, so this property tries each kind of request at every replica, in every state.
 
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use crate::world::protocol::{MemNode, NO_REQUESTER, step};
 use katakv_core::{
     AckLevel, Bytes, Condition, Effect, EntryId, Input, Op, Reply, Request, RequestBody, Role, Scan, Sound,
@@ -17,15 +17,15 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
-    system.scope.ttl?;
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    cluster.scope.ttl?;
     state.all().find_map(|replica| {
         let node = replica.node();
         let now_ms = replica.clock_ms();
         let leads = matches!(node.role(), Role::Leader(_));
         let served = requests_on_overdue_keys(node, now_ms)
             .filter(|request| leads || !matches!(request, RequestBody::StaleRead { .. }))
-            .find(|request| !system.rules.awaits_expiry(node, request, now_ms) && !refuses(node, request))?;
+            .find(|request| !cluster.rules.awaits_expiry(node, request, now_ms) && !refuses(node, request))?;
         Some(format!(
             "{} would serve “{served}” at the time {now_ms} of its clock, when the key's deadline has passed",
             node.id()

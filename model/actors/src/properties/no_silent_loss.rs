@@ -2,7 +2,7 @@
 //! replica.
 
 use super::queries::{has_applied, is_lost, nodes, session_answer, write_text};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::SessionRead;
 
 pub(super) const PROPERTY: Property = Property {
@@ -13,18 +13,18 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
     state.ledger.acks.iter().find_map(|ack| {
         nodes(state).find_map(|node| {
-            if matches!(session_answer(system, node, ack), SessionRead::Lost(_)) {
-                let other = nodes(state).find(|other| has_applied(system, state, other, ack))?;
+            if matches!(session_answer(cluster, node, ack), SessionRead::Lost(_)) {
+                let other = nodes(state).find(|other| has_applied(cluster, state, other, ack))?;
                 let (id, other) = (node.id(), other.id());
                 return Some(format!(
                     "{id} would answer that {} is LOST, and {other} has applied it",
                     write_text(ack)
                 ));
             }
-            is_lost(system, state, node, ack).then(|| {
+            is_lost(cluster, state, node, ack).then(|| {
                 let (id, write) = (node.id(), write_text(ack));
                 format!("{id} has committed past the index of {write} without it, and would not answer LOST")
             })

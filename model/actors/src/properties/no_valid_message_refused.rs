@@ -1,4 +1,4 @@
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 
 pub(super) const PROPERTY: Property = Property {
     name: "no valid message is refused",
@@ -8,7 +8,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     state.all().find_map(|replica| {
         let id = replica.node().id();
         if let Some(error) = replica.disk().damage() {

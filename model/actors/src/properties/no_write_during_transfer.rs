@@ -1,6 +1,6 @@
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::step::Step;
 use katakv_core::{Log, Payload};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -20,7 +20,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let leader = step.replica()?.1.node();
     Some(format!(
         "{} has appended {} while it transfers its leadership to {}",

@@ -1,5 +1,5 @@
 use super::queries::leaders;
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::{Entry, Payload};
 
 pub(super) const PROPERTY: Property = Property {
@@ -10,8 +10,8 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
-    system.scope.ttl?;
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    cluster.scope.ttl?;
     leaders(state).find_map(|(node, _)| {
         let is_pending = |entry: &&Entry| {
             let is_own = entry.id.epoch == node.epoch() && entry.id.index > node.applied().index;

@@ -1,7 +1,7 @@
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::state::State;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::state::State;
+use crate::cluster::step::Step;
 use katakv_core::Message;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -19,7 +19,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (from, to, message) = step.delivered()?;
     let (before, after) = step.replica()?;
     Some(format!(

@@ -1,6 +1,6 @@
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::step::Step;
 use crate::world::replica::Event;
 use katakv_core::{Input, Log, Message, MessageClass};
 
@@ -10,7 +10,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         next epoch.",
     source: "Ongaro's thesis, §9.6: \"if the candidate's log is sufficiently up-to-date\"",
     why,
-    holds: |system, step| {
+    holds: |cluster, step| {
         let Some((from, to, Message::PreVote { epoch, last })) = step.delivered() else {
             return true;
         };
@@ -25,12 +25,12 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
             },
         };
         let voter = step.transition.state.replica(to);
-        let after = voter.after(system.rules, &Event::Input(request)).0;
+        let after = voter.after(cluster.rules, &Event::Input(request)).0;
         after.node().hard().vote == Some(from)
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (from, to, Message::PreVote { last, .. }) = step.delivered()? else {
         return None;
     };

@@ -1,8 +1,8 @@
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::State;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
+use crate::cluster::step::Step;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "publication is monotonic",
@@ -22,7 +22,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let mut pairs = step.transition.state.ledger.published.array_windows();
     if let Some([one, other]) = pairs.find(|[one, next]| one.epoch == next.epoch) {
         let (epoch, one, other) = (one.epoch.0, one.leader, other.leader);

@@ -1,7 +1,7 @@
 //! What properties and witnesses ask of a state, and how their reasons name entries and writes.
 
-use crate::system::System;
-use crate::system::state::State;
+use crate::cluster::Cluster;
+use crate::cluster::state::State;
 use crate::world::ledger::Ack;
 use crate::world::nodes::MEMBERS;
 use crate::world::replica::Replica;
@@ -102,37 +102,37 @@ pub(super) fn first_difference(state: &State, one: &MemLog, other: &MemLog, to: 
 }
 
 /// Whether `log` holds the acknowledged write: the same entry id, with the same operation.
-pub fn holds_write(system: &System, state: &State, log: &MemLog, ack: &Ack) -> bool {
+pub fn holds_write(cluster: &Cluster, state: &State, log: &MemLog, ack: &Ack) -> bool {
     entry_at(state, log, ack.at.index)
-        .is_some_and(|entry| entry.id == ack.at && is_payload_of(system, &entry.payload, ack))
+        .is_some_and(|entry| entry.id == ack.at && is_payload_of(cluster, &entry.payload, ack))
 }
 
 /// Whether a payload contains the operation of the acknowledged write.
-pub(super) fn is_payload_of(system: &System, payload: &Payload, ack: &Ack) -> bool {
-    payload.ops().iter().any(|op| system.is_op_of(op, ack.write))
+pub(super) fn is_payload_of(cluster: &Cluster, payload: &Payload, ack: &Ack) -> bool {
+    payload.ops().iter().any(|op| cluster.is_op_of(op, ack.write))
 }
 
 /// On how many synced disks the acknowledged write is.
-pub(super) fn synced_copies(system: &System, state: &State, ack: &Ack) -> usize {
-    let has_copy = |replica: &&Replica| holds_write(system, state, replica.disk().log(), ack);
+pub(super) fn synced_copies(cluster: &Cluster, state: &State, ack: &Ack) -> usize {
+    let has_copy = |replica: &&Replica| holds_write(cluster, state, replica.disk().log(), ack);
     state.all().map(|replica| &**replica).filter(has_copy).count()
 }
 
 /// Whether a replica has applied the acknowledged write.
-pub(super) fn has_applied(system: &System, state: &State, node: &MemNode, ack: &Ack) -> bool {
-    node.applied().index >= ack.at.index && holds_write(system, state, node.log(), ack)
+pub(super) fn has_applied(cluster: &Cluster, state: &State, node: &MemNode, ack: &Ack) -> bool {
+    node.applied().index >= ack.at.index && holds_write(cluster, state, node.log(), ack)
 }
 
 /// Whether the replica can tell that the write will never be in its committed log.
-pub(super) fn is_lost(system: &System, state: &State, node: &MemNode, ack: &Ack) -> bool {
+pub(super) fn is_lost(cluster: &Cluster, state: &State, node: &MemNode, ack: &Ack) -> bool {
     let applied = node.applied();
     let has_passed = applied.index >= ack.at.index || applied.epoch > ack.at.epoch;
-    has_passed && !has_applied(system, state, node, ack)
+    has_passed && !has_applied(cluster, state, node, ack)
 }
 
 /// What a replica answers a session whose token is the acknowledged write.
-pub(super) fn session_answer(system: &System, node: &MemNode, ack: &Ack) -> SessionRead {
-    system.rules.session_read(node.log(), node.applied(), ack.at)
+pub(super) fn session_answer(cluster: &Cluster, node: &MemNode, ack: &Ack) -> SessionRead {
+    cluster.rules.session_read(node.log(), node.applied(), ack.at)
 }
 
 /// What a log has at an index: `e2:3 put k=v0`, or `nothing`.

@@ -2,7 +2,7 @@ use super::queries::{
     MemNode, entries, holds_write, is_member, is_recovering, leaders, nodes, quorum_acks, synced_copies,
     write_text,
 };
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use crate::world::ledger::Ack;
 use crate::world::replica::Replica;
 use katakv_core::{AckLevel, Entry, Membership, NodeId, Payload, REPLICAS};
@@ -18,14 +18,14 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
     let mut acks = quorum_acks(state);
     acks.find_map(|ack| {
         let level = ack.level;
-        let copies = synced_copies(system, state, ack);
-        if copies < copies_promised(system, state, ack) {
+        let copies = synced_copies(cluster, state, ack);
+        if copies < copies_promised(cluster, state, ack) {
             let write = write_text(ack);
-            let voters = match &without(system, state, ack)[..] {
+            let voters = match &without(cluster, state, ack)[..] {
                 [one, .., other] => format!(": {one} and {other} could elect a leader without it"),
                 _ => String::new(),
             };
@@ -41,7 +41,7 @@ fn why(system: &System, state: &State) -> Option<String> {
         };
         let mut later =
             leaders(state).filter(|(leader, _)| leader.epoch() >= ack.at.epoch && !is_between(leader));
-        let (leader, _) = later.find(|(leader, _)| !holds_write(system, state, leader.log(), ack))?;
+        let (leader, _) = later.find(|(leader, _)| !holds_write(cluster, state, leader.log(), ack))?;
         Some(format!(
             "{} was acknowledged at level {level}, and {} leads epoch {} without it",
             write_text(ack),
@@ -52,15 +52,15 @@ fn why(system: &System, state: &State) -> Option<String> {
 }
 
 /// The replicas whose synced disks lack the write. Two of them are a majority.
-fn without(system: &System, state: &State, ack: &Ack) -> Vec<NodeId> {
+fn without(cluster: &Cluster, state: &State, ack: &Ack) -> Vec<NodeId> {
     let replicas = state.all();
-    let without = replicas.filter(|replica| !holds_write(system, state, replica.disk().log(), ack));
+    let without = replicas.filter(|replica| !holds_write(cluster, state, replica.disk().log(), ack));
     without.map(|replica| replica.node().id()).collect()
 }
 
 /// On how many synced disks such a write must be. A lost disk takes one copy until its replica is a voter
 /// again, and a disk that goes back may take one, too, for as long.
-fn copies_promised(system: &System, state: &State, ack: &Ack) -> usize {
+fn copies_promised(cluster: &Cluster, state: &State, ack: &Ack) -> usize {
     let copies = match ack.level {
         AckLevel::All => REPLICAS,
         AckLevel::Quorum | AckLevel::Leader => REPLICAS / 2 + 1,
@@ -68,26 +68,26 @@ fn copies_promised(system: &System, state: &State, ack: &Ack) -> usize {
     let is_excused = |replica: &&Arc<Replica>| {
         let node = replica.node();
         let has_lost_it = match state.ledger.is_rebuilding(node.id()) {
-            true => !follows_promotion(system, state, replica, ack),
+            true => !follows_promotion(cluster, state, replica, ack),
             false => {
-                is_recovering(state, node.id()) && !holds_write(system, state, replica.disk().log(), ack)
+                is_recovering(state, node.id()) && !holds_write(cluster, state, replica.disk().log(), ack)
             }
         };
         has_lost_it && is_member(state, node.id())
     };
     // Disks that are lost together get one excuse. So such a scope shows what the promise does not cover.
-    let excused_max = if system.scope.losses_at_once { 1 } else { REPLICAS };
+    let excused_max = if cluster.scope.losses_at_once { 1 } else { REPLICAS };
     copies.saturating_sub(state.all().filter(is_excused).take(excused_max).count())
 }
 
 /// Whether the write comes after the entry that promotes this learner. Then its lost disk did not have it.
-fn follows_promotion(system: &System, state: &State, learner: &Replica, ack: &Ack) -> bool {
+fn follows_promotion(cluster: &Cluster, state: &State, learner: &Replica, ack: &Ack) -> bool {
     let Membership::Learner { rebuild_id } = learner.node().membership() else {
         return false;
     };
     let promotes = |entry: &Entry| entry.payload == Payload::Promote { rebuild_id };
     let mut logs = state.all().map(|replica| replica.node().log());
-    logs.any(|log| holds_write(system, state, log, ack) && entries(state, log, ack.at.index).any(promotes))
+    logs.any(|log| holds_write(cluster, state, log, ack) && entries(state, log, ack.at.index).any(promotes))
 }
 
 #[cfg(test)]
@@ -110,34 +110,34 @@ mod tests {
 ";
 
     /// The write is on the disks of n0 and n2.
-    fn written() -> (System, Vec<State>) {
-        let system = System::new(scopes::find("rebuild").expect("it is a scope"), &Sound);
-        let mut states = vec![system.initial()];
+    fn written() -> (Cluster, Vec<State>) {
+        let cluster = Cluster::new(scopes::find("rebuild").expect("it is a scope"), &Sound);
+        let mut states = vec![cluster.initial()];
         for line in WRITE_AFTER_PROMOTION.lines() {
             let (state, mut enabled) = (&states[states.len() - 1], Vec::new());
-            system.enabled(state, &mut enabled);
+            cluster.enabled(state, &mut enabled);
             let action = enabled.iter().find(|action| line.ends_with(&action.to_string()));
-            let step = action.and_then(|action| system.perform(state, action));
+            let step = action.and_then(|action| cluster.perform(state, action));
             states.push(step.expect("each step is possible").state);
         }
-        (system, states)
+        (cluster, states)
     }
 
     #[test]
     fn a_lost_disk_excuses_no_later_write() {
-        let (system, states) = written();
+        let (cluster, states) = written();
         let mut state = states[9].clone();
-        assert_eq!(why(&system, &state), None);
+        assert_eq!(why(&cluster, &state), None);
         // n2 forgets the write that it has acknowledged.
         state.actors.actor_states[2] = Arc::clone(&states[6].actors.actor_states[2]);
-        assert!(why(&system, &state).is_some());
+        assert!(why(&cluster, &state).is_some());
     }
 
     #[test]
     fn a_write_at_level_all_needs_every_disk() {
-        let (system, states) = written();
+        let (cluster, states) = written();
         let mut state = states[9].clone();
         state.ledger_mut().acks[0].level = AckLevel::All;
-        assert!(why(&system, &state).is_some());
+        assert!(why(&cluster, &state).is_some());
     }
 }

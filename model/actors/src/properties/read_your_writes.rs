@@ -3,7 +3,7 @@
 
 use super::oracle::Oracle;
 use super::queries::{entries, has_applied, nodes, session_answer, write_text};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::{Bytes, SessionRead, Store};
 
 pub(super) const PROPERTY: Property = Property {
@@ -14,12 +14,12 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
     state.ledger.acks.iter().find_map(|ack| {
-        let answers = |node: &&_| session_answer(system, node, ack) == SessionRead::Answer;
+        let answers = |node: &&_| session_answer(cluster, node, ack) == SessionRead::Answer;
         nodes(state).filter(answers).find_map(|node| {
-            let (id, key) = (node.id(), system.key());
-            if !has_applied(system, state, node, ack) {
+            let (id, key) = (node.id(), cluster.key());
+            if !has_applied(cluster, state, node, ack) {
                 let write = write_text(ack);
                 return Some(format!(
                     "{id} would answer the session of {write} without having applied that write"

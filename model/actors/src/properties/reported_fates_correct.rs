@@ -2,7 +2,7 @@
 
 use super::forgotten_promises_never_count::{has_forgotten, lacks_promise};
 use super::queries::{MemNode, nodes, quorum_acks};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use crate::process::text::{joined, listed};
 use katakv_core::{EntryId, Fate, Log, MemLog, Members, NodeId};
 
@@ -16,14 +16,14 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
-    listed_entries(state).find_map(|id| nodes(state).find_map(|node| wrong_fate(system, state, node, id)))
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    listed_entries(state).find_map(|id| nodes(state).find_map(|node| wrong_fate(cluster, state, node, id)))
 }
 
 /// What is wrong with the fate that the replica reports.
-fn wrong_fate(system: &System, state: &State, node: &MemNode, id: EntryId) -> Option<String> {
+fn wrong_fate(cluster: &Cluster, state: &State, node: &MemNode, id: EntryId) -> Option<String> {
     let applied = node.applied();
-    let fate = system.rules.fate(node.log(), applied, id);
+    let fate = cluster.rules.fate(node.log(), applied, id);
     let acked = |id| quorum_acks(state).any(|ack| ack.at == id);
     let wrong = match fate {
         // That it stays committed is covered by the properties of leaders.
@@ -32,8 +32,8 @@ fn wrong_fate(system: &System, state: &State, node: &MemNode, id: EntryId) -> Op
         }
         Fate::Truncated if acked(id) => "which was acknowledged at level quorum or all".to_owned(),
         Fate::Truncated => {
-            let (candidate, last) = electable_holder(system, state, id)?;
-            let votes = votes_text(system, state, candidate, last);
+            let (candidate, last) = electable_holder(cluster, state, id)?;
+            let votes = votes_text(cluster, state, candidate, last);
             format!(
                 "but {} holds it and can still win an election {votes}",
                 candidate.id()
@@ -70,26 +70,26 @@ fn listed_entries(state: &State) -> impl Iterator<Item = EntryId> {
 }
 
 /// A replica that holds the entry and can still win an election, and the end of the log with which it can.
-fn electable_holder<'a>(system: &System, state: &'a State, id: EntryId) -> Option<(&'a MemNode, EntryId)> {
+fn electable_holder<'a>(cluster: &Cluster, state: &'a State, id: EntryId) -> Option<(&'a MemNode, EntryId)> {
     state.all().find_map(|holder| {
         let logs = [holder.node().log(), holder.disk().log()];
         let last = logs.into_iter().find(|log| has(log, id))?.last();
-        can_win(system, state, holder.node(), last).then_some((holder.node(), last))
+        can_win(cluster, state, holder.node(), last).then_some((holder.node(), last))
     })
 }
 
 /// Whether a replica can win an election with a log that ends at `last`: its own disk is not lost, and those of a quorum are
 /// neither lost nor more up to date.
-pub(super) fn can_win(system: &System, state: &State, candidate: &MemNode, last: EntryId) -> bool {
+pub(super) fn can_win(cluster: &Cluster, state: &State, candidate: &MemNode, last: EntryId) -> bool {
     let own = candidate.id();
     candidate.members().counts(own)
         && is_voter(state, own)
-        && electors(system, candidate).quorum(|id| would_vote(state, id, own, last))
+        && electors(cluster, candidate).quorum(|id| would_vote(state, id, own, last))
 }
 
 /// By whose votes a replica wins such an election, and which it needs.
-pub(super) fn votes_text(system: &System, state: &State, candidate: &MemNode, last: EntryId) -> String {
-    let electors = electors(system, candidate);
+pub(super) fn votes_text(cluster: &Cluster, state: &State, candidate: &MemNode, last: EntryId) -> String {
+    let electors = electors(cluster, candidate);
     let votes = |id: &NodeId| electors.counts(*id) && would_vote(state, *id, candidate.id(), last);
     // `would_vote` goes by the disk.
     let name = |id: NodeId| {
@@ -112,8 +112,8 @@ pub(super) fn votes_text(system: &System, state: &State, candidate: &MemNode, la
     }
 }
 
-fn electors(system: &System, candidate: &MemNode) -> Members {
-    system
+fn electors(cluster: &Cluster, candidate: &MemNode) -> Members {
+    cluster
         .rules
         .rules()
         .electors(candidate.members(), candidate.committed_members())

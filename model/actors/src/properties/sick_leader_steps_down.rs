@@ -1,7 +1,7 @@
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::step::Step;
 use katakv_core::{Effect, EntryId, Index, Reply, Role};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -21,7 +21,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (before, after) = step.replica()?;
     let (id, epoch) = (before.node().id(), before.node().epoch());
     let harm = if after.node().leader().is_some() {

@@ -1,7 +1,7 @@
 //! Evaluated at every replica: a stale read is a function of one replica.
 
 use super::queries::{MemNode, nodes};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::{Log, Reply, Store};
 
 pub(super) const PROPERTY: Property = Property {
@@ -14,15 +14,15 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(system: &System, state: &State) -> Option<String> {
-    nodes(state).find_map(|node| wrong_reply(system, node))
+fn why(cluster: &Cluster, state: &State) -> Option<String> {
+    nodes(state).find_map(|node| wrong_reply(cluster, node))
 }
 
 /// What is wrong with the replica's reply. Other properties cover that applied entries are committed, and
 /// that the store is what they make.
-fn wrong_reply(system: &System, node: &MemNode) -> Option<String> {
-    let key = system.key();
-    let Reply::StaleValue { value, at, lag, .. } = system.rules.stale_read(node, key) else {
+fn wrong_reply(cluster: &Cluster, node: &MemNode) -> Option<String> {
+    let key = cluster.key();
+    let Reply::StaleValue { value, at, lag, .. } = cluster.rules.stale_read(node, key) else {
         return None;
     };
     let (id, applied, last) = (node.id(), node.applied(), node.log().last());

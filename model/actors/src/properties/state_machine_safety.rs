@@ -1,5 +1,5 @@
 use super::queries::{entry_text, first_difference, pairs};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 
 pub(super) const PROPERTY: Property = Property {
     name: "state machine safety",
@@ -8,7 +8,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     pairs(state).find_map(|(one, other)| {
         let to = one.applied().index.min(other.applied().index);
         let at = first_difference(state, one.log(), other.log(), to)?;

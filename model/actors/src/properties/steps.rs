@@ -9,10 +9,10 @@ use super::{
     no_needless_rebuild, no_write_during_transfer, only_a_leader_transfers, pre_vote_predicts_vote,
     publication_monotonic, refusals_change_nothing, sick_leader_steps_down, transfer_target_caught_up,
 };
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::{State, StepViolations};
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::{State, StepViolations};
+use crate::cluster::step::Step;
 
 /// What must hold of every step.
 pub(super) struct StepProperty {
@@ -22,9 +22,9 @@ pub(super) struct StepProperty {
     pub(super) source: &'static str,
     /// What has happened in a step of which it does not hold: one sentence that names replicas and entries,
     /// without its full stop.
-    pub(super) why: fn(&System, &Step<'_>) -> Option<String>,
+    pub(super) why: fn(&Cluster, &Step<'_>) -> Option<String>,
     /// Whether it holds of a step.
-    pub(super) holds: fn(&System, &Step<'_>) -> bool,
+    pub(super) holds: fn(&Cluster, &Step<'_>) -> bool,
 }
 
 /// Every step property. Add a new one at the end: the first sixteen are the bits of `Ledger::broken`.
@@ -50,11 +50,11 @@ pub(super) const ALL: [StepProperty; 16] = [
 const NO_REASON: &str = "a step on the way here has violated it";
 
 /// The violations of `step` and of the steps before it, or `None` if there are none.
-pub(crate) fn violations_after(system: &System, step: &Step<'_>) -> Option<StepViolations> {
+pub(crate) fn violations_after(cluster: &Cluster, step: &Step<'_>) -> Option<StepViolations> {
     let mut violations = step.before.step_violations.as_deref().cloned();
     for (index, property) in ALL.iter().enumerate() {
-        if !(property.holds)(system, step) {
-            let why = || (property.why)(system, step).unwrap_or_else(|| NO_REASON.to_owned());
+        if !(property.holds)(cluster, step) {
+            let why = || (property.why)(cluster, step).unwrap_or_else(|| NO_REASON.to_owned());
             violations
                 .get_or_insert_default()
                 .entry(index)
@@ -91,8 +91,8 @@ impl Property {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::step::Transition;
     use crate::scopes;
-    use crate::system::step::Transition;
     use crate::world::losses::Loss;
     use crate::world::network::NetworkKind;
     use crate::world::scope::{Scope, Start};
@@ -105,7 +105,7 @@ mod tests {
     /// Whether `property` holds if `from` sends this message to `to`, and does nothing else.
     fn may_send(
         property: &StepProperty,
-        system: &System,
+        cluster: &Cluster,
         before: &State,
         [from, to]: [NodeId; 2],
         message: Message,
@@ -120,11 +120,11 @@ mod tests {
             action: &Action::Sync { node: from },
             transition: &transition,
         };
-        (property.holds)(system, &step)
+        (property.holds)(cluster, &step)
     }
 
-    fn after(system: &System, before: &State, action: Action) -> State {
-        let transition = system.perform(before, &action);
+    fn after(cluster: &Cluster, before: &State, action: Action) -> State {
+        let transition = cluster.perform(before, &action);
         transition.expect("it is possible").state
     }
 
@@ -141,8 +141,8 @@ mod tests {
     fn no_skipped_delivery_violates_a_step_property() {
         let mut skipped = 0;
         for scope in scopes::all() {
-            let skipping = System::new(scope, &Sound);
-            let complete = System::new(
+            let skipping = Cluster::new(scope, &Sound);
+            let complete = Cluster::new(
                 Scope {
                     skip_no_op_deliveries: false,
                     ..scope
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn a_state_records_more_step_properties_than_the_ledger_has_bits() {
-        let initial = System::new(Scope::BASE, &Sound).initial();
+        let initial = Cluster::new(Scope::BASE, &Sound).initial();
         let mut digests = vec![initial.property_digest()];
         for (index, bits) in [(3, 8), (16, 0), (17, 0)] {
             let mut state = initial.clone();
@@ -205,9 +205,9 @@ mod tests {
             ("rebuild", Loss::Disk, of_answers, &answers[..]),
             ("restored", Loss::Latest(1), of_all, &all[..]),
         ] {
-            let system = System::new(scopes::find(scope).expect("it is a scope"), &Sound);
-            let lost = after(&system, &system.initial(), Action::Lose { node: N1, loss });
-            let allows = |message| may_send(property, &system, &lost, [N1, N0], message);
+            let cluster = Cluster::new(scopes::find(scope).expect("it is a scope"), &Sound);
+            let lost = after(&cluster, &cluster.initial(), Action::Lose { node: N1, loss });
+            let allows = |message| may_send(property, &cluster, &lost, [N1, N0], message);
             assert!(allows(Message::Restarted { epoch }), "{scope}: it may ask");
             for promise in promises {
                 assert!(!allows(promise.clone()), "{scope}: {promise}");
@@ -217,9 +217,9 @@ mod tests {
 
     #[test]
     fn an_epoch_is_published_with_one_leader() {
-        let system = System::new(Scope::BASE, &Sound);
+        let cluster = Cluster::new(Scope::BASE, &Sound);
         let holds = |epochs: [u64; 2]| {
-            let mut state = system.initial();
+            let mut state = cluster.initial();
             let [first, second] = epochs.map(Epoch);
             state.ledger_mut().published = [(first, N0), (second, N1)]
                 .map(|(epoch, leader)| Elected { epoch, leader })
@@ -228,7 +228,7 @@ mod tests {
                 &publication_monotonic::PROPERTY,
                 Message::Restarted { epoch: first },
             );
-            may_send(property, &system, &state, [N0, N1], message)
+            may_send(property, &cluster, &state, [N0, N1], message)
         };
         assert!(holds([1, 2]) && !holds([1, 1]));
     }
@@ -241,22 +241,22 @@ mod tests {
             writes: 1,
             ..Scope::BASE
         };
-        let system = System::new(scope, &Sound);
+        let cluster = Cluster::new(scope, &Sound);
         let deliver = |state: &State, from: NodeId, to: NodeId| {
             let mut envelopes = state.network().envelopes();
             let sent = envelopes.find(|envelope| (envelope.from, envelope.to) == (from, to));
             let msg = sent.expect("it is in flight").msg.clone();
-            after(&system, state, Action::Deliver { from, to, msg })
+            after(&cluster, state, Action::Deliver { from, to, msg })
         };
         let (node, level, count) = (N0, AckLevel::Quorum, 1);
-        let written = after(&system, &system.initial(), Action::Write { node, level, count });
-        let copied = after(&system, &deliver(&written, N0, N1), Action::Sync { node: N1 });
-        let applied = after(&system, &deliver(&copied, N1, N0), Action::Sync { node: N0 });
+        let written = after(&cluster, &cluster.initial(), Action::Write { node, level, count });
+        let copied = after(&cluster, &deliver(&written, N0, N1), Action::Sync { node: N1 });
+        let applied = after(&cluster, &deliver(&copied, N1, N0), Action::Sync { node: N0 });
         let may_transfer = |state: &State, to: NodeId| {
             let message = Message::TimeoutNow { epoch: Epoch(1) };
             may_send(
                 &transfer_target_caught_up::PROPERTY,
-                &system,
+                &cluster,
                 state,
                 [N0, to],
                 message,

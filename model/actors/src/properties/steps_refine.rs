@@ -1,9 +1,9 @@
 //! Each step of a replica is some actions of the proved protocol.
 
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_model_proof::refinement;
 
-/// Only a system [with refinement](System::with_refinement) can violate it.
+/// Only a cluster [with refinement](Cluster::with_refinement) can violate it.
 pub const PROPERTY: Property = Property {
     name: refinement::NAME,
     description: "Each step of a replica is some actions of the protocol that `katakv-model prove` proves, or none. \
@@ -12,7 +12,7 @@ pub const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     state
         .all()
         .find_map(|replica| replica.departure().map(str::to_owned))

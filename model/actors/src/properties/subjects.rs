@@ -2,8 +2,8 @@
 
 use super::queries::{has_applied, last_committed_members, leader_acks, nodes, quorum_acks};
 use super::witnesses::{self, Seen};
-use crate::system::System;
-use crate::system::action::Action;
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
 use crate::world::nodes::NEWCOMER;
 use crate::world::scope::Scope;
 use katakv_core::{Index, Log, Message, Store};
@@ -86,9 +86,9 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
                 "reported fates are correct",
             ],
             writes,
-            Seen::InState(|system, state| {
+            Seen::InState(|cluster, state| {
                 let mut acks = state.ledger.acks.iter();
-                acks.any(|ack| nodes(state).any(|node| has_applied(system, state, node, ack)))
+                acks.any(|ack| nodes(state).any(|node| has_applied(cluster, state, node, ack)))
             }),
         ),
         subject(
@@ -271,7 +271,7 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
         subject(
             &[refinement::NAME],
             always,
-            Seen::InState(|system, _| system.checks_refinement),
+            Seen::InState(|cluster, _| cluster.checks_refinement),
         ),
     ]
 });
@@ -285,9 +285,9 @@ pub(crate) fn possible(scope: &Scope) -> u128 {
 }
 
 /// Records the subjects that occur, among those that have not so far.
-pub(super) fn observe(system: &System, is_seen: impl Fn(Seen) -> bool) {
-    let subjects = &system.observed.subjects;
-    subjects.set_where(system.possible_subjects, |place| is_seen(ALL[place].seen));
+pub(super) fn observe(cluster: &Cluster, is_seen: impl Fn(Seen) -> bool) {
+    let subjects = &cluster.observed.subjects;
+    subjects.set_where(cluster.possible_subjects, |place| is_seen(ALL[place].seen));
 }
 
 /// The properties that are about these subjects.

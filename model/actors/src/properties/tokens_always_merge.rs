@@ -1,5 +1,5 @@
 use super::queries::nodes;
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::{Fate, fate};
 
 pub(super) const PROPERTY: Property = Property {
@@ -10,7 +10,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     let client = state.second_client()?;
     if client.was_refused_merge {
         return Some(format!(

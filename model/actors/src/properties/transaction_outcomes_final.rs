@@ -1,6 +1,6 @@
 use super::oracle::Oracle;
 use super::queries::{entries, nodes};
-use super::{Property, State, System};
+use super::{Cluster, Property, State};
 use katakv_core::{EntryId, Log, Outcome};
 
 pub(super) const PROPERTY: Property = Property {
@@ -12,7 +12,7 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-fn why(_: &System, state: &State) -> Option<String> {
+fn why(_: &Cluster, state: &State) -> Option<String> {
     let ledger = &state.ledger;
     if ledger.transactions.is_empty() && ledger.outcomes.is_empty() {
         return None;

@@ -1,7 +1,7 @@
 use super::queries::is_recovering;
 use super::steps::StepProperty;
-use crate::system::System;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::step::Step;
 use katakv_core::{Effect, Log, Message, PendingWrite, Role};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -35,7 +35,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     },
 };
 
-fn why(_: &System, step: &Step<'_>) -> Option<String> {
+fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (to, _) = step.sent(|message| matches!(message, Message::TimeoutNow { .. }))?;
     let leader = step.replica()?.1.node();
     Some(format!(

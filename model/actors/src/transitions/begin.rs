@@ -1,13 +1,13 @@
-//! A new system, and the state that it begins with.
+//! A new cluster, and the state that it begins with.
 
+use crate::cluster::action::Action;
+use crate::cluster::additions::Additions;
+use crate::cluster::observed::Observed;
+use crate::cluster::property_cache::PropertyCache;
+use crate::cluster::state::State;
+use crate::cluster::step::Transition;
+use crate::cluster::{Cluster, Release};
 use crate::properties::{subjects, witnesses};
-use crate::system::action::Action;
-use crate::system::additions::Additions;
-use crate::system::observed::Observed;
-use crate::system::property_cache::PropertyCache;
-use crate::system::state::State;
-use crate::system::step::Transition;
-use crate::system::{Release, System};
 use crate::world::history::History;
 use crate::world::ledger::Ledger;
 use crate::world::network::NetworkKind;
@@ -20,14 +20,14 @@ use std::sync::{Arc, OnceLock};
 /// A wrong protocol may never get to where its scope begins.
 const PRELUDE_STEPS_MAX: usize = 400;
 
-impl System {
+impl Cluster {
     /// `scope` under `rules`, which must treat all replicas alike. For rules of your own, use `katakv_model::model`.
     ///
     /// # Panics
     /// If the scope contradicts itself.
-    pub fn new(scope: Scope, rules: &'static DynRules) -> System {
+    pub fn new(scope: Scope, rules: &'static DynRules) -> Cluster {
         assert_eq!(scope.contradiction(), None, "{}", scope.name);
-        System {
+        Cluster {
             scope,
             rules,
             observed: Observed::default(),
@@ -51,24 +51,24 @@ impl System {
         }
     }
 
-    /// `scope` under `rules`, in the model of the same release as this system, and with its additions.
-    pub fn alike(&self, scope: Scope, rules: &'static DynRules) -> System {
-        System {
+    /// `scope` under `rules`, in the model of the same release as this cluster, and with its additions.
+    pub fn alike(&self, scope: Scope, rules: &'static DynRules) -> Cluster {
+        Cluster {
             release: self.release,
             additions: self.additions.clone(),
-            ..System::new(scope, rules)
+            ..Cluster::new(scope, rules)
         }
     }
 
-    /// The same system before any search: without watchers, a prefix, or anything in its caches.
-    pub fn fresh(&self) -> System {
+    /// The same cluster before any search: without watchers, a prefix, or anything in its caches.
+    pub fn fresh(&self) -> Cluster {
         self.alike(self.scope, self.rules)
             .with_refinement_if(self.checks_refinement)
     }
 
-    /// The same system, and a search of it looks for every witness.
-    pub fn with_all_witnesses(self) -> System {
-        System {
+    /// Makes a search of the cluster look for every witness.
+    pub fn with_all_witnesses(self) -> Cluster {
+        Cluster {
             wanted_witnesses: witnesses::bits(witnesses::all().map(|witness| witness.name)),
             ..self
         }
@@ -79,13 +79,13 @@ impl System {
         self.begin().1
     }
 
-    /// The steps from empty disks to [`System::initial`].
+    /// The steps from empty disks to [`Cluster::initial`].
     pub fn prelude(&self) -> Vec<Action> {
         self.begin().0
     }
 
     /// The scope in which to compute the prelude: the setup steps from empty disks to the initial state.
-    /// `None` if the system's own scope will do.
+    /// `None` if the cluster's own scope will do.
     fn scope_of_prelude(&self) -> Option<Scope> {
         let mut scope = self.scope;
         if scope.network == NetworkKind::Duplicating && (scope.stage.is_some() || scope.moved > 0) {

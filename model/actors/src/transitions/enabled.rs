@@ -1,9 +1,9 @@
 //! Which actions are possible. What would go beyond a budget of the scope is not.
 
 use crate::actors::Wakeup;
-use crate::system::System;
-use crate::system::action::{Action, Wish};
-use crate::system::state::State;
+use crate::cluster::Cluster;
+use crate::cluster::action::{Action, Wish};
+use crate::cluster::state::State;
 use crate::world::client::{CLIENT, Client, RequestKind, SECOND_CLIENT};
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::history::READERS;
@@ -14,7 +14,7 @@ use crate::world::replica::Replica;
 use crate::world::scope::Start;
 use katakv_core::{EntryId, Log, Role, Store, Timer};
 
-impl System {
+impl Cluster {
     /// Adds every action that is possible in `state`. Equal states give the same order.
     pub fn enabled(&self, state: &State, actions: &mut Vec<Action>) {
         for Envelope { from, to, msg, .. } in state.network().deliverable() {
@@ -172,7 +172,7 @@ impl System {
         }
     }
 
-    /// Whether the replica leads and serves clients, by the rules of this system.
+    /// Whether the replica leads and serves clients, by the rules of this cluster.
     pub(crate) fn serves(&self, replica: &Replica) -> bool {
         let node = replica.node();
         matches!(node.role(), Role::Leader(leadership)

@@ -1,14 +1,14 @@
 //! What an action gives to a replica, if that is neither a message nor a timer.
 
-use crate::system::action::Action;
-use crate::system::state::State;
-use crate::system::{OTHER_KEY, System};
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
+use crate::cluster::{Cluster, OTHER_KEY};
 use crate::transitions::idempotent::FIRST_REGISTRATION;
 use crate::world::history::READERS;
 use crate::world::replica::Event;
 use katakv_core::{Condition, Input, Log, Op, Request, RequestBody, RequestId, Transaction};
 
-impl System {
+impl Cluster {
     /// What happens to the replica at which `action` happens.
     pub(crate) fn event(&self, state: &State, action: &Action) -> Event {
         let node = action.node();

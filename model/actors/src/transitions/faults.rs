@@ -1,9 +1,9 @@
 //! Which faults may come next. [`survives`] of the core says what may overlap; this says how long each lasts in the model.
 
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
 use crate::properties::{is_member, is_recovering, lacks_promise};
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::State;
 use crate::world::losses::Loss;
 use crate::world::network::Msg;
 use crate::world::nodes::NEWCOMER;
@@ -18,7 +18,7 @@ const PEERS_RUN: &str = "while a disk has gone back unnoticed, no other replica 
 const PEERS_ANSWER: &str = "while a disk has gone back unnoticed, every other replica answers";
 const NO_FOUNDER: &str = "a node that has lost its disk does not found its cluster again";
 
-impl System {
+impl Cluster {
     /// Whether `action` is within the assumptions about faults in `state`, and befalls a replica that the scope lets it befall.
     pub fn assumes(&self, state: &State, action: &Action) -> bool {
         let (node, unsteady) = (action.node(), self.scope.unsteady);

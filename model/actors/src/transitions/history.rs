@@ -1,15 +1,15 @@
 //! What a transition adds to the history of the key, in scopes with linearizable reads.
 
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
 use crate::properties::entry_at;
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::State;
 use crate::world::client::FIRST_READ;
 use crate::world::history::{History, READERS};
 use katakv_core::{AckLevel, Effect, EntryId, Op, Reply};
 use std::collections::BTreeSet;
 
-impl System {
+impl Cluster {
     /// The ledger of `next` has the new writes already.
     pub(super) fn record_history(
         &self,

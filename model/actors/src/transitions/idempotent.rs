@@ -5,8 +5,8 @@
 //! a late copy of the first is one of them. What the client knows shows only in how far it is `done`: it
 //! needs no results up to any number below which it knows all results.
 
-use crate::system::action::Action;
-use crate::system::{OTHER_KEY, System};
+use crate::cluster::action::Action;
+use crate::cluster::{Cluster, OTHER_KEY};
 use crate::world::ledger::{Expects, Ledger};
 use crate::world::replica::Replica;
 use katakv_core::{Condition, EntryId, IdempotentWrite, Op, RequestBody, Transaction, WriteId};
@@ -14,7 +14,7 @@ use katakv_core::{Condition, EntryId, IdempotentWrite, Op, RequestBody, Transact
 /// Registrations are numbered from here, writes from zero, and reads in between.
 pub(crate) const FIRST_REGISTRATION: u64 = 2_000;
 
-impl System {
+impl Cluster {
     /// The idempotent writes and registrations that a leader accepts. Other replicas refuse them, and nothing
     /// changes.
     pub(crate) fn enabled_idempotent(&self, replica: &Replica, ledger: &Ledger, actions: &mut Vec<Action>) {

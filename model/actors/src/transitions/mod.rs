@@ -1,12 +1,13 @@
 //! What can happen next, and which state it leads to.
 //!
-//! [`System::initial`](crate::System::initial) is where a system begins, [`System::enabled`](crate::System::enabled) says
-//! what is possible next, and [`System::perform`](crate::System::perform) takes a step. Searches, traces and the replay on
-//! real nodes use these three.
+//! [`Cluster::initial`](crate::Cluster::initial) is where a cluster begins,
+//! [`Cluster::enabled`](crate::Cluster::enabled) says what is possible next, and
+//! [`Cluster::perform`](crate::Cluster::perform) takes a step. Searches, traces and the replay on real nodes
+//! use these three.
 //!
 //! | file | what it holds |
 //! |---|---|
-//! | `begin` | a new system, and its initial state |
+//! | `begin` | a new cluster, and its initial state |
 //! | `enabled`, `idempotent`, `no_op` | which actions are possible; of them, idempotent writes, and no-ops |
 //! | `moves`, `faults` | the same for moves; which faults may overlap |
 //! | `event` | what a fault, a clock or a request gives to a replica |

@@ -1,15 +1,15 @@
 //! Moves in the model: further nodes, and an operator who wants one to replace a replica, or changes their mind.
 
-use crate::system::System;
-use crate::system::action::{Action, Wish};
-use crate::system::state::State;
+use crate::cluster::Cluster;
+use crate::cluster::action::{Action, Wish};
+use crate::cluster::state::State;
 use crate::world::nodes::{MEMBERS, NEWCOMER};
 use crate::world::replica::Replica;
 use crate::world::scope::Stage;
 use katakv_core::{MembershipChange, NodeId, Role, Timer};
 use std::sync::Arc;
 
-impl System {
+impl Cluster {
     /// What the operator may ask of a leader. Where the leader may not do it, nothing changes, and no budget is spent.
     pub(crate) fn enabled_moves(&self, replica: &Replica, state: &State, actions: &mut Vec<Action>) {
         if self.scope.moves == 0 {

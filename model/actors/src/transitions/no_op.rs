@@ -1,8 +1,8 @@
 //! Inputs that must change nothing: requests that a replica cannot accept or need not act on, and late
 //! timers. Each leads back to the same state, so a scope that has them (`Scope::no_ops`) has no more states.
 
-use crate::system::System;
-use crate::system::state::State;
+use crate::cluster::Cluster;
+use crate::cluster::state::State;
 use crate::world::ledger::Ledger;
 use crate::world::protocol::NO_REQUESTER;
 use crate::world::replica::Replica;
@@ -36,7 +36,7 @@ fn read_positions(state: &State) -> BTreeSet<EntryId> {
     positions
 }
 
-impl System {
+impl Cluster {
     /// All that must change nothing at `replica`: by the specification, not by what the replica says.
     pub(crate) fn no_ops_at(&self, replica: &Replica, state: &State) -> Vec<Input> {
         let (node, limits) = (replica.node(), &self.scope.limits);

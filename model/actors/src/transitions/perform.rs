@@ -1,7 +1,7 @@
 //! One transition: the state that an action leads to.
 //!
 //! Three reductions are built in. Each is argued here, and a test compares it with its absence.
-//! - *Renaming*: see `system/state.rs`.
+//! - *Renaming*: see `cluster/state.rs`.
 //! - *Dead messages*: a message is dropped if its receiver's disk has an epoch in which it ignores the
 //!   message. No crash takes back a synced epoch, so the message can never have an effect again. A lost disk
 //!   does take it back: while one may still be lost, no message is dropped.
@@ -13,11 +13,11 @@
 //! others see only silence, which an undelivered message is, too.
 
 use crate::actors::{ActorAction, ActorStates, Wakeup};
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
+use crate::cluster::step::{Step, Transition};
 use crate::properties;
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::State;
-use crate::system::step::{Step, Transition};
 use crate::world::client::{CLIENT, SECOND_CLIENT};
 use crate::world::network::{Envelope, Msg, NetworkKind, address};
 use crate::world::nodes::IDS;
@@ -26,7 +26,7 @@ use katakv_core::{Epoch, Message};
 use stateright::actor;
 use std::sync::Arc;
 
-impl System {
+impl Cluster {
     /// The transition by `action` from `before`; `None` if the action changes nothing or is not possible.
     #[inline]
     pub fn perform(&self, before: &State, action: &Action) -> Option<Transition> {
@@ -74,14 +74,14 @@ impl System {
         }
     }
 
-    /// The same as a search takes it: see [`System::judge`].
+    /// The same as a search takes it: see [`Cluster::judge`].
     pub fn follow(&self, before: &State, action: &Action) -> Option<Transition> {
         let mut transition = self.perform(before, action)?;
         self.judge(&mut transition.state, Some((before, action)))
             .then_some(transition)
     }
 
-    /// The state in which a search begins, as the watchers have judged it: the one after [`System::prefix`].
+    /// The state in which a search begins, as the watchers have judged it: the one after [`Cluster::prefix`].
     pub fn outset(&self) -> State {
         let (mut before, mut state) = (None, self.initial());
         for action in &self.prefix {

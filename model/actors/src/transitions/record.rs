@@ -1,8 +1,8 @@
 //! What a transition adds to the ledger.
 
-use crate::system::System;
-use crate::system::action::{Action, Wish};
-use crate::system::state::State;
+use crate::cluster::Cluster;
+use crate::cluster::action::{Action, Wish};
+use crate::cluster::state::State;
 use crate::transitions::idempotent::FIRST_REGISTRATION;
 use crate::world::client::{CLIENT, Client};
 use crate::world::ledger::{Expects, Ledger};
@@ -15,7 +15,7 @@ use katakv_core::{
     Timer,
 };
 
-impl System {
+impl Cluster {
     /// Updates the ledger of `next`. All else in it is already as it is after the step.
     pub(crate) fn record(&self, before: &State, next: &mut State, action: &Action, effects: &[Effect]) {
         let node = action.node();

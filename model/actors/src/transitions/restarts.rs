@@ -3,15 +3,15 @@
 //! A restart removes no message that the node has sent. The core's [`Incarnations`] decides which messages a replica may still
 //! get, as it does in the server. A refused message stays refused, so the model drops it at once.
 
-use crate::system::System;
-use crate::system::action::Action;
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
 use crate::world::late::Late;
 use crate::world::network::{Envelope, InFlight, Msg, Network, NetworkKind};
 use katakv_core::{Message, NodeId};
 use katakv_policy::incarnation::Incarnations;
 use std::sync::Arc;
 
-impl System {
+impl Cluster {
     /// The network after `action`, which has `taken` one message and has sent `sent`.
     /// `None` if the action has nothing to do with earlier starts.
     pub(crate) fn network_across_starts(
@@ -138,19 +138,19 @@ mod tests {
     }
 
     /// How often there was a choice, and what properties can read in all states.
-    fn search(system: &System, takes: Takes) -> (usize, HashSet<u64>) {
+    fn search(cluster: &Cluster, takes: Takes) -> (usize, HashSet<u64>) {
         let mut choices = 0;
-        let mut open = vec![system.initial()];
+        let mut open = vec![cluster.initial()];
         let mut seen = HashSet::from([open[0].digest()]);
         let mut visible = HashSet::new();
         while let Some(state) = open.pop() {
             visible.insert(state.property_digest());
             let mut actions = Vec::new();
-            system.enabled(&state, &mut actions);
+            cluster.enabled(&state, &mut actions);
             for action in &actions {
                 let messages = takes(&state, action).into_iter();
                 choices += usize::from(messages.len() > 1);
-                let transitions = messages.filter_map(|taken| system.perform_taking(&state, action, taken));
+                let transitions = messages.filter_map(|taken| cluster.perform_taking(&state, action, taken));
                 let states = transitions.map(|transition| transition.state);
                 open.extend(states.filter(|state| seen.insert(state.digest())));
             }
@@ -162,9 +162,9 @@ mod tests {
     fn delivering_one_of_equal_messages_hides_nothing_from_the_properties() {
         for network in ["Unordered", "Ordered"] {
             let scope = scopes::by_name(&format!("restored-late with network={network}")).unwrap();
-            let system = System::new(scope, &Sound);
-            let (_, reduced) = search(&system, one_message);
-            let (choices, whole) = search(&system, any_equal_message);
+            let cluster = Cluster::new(scope, &Sound);
+            let (_, reduced) = search(&cluster, one_message);
+            let (choices, whole) = search(&cluster, any_equal_message);
             assert!(choices > 100, "{network}: {choices}");
             assert!(
                 reduced == whole,

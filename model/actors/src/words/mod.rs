@@ -9,9 +9,9 @@ pub mod leadership;
 pub mod records;
 pub mod state_table;
 
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
 use crate::process::text::joined;
-use crate::system::action::Action;
-use crate::system::state::State;
 use crate::world::client::CLIENT;
 use crate::world::protocol::MemNode;
 use katakv_core::{Input, Role, Timer};

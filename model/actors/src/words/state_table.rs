@@ -3,8 +3,8 @@
 
 use super::leadership;
 use super::records::{log_text, record_text};
+use crate::cluster::state::State;
 use crate::process::text::joined;
-use crate::system::state::State;
 use crate::world::client::Client;
 use crate::world::ledger::Ack;
 use crate::world::protocol::MemNode;
@@ -310,16 +310,16 @@ fn router(router: &Router, published: &[Elected]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use crate::cluster::Cluster;
     use crate::scopes;
-    use crate::system::System;
     use katakv_core::Sound;
 
     /// Who adds a field to a node gives it a row in the table, and then a place here. `leadership.rs` takes
     /// the leader's fields apart, so it does not compile without a new one.
     #[test]
     fn every_field_of_a_node_is_shown() {
-        let system = System::new(scopes::find("tiny").expect("it is a scope"), &Sound);
-        let state = system.initial();
+        let cluster = Cluster::new(scopes::find("tiny").expect("it is a scope"), &Sound);
+        let state = cluster.initial();
         let node = serde_json::to_value(state.replicas()[0].node()).expect("a node is JSON");
         for (part, shown) in [
             // `config` and `lives` are what the replica was given at its start.

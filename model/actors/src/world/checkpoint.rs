@@ -58,12 +58,12 @@ fn compare(checkpoint: &[Record], expected: &Recovery<MemLog>) -> Result<(), Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{System, scopes};
+    use crate::{Cluster, scopes};
     use katakv_core::Sound;
 
     #[test]
     fn a_checkpoint_that_lacks_any_record_is_noticed() {
-        let state = System::new(scopes::find("server").unwrap(), &Sound).initial();
+        let state = Cluster::new(scopes::find("server").unwrap(), &Sound).initial();
         let (node, disk) = (state.replicas()[0].node(), state.replicas()[0].disk());
         assert_eq!(disk.synced().state(), (node.hard(), node.log()));
         assert_eq!(check(node, disk), Ok(()));

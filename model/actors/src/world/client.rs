@@ -55,7 +55,7 @@ pub struct Script {
     pub reads: u8,
 }
 
-/// What a client needs to know of its system.
+/// What a client needs to know of its cluster.
 pub(crate) struct Workload {
     pub(crate) rules: &'static DynRules,
     pub(crate) script: Script,

@@ -1,4 +1,4 @@
-//! The ledger: what clients were answered, what only an observer of the whole system can know, and how much
+//! The ledger: what clients were answered, what only an observer of the whole cluster can know, and how much
 //! of the scope's budgets is spent. Properties and budgets use it; replicas do not.
 
 use crate::world::digest::{Digest, digest};

@@ -149,7 +149,7 @@ impl Replica {
         self.refusal().is_some_and(|why| why.starts_with(PANICS))
     }
 
-    /// How a step of it has left the proved protocol, if one has and its system checks that.
+    /// How a step of it has left the proved protocol, if one has and its cluster checks that.
     pub fn departure(&self) -> Option<&str> {
         self.departure.as_deref()
     }

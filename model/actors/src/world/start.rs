@@ -12,7 +12,7 @@ pub fn first_start_id(node: NodeId) -> u64 {
     (u64::from(node.0) + 1) * 1000
 }
 
-/// How the replicas of a system start.
+/// How the replicas of a cluster start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Starts {
     /// Whether the scope has moves. Without them no id depends on the name of a replica, so replicas can change places.

@@ -9,7 +9,7 @@ use katakv_model::expression::Cel;
 use katakv_model_actors::process::terminal::{ParallelProgress, note, say};
 use katakv_model_actors::process::text_file;
 use katakv_model_actors::scopes::Guarantee;
-use katakv_model_actors::{ScopeSet, System};
+use katakv_model_actors::{Cluster, ScopeSet};
 use katakv_model_mutants::guarantees::assignments;
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::own::Own;
@@ -151,7 +151,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let test = args.test()?;
     let (path, mut about) = target(args, test)?;
     interrupt::ends_with("the Explorer is stopped");
-    let own = args.own.own(&[path.explainer.system().scope])?;
+    let own = args.own.own(&[path.explainer.cluster().scope])?;
     let mut setting = Setting::new(&own);
     setting.test = test.map(|test| test.name.to_owned());
     setting.divergence = args.divergence();
@@ -177,7 +177,7 @@ pub(super) fn serve(
     port: u16,
     states_max: usize,
 ) -> Result<(), ExitCode> {
-    let scope = path.explainer.system().scope;
+    let scope = path.explainer.cluster().scope;
     let claimed = &path.explained.claimed;
     let is_fair_run = claimed.claim.run.is_some();
     let may_be_cut_off = scope.set != ScopeSet::Quick && setting.guarantee.is_none();
@@ -245,14 +245,14 @@ fn target(args: &Args, test: Option<&Test>) -> Result<(Path, String), ExitCode> 
     };
     // In a large scope this takes a while.
     let progress = ParallelProgress::new(shortest::UNIQUE_MAX, "states at most, for a counterexample");
-    let system = System::new(scope, mutant.rules);
+    let cluster = Cluster::new(scope, mutant.rules);
     let golden = trace_source::golden_counterexample(mutant).filter(|trace| trace.scope == scope.name);
     let search = || match BuiltIn::catching(mutant) {
         Some(property) => {
             let outcome = property.check(scope, Some(mutant), |so_far| progress.show(so_far.unique));
             outcome.counterexample().cloned()
         }
-        None => shortest::counterexample(&system, Some(mutant.name), |unique| progress.show(unique))
+        None => shortest::counterexample(&cluster, Some(mutant.name), |unique| progress.show(unique))
             .map(Claimed::from),
     };
     let counterexample = golden.map(Claimed::from).or_else(search);

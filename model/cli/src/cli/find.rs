@@ -6,7 +6,7 @@ use super::scope_args::{Limits, With};
 use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, interrupt, own_args};
 use katakv_core::Sound;
 use katakv_model::question::{Answer, Question};
-use katakv_model_actors::System;
+use katakv_model_actors::Cluster;
 use katakv_model_actors::process::memory;
 use katakv_model_actors::process::terminal::{Progress, note, say};
 use katakv_model_actors::process::text::grouped;
@@ -117,10 +117,10 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let mut own = own_args::own(&[], &args.only, &[scope])?;
     own.from = prefix.steps();
     let trigger = prefix.mutant.map(Trigger::watch);
-    let system = System::new(scope, trigger.map_or(&Sound, |it| it.mutant.rules));
+    let cluster = Cluster::new(scope, trigger.map_or(&Sound, |it| it.mutant.rules));
     let mutant = prefix.mutant.map(|mutant| mutant.name);
     let mut progress = Progress::new();
-    let found = question.ask_within(system, mutant, &mut own, args.count.into(), |so_far| {
+    let found = question.ask_within(cluster, mutant, &mut own, args.count.into(), |so_far| {
         progress.show(|| so_far.to_string())
     });
     progress.clear();

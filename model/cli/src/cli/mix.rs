@@ -155,12 +155,12 @@ fn name_own(plan: &Plan, mixed: &mut Mixed) -> Result<(), ExitCode> {
         .filter(|finding| finding.property == OWN)
     {
         let found = finding.trace.clone();
-        let system = || found.system().expect("it was just searched");
-        check_own::shorten(plan.own, system, &mut finding.trace, |_| {})
+        let cluster = || found.cluster().expect("it was just searched");
+        check_own::shorten(plan.own, cluster, &mut finding.trace, |_| {})
             .map_err(|problem| error(USAGE, problem))?;
         let violated = plan
             .own
-            .violated(&system(), &finding.trace)
+            .violated(&cluster(), &finding.trace)
             .map_err(|problem| error(USAGE, problem))?;
         if let Some(property) = violated.map(|violated| &plan.own.always[violated]) {
             finding.property = property.text();

@@ -49,10 +49,10 @@ pub(super) struct Path {
 
 impl Path {
     fn drawn(&self) -> TraceSteps {
-        // Draw with a temporary `System`. Drawing fills its caches, which each of a thousand paths would
+        // Draw with a temporary `Cluster`. Drawing fills its caches, which each of a thousand paths would
         // otherwise keep alive.
-        let system = self.explainer.system().fresh();
-        TraceSteps::drawn(&system, &self.explained, true)
+        let cluster = self.explainer.cluster().fresh();
+        TraceSteps::drawn(&cluster, &self.explained, true)
     }
 }
 

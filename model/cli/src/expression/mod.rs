@@ -191,7 +191,7 @@ impl Expression {
 
     /// The digest of all that it can see.
     fn digest(&self, moment: &Moment<'_>) -> u64 {
-        let system = moment.system;
+        let cluster = moment.cluster;
         let sees_messages = self.text.contains("messages");
         let of_state = |Moment { state, away, .. }: &Moment<'_>| {
             let in_flight = sees_messages.then(|| {
@@ -201,15 +201,15 @@ impl Expression {
                     .then(|| Vec::from_iter(state.network().envelopes().map(ToString::to_string)));
                 digest(&(state.digest(), whole))
             });
-            let away = away.map(|away| state.canonical_renaming(system.scope.symmetry).name(away));
+            let away = away.map(|away| state.canonical_renaming(cluster.scope.symmetry).name(away));
             (state.property_digest(), state.ledger.spent(), in_flight, away)
         };
         digest(&(
             // The rules are part of the key, because a mutant can give other `answers` about a write in the
             // same state.
             (
-                system.scope.name,
-                std::ptr::from_ref(system.rules),
+                cluster.scope.name,
+                std::ptr::from_ref(cluster.rules),
                 of_state(moment),
             ),
             self.sees_before().then(|| of_state(&moment.earlier())),

@@ -199,7 +199,9 @@ pub(super) fn types(scopes: &[Scope]) -> Vec<(String, Type)> {
 pub(super) fn value(name: &str, at: &Moment<'_>, is_wanted: &impl Fn(&str) -> bool) -> Value {
     let mut ids = at.state.all().map(|replica| replica.node().id());
     let node = |id: NodeId| {
-        let mut node = facts::node(at.system, at.state, id, |field| field == "id" || is_wanted(field));
+        let mut node = facts::node(at.cluster, at.state, id, |field| {
+            field == "id" || is_wanted(field)
+        });
         let replica = at.state.replica(id);
         if is_wanted("disk") {
             node["disk"] = facts::disk(replica.disk());
@@ -238,7 +240,7 @@ pub(super) fn value(name: &str, at: &Moment<'_>, is_wanted: &impl Fn(&str) -> bo
         "last" => {
             json!({"kind": step_kind(at.last), "node": id(at.last.map(Action::node)), "message": message(delivered(at.last))})
         }
-        "acks" | "writes" | "crashes" | "losses" => facts::of(at.system, at.state, name),
+        "acks" | "writes" | "crashes" | "losses" => facts::of(at.cluster, at.state, name),
         _ => ids
             .find(|id| id.to_string() == name)
             .map(node)

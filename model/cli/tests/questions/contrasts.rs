@@ -3,7 +3,7 @@
 use crate::phrases::{Run, phrases};
 use crate::sentences::counterexamples;
 use katakv_core::Sound;
-use katakv_model_actors::{Action, State, System};
+use katakv_model_actors::{Action, Cluster, State};
 use katakv_model_mutants as mutants;
 use katakv_model_search::liveness::{BuiltIn, Point, Runs};
 use katakv_model_ui::explain::{Explained, Explainer};
@@ -31,9 +31,9 @@ fn check_contrast(own: &str, sound: &str, wrong: &Run<'_>, right: &Run<'_>) -> u
         .count()
 }
 
-fn is_enabled(system: &System, state: &State, action: &Action) -> bool {
+fn is_enabled(cluster: &Cluster, state: &State, action: &Action) -> bool {
     let mut enabled = Vec::new();
-    system.enabled(state, &mut enabled);
+    cluster.enabled(state, &mut enabled);
     enabled.contains(action)
 }
 
@@ -60,7 +60,7 @@ fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
                 continue;
             }
             let (before, action) = (&found.states[mistake.step - 1], &steps[mistake.step - 1]);
-            let [wrong, right] = [&mutant, &sound].map(|system| Run::new(system, before, action));
+            let [wrong, right] = [&mutant, &sound].map(|cluster| Run::new(cluster, before, action));
             let (effect, sequel) = mistake
                 .consequence
                 .split_once(", in step ")
@@ -154,7 +154,7 @@ fn the_correct_future_of_a_cycle_is_a_fair_run_to_the_goal() {
             .unwrap()
             .property();
         let runs = Runs::new(
-            future.claimed.trace.system().unwrap(),
+            future.claimed.trace.cluster().unwrap(),
             false,
             property.conditions(),
         );

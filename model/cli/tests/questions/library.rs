@@ -7,7 +7,7 @@ use katakv_model_trace::own_model;
 use serde_json::json;
 use stateright::{Checker, Expectation, Model};
 
-type Condition = fn(&System, &State) -> bool;
+type Condition = fn(&Cluster, &State) -> bool;
 
 struct CommitsAlone;
 
@@ -17,8 +17,8 @@ impl Rules for CommitsAlone {
     }
 }
 
-fn is_violated(system: System) -> bool {
-    system.checker().spawn_dfs().join().discovery("mine").is_some()
+fn is_violated(cluster: Cluster) -> bool {
+    cluster.checker().spawn_dfs().join().discovery("mine").is_some()
 }
 
 fn is_candidate(state: &State, node: u8) -> bool {
@@ -32,14 +32,14 @@ fn epoch(state: &State, node: u8) -> u64 {
 /// The library, `--always` and `find` must each find the violation. With `reduction`, at least one of them must stay hidden, or
 /// the cases would show nothing.
 fn assert_found_in_spite_of(reduction: Reduction, name: &str, cases: &[(&str, Condition)]) {
-    let system =
-        |condition| System::new(scope(name), &Sound).property(Expectation::Always, "mine", condition);
+    let cluster =
+        |condition| Cluster::new(scope(name), &Sound).property(Expectation::Always, "mine", condition);
     for (expression, condition) in cases {
-        assert!(is_violated(system(*condition)), "{expression}");
+        assert!(is_violated(cluster(*condition)), "{expression}");
         run(&["check", name, "--always", expression], 1);
         run(&["find", name, &format!("!({expression})")], 0);
     }
-    let is_hidden = |(_, condition): &(&str, Condition)| !is_violated(system(*condition).reduce(reduction));
+    let is_hidden = |(_, condition): &(&str, Condition)| !is_violated(cluster(*condition).reduce(reduction));
     assert!(cases.iter().any(is_hidden), "{reduction:?} hides nothing");
 }
 
@@ -94,16 +94,16 @@ fn a_delivery_without_effect_is_a_step() {
 
 #[test]
 fn a_reduction_is_on_only_if_the_scope_has_it_and_the_user_asks_in_either_order() {
-    let with_property = |system: System| system.property(Expectation::Always, "mine", |_, _| true);
-    let switches = |system: System| {
-        let scope = system.scope;
+    let with_property = |cluster: Cluster| cluster.property(Expectation::Always, "mine", |_, _| true);
+    let switches = |cluster: Cluster| {
+        let scope = cluster.scope;
         [
             scope.symmetry,
             scope.drop_dead_messages,
             scope.skip_no_op_deliveries,
         ]
     };
-    let base = || System::new(Scope::BASE, &Sound);
+    let base = || Cluster::new(Scope::BASE, &Sound);
     assert_eq!(switches(base()), [true; 3]);
     assert_eq!(switches(with_property(base())), [false; 3]);
     assert_eq!(switches(base().history((), |(), _| {})), [false; 3]);
@@ -115,7 +115,7 @@ fn a_reduction_is_on_only_if_the_scope_has_it_and_the_user_asks_in_either_order(
         switches(with_property(base()).reduce(Reduction::DeadMessages)),
         [false, true, false]
     );
-    let named = System::new(Scope::BASE.without_symmetry(), &Sound);
+    let named = Cluster::new(Scope::BASE.without_symmetry(), &Sound);
     assert_eq!(
         switches(with_property(named).reduce(Reduction::Symmetry)),
         [false; 3]
@@ -125,7 +125,7 @@ fn a_reduction_is_on_only_if_the_scope_has_it_and_the_user_asks_in_either_order(
 #[test]
 fn each_false_property_gets_a_counterexample_although_a_built_in_one_fails_first() {
     let name = "base with disks=immediate,start=leading,network=ordered,writes=1";
-    let checker = System::new(scope(name), &CommitsAlone)
+    let checker = Cluster::new(scope(name), &CommitsAlone)
         .property(Expectation::Always, "n1 stores nothing", |_, it| {
             it.replica(NodeId(1)).node().commit().0 < 2 && it.ledger.acks.is_empty()
         })
@@ -153,7 +153,7 @@ fn a_history_tells_apart_paths_that_end_in_the_same_state() {
             order.push(node.0);
         }
     }
-    let checker = System::new(scope("base with disks=immediate,network=ordered"), &Sound)
+    let checker = Cluster::new(scope("base with disks=immediate,network=ordered"), &Sound)
         .history(Vec::new(), record)
         .property(Expectation::Sometimes, "n0, n1", |_, it| {
             *it.history::<Vec<u8>>() == [0, 1]
@@ -183,12 +183,12 @@ impl Rules for FavoursOne {
 
 #[test]
 fn symmetry_hides_no_violation_by_rules_that_name_a_node() {
-    let system = || model(Scope::BASE, FavoursOne).unwrap();
-    let checker = system().checker().spawn_bfs().join();
+    let cluster = || model(Scope::BASE, FavoursOne).unwrap();
+    let checker = cluster().checker().spawn_bfs().join();
     let path = checker.assert_any_discovery("election safety");
     let violations = checker.model().violations(path.last_state());
     assert!(violations.concat().contains("election safety"), "{violations:?}");
-    let reduced = system().reduce(Reduction::Symmetry).checker().spawn_bfs().join();
+    let reduced = cluster().reduce(Reduction::Symmetry).checker().spawn_bfs().join();
     reduced.assert_no_discovery("election safety");
     assert!(model(Scope::BASE, Sound).unwrap().scope.symmetry);
 }
@@ -196,9 +196,9 @@ fn symmetry_hides_no_violation_by_rules_that_name_a_node() {
 #[test]
 #[should_panic(expected = "change the scope first")]
 fn a_new_scope_switches_no_reduction_on_unnoticed() {
-    let mut system = model(Scope::BASE, FavoursOne).unwrap();
-    system.scope = Scope::BASE;
-    system.init_states();
+    let mut cluster = model(Scope::BASE, FavoursOne).unwrap();
+    cluster.scope = Scope::BASE;
+    cluster.init_states();
 }
 
 #[test]
@@ -229,7 +229,7 @@ fn rules_must_reach_the_start_of_the_scope() {
 
 #[test]
 fn the_explorer_needs_a_discovery() {
-    let checker = System::new(Scope::BASE, &Sound).checker().spawn_dfs().join();
+    let checker = Cluster::new(Scope::BASE, &Sound).checker().spawn_dfs().join();
     let typo = katakv_model::explore(&checker, "log machting", 0).unwrap_err();
     assert!(
         typo.contains("no property") && typo.contains("log matching"),
@@ -241,13 +241,13 @@ fn the_explorer_needs_a_discovery() {
 
 #[test]
 fn the_explorer_compares_a_users_rules_with_the_correct_ones() {
-    let system = model(
+    let cluster = model(
         scope("base with start=leading,network=ordered,writes=1"),
         CommitsAlone,
     )
     .unwrap();
-    let scope = katakv_model::scopes::with_full_name(system.scope).name;
-    let setting = json!({"scope": scope, "mutant": own_model::register(system)});
+    let scope = katakv_model::scopes::with_full_name(cluster.scope).name;
+    let setting = json!({"scope": scope, "mutant": own_model::register(cluster)});
     for (ask, want, words) in [
         ("view", "", "Your rules in the scope base"),
         ("futures", "", "The correct answer is 2."),

@@ -32,7 +32,7 @@ mod playing;
 use katakv_allocator as _;
 use katakv_core::Sound;
 use katakv_model::question::{Answer, Question};
-use katakv_model_actors::{Scope, State, System, scopes};
+use katakv_model_actors::{Cluster, Scope, State, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::check::ScopeReport;
 use katakv_model_search::verdicts::PropertyVerdict;
@@ -50,7 +50,7 @@ fn scope(name: &str) -> Scope {
 }
 
 fn checked(scope: Scope) -> ScopeReport {
-    check::exhaust(System::new(scope, &Sound), 1, |_| {})
+    check::exhaust(Cluster::new(scope, &Sound), 1, |_| {})
 }
 
 /// What `read` makes of a file with these bytes.

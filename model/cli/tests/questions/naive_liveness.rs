@@ -5,7 +5,7 @@
 
 use katakv_core::{Log, NodeId, Role, Sound};
 use katakv_model_actors::world::digest::digest;
-use katakv_model_actors::{Action, MemNode, Scope, System, scopes};
+use katakv_model_actors::{Action, Cluster, MemNode, Scope, scopes};
 use katakv_model_search::check::Verdict;
 use katakv_model_search::liveness::{Liveness, Point, Runs};
 use katakv_model_search::mix::dice::Dice;
@@ -134,7 +134,7 @@ struct Naive {
 
 impl Naive {
     fn new(scope: Scope, one_stays_away: bool) -> Naive {
-        let runs = Runs::new(System::new(scope.without_symmetry(), &Sound), false, Vec::new());
+        let runs = Runs::new(Cluster::new(scope.without_symmetry(), &Sound), false, Vec::new());
         let (mut moments, mut next) = (vec![(runs.start().remove(0), None)], Vec::new());
         let mut places = HashMap::new();
         while let Some((point, last)) = moments.get(next.len()).cloned() {
@@ -227,8 +227,8 @@ fn the_search_agrees_with_a_naive_one_and_its_counterexamples_are_fair_cycles() 
                 "{said}"
             );
             if let Some(path) = outcome.path {
-                let (system, run) = (path.trace.system().unwrap(), path.claim.run.unwrap());
-                let named = system.alike(system.scope.without_symmetry(), &Sound);
+                let (cluster, run) = (path.trace.cluster().unwrap(), path.claim.run.unwrap());
+                let named = cluster.alike(cluster.scope.without_symmetry(), &Sound);
                 let (faulty, fair) = path.trace.steps.split_at(run.faulty_steps);
                 let points = Point::along(&path.trace.replay(&named).unwrap(), faulty);
                 let runs = Runs::new(named, false, property.conditions());

@@ -3,14 +3,14 @@
 
 use crate::{read, run};
 use katakv_core::Sound;
-use katakv_model_actors::{System, scopes};
+use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::shortest;
 
 #[test]
 fn no_reduction_changes_the_first_state() {
     for scope in scopes::all() {
-        let first = |scope| System::new(scope, &Sound).initial();
+        let first = |scope| Cluster::new(scope, &Sound).initial();
         let reduced = first(scope);
         assert!(reduced == first(scope.with_no_op_deliveries()), "{}", scope.name);
         let whole = first(scope.with_no_op_deliveries().with_dead_messages());
@@ -59,9 +59,9 @@ fn no_true_property_and_no_flag_changes_a_verdict() {
 #[test]
 fn a_search_that_prunes_is_not_exhausted() {
     let scope = crate::scope("base with start=leading,writes=1,compactions=1");
-    let system = System::new(scope, mutants::find("compacts-unapplied").unwrap().rules);
-    let whole = shortest::search(&system, usize::MAX, |_| false);
-    let pruned = shortest::search_beyond(&system, usize::MAX, 0, |_| false);
+    let cluster = Cluster::new(scope, mutants::find("compacts-unapplied").unwrap().rules);
+    let whole = shortest::search(&cluster, usize::MAX, |_| false);
+    let pruned = shortest::search_beyond(&cluster, usize::MAX, 0, |_| false);
     assert!(whole.exhausted && !pruned.exhausted && pruned.unique < whole.unique);
 }
 
@@ -114,13 +114,13 @@ fn a_random_walk_to_a_violation_needs_each_of_its_steps() {
         1,
     );
     let walk = read(&printed).unwrap().remove(0);
-    let system = walk.system().unwrap();
-    assert!(!walk.violations(&system).unwrap().is_empty());
+    let cluster = walk.cluster().unwrap();
+    assert!(!walk.violations(&cluster).unwrap().is_empty());
     for step in 0..walk.steps.len() {
         let mut shorter = walk.clone();
         shorter.steps.remove(step);
         assert!(
-            shorter.violations(&system).unwrap_or_default().is_empty(),
+            shorter.violations(&cluster).unwrap_or_default().is_empty(),
             "{step}: {printed}"
         );
     }

@@ -4,7 +4,7 @@
 
 use crate::phrases::Run;
 use katakv_core::{EntryId, Log};
-use katakv_model_actors::{Action, State, System};
+use katakv_model_actors::{Action, Cluster, State};
 use katakv_model_mutants as mutants;
 use katakv_model_trace::Trace;
 use katakv_model_ui::explain::{Explained, Explainer, Mistake};
@@ -12,7 +12,7 @@ use katakv_model_ui::{diagram, golden};
 use std::assert_matches;
 use std::path::Path;
 
-pub(crate) fn counterexamples() -> impl Iterator<Item = (System, Explained)> {
+pub(crate) fn counterexamples() -> impl Iterator<Item = (Cluster, Explained)> {
     let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs");
     let files = mutants::ALL
         .iter()
@@ -20,7 +20,7 @@ pub(crate) fn counterexamples() -> impl Iterator<Item = (System, Explained)> {
     files.filter(|file| file.exists()).map(|file| {
         let trace = Trace::read(&file).expect("it is a golden trace").remove(0);
         (
-            trace.system().expect("its scope exists"),
+            trace.cluster().expect("its scope exists"),
             Explainer::of(&trace)
                 .and_then(|it| it.explain())
                 .expect("it is possible"),
@@ -84,10 +84,10 @@ fn a_step_is_also_read_in_the_wording_of_earlier_releases() {
 #[test]
 fn what_is_said_of_earlier_steps_has_happened_in_them() {
     let mut checked = [0, 0];
-    for (system, found) in counterexamples() {
+    for (cluster, found) in counterexamples() {
         let text = found.text();
         let steps = &found.claimed.trace.steps;
-        let run = |number: usize| Run::new(&system, &found.states[number - 1], &steps[number - 1]);
+        let run = |number: usize| Run::new(&cluster, &found.states[number - 1], &steps[number - 1]);
         let mut now = 0;
         for line in text.lines().map(str::trim) {
             let numbers = Vec::from_iter(line.split([' ', ',', '.']).flat_map(str::parse::<usize>));
@@ -144,14 +144,14 @@ fn a_picture_does_not_give_up_on_a_message_that_can_still_arrive() {
 #[test]
 fn a_step_after_the_violation_does_not_change_its_explanation() {
     let mut compared = 0;
-    for (system, found) in counterexamples().step_by(3) {
+    for (cluster, found) in counterexamples().step_by(3) {
         let (trace, end) = (&found.claimed.trace, found.states.last().unwrap());
         let explainer = Explainer::of(trace).unwrap();
         let texts = |path: &Explained| Vec::from_iter(path.mistakes.iter().map(Mistake::text));
-        let violated = |state: &State| katakv_model_actors::properties::violated(&system, state);
+        let violated = |state: &State| katakv_model_actors::properties::violated(&cluster, state);
         // A step may bring a violation by another replica or of another entry, which needs its own explanation.
         let subjects = |state: &State| {
-            let reasons = katakv_model_actors::properties::reasons(&system, state, violated(state));
+            let reasons = katakv_model_actors::properties::reasons(&cluster, state, violated(state));
             Vec::from_iter(reasons.iter().map(|reason| {
                 let why = reason.split_once("is violated: ").unwrap().1;
                 let mut words = why.split([' ', '(', ')', ',', '.', '\'', '“', '”']);
@@ -163,10 +163,10 @@ fn a_step_after_the_violation_does_not_change_its_explanation() {
             }))
         };
         let mut next = Vec::new();
-        system.enabled(end, &mut next);
+        cluster.enabled(end, &mut next);
         next.retain(|step| {
             violated(end) != 0
-                && system
+                && cluster
                     .perform(end, step)
                     .is_some_and(|it| violated(&it.state) == violated(end))
         });
@@ -219,7 +219,7 @@ fn the_mistake_is_about_the_replica_that_the_last_violation_names() {
 #[test]
 fn a_read_that_overlaps_a_write_says_so() {
     let futures = crate::playing::futures(&counterexample("reads-join-a-round"), "settle");
-    let answers = futures.wrong.cluster.client.answers();
+    let answers = futures.wrong.current.client.answers();
     let reads = Vec::from_iter(answers.iter().filter(|it| it.contains("no value")));
     let overlaps = |read: &&String| read.ends_with("(sent before e2:3 was acknowledged)");
     assert_eq!(
@@ -233,7 +233,7 @@ fn a_read_that_overlaps_a_write_says_so() {
 fn a_read_after_a_write_does_not_overlap_its_retry() {
     let scope = "sandbox with reads=4,writes=3,retries=2,start=Registered";
     let game = crate::playing::game(scope, None, "put-quorum_read-n0.0_retry-n0_wait");
-    let read = game.cluster.client.answers().pop().unwrap();
+    let read = game.current.client.answers().pop().unwrap();
     assert!(read.ends_with("linearizable → n0: v0, as of e1:3"), "{read}");
 }
 

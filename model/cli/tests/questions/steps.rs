@@ -5,7 +5,7 @@ use crate::expressions::rows;
 use crate::{run, scope};
 use katakv_core::{Log, NodeId, Sound};
 use katakv_model::question::{Answer, Question};
-use katakv_model_actors::{Action, State, System};
+use katakv_model_actors::{Action, Cluster, State};
 use std::collections::HashSet;
 
 type IsIt = fn(&State, &Action, &State) -> bool;
@@ -17,15 +17,15 @@ fn naive_depth(name: &str, is_it: IsIt) -> Option<usize> {
         .without_symmetry()
         .with_dead_messages()
         .with_no_op_deliveries();
-    let system = System::new(whole, &Sound);
-    let (mut level, mut seen) = (vec![system.initial()], HashSet::new());
+    let cluster = Cluster::new(whole, &Sound);
+    let (mut level, mut seen) = (vec![cluster.initial()], HashSet::new());
     for depth in 1.. {
         let mut next = Vec::new();
         for before in &level {
             let mut actions = Vec::new();
-            system.enabled(before, &mut actions);
+            cluster.enabled(before, &mut actions);
             for action in &actions {
-                let after = system.perform(before, action)?.state;
+                let after = cluster.perform(before, action)?.state;
                 if is_it(before, action, &after) {
                     return Some(depth);
                 }

@@ -74,7 +74,7 @@ fn each_story_has_three_sentences_without_notation_and_names_the_steps_of_its_mi
 fn a_message_is_marked_as_wrong_only_if_the_correct_protocol_does_not_send_it() {
     let mut marked = 0;
     for (name, address, explainer, explained) in counterexamples() {
-        let (mutant, steps) = (explainer.system(), &explained.claimed.trace.steps);
+        let (mutant, steps) = (explainer.cluster(), &explained.claimed.trace.steps);
         let sound = mutant.alike(mutant.scope, &Sound);
         let mut expected = Vec::new();
         for mistake in explained.mistakes.iter().filter(|it| it.is_in_step) {
@@ -274,7 +274,7 @@ fn a_repeated_rebuild_id_is_shown_at_both_rebuilds_and_beside_the_correct_one() 
 #[test]
 fn each_message_that_can_be_delivered_is_on_the_stage_with_its_fields() {
     for (name, address, explainer, explained) in counterexamples() {
-        let (system, state) = (explainer.system(), explained.states.last().unwrap());
+        let (cluster, state) = (explainer.cluster(), explained.states.last().unwrap());
         let page = view(&address);
         let fields = between(
             between(&page, "class=\"stage\"", "class=\"timeline\"")[0],
@@ -282,11 +282,11 @@ fn each_message_that_can_be_delivered_is_on_the_stage_with_its_fields() {
             "</small>",
         );
         let mut next = Vec::new();
-        system.enabled(state, &mut next);
+        cluster.enabled(state, &mut next);
         for action in explained.fair_next.clone().unwrap_or(next) {
             if let Action::Deliver { from, to, msg } = &action
                 && state.find(*from).and(state.find(*to)).is_some()
-                && system.next_state(state, action.clone()).is_some()
+                && cluster.next_state(state, action.clone()).is_some()
             {
                 let expected = format!("{from} → {to}: {}", without_ids(&msg.to_string()));
                 let is_it = |it: &&str| words(&format!(">{it}")) == format!("{expected} Deliver");

@@ -12,7 +12,7 @@ fn each_client_is_an_actor_of_its_own() {
         let small = scope(&format!(
             "two-clients with client={{writes=[Leader],reads=1}},epochs=1,{more}"
         ));
-        assert_eq!(System::new(small, &Sound).initial().clients().count(), 2);
+        assert_eq!(Cluster::new(small, &Sound).initial().clients().count(), 2);
         if small.moves == 0 {
             assert!(checked(small).passes(), "{more}");
         }
@@ -23,9 +23,9 @@ fn each_client_is_an_actor_of_its_own() {
 #[test]
 fn a_token_carries_its_promises_to_the_second_client() {
     for mutant in ["no-token-check", "write-hides-a-loss"] {
-        let system = System::new(scope("two-clients"), mutants::find(mutant).unwrap().rules);
+        let cluster = Cluster::new(scope("two-clients"), mutants::find(mutant).unwrap().rules);
         let is_stale = |state: &State| state.clients().map(|client| client.stale).eq([false, true]);
-        let (steps, _) = shortest::search(&system, 1_000_000, is_stale).found.unwrap();
+        let (steps, _) = shortest::search(&cluster, 1_000_000, is_stale).found.unwrap();
         let trace = Trace::new("two-clients", Some(mutant), steps);
         let page = diagram::page(&diagram::TraceSteps::of(&trace).unwrap());
         for text in [

@@ -13,15 +13,15 @@ use std::path::Path;
 
 /// Whether `trace` still violates a property if only the steps `wrong` are the mutant's. `None` if its steps are not possible then.
 fn is_violated_with(trace: &Trace, wrong: &[usize]) -> Option<bool> {
-    let mutant = trace.system().expect("it is a golden trace");
+    let mutant = trace.cluster().expect("it is a golden trace");
     let sound = mutant.alike(mutant.scope, &Sound);
     let take = |state: State, (number, action)| {
-        let (system, mut enabled) = (if wrong.contains(&number) { &mutant } else { &sound }, Vec::new());
-        system.enabled(&state, &mut enabled);
+        let (cluster, mut enabled) = (if wrong.contains(&number) { &mutant } else { &sound }, Vec::new());
+        cluster.enabled(&state, &mut enabled);
         Some(
             enabled
                 .contains(action)
-                .then(|| system.perform(&state, action))??
+                .then(|| cluster.perform(&state, action))??
                 .state,
         )
     };

@@ -3,7 +3,7 @@
 
 use katakv_core::Sound;
 use katakv_model_actors::properties::witnesses;
-use katakv_model_actors::{System, properties};
+use katakv_model_actors::{Cluster, properties};
 use katakv_model_mutants as mutants;
 use katakv_model_mutants::Killer;
 use katakv_model_search::liveness::BuiltIn;
@@ -51,12 +51,12 @@ fn every_mutants_trace_ends_with_the_first_violation() {
             continue;
         }
         let (text, trace) = (read(&path), trace(&path));
-        let system = trace.system().expect("the trace replays");
-        let states = trace.replay(&system).expect("the trace replays");
+        let cluster = trace.cluster().expect("the trace replays");
+        let states = trace.replay(&cluster).expect("the trace replays");
         let is_violated = |state| {
             properties::ALL
                 .iter()
-                .any(|property| !property.holds(&system, state))
+                .any(|property| !property.holds(&cluster, state))
         };
         let (last, before) = states.split_last().expect("there is the initial state");
         let is_about_liveness = BuiltIn::catching(mutant).is_some();
@@ -78,7 +78,7 @@ fn every_mutants_trace_ends_with_the_first_violation() {
         assert!(!before.iter().any(is_violated), "{}", mutant.name);
         // A search does not evaluate cached properties again where only the network, the router or what is spent
         // of budgets differs.
-        let (initial, mut elsewhere) = (system.initial(), last.clone());
+        let (initial, mut elsewhere) = (cluster.initial(), last.clone());
         if initial.router().is_some() {
             let router = usize::from(katakv_model_actors::CLIENT.0);
             elsewhere.actors.actor_states[router] = Arc::clone(&initial.actors.actor_states[router]);
@@ -98,11 +98,11 @@ fn every_mutants_trace_ends_with_the_first_violation() {
             *spent += 1;
         }
         for state in [&elsewhere, last, &elsewhere] {
-            let by_cache = katakv_model_actors::properties::violated(&system, state) != 0;
+            let by_cache = katakv_model_actors::properties::violated(&cluster, state) != 0;
             assert_eq!(by_cache, is_violated(state), "{}", mutant.name);
         }
         for property in properties::ALL {
-            let why = (property.why)(&system, last);
+            let why = (property.why)(&cluster, last);
             let reason = why.map(|why| format!("“{}” is violated: {why}.", property.name));
             assert!(
                 reason.is_none_or(|reason| text.contains(&reason)),
@@ -117,9 +117,9 @@ fn every_mutants_trace_ends_with_the_first_violation() {
 fn every_witness_is_at_the_end_of_its_trace() {
     for witness in witnesses::all() {
         let trace = trace(&golden::of_witness(witness));
-        let system = trace.system().expect("the trace replays");
+        let cluster = trace.cluster().expect("the trace replays");
         assert!(
-            shortest::ends_with_witness(&system, &trace, witness),
+            shortest::ends_with_witness(&cluster, &trace, witness),
             "{}",
             witness.name
         );
@@ -141,8 +141,8 @@ fn the_sound_rules_do_not_take_a_mutants_steps() {
         mutants::find("early-vote-request").expect("it is a mutant"),
     ));
     trace.mutant = None;
-    let system = System::new(trace.system().expect("the scope exists").scope, &Sound);
-    assert!(trace.replay(&system).is_err());
+    let cluster = Cluster::new(trace.cluster().expect("the scope exists").scope, &Sound);
+    assert!(trace.replay(&cluster).is_err());
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::cli::{output, run};
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
-use katakv_model_actors::{System, properties, scopes};
+use katakv_model_actors::{Cluster, properties, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::guarantee::GuaranteeReport;
@@ -42,11 +42,11 @@ fn watching_a_mutant_changes_no_step_of_its_counterexample_and_notices_the_bug()
         let Some(trace) = trace_source::golden_counterexample(mutant) else {
             continue;
         };
-        let plain = trace.system().unwrap();
+        let plain = trace.cluster().unwrap();
         let trigger = Trigger::watch(mutant);
-        let [expected, watched] = [&plain, &plain.alike(plain.scope, trigger.mutant.rules)].map(|system| {
-            let end = trace.replay(system).unwrap().pop().unwrap();
-            (end.digest(), properties::violated(system, &end))
+        let [expected, watched] = [&plain, &plain.alike(plain.scope, trigger.mutant.rules)].map(|cluster| {
+            let end = trace.replay(cluster).unwrap().pop().unwrap();
+            (end.digest(), properties::violated(cluster, &end))
         });
         assert_eq!(watched, expected, "{}", mutant.name);
         // A stuck state may be an ordinary one, whose mutant errs only in the attempts to recover.
@@ -61,7 +61,7 @@ fn watching_a_mutant_changes_no_step_of_its_counterexample_and_notices_the_bug()
 #[test]
 fn stateright_discovers_violations_and_witnesses_by_name() {
     let scope = scopes::find("reordered").unwrap();
-    let sound = System::new(scope, &katakv_core::Sound)
+    let sound = Cluster::new(scope, &katakv_core::Sound)
         .checker()
         .spawn_dfs()
         .join();
@@ -74,8 +74,8 @@ fn stateright_discovers_violations_and_witnesses_by_name() {
         ("commit-on-one-copy", "quorum acknowledgements durable"),
         ("fate-committed-from-log", "every other property"),
     ] {
-        let system = mutant_search::system(mutants::find(mutant).unwrap());
-        let checker = system.checker().finish_when(HasDiscoveries::AnyFailures);
+        let cluster = mutant_search::cluster(mutants::find(mutant).unwrap());
+        let checker = cluster.checker().finish_when(HasDiscoveries::AnyFailures);
         let checker = checker.spawn_bfs().join();
         checker.assert_any_discovery(expected);
         assert!(checker.discovery("election safety").is_none(), "{mutant}");
@@ -156,7 +156,7 @@ fn a_protocol_without_a_scenario_fails_its_guarantee() {
         }
     }
     let scope = scopes::find("server-window").unwrap();
-    let reports = [check::exhaust(System::new(scope, &EndlessWindow), 1, |_| {})];
+    let reports = [check::exhaust(Cluster::new(scope, &EndlessWindow), 1, |_| {})];
     let report = GuaranteeReport::new(&GUARANTEES[0], &reports).with_scenarios(&EndlessWindow);
     let why = "“a full window slides” must happen in server-window, and never does";
     assert_eq!(report.objection(), Some((Verdict::Fails, why.to_owned())));
@@ -240,7 +240,7 @@ fn a_violation_comes_first_ends_the_search_and_can_be_read_as_a_trace() {
 fn a_guarantee_whose_property_is_violated_in_another_scope_does_not_hold() {
     let mutant = mutants::find("commit-on-one-copy").unwrap();
     let reports = [check::exhaust(
-        System::new(scopes::find("takeover").unwrap(), mutant.rules),
+        Cluster::new(scopes::find("takeover").unwrap(), mutant.rules),
         1,
         |_| {},
     )];
@@ -260,7 +260,11 @@ fn a_guarantee_whose_property_is_violated_in_another_scope_does_not_hold() {
 fn without_a_violation_a_scope_is_listed_even_if_a_limit_stops_it_at_once() {
     let mut scope = scopes::chosen("window", "").unwrap();
     scope.stop.states_max = 0;
-    let reports = [check::exhaust(System::new(scope, &katakv_core::Sound), 1, |_| {})];
+    let reports = [check::exhaust(
+        Cluster::new(scope, &katakv_core::Sound),
+        1,
+        |_| {},
+    )];
     assert_eq!(reports[0].left, reports[0].unique);
     let report = GuaranteeReport::new(Guarantee::named("replication").unwrap(), &reports);
     assert_says(&katakv_model_ui::guarantee::text(&report), &["window 0 stopped"]);

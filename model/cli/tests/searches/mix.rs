@@ -107,9 +107,9 @@ fn a_leaders_disk_may_go_back_only_if_a_peer_will_tell_it() {
         let text = std::fs::read_to_string(saved.join(format!("known-to-{peer}.trace"))).expect("it exists");
         let mut trace = Trace::from_text(&text).expect("it is a trace");
         trace.steps.retain(|step| *step != rollback);
-        let system = trace.system().expect("its scope exists");
-        let states = trace.replay(&system).expect("each step is possible");
+        let cluster = trace.cluster().expect("its scope exists");
+        let states = trace.replay(&cluster).expect("each step is possible");
         let last = states.last().expect("a trace has a state");
-        assert_eq!(system.assumes(last, &rollback), may_go_back, "{peer}");
+        assert_eq!(cluster.assumes(last, &rollback), may_go_back, "{peer}");
     }
 }

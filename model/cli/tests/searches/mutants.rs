@@ -44,7 +44,7 @@ fn a_peer_that_remembers_a_replaceable_entry_causes_a_needless_learner() {
     let former = today.replace("durable up to e1:1, last e5:3", "durable up to e3:2, last e5:3");
     for (text, mutant) in [(today, None), (&former, Some("rules-of-0-3-0"))] {
         let trace = Trace::from_text(text).expect("the trace replays");
-        let violations = trace.violations(&trace.system().expect("its scope exists"));
+        let violations = trace.violations(&trace.cluster().expect("its scope exists"));
         let violations = violations.expect("each step is possible").concat();
         assert_eq!(trace.mutant.as_deref(), mutant);
         assert_eq!(

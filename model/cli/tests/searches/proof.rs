@@ -2,7 +2,7 @@
 
 use katakv_core::{Rules, Sound};
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
-use katakv_model_actors::{State, System, scopes};
+use katakv_model_actors::{Cluster, State, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_proof as proof;
 use katakv_model_proof::{is_there_for_tests, refinement};
@@ -50,13 +50,13 @@ fn the_code_takes_every_action() {
         "move-joint",
         "restored",
     ] {
-        let system = System::new(scopes::find(scope).unwrap(), &Sound).with_refinement();
+        let cluster = Cluster::new(scopes::find(scope).unwrap(), &Sound).with_refinement();
         let has_departed = |state: &State| state.all().any(|replica| replica.departure().is_some());
         assert!(
-            shortest::search(&system, 50_000, has_departed).found.is_none(),
+            shortest::search(&cluster, 50_000, has_departed).found.is_none(),
             "{scope}"
         );
-        taken.extend(system.refined_actions());
+        taken.extend(cluster.refined_actions());
     }
     assert_eq!(taken, refinement::actions().collect());
 }
@@ -92,15 +92,15 @@ fn a_change_that_breaks_no_other_property_fails_the_check_at_its_first_step() {
             !matches!(message, katakv_core::Message::RequestVote { .. }) && Sound.waits_for_sync(message)
         }
     }
-    let system = || {
-        System::new(
+    let cluster = || {
+        Cluster::new(
             scopes::find("tiny with crashes=0,epochs=1").unwrap(),
             &HoldsNothing,
         )
     };
-    let run = |system| check::run_system(system, SearchOptions::with_threads(1), |_| {});
-    assert_eq!(run(system()).verdict(), Verdict::Holds);
-    let report = run(system().with_refinement());
+    let run = |cluster| check::run_cluster(cluster, SearchOptions::with_threads(1), |_| {});
+    assert_eq!(run(cluster()).verdict(), Verdict::Holds);
+    let report = run(cluster().with_refinement());
     assert_eq!(
         (report.verdict(), report.failed(), report.refined_edges()),
         (Verdict::Fails, vec![refinement::NAME], 0)
@@ -120,8 +120,12 @@ fn a_guarantee_is_violated_only_if_the_search_beyond_the_proof_finds_a_violation
     let rules = mutants::find("vote-not-persisted").unwrap().rules;
     for (crashes, verdict) in [(0, "holds"), (1, "is VIOLATED: “election safety”")] {
         let scope = scopes::find(&format!("tiny with crashes={crashes}")).unwrap();
-        let system = System::new(scope, rules).with_refinement();
-        let reports = [check::run_system(system, SearchOptions::with_threads(1), |_| {})];
+        let cluster = Cluster::new(scope, rules).with_refinement();
+        let reports = [check::run_cluster(
+            cluster,
+            SearchOptions::with_threads(1),
+            |_| {},
+        )];
         let guarantee = Guarantee {
             scopes: &["tiny"],
             shared: &[],
@@ -146,15 +150,15 @@ fn a_guarantee_is_violated_only_if_the_search_beyond_the_proof_finds_a_violation
 fn a_wrong_step_of_an_added_node_is_reported_too() {
     let scope = scopes::find("move-joint with disks=Deferred").unwrap();
     let rules = mutants::find("append-acknowledged-before-sync").unwrap().rules;
-    let mut state = System::new(scope, &Sound).initial();
-    let (system, mut actions) = (System::new(scope, rules).with_refinement(), Vec::new());
+    let mut state = Cluster::new(scope, &Sound).initial();
+    let (cluster, mut actions) = (Cluster::new(scope, rules).with_refinement(), Vec::new());
     let newcomer = katakv_model_actors::NEWCOMER;
     while state.replica(newcomer).departure().is_none() {
         actions.clear();
-        system.enabled(&state, &mut actions);
+        cluster.enabled(&state, &mut actions);
         actions.retain(|action| action.node() == newcomer);
-        state = system.drain_step_among(&state, &actions).unwrap().1.state;
+        state = cluster.drain_step_among(&state, &actions).unwrap().1.state;
     }
-    let violated = katakv_model_actors::properties::violated(&system, &state);
+    let violated = katakv_model_actors::properties::violated(&cluster, &state);
     assert!(katakv_model_actors::properties::names(violated).contains(&refinement::NAME));
 }

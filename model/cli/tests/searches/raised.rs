@@ -3,7 +3,7 @@
 use crate::cli::run;
 use crate::guarantees::{assert_says, check_in};
 use katakv_core::Sound;
-use katakv_model_actors::{Action, Msg, System, scopes};
+use katakv_model_actors::{Action, Cluster, Msg, scopes};
 use katakv_model_search::check;
 use katakv_model_trace::Trace;
 
@@ -34,15 +34,15 @@ fn a_bound_brings_what_it_needs_and_lowers_no_larger_budget() {
 fn a_duplicating_network_repeats_a_write_only_in_a_stored_trace() {
     let mut scope = scopes::chosen("overwrite", "network=duplicating,crashes=0,writes=0").unwrap();
     scope.stop.states_max = 5_000;
-    let system = || System::new(scope, &Sound);
-    assert!(check::exhaust(system(), 1, |_| {}).passes());
+    let cluster = || Cluster::new(scope, &Sound);
+    assert!(check::exhaust(cluster(), 1, |_| {}).passes());
 
     let request = Action::ClientRequest {
         node: katakv_core::NodeId(0),
     };
-    let sent = system().perform(&system().initial(), &request).unwrap().state;
+    let sent = cluster().perform(&cluster().initial(), &request).unwrap().state;
     let mut actions = Vec::new();
-    system().enabled(&sent, &mut actions);
+    cluster().enabled(&sent, &mut actions);
     actions.retain(|it| {
         matches!(
             it,
@@ -57,8 +57,8 @@ fn a_duplicating_network_repeats_a_write_only_in_a_stored_trace() {
         None,
         vec![request, actions[0].clone(), actions[0].clone()],
     );
-    assert!(trace.replay(&system()).is_err());
-    assert!(trace.replay(&trace.system().unwrap()).is_ok());
+    assert!(trace.replay(&cluster()).is_err());
+    assert!(trace.replay(&trace.cluster().unwrap()).is_ok());
 }
 
 #[test]

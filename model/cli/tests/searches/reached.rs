@@ -3,7 +3,7 @@
 use crate::cli::run;
 use katakv_core::Sound;
 use katakv_model_actors::scopes::GUARANTEES;
-use katakv_model_actors::{Scope, System, scopes};
+use katakv_model_actors::{Cluster, Scope, scopes};
 use katakv_model_search::{advice, check};
 use serde_json::{Value, json};
 
@@ -24,7 +24,7 @@ fn check_says_what_it_has_reached_and_what_the_start_has_spent() {
 #[test]
 fn each_size_limit_of_replication_binds_in_a_scope_of_that_guarantee() {
     let states =
-        |scope: Scope| check::exhaust(System::new(Scope { epochs: 1, ..scope }, &Sound), 1, |_| {}).unique;
+        |scope: Scope| check::exhaust(Cluster::new(Scope { epochs: 1, ..scope }, &Sound), 1, |_| {}).unique;
     for (name, limit) in [
         ("server-window", "window"),
         ("large-entries", "append_bytes_max"),
@@ -53,7 +53,7 @@ fn files_and_traces_keep_the_former_budgets_of_a_corrected_scope() {
         katakv_model_trace::Trace::from_text(&format!("scope: two-failovers\n1. {write}\n2. {write}"))
             .unwrap();
     assert_eq!(trace.mutant, None);
-    assert_eq!(trace.replay(&trace.system().unwrap()).unwrap().len(), 3);
+    assert_eq!(trace.replay(&trace.cluster().unwrap()).unwrap().len(), 3);
 }
 
 #[test]

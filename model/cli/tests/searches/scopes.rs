@@ -5,7 +5,7 @@ use katakv_core::{AckLevel, Limits, NodeId, Sound};
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::scopes::GUARANTEES;
 use katakv_model_actors::{
-    Action, NetworkKind, Scope, ScopeSet, Start, State, StoreAfterCrash, System, properties, scopes,
+    Action, Cluster, NetworkKind, Scope, ScopeSet, Start, State, StoreAfterCrash, properties, scopes,
 };
 use katakv_model_mutants as mutants;
 use katakv_model_search::check::{Progress, ScopeReport, SearchOptions, Stage, Verdict};
@@ -18,9 +18,9 @@ fn find(name: &str) -> Scope {
 
 #[test]
 fn depth_first_and_breadth_first_count_the_same_states() {
-    let system = || System::new(find("tiny"), &Sound);
-    let depth_first = check::exhaust(system(), 1, |_| {});
-    let breadth_first = shortest::search(&system(), usize::MAX, |_| false);
+    let cluster = || Cluster::new(find("tiny"), &Sound);
+    let depth_first = check::exhaust(cluster(), 1, |_| {});
+    let breadth_first = shortest::search(&cluster(), usize::MAX, |_| false);
     assert!(breadth_first.exhausted);
     assert_eq!(depth_first.unique, breadth_first.unique);
 }
@@ -37,7 +37,7 @@ fn a_leader_is_elected_before_the_start_on_every_network() {
             network,
             ..Scope::BASE
         };
-        let state = System::new(scope, &Sound).initial();
+        let state = Cluster::new(scope, &Sound).initial();
         assert!(state.replica(NodeId(0)).node().serving());
     }
 }
@@ -46,18 +46,18 @@ fn a_leader_is_elected_before_the_start_on_every_network() {
 fn a_search_that_is_cut_off_reports_what_is_left() {
     let mut scope = find("main");
     scope.stop.states_max = 1000;
-    let report = check::exhaust(System::new(scope, &Sound), 2, |so_far| {
+    let report = check::exhaust(Cluster::new(scope, &Sound), 2, |so_far| {
         assert!(so_far.queue.is_some_and(|queue| queue <= so_far.unique));
     });
     assert!(!report.exhausted && !report.passes() && report.left > 0);
-    let search = shortest::search(&System::new(scope, &Sound), 1000, |_| false);
+    let search = shortest::search(&Cluster::new(scope, &Sound), 1000, |_| false);
     assert!(!search.exhausted);
     assert_eq!(search.unique, 1000);
 }
 
 #[test]
 fn a_scope_with_a_stuck_state_fails() {
-    let mut report = check::exhaust(System::new(Scope::BASE, &Sound), 1, |_| {});
+    let mut report = check::exhaust(Cluster::new(Scope::BASE, &Sound), 1, |_| {});
     assert_eq!(report.verdict(), Verdict::Holds);
     report.recovery = Some(Recoverability {
         states: report.unique,
@@ -107,7 +107,7 @@ fn random_walks_are_reproducible() {
             from,
             ..SearchOptions::with_threads(threads)
         };
-        check::walk(&System::new(scope, &Sound), options, |_| {})
+        check::walk(&Cluster::new(scope, &Sound), options, |_| {})
     };
     let (one, again) = (walk(1, 0), walk(1, 0));
     assert_eq!((one.states, one.unique), (again.states, again.unique));
@@ -120,16 +120,16 @@ fn random_walks_are_reproducible() {
 #[test]
 fn a_random_walk_catches_a_mutant_and_reports_the_path() {
     let mutant = mutants::find("commit-on-one-copy").expect("it is a mutant");
-    let system = System::new(find("storm"), mutant.rules);
-    let report = check::walk(&system, SearchOptions::with_threads(2), |_| {});
+    let cluster = Cluster::new(find("storm"), mutant.rules);
+    let report = check::walk(&cluster, SearchOptions::with_threads(2), |_| {});
     assert_eq!(report.verdict(), Verdict::Fails);
     let trace = report.counterexample.expect("the walk has met it");
-    let states = trace.replay(&system).expect("every step is possible");
+    let states = trace.replay(&cluster).expect("every step is possible");
     let last = states.last().expect("there is an initial state");
     assert!(
         properties::ALL
             .iter()
-            .any(|property| !property.holds(&system, last))
+            .any(|property| !property.holds(&cluster, last))
     );
 }
 
@@ -179,10 +179,11 @@ fn a_crash_loses_only_what_was_sent_to_the_replica() {
         writes: 1,
         ..Scope::BASE
     };
-    let system = System::new(scope, &Sound);
-    let after = |state: &State, action: Action| system.perform(state, &action).expect("it is possible").state;
+    let cluster = Cluster::new(scope, &Sound);
+    let after =
+        |state: &State, action: Action| cluster.perform(state, &action).expect("it is possible").state;
     let (node, level, count) = (NodeId(0), AckLevel::Quorum, 1);
-    let written = after(&system.initial(), Action::Write { node, level, count });
+    let written = after(&cluster.initial(), Action::Write { node, level, count });
     let in_flight_after_crash_of = |node| {
         let crash = Action::Crash {
             node,
@@ -199,16 +200,16 @@ fn a_crash_loses_only_what_was_sent_to_the_replica() {
 
 #[test]
 fn a_second_disk_may_go_back_when_the_first_replica_has_recovered() {
-    let system = System::new(find("restored-twice"), &Sound);
+    let cluster = Cluster::new(find("restored-twice"), &Sound);
     let both = |state: &State| state.ledger.went_back.count_ones() == 2;
-    assert!(shortest::search(&system, 500_000, both).found.is_some());
+    assert!(shortest::search(&cluster, 500_000, both).found.is_some());
 }
 
 #[test]
 fn a_leader_may_transfer_its_leadership_to_either_follower() {
-    let system = System::new(find("transfer"), &Sound);
+    let cluster = Cluster::new(find("transfer"), &Sound);
     let mut actions = Vec::new();
-    system.enabled(&system.initial(), &mut actions);
+    cluster.enabled(&cluster.initial(), &mut actions);
     for to in [1, 2].map(NodeId) {
         let transfer = Action::Transfer { node: NodeId(0), to };
         assert!(actions.contains(&transfer), "{transfer}");
@@ -217,22 +218,22 @@ fn a_leader_may_transfer_its_leadership_to_either_follower() {
 
 #[test]
 fn a_restarted_replica_may_ask_again_what_it_had_promised() {
-    let system = System::new(find("recall-unanswered"), &Sound);
+    let cluster = Cluster::new(find("recall-unanswered"), &Sound);
     let take = |state: &State, is_it: fn(&Action) -> bool| {
         let mut actions = Vec::new();
-        system.enabled(state, &mut actions);
+        cluster.enabled(state, &mut actions);
         let action = actions.into_iter().find(is_it).expect("it is possible");
         let text = action.describe(state);
         (
-            system.perform(state, &action).expect("it is possible").state,
+            cluster.perform(state, &action).expect("it is possible").state,
             text,
         )
     };
     let is_crash = |action: &Action| matches!(action, Action::Crash { node: NodeId(1), .. });
     let is_timeout = |action: &Action| matches!(action, Action::Timeout { node: NodeId(1), .. });
-    let (restarted, _) = take(&system.initial(), is_crash);
+    let (restarted, _) = take(&cluster.initial(), is_crash);
     let mut actions = Vec::new();
-    system.enabled(&restarted, &mut actions);
+    cluster.enabled(&restarted, &mut actions);
     assert!(
         !actions.iter().any(is_timeout),
         "it would change nothing before the first answer"

@@ -37,6 +37,9 @@ pub fn mix(args: &str) -> (Option<i32>, String) {
 }
 
 pub fn violations(trace: &Trace) -> String {
-    let system = trace.system().expect("its scope exists");
-    trace.violations(&system).expect("each step is possible").concat()
+    let cluster = trace.cluster().expect("its scope exists");
+    trace
+        .violations(&cluster)
+        .expect("each step is possible")
+        .concat()
 }

@@ -3,7 +3,7 @@
 use katakv_core::{Epoch, Message, Rules, Sound};
 use katakv_model_actors::actors::ActorAction;
 use katakv_model_actors::world::digest::{Digests, digest};
-use katakv_model_actors::{Action, Disks, NetworkKind, Scope, State, System, properties, scopes};
+use katakv_model_actors::{Action, Cluster, Disks, NetworkKind, Scope, State, properties, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_ui::trace_source;
 use stateright::Model;
@@ -58,26 +58,26 @@ fn stateright_has_the_same_states_and_offers_each_step() {
 }
 
 fn compare_with_stateright(scope: Scope) {
-    let system = System::new(scope, &Sound);
+    let cluster = Cluster::new(scope, &Sound);
     let identity = |state: &State| (digest(&(&state.actors, &state.ledger)), state.digest());
-    let mut open = system.init_states();
+    let mut open = cluster.init_states();
     let mut seen = HashSet::from([identity(&open[0])]);
     while let Some(state) = open.pop() {
         let mut actions = Vec::new();
-        system.enabled(&state, &mut actions);
-        assert_offered(&system, &state, &actions);
+        cluster.enabled(&state, &mut actions);
+        assert_offered(&cluster, &state, &actions);
         let next = actions
             .into_iter()
-            .filter_map(|action| system.next_state(&state, action));
+            .filter_map(|action| cluster.next_state(&state, action));
         open.extend(next.filter(|next| seen.insert(identity(next))));
     }
     let digests = Digests::from_iter(seen.iter().map(|(_, own)| *own));
     assert_eq!(seen.len(), digests.len(), "{}", scope.name);
 }
 
-fn assert_offered(system: &System, state: &State, actions: &[Action]) {
+fn assert_offered(cluster: &Cluster, state: &State, actions: &[Action]) {
     let mut offered = Vec::new();
-    system.actors().model.actions(&state.actors, &mut offered);
+    cluster.actors().model.actions(&state.actors, &mut offered);
     for action in actions {
         let is_offered = match action {
             Action::Deliver { from, to, msg } => offered.iter().any(|it| {
@@ -85,7 +85,7 @@ fn assert_offered(system: &System, state: &State, actions: &[Action]) {
             }),
             _ => action.of_stateright(state, None).is_none_or(|it| offered.contains(&it)),
         };
-        assert!(is_offered, "{}: {action}", system.scope.name);
+        assert!(is_offered, "{}: {action}", cluster.scope.name);
     }
 }
 
@@ -102,11 +102,11 @@ fn a_delivery_without_effect_is_taken_if_it_violates_a_step_property() {
     let mut steps = trace_source::golden_counterexample(mutant).unwrap().steps;
     let report = steps.pop().unwrap();
     let scope = find("rebuild-snapshot");
-    let system = System::new(scope, mutant.rules);
-    let take = |state, step| system.next_state(&state, step).unwrap();
-    let before = steps.into_iter().fold(system.initial(), take);
+    let cluster = Cluster::new(scope, mutant.rules);
+    let take = |state, step| cluster.next_state(&state, step).unwrap();
+    let before = steps.into_iter().fold(cluster.initial(), take);
 
-    let ignoring = System::new(scope, &IgnoresAll);
+    let ignoring = Cluster::new(scope, &IgnoresAll);
     let after = ignoring.next_state(&before, report).unwrap();
     let violated = properties::ALL.iter().filter(|it| !it.holds(&ignoring, &after));
     assert_eq!(

@@ -1,14 +1,15 @@
-//! The caches of a search change nothing: each step and each verdict is that of a system which has seen no other.
+//! The caches of a search change nothing: each step and each verdict is that of a `Cluster` which has seen no
+//! other.
 
 use katakv_core::Sound;
-use katakv_model_actors::{DynRules, System, properties, scopes};
+use katakv_model_actors::{Cluster, DynRules, properties, scopes};
 use katakv_model_mutants as mutants;
 use std::collections::HashSet;
 
 /// Visits the first states of a scope. Returns how many of them violate a property.
 fn compare(scope: &str, rules: &'static DynRules) -> usize {
     let scope = scopes::find(scope).expect("it is a scope");
-    let cached = System::new(scope, rules);
+    let cached = Cluster::new(scope, rules);
     let mut states = vec![cached.initial()];
     let (mut seen, mut keys, mut violations) = (HashSet::new(), HashSet::new(), 0);
     while let Some(state) = states.pop().filter(|_| seen.len() < 20_000) {
@@ -16,7 +17,7 @@ fn compare(scope: &str, rules: &'static DynRules) -> usize {
         cached.enabled(&state, &mut actions);
         for action in &actions {
             let [first, again] =
-                [&System::new(scope, rules), &cached].map(|system| system.perform(&state, action));
+                [&Cluster::new(scope, rules), &cached].map(|cluster| cluster.perform(&state, action));
             let parts = |next: &katakv_model_actors::Transition| {
                 (
                     next.state.replicas().map(std::sync::Arc::clone),

@@ -2,7 +2,7 @@
 
 use katakv_core::Sound;
 use katakv_model_actors::scopes::Guarantee;
-use katakv_model_actors::{System, scopes};
+use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_mutants::guarantees::assignments;
 use katakv_model_search::check::{SearchOptions, Verdict};
@@ -19,10 +19,10 @@ fn each_guarantee_catches_the_mutants_that_are_assigned_to_it() {
             let trigger = Trigger::watch(mutant);
             let is_caught = if let Some(name) = assignment.scope {
                 assert!(guarantee.scopes.contains(&name), "{name}");
-                let system = || System::new(scopes::find(name).unwrap(), trigger.mutant.rules);
+                let cluster = || Cluster::new(scopes::find(name).unwrap(), trigger.mutant.rules);
                 // Only the second search looks for stuck states, but it also looks for a shortest path.
-                check::exhaust(system(), 1, |_| {}).verdict() == Verdict::Fails
-                    || check::run_system(system(), SearchOptions::with_threads(1), |_| {}).verdict()
+                check::exhaust(cluster(), 1, |_| {}).verdict() == Verdict::Fails
+                    || check::run_cluster(cluster(), SearchOptions::with_threads(1), |_| {}).verdict()
                         == Verdict::Fails
             } else {
                 let property = BuiltIn::find(guarantee.liveness).unwrap();
@@ -57,9 +57,9 @@ fn each_scenario_is_a_path_of_its_guarantee() {
                 .contains(&scenario.scope)
         );
         let steps = find::trace_of(scenario).expect(scenario.name).steps;
-        let system = System::new(scopes::find(scenario.scope).unwrap(), &Sound);
-        assert!(system.scope.has_server_switches(), "{}", scenario.name);
-        let passed = scenario.passed_by(&system, &steps);
+        let cluster = Cluster::new(scopes::find(scenario.scope).unwrap(), &Sound);
+        assert!(cluster.scope.has_server_switches(), "{}", scenario.name);
+        let passed = scenario.passed_by(&cluster, &steps);
         assert_eq!(
             Vec::from_iter(passed.iter().map(|(step, _)| *step)),
             expected,
@@ -67,7 +67,7 @@ fn each_scenario_is_a_path_of_its_guarantee() {
             scenario.name
         );
         assert_eq!(
-            scenario.missed_by(&system, &steps[..steps.len() - 1]),
+            scenario.missed_by(&cluster, &steps[..steps.len() - 1]),
             passed.last().map(|(_, says)| *says)
         );
     }

@@ -2,7 +2,7 @@
 
 use crate::mixing::{WALKS, mix, run, violations};
 use katakv_core::Sound;
-use katakv_model_actors::{System, scopes};
+use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::check;
 use katakv_model_search::check::{SearchOptions, Verdict};
@@ -91,7 +91,7 @@ fn a_stale_read_is_found_after_every_kind_of_write() {
     ] {
         let bounds = format!("{writes},reads=1,network=ordered,disks=immediate,levels=[quorum]");
         let scope = scopes::chosen("takeover", &bounds).expect("it is accepted");
-        let violated = |rules| check::exhaust(System::new(scope, rules), 1, |_| {}).violated;
+        let violated = |rules| check::exhaust(Cluster::new(scope, rules), 1, |_| {}).violated;
         assert_eq!(violated(mutant.rules), ["linearizable"], "{writes}");
         assert!(violated(&Sound).is_empty(), "{writes}");
     }

@@ -65,13 +65,13 @@ fn every_mutant_is_killed_as_expected_and_every_property_is_needed() {
             let json = serde_json::to_string(&trace).expect("a trace is JSON");
             let read = serde_json::from_str::<Trace>(&json).expect("it can be parsed again");
             assert_eq!(read, trace);
-            let system = read.system().expect("scope and mutant exist");
-            let states = read.replay(&system).expect("every step is possible");
+            let cluster = read.cluster().expect("scope and mutant exist");
+            let states = read.replay(&cluster).expect("every step is possible");
             assert_eq!(states.len(), trace.steps.len() + 1);
             let last = states.last().expect("there is an initial state");
             for property in properties::ALL {
                 let violated = killed_by.contains(&property.name);
-                assert_eq!(property.holds(&system, last), !violated, "{}", property.name);
+                assert_eq!(property.holds(&cluster, last), !violated, "{}", property.name);
             }
         }
     }

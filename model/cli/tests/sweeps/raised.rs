@@ -3,7 +3,7 @@
 use katakv_core::Sound;
 use katakv_model_actors::scopes::{GUARANTEES, Selection};
 use katakv_model_actors::world::digest::mix;
-use katakv_model_actors::{Scope, System};
+use katakv_model_actors::{Cluster, Scope};
 use katakv_model_search::check;
 use katakv_model_search::own::onward;
 use katakv_model_trace::Trace;
@@ -39,8 +39,8 @@ fn no_key_makes_a_guarantee_fail_or_hang_in_its_first_states() {
             let scopes = selection.with(bounds, |scope| scope).expect(bounds).scopes;
             for mut scope in scopes.into_iter().filter(|it| searched.insert(it.name)) {
                 scope.stop.states_max = 50;
-                let system = System::new(scope, &Sound).with_refinement();
-                let violated = check::exhaust(system, 1, |_| {}).violated;
+                let cluster = Cluster::new(scope, &Sound).with_refinement();
+                let violated = check::exhaust(cluster, 1, |_| {}).violated;
                 violations.extend(
                     violated
                         .iter()
@@ -56,12 +56,12 @@ fn no_key_makes_a_guarantee_fail_or_hang_in_its_first_states() {
 fn a_search_can_continue_after_any_walk_of_a_client() {
     let scopes = GUARANTEES.iter().flat_map(|it| it.all_scopes());
     for scope in scopes.filter(|it| it.client.is_some()) {
-        let system = System::new(scope, &Sound);
+        let cluster = Cluster::new(scope, &Sound);
         for walk in 0..60 {
-            let mut state = system.initial();
+            let mut state = cluster.initial();
             let mut trace = Trace::new(scope.name, None, Vec::new());
             for step in 0..10 + walk / 2 {
-                let mut next = system.next_steps(&state);
+                let mut next = cluster.next_steps(&state);
                 let Some(index) = (mix([walk, step]) as usize).checked_rem(next.len()) else {
                     break;
                 };

@@ -1,7 +1,7 @@
 //! Every scope reaches the bounds that it prints.
 
 use katakv_core::Sound;
-use katakv_model_actors::{ScopeSet, State, System, scopes};
+use katakv_model_actors::{Cluster, ScopeSet, State, scopes};
 use katakv_model_search::reached::bounds;
 use stateright::Model;
 use std::cmp::Reverse;
@@ -22,30 +22,30 @@ const WITHOUT_ELECTION: [&str; 5] = [
 ];
 
 /// `state` after its messages have arrived, and its disks have synced.
-fn drained(system: &System, state: State) -> State {
-    let states = std::iter::successors(Some(state), |state| Some(system.next_drain_step(state)?.1));
+fn drained(cluster: &Cluster, state: State) -> State {
+    let states = std::iter::successors(Some(state), |state| Some(cluster.next_drain_step(state)?.1));
     states.take(200).last().expect("there is the first state")
 }
 
 /// The most that a path uses of the bound at `index`. The search prefers the states that have used the most of this
 /// bound and the least of the others, and so needs few states even in the largest scopes.
-fn reached(system: &System, index: usize) -> u8 {
+fn reached(cluster: &Cluster, index: usize) -> u8 {
     let rank = |state: &State| {
-        let used = bounds(&system.scope, state).map(|(.., used)| used);
+        let used = bounds(&cluster.scope, state).map(|(.., used)| used);
         (used[index], Reverse(used.map(u32::from).iter().sum::<u32>()))
     };
-    let first = system.initial();
-    let (_, bound, mut most) = bounds(&system.scope, &first)[index];
+    let first = cluster.initial();
+    let (_, bound, mut most) = bounds(&cluster.scope, &first)[index];
     let mut seen = HashSet::new();
     let mut open = BTreeMap::from([((rank(&first), 0), first)]);
     while most < bound
         && seen.len() < STATES_MAX
         && let Some((_, state)) = open.pop_last()
     {
-        for next in system.next_states(&state) {
+        for next in cluster.next_states(&state) {
             // A deep scope has too many orders of messages to try them all.
-            let next = if system.scope.set == ScopeSet::Deep {
-                drained(system, next)
+            let next = if cluster.scope.set == ScopeSet::Deep {
+                drained(cluster, next)
             } else {
                 next
             };
@@ -64,11 +64,11 @@ fn reached(system: &System, index: usize) -> u8 {
 fn every_built_in_scope_reaches_each_of_its_bounds() {
     let mut missed = Vec::new();
     for scope in scopes::all() {
-        let system = System::new(scope, &Sound);
+        let cluster = Cluster::new(scope, &Sound);
         let mut line = scope.name.to_owned();
-        let declared = bounds(&scope, &system.empty()).into_iter().enumerate();
+        let declared = bounds(&scope, &cluster.empty()).into_iter().enumerate();
         for (index, (key, bound, _)) in declared.filter(|(_, (_, bound, _))| *bound > 0) {
-            let most = reached(&system, index);
+            let most = reached(&cluster, index);
             line += &format!(", {key} {most} of {bound}");
             if most < bound {
                 missed.push(format!("{}: {key} {most} of {bound}", scope.name));

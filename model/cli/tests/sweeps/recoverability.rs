@@ -1,7 +1,7 @@
 //! Recoverability: the sound rules have it, and some mutants lose it.
 
 use katakv_core::{Index, Rules, Sound};
-use katakv_model_actors::{Scope, System, scopes};
+use katakv_model_actors::{Cluster, Scope, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::check::SearchOptions;
 use katakv_model_search::recoverability::Recoverability;
@@ -9,15 +9,15 @@ use katakv_model_search::{check, mutant_search, recoverability};
 use std::ops::ControlFlow;
 
 /// Searches the whole graph. `check` takes a shortcut, and must come to the same result.
-fn analyze(system: &System, mutant: Option<&str>) -> Recoverability {
-    let recovery = recoverability::analyze(system, mutant, |_| ControlFlow::Continue(()));
+fn analyze(cluster: &Cluster, mutant: Option<&str>) -> Recoverability {
+    let recovery = recoverability::analyze(cluster, mutant, |_| ControlFlow::Continue(()));
     let recovery = recovery.expect("nothing ends the search early");
     let scope = Scope {
         recoverability: true,
-        ..system.scope
+        ..cluster.scope
     };
-    let report = check::run_system(
-        System::new(scope, system.rules),
+    let report = check::run_cluster(
+        Cluster::new(scope, cluster.rules),
         SearchOptions::with_threads(2),
         |_| {},
     );
@@ -30,7 +30,7 @@ fn analyze(system: &System, mutant: Option<&str>) -> Recoverability {
 
 fn of_mutant(name: &str) -> Recoverability {
     let mutant = mutants::find(name).expect("it is a mutant");
-    analyze(&mutant_search::system(mutant), Some(name))
+    analyze(&mutant_search::cluster(mutant), Some(name))
 }
 
 /// One timer elects a leader. Its heartbeat then sends the commit index to the followers.
@@ -38,7 +38,7 @@ fn of_mutant(name: &str) -> Recoverability {
 fn without_pre_vote_two_timers_are_enough() {
     for scope in ["tiny", "takeover"] {
         let scope = scopes::find(scope).expect("it is a scope");
-        let recovery = analyze(&System::new(scope, &Sound), None);
+        let recovery = analyze(&Cluster::new(scope, &Sound), None);
         assert_eq!((recovery.stuck, recovery.timers), (0, 2), "{}", scope.name);
         assert!(recovery.nearest.is_none());
     }
@@ -49,14 +49,14 @@ fn without_pre_vote_two_timers_are_enough() {
 fn waiting_for_a_silent_peer_is_not_being_stuck() {
     let bounds = "disks=immediate,crashes=2,losses=[1,[Disk]],recall_attempts=3";
     let scope = scopes::chosen("base with start=leading,network=ordered", bounds).expect("it is accepted");
-    assert_eq!(analyze(&System::new(scope, &Sound), None).stuck, 0);
+    assert_eq!(analyze(&Cluster::new(scope, &Sound), None).stuck, 0);
 }
 
 /// The mutant is stuck in this scope: a failover and a lost disk, while the joint group is in one log.
 #[test]
 fn a_move_recovers_from_a_leader_that_is_lost_before_its_barrier_is_committed() {
     let mutant = mutants::find("newcomer-fed-early").expect("it is a mutant");
-    let scope = mutant_search::system(mutant).scope;
+    let scope = mutant_search::cluster(mutant).scope;
     let report = check::run(scope, SearchOptions::with_threads(2), |_| {});
     assert_eq!(report.recovery.map(|recovery| recovery.stuck), Some(0));
 }
@@ -77,8 +77,8 @@ fn the_path_to_a_stuck_state_can_be_replayed() {
     let recovery = of_mutant("pre-vote-keeps-epoch");
     assert!(0 < recovery.stuck && recovery.stuck < recovery.states);
     let trace = recovery.nearest.expect("there is a stuck state");
-    let system = trace.system().expect("scope and mutant exist");
-    let states = trace.replay(&system).expect("every step is possible");
+    let cluster = trace.cluster().expect("scope and mutant exist");
+    let states = trace.replay(&cluster).expect("every step is possible");
     let last = states.last().expect("there is an initial state");
     let epochs = last.replicas().map(|replica| replica.node().epoch().0);
     // The replica that has crashed stays ahead of the others for ever.
@@ -100,7 +100,7 @@ fn a_replica_that_stays_a_learner_has_not_recovered() {
         epochs: 1,
         ..scopes::find("rebuild-damage").expect("it is a scope")
     };
-    let recovery = analyze(&System::new(scope, &NeverPromotes), None);
+    let recovery = analyze(&Cluster::new(scope, &NeverPromotes), None);
     assert!(0 < recovery.stuck && recovery.stuck < recovery.states);
 }
 
@@ -116,8 +116,8 @@ fn a_replaced_disk_is_a_lost_one_again_if_it_restarts_empty() {
         n0 loses its disk, and is rebuilt
         n2 crashes, with nothing unsynced, and restarts";
     let trace = katakv_model_trace::Trace::from_text(path).unwrap();
-    let states = trace.replay(&trace.system().unwrap()).unwrap();
-    let today = System::new(scopes::find(&trace.scope).unwrap(), &katakv_core::Sound);
+    let states = trace.replay(&trace.cluster().unwrap()).unwrap();
+    let today = Cluster::new(scopes::find(&trace.scope).unwrap(), &katakv_core::Sound);
     let may_crash = |after: usize, node| {
         let crash = katakv_model_actors::Action::Crash {
             node: katakv_core::NodeId(node),

@@ -1,14 +1,14 @@
 //! Each reduction compared with its absence: the verdict stays the same.
 
 use katakv_core::{AckLevel, Sound};
-use katakv_model_actors::{Scope, System, properties, scopes};
+use katakv_model_actors::{Cluster, Scope, properties, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::check::ScopeReport;
 use katakv_model_search::{check, shortest};
 use std::sync::LazyLock;
 
 fn exhaust(scope: Scope) -> ScopeReport {
-    let report = check::exhaust(System::new(scope, &Sound).with_all_witnesses(), 2, |_| {});
+    let report = check::exhaust(Cluster::new(scope, &Sound).with_all_witnesses(), 2, |_| {});
     assert!(report.exhausted, "{} is not exhausted", scope.name);
     report
 }
@@ -64,11 +64,11 @@ fn mutants_are_as_near_without_the_reductions() {
         let mutant = mutants::find(name).expect("it is a mutant");
         let scope = scopes::find(mutant.scope).expect("it names a default scope");
         let length = |scope: Scope| {
-            let system = System::new(scope, mutant.rules);
-            let search = shortest::search(&system, usize::MAX, |state| {
+            let cluster = Cluster::new(scope, mutant.rules);
+            let search = shortest::search(&cluster, usize::MAX, |state| {
                 properties::ALL
                     .iter()
-                    .any(|property| !property.holds(&system, state))
+                    .any(|property| !property.holds(&cluster, state))
             });
             search.found.map(|(steps, _)| steps.len())
         };

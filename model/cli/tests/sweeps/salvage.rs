@@ -1,7 +1,7 @@
 //! `katakv recover` may be run in any state, on any of the disks. The log that it keeps has what it says.
 
 use katakv_core::{AckLevel, Epoch, Log, Salvage, Sound, Survivor, salvage};
-use katakv_model_actors::{State, System, scopes};
+use katakv_model_actors::{Cluster, State, scopes};
 use katakv_model_search::graph::Graph;
 use std::cell::Cell;
 
@@ -9,7 +9,7 @@ type Choice = fn(&[Survivor]) -> Option<Salvage>;
 
 /// Whether a state of the scope has disks of which `choose` keeps a log without a write that it promises.
 fn loses_a_write((scope, with): (&str, &str), choose: Choice) -> bool {
-    let system = System::new(scopes::chosen(scope, with).expect("it is a scope"), &Sound);
+    let cluster = Cluster::new(scopes::chosen(scope, with).expect("it is a scope"), &Sound);
     let compared = Cell::new(0);
     let loses = |state: &State| {
         let disks = state.all().map(|replica| (replica.node().id(), replica.disk()));
@@ -30,7 +30,7 @@ fn loses_a_write((scope, with): (&str, &str), choose: Choice) -> bool {
         })
     };
     let mut is_lost = false;
-    Graph::walk(&system, |_, _, transition| is_lost |= loses(&transition.state));
+    Graph::walk(&cluster, |_, _, transition| is_lost |= loses(&transition.state));
     assert!(compared.get() > 0, "{scope} acknowledges no such write");
     is_lost
 }

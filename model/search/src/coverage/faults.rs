@@ -1,7 +1,7 @@
 //! Faults. Each is recognized in a transition, so a fault counts only if it has really occurred.
 
 use katakv_core::{Epoch, Message, NodeId, Role};
-use katakv_model_actors::system::step::Step;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::{Action, Envelope, Msg, NetworkKind, State, StoreAfterCrash};
 
 /// A fault.

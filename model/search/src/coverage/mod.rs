@@ -14,9 +14,9 @@ pub mod pairs;
 pub(crate) mod exceptions;
 
 use katakv_core::{Branch, Effect, Index, Input, Log, Record, Rules};
+use katakv_model_actors::cluster::observed::Watcher;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::properties::witnesses;
-use katakv_model_actors::system::observed::Watcher;
-use katakv_model_actors::system::step::Step;
 use kinds::{ActionKind, EffectKind, EntryKind, MessageKind, RecordPart, ReplyKind, RequestKind};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -106,7 +106,7 @@ fn running<'a>(at: &'a Moment<'_>) -> impl Iterator<Item = &'a MemNode> {
 }
 
 fn answers(at: &Moment<'_>, node: &MemNode, ack: &Ack) -> bool {
-    at.system.rules.session_read(node.log(), node.applied(), ack.at) != SessionRead::NotCaughtUp
+    at.cluster.rules.session_read(node.log(), node.applied(), ack.at) != SessionRead::NotCaughtUp
 }
 
 fn unapplied_entry(at: &Moment<'_>) -> Option<String> {

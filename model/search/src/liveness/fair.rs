@@ -12,10 +12,10 @@
 
 use crate::own::{Condition, Moment};
 use katakv_core::{Effect, Log, Message, NodeId, Timer};
+use katakv_model_actors::cluster::step::Arrival;
 use katakv_model_actors::process::text::joined;
-use katakv_model_actors::system::step::Arrival;
 use katakv_model_actors::world::digest::{digest, mix};
-use katakv_model_actors::{Action, Envelope, Msg, Scope, State, System};
+use katakv_model_actors::{Action, Cluster, Envelope, Msg, Scope, State};
 use katakv_model_trace::Trace;
 use std::iter;
 use std::sync::Arc;
@@ -74,13 +74,13 @@ impl Point {
     }
 
     /// What a condition sees here.
-    pub fn moment<'a>(&'a self, system: &'a System) -> Moment<'a> {
+    pub fn moment<'a>(&'a self, cluster: &'a Cluster) -> Moment<'a> {
         Moment {
             last: self.last.as_ref(),
             before: self.before.as_deref().unwrap_or(&self.state),
             away: self.away(),
             is_end_of_faults: self.is_fair() && !self.is_step,
-            ..Moment::new(system, &self.state, None)
+            ..Moment::new(cluster, &self.state, None)
         }
     }
 
@@ -139,9 +139,9 @@ impl Point {
 
 /// Generates the steps of a run for liveness checking: first a phase with faults, then a fair phase without.
 pub struct Runs {
-    /// The system until the faults end.
-    pub faulty: System,
-    fair: System,
+    /// The cluster until the faults end.
+    pub faulty: Cluster,
+    fair: Cluster,
     one_stays_away: bool,
     /// What these see of the last step still counts when the faults end, so it tells points apart until then.
     conditions: Vec<Arc<dyn Condition>>,
@@ -150,9 +150,9 @@ pub struct Runs {
 }
 
 impl Runs {
-    /// Creates the runs of the system `faulty`. Each point of a run remembers only as much of its last step
+    /// Creates the runs of the cluster `faulty`. Each point of a run remembers only as much of its last step
     /// as `conditions` read.
-    pub fn new(faulty: System, one_stays_away: bool, conditions: Vec<Arc<dyn Condition>>) -> Runs {
+    pub fn new(faulty: Cluster, one_stays_away: bool, conditions: Vec<Arc<dyn Condition>>) -> Runs {
         let scope = Scope {
             unsteady: &[],
             ..faulty.scope.with_no_op_deliveries()
@@ -166,7 +166,7 @@ impl Runs {
         }
     }
 
-    /// The points along the prefix of the system. A search begins at the last one.
+    /// The points along the prefix of the cluster. A search begins at the last one.
     pub fn start(&self) -> Vec<Point> {
         let prefix = Trace::new(self.faulty.scope.name, None, self.faulty.prefix.clone());
         let mut states = prefix.replay(&self.faulty).expect("the prefix is possible");

@@ -5,7 +5,7 @@
 use super::Liveness;
 use super::fair::{Point, Runs};
 use crate::own::{EVALUATION_TIMEOUT, Trouble};
-use katakv_model_actors::{Action, System, scopes};
+use katakv_model_actors::{Action, Cluster, scopes};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::{Claimed, FairRun, Trace};
 
@@ -23,7 +23,7 @@ pub(super) fn closes(points: &[Point]) -> Option<usize> {
 /// The points of a run so far, and whether the goal is owed at each.
 pub struct Followed<'a> {
     property: &'a Liveness,
-    system: &'a System,
+    cluster: &'a Cluster,
     points: Vec<Point>,
     /// The place of the first point since which the goal has been owed.
     owed_since: Option<usize>,
@@ -31,10 +31,10 @@ pub struct Followed<'a> {
 
 impl<'a> Followed<'a> {
     /// Before the first point.
-    pub fn new(property: &'a Liveness, system: &'a System) -> Followed<'a> {
+    pub fn new(property: &'a Liveness, cluster: &'a Cluster) -> Followed<'a> {
         Followed {
             property,
-            system,
+            cluster,
             points: Vec::new(),
             owed_since: property.is_owed_once().then_some(0),
         }
@@ -44,7 +44,7 @@ impl<'a> Followed<'a> {
     pub fn push(&mut self, point: Point) -> Result<(), Trouble> {
         let [_, is_owed] = self.property.debt(
             self.owed_since.is_some(),
-            self.system,
+            self.cluster,
             &point,
             Some(EVALUATION_TIMEOUT),
         )?;
@@ -127,7 +127,11 @@ impl Liveness {
         let scopes = [scope].into_iter().chain(wider.into_iter().flatten());
         let mut traces = scopes.map(|scope| Trace::new(scope.name, mutant, all.clone()));
         let mut untold = String::new();
-        let possible = traces.find(|trace| trace.system().is_ok_and(|system| trace.replay(&system).is_ok()));
+        let possible = traces.find(|trace| {
+            trace
+                .cluster()
+                .is_ok_and(|cluster| trace.replay(&cluster).is_ok())
+        });
         let trace = possible.unwrap_or_else(|| {
             untold += "\n# No scope allows the steps that follow the trace below:";
             for (number, step) in (1..).zip(&all).skip(run.faulty_steps) {

@@ -1,7 +1,7 @@
 //! What is mixed. A new feature, or a new key of a scope, gets a line in one of the two tables.
 
 use katakv_core::{Effect, Message, Reply, Role, Store};
-use katakv_model_actors::system::step::Step;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::{Action, Loss, State};
 
 /// A feature or a fault. Every two of them are searched together, and every three are walked.

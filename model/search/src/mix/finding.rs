@@ -5,7 +5,7 @@ use crate::recoverability;
 use crate::shrink::{fewer_steps, follow};
 use katakv_model_actors::process::interrupt;
 use katakv_model_actors::properties;
-use katakv_model_actors::{Action, Scope, System, scopes};
+use katakv_model_actors::{Action, Cluster, Scope, scopes};
 use katakv_model_trace::{Claimed, Question, Trace};
 use serde_json::Value;
 use std::sync::Arc;
@@ -22,19 +22,19 @@ impl Finding {
     /// Shrinks steps and bounds in turn, since each makes room for the other.
     pub(super) fn shrink(&mut self) {
         if let Some(property) = properties::ALL.iter().find(|known| known.name == self.property) {
-            self.shrink_while(|system, steps| {
-                let (taken, state) = follow(system, steps, |state, _| property.holds(system, state));
-                (!property.holds(system, &state)).then_some(taken)
+            self.shrink_while(|cluster, steps| {
+                let (taken, state) = follow(cluster, steps, |state, _| property.holds(cluster, state));
+                (!property.holds(cluster, &state)).then_some(taken)
             });
         } else if self.property == recoverability::NAME {
-            let until_stuck = |system: &System, steps: &[Action]| {
+            let until_stuck = |cluster: &Cluster, steps: &[Action]| {
                 (!interrupt::requested()).then_some(())?;
-                let (taken, state) = follow(system, steps, |_, _| true);
-                Some((taken, recoverability::steps_until_stuck(system, &state)?))
+                let (taken, state) = follow(cluster, steps, |_, _| true);
+                Some((taken, recoverability::steps_until_stuck(cluster, &state)?))
             };
-            self.shrink_while(|system, steps| Some(until_stuck(system, steps)?.0));
-            let system = self.trace.system().expect("it was just searched");
-            let last = until_stuck(&system, &self.trace.steps).map(|(_, last)| last);
+            self.shrink_while(|cluster, steps| Some(until_stuck(cluster, steps)?.0));
+            let cluster = self.trace.cluster().expect("it was just searched");
+            let last = until_stuck(&cluster, &self.trace.steps).map(|(_, last)| last);
             self.trace.steps.extend(last.into_iter().flatten());
         }
     }
@@ -45,10 +45,10 @@ impl Finding {
             always: vec![Arc::clone(property)],
             ..Own::default()
         };
-        self.shrink_while(|system, steps| {
+        self.shrink_while(|cluster, steps| {
             let mut is_violated = false;
-            let (taken, _) = follow(system, steps, |state, arrival| {
-                is_violated = own.violated_in(system, state, arrival) == Ok(Some(0));
+            let (taken, _) = follow(cluster, steps, |state, arrival| {
+                is_violated = own.violated_in(cluster, state, arrival) == Ok(Some(0));
                 !is_violated
             });
             is_violated.then_some(taken)
@@ -64,18 +64,18 @@ impl Finding {
     }
 
     /// `violates` returns those of the steps that lead to the violation.
-    fn shrink_while(&mut self, violates: impl Fn(&System, &[Action]) -> Option<Vec<Action>>) {
+    fn shrink_while(&mut self, violates: impl Fn(&Cluster, &[Action]) -> Option<Vec<Action>>) {
         loop {
             let before = self.trace.clone();
-            let system = before.system().expect("it was just searched");
-            self.trace.steps = fewer_steps(before.steps.clone(), |steps| violates(&system, &steps));
-            let mut scope = system.scope;
+            let cluster = before.cluster().expect("it was just searched");
+            self.trace.steps = fewer_steps(before.steps.clone(), |steps| violates(&cluster, &steps));
+            let mut scope = cluster.scope;
             for (key, base) in Scope::BASE.fields() {
                 let bounds = smaller(&scope.fields()[&key], &base).into_iter();
                 let mut scopes = bounds.filter_map(|value| scopes::with_value(scope, &key, &value).ok());
                 let shrunk = scopes.find_map(|scope| {
                     let mut trace = Trace::new(scope.name, before.mutant.as_deref(), Vec::new());
-                    trace.steps = violates(&trace.system().ok()?, &self.trace.steps)?;
+                    trace.steps = violates(&trace.cluster().ok()?, &self.trace.steps)?;
                     (!scope.trusts_old_disks()).then_some((scope, trace))
                 });
                 if let Some(shrunk) = shrunk {

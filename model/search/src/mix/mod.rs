@@ -31,7 +31,7 @@ use dice::Dice;
 use katakv_core::Sound;
 use katakv_model_actors::process::interrupt;
 use katakv_model_actors::properties::{self, witnesses};
-use katakv_model_actors::{Action, Scope, System};
+use katakv_model_actors::{Action, Cluster, Scope};
 use katakv_model_mutants::Mutant;
 use katakv_model_proof::refinement;
 use katakv_model_proof::threads::side_by_side;
@@ -181,12 +181,12 @@ impl Plan {
         Ok(mixed)
     }
 
-    fn system(&self, scope: Scope) -> System {
-        let system = match self.mutant {
-            Some(mutant) => System::new(scope, mutant.rules),
-            None => System::new(scope, &Sound).with_refinement(),
+    fn cluster(&self, scope: Scope) -> Cluster {
+        let cluster = match self.mutant {
+            Some(mutant) => Cluster::new(scope, mutant.rules),
+            None => Cluster::new(scope, &Sound).with_refinement(),
         };
-        let watched = self.own.watch(system, Some(self.time));
+        let watched = self.own.watch(cluster, Some(self.time));
         watched.expect("`mix` begins with no trace")
     }
 
@@ -209,9 +209,9 @@ impl Plan {
         if !time.is_zero() {
             scope.stop.states_max = self.states_max;
             scope.stop.seconds_max = time.as_secs().max(1);
-            let report = check::run_system(self.system(scope), SearchOptions::with_threads(1), |_| {});
+            let report = check::run_cluster(self.cluster(scope), SearchOptions::with_threads(1), |_| {});
             (pair.unique, pair.verdict) = match report.verdict() {
-                Verdict::Holds if !occur_together(&self.system(scope), features) => {
+                Verdict::Holds if !occur_together(&self.cluster(scope), features) => {
                     (report.unique, Verdict::Fails)
                 }
                 verdict => (report.unique, verdict),
@@ -234,30 +234,30 @@ impl Plan {
         let mut dice = Dice::new([self.seed, number]);
         let scope = draw::walked(triples[(number % count) as usize], &mut dice);
         let steps = STEPS << number.trailing_ones().min(DOUBLINGS);
-        let system = self.system(scope).with_all_witnesses();
-        let walked = walks::walk(&system, &mut dice, &|taken| taken < steps && has_time());
+        let cluster = self.cluster(scope).with_all_witnesses();
+        let walked = walks::walk(&cluster, &mut dice, &|taken| taken < steps && has_time());
         Mixed {
             pairs: Vec::new(),
             scopes: 1,
             steps: walked.steps,
-            unrefined: (self.mutant.is_some() || !system.vouches_for(refinement::NAME)).into(),
+            unrefined: (self.mutant.is_some() || !cluster.vouches_for(refinement::NAME)).into(),
             findings: Vec::from_iter(walked.fails.then(|| self.finding(&scope, walked.path.clone()))),
             samples: vec![self.trace(&scope, walked.path)],
             together: walked.together,
-            witnessed: system.observed.witnessed.bits(),
+            witnessed: cluster.observed.witnessed.bits(),
         }
     }
 
     /// If no property is violated after the `steps`, they lead to a stuck state.
     fn finding(&self, scope: &Scope, steps: Vec<Action>) -> Finding {
-        let (system, trace) = (self.system(*scope), self.trace(scope, steps));
+        let (cluster, trace) = (self.cluster(*scope), self.trace(scope, steps));
         let states = trace
-            .replay(&system)
+            .replay(&cluster)
             .expect("the search has just taken these steps");
         let violated = states
             .last()
-            .map_or(0, |last| properties::violated(&system, last));
-        let otherwise = match self.own.violated(&system, &trace) {
+            .map_or(0, |last| properties::violated(&cluster, last));
+        let otherwise = match self.own.violated(&cluster, &trace) {
             Ok(None) => recoverability::NAME,
             _ => OWN,
         };
@@ -275,9 +275,9 @@ fn left(time: Duration, started: Instant) -> Duration {
 }
 
 /// Whether some path has all of `features`. Of the paths to a state, one with most of them is continued.
-fn occur_together(system: &System, features: Features) -> bool {
+fn occur_together(cluster: &Cluster, features: Features) -> bool {
     let mut on_the_way = Vec::new();
-    let reached = shortest::breadth_first(system, |met| {
+    let reached = shortest::breadth_first(cluster, |met| {
         on_the_way.resize(on_the_way.len().max(met.place + 1), Features::default());
         let Some((from, step)) = &met.step else {
             return ControlFlow::Continue(());

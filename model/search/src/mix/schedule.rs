@@ -8,7 +8,7 @@ use super::bias::{Bias, HELD};
 use super::dice::Dice;
 use crate::outline::{kind, kind_of_message};
 use katakv_core::{Message, NodeId, Timer};
-use katakv_model_actors::{Action, MemNode, Msg, Replica, State, System, Transition};
+use katakv_model_actors::{Action, Cluster, MemNode, Msg, Replica, State, Transition};
 
 /// What kind of walk it is.
 #[derive(Clone, Copy, PartialEq)]
@@ -71,16 +71,16 @@ impl Schedule {
     }
 
     /// A step that changes `state`, if there is one.
-    pub fn step(&mut self, system: &System, state: &State) -> Option<(Action, Transition)> {
+    pub fn step(&mut self, cluster: &Cluster, state: &State) -> Option<(Action, Transition)> {
         self.bias.steps += 1;
         let mut actions = Vec::new();
-        system.enabled(state, &mut actions);
+        cluster.enabled(state, &mut actions);
         let mut weights = Vec::from_iter(actions.iter().map(|action| self.weight(state, action)));
         while !actions.is_empty() {
             let place = self.dice.weighted(&weights);
             weights.swap_remove(place);
             let action = actions.swap_remove(place);
-            let transition = system.follow(state, &action);
+            let transition = cluster.follow(state, &action);
             if let Some(transition) = transition.filter(|next| next.state.digest() != state.digest()) {
                 return Some((action, transition));
             }

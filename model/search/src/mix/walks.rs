@@ -6,10 +6,10 @@ use super::features::Features;
 use super::schedule::{Schedule, decisive};
 use crate::recoverability;
 use katakv_core::{EntryId, Log};
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::properties::{self, witnesses};
-use katakv_model_actors::system::step::Step;
 use katakv_model_actors::world::digest::digest;
-use katakv_model_actors::{Action, Replica, State, System};
+use katakv_model_actors::{Action, Cluster, Replica, State};
 use std::collections::BTreeSet;
 use std::iter;
 use std::mem::discriminant;
@@ -66,16 +66,16 @@ impl PathEnd for End {
 }
 
 /// Walks until a property is violated, the replicas are stuck, or `goes_on` is false of the number of steps.
-pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> bool) -> Walked {
+pub(super) fn walk(cluster: &Cluster, dice: &mut Dice, goes_on: &dyn Fn(usize) -> bool) -> Walked {
     let start = End {
-        state: system.outset(),
+        state: cluster.outset(),
         step: None,
         depth: 0,
         features: Features::default(),
         outlived: None,
     };
     let mut walked = Walked {
-        fails: properties::observe(system, &start.state) != 0,
+        fails: properties::observe(cluster, &start.state) != 0,
         ..Walked::default()
     };
     // Each step with the one before it.
@@ -94,14 +94,14 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
         let depth_max = DEPTH_MAX.min(end.depth + dice.one_of(&[8, 8, 16, 16, 16, 32, 32, 64, 128]));
         while !walked.fails
             && end.depth < depth_max
-            && let Some((action, transition)) = schedule.step(system, &end.state)
+            && let Some((action, transition)) = schedule.step(cluster, &end.state)
         {
             let step = Step {
                 before: &end.state,
                 action: &action,
                 transition: &transition,
             };
-            witnesses::observe_step(system, &step);
+            witnesses::observe_step(cluster, &step);
             let (features, node) = (end.features.after(&step), action.node());
             let outlived = end
                 .outlived
@@ -116,7 +116,7 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
                 features,
                 outlived,
             };
-            walked.fails = properties::observe(system, &end.state) != 0;
+            walked.fails = properties::observe(cluster, &end.state) != 0;
             archive.add(digest(&(shape(&end.state), end.outlived.is_some())), &end);
             archive.add(features.0.into(), &end);
             match end.state.find(node) {
@@ -132,7 +132,7 @@ pub(super) fn walk(system: &System, dice: &mut Dice, goes_on: &dyn Fn(usize) -> 
         }
         if !walked.fails
             && walks % RECOVERY_EVERY == 1
-            && let Some(steps) = recoverability::steps_until_stuck(system, &end.state)
+            && let Some(steps) = recoverability::steps_until_stuck(cluster, &end.state)
         {
             walked.fails = true;
             for action in steps {

@@ -1,8 +1,8 @@
 //! Something that is true or false at a moment of a run. `katakv-model` makes conditions from expressions.
 
 use katakv_core::NodeId;
-use katakv_model_actors::system::step::Arrival;
-use katakv_model_actors::{Action, Scope, State, System};
+use katakv_model_actors::cluster::step::Arrival;
+use katakv_model_actors::{Action, Cluster, Scope, State};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ pub(crate) const EVALUATION_TIMEOUT: Duration = Duration::from_secs(10);
 /// What a condition sees.
 pub struct Moment<'a> {
     /// The scope and the rules.
-    pub system: &'a System,
+    pub cluster: &'a Cluster,
     /// The state.
     pub state: &'a State,
     /// The step that has led there.
@@ -30,10 +30,10 @@ pub struct Moment<'a> {
 
 impl<'a> Moment<'a> {
     /// A moment at which no node stays away.
-    pub fn new(system: &'a System, state: &'a State, arrival: Arrival<'a>) -> Moment<'a> {
+    pub fn new(cluster: &'a Cluster, state: &'a State, arrival: Arrival<'a>) -> Moment<'a> {
         let (before, last) = arrival.unzip();
         Moment {
-            system,
+            cluster,
             state,
             last,
             before: before.unwrap_or(state),
@@ -46,7 +46,7 @@ impl<'a> Moment<'a> {
     /// The moment just before the last step, without the step that has led there.
     pub fn earlier(&self) -> Moment<'a> {
         Moment {
-            system: self.system,
+            cluster: self.cluster,
             state: self.before,
             last: None,
             before: self.before,

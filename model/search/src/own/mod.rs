@@ -1,4 +1,5 @@
-//! A user's own properties and constraints. They watch a [`System`], so every search of that system has them.
+//! A user's own properties and constraints. They watch a [`Cluster`], so every search of that cluster has
+//! them.
 //!
 //! A step that makes a constraint false is not taken. A state is flagged where a property is false or cannot be evaluated, and
 //! a search ends there as at any violation. [`Own::violated`] then says what it was.
@@ -10,9 +11,9 @@ pub(crate) use condition::EVALUATION_TIMEOUT;
 pub use condition::{Condition, Language, Moment, Shown, Trouble};
 
 use crate::verdict::Verdict;
-use katakv_model_actors::system::observed::Watcher;
-use katakv_model_actors::system::step::Arrival;
-use katakv_model_actors::{Action, Scope, State, System};
+use katakv_model_actors::cluster::observed::Watcher;
+use katakv_model_actors::cluster::step::Arrival;
+use katakv_model_actors::{Action, Cluster, Scope, State};
 use katakv_model_trace::{Claimed, Trace};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -119,28 +120,28 @@ impl Own {
         scope
     }
 
-    /// Lets every search of `system` evaluate the conditions, for so long if there is a `time`.
+    /// Lets every search of `cluster` evaluate the conditions, for so long if there is a `time`.
     ///
     /// # Errors
     /// Which step of [`Own::from`] is not possible.
-    pub fn watch(&self, mut system: System, time: Option<Duration>) -> Result<System, String> {
-        system.scope = self.fit(system.scope);
+    pub fn watch(&self, mut cluster: Cluster, time: Option<Duration>) -> Result<Cluster, String> {
+        cluster.scope = self.fit(cluster.scope);
         if !self.from.is_empty() {
-            onward::begin_with(&mut system, &self.from).map_err(|step| {
+            onward::begin_with(&mut cluster, &self.from).map_err(|step| {
                 format!(
                     "step {step} of the trace is not possible in the scope {}",
-                    system.scope.name
+                    cluster.scope.name
                 )
             })?;
         }
         if self.always.len() + self.only.len() > 0 {
-            system.watchers.push(Box::new(Watching {
+            cluster.watchers.push(Box::new(Watching {
                 own: self.clone(),
                 started: Instant::now(),
                 time,
             }));
         }
-        Ok(system)
+        Ok(cluster)
     }
 
     /// The first of `always` that is false in `state`.
@@ -149,11 +150,11 @@ impl Own {
     /// A sentence, if a condition cannot be evaluated there, or a constraint is false.
     pub fn violated_in(
         &self,
-        system: &System,
+        cluster: &Cluster,
         state: &State,
         arrival: Arrival<'_>,
     ) -> Result<Option<usize>, String> {
-        let symmetry = self.fit(system.scope).symmetry;
+        let symmetry = self.fit(cluster.scope).symmetry;
         let as_searched = |state: &State| {
             let mut state = state.clone();
             state.update_digest(symmetry);
@@ -162,7 +163,7 @@ impl Own {
         let state = as_searched(state);
         let (before, last) = arrival.unzip();
         let before = before.map(as_searched);
-        let moment = Moment::new(system, &state, before.as_ref().zip(last));
+        let moment = Moment::new(cluster, &state, before.as_ref().zip(last));
         match first_false(&self.only, &moment).map_err(|trouble| trouble.to_string())? {
             Some(only) => Err(format!(
                 "`--only` leaves no state: `{}` is false",
@@ -172,15 +173,15 @@ impl Own {
         }
     }
 
-    /// The same at the end of a path that a search of `system` has taken. The error has the path.
-    pub fn violated(&self, system: &System, path: &Trace) -> Result<Option<usize>, String> {
-        let states = path.replay(system).map_err(|error| error.to_string())?;
+    /// The same at the end of a path that a search of `cluster` has taken. The error has the path.
+    pub fn violated(&self, cluster: &Cluster, path: &Trace) -> Result<Option<usize>, String> {
+        let states = path.replay(cluster).map_err(|error| error.to_string())?;
         let (end, earlier) = states.split_last().expect("there is the initial state");
         let mut own = self.clone();
-        if !self.from.is_empty() && path.steps == system.prefix {
+        if !self.from.is_empty() && path.steps == cluster.prefix {
             own.only.clear();
         }
-        let violated = own.violated_in(system, end, earlier.last().zip(path.steps.last()));
+        let violated = own.violated_in(cluster, end, earlier.last().zip(path.steps.last()));
         violated.map_err(|why| with_path(&why, path))
     }
 }
@@ -215,17 +216,17 @@ struct Watching {
 
 impl Watcher for Watching {
     /// The constraints are not about the steps of a prefix.
-    fn begins(&self, system: &System, state: &mut State, arrival: Arrival<'_>) {
+    fn begins(&self, cluster: &Cluster, state: &mut State, arrival: Arrival<'_>) {
         let only = if arrival.is_some() {
             &[]
         } else {
             &self.own.only[..]
         };
-        self.judge(only, system, state, arrival);
+        self.judge(only, cluster, state, arrival);
     }
 
-    fn admits(&self, system: &System, state: &mut State, arrival: Arrival<'_>) -> bool {
-        self.judge(&self.own.only, system, state, arrival)
+    fn admits(&self, cluster: &Cluster, state: &mut State, arrival: Arrival<'_>) -> bool {
+        self.judge(&self.own.only, cluster, state, arrival)
     }
 }
 
@@ -233,12 +234,12 @@ impl Watching {
     fn judge(
         &self,
         only: &[Arc<dyn Condition>],
-        system: &System,
+        cluster: &Cluster,
         state: &mut State,
         arrival: Arrival<'_>,
     ) -> bool {
-        let mut moment = Moment::new(system, state, arrival);
-        if system.observed.has_ended.load(Ordering::Relaxed) {
+        let mut moment = Moment::new(cluster, state, arrival);
+        if cluster.observed.has_ended.load(Ordering::Relaxed) {
             moment.time = None;
         } else if let Some(time) = self.time {
             moment.time = Some(time.saturating_sub(self.started.elapsed()));
@@ -253,7 +254,7 @@ impl Watching {
             Ok(None) => {}
             Ok(Some(_)) | Err(Trouble::Error(_)) => state.flag(),
             Err(Trouble::Time) => {
-                system.observed.has_gaps.store(true, Ordering::Relaxed);
+                cluster.observed.has_gaps.store(true, Ordering::Relaxed);
                 return false;
             }
         }
@@ -285,7 +286,7 @@ mod tests {
             always: vec![Arc::new(NoSync)],
             ..Own::default()
         };
-        let system = own.watch(System::new(Scope::BASE, &Sound), None).unwrap();
+        let cluster = own.watch(Cluster::new(Scope::BASE, &Sound), None).unwrap();
         let node = NodeId(0);
         let steps = [
             Action::Timeout {
@@ -295,7 +296,7 @@ mod tests {
             Action::Sync { node },
         ];
         let path = [1, 0, 1, 0].map(|step| steps[step].clone());
-        assert_eq!(shrink::towards(&system, &path, State::is_flagged), steps);
+        assert_eq!(shrink::towards(&cluster, &path, State::is_flagged), steps);
     }
 
     #[test]
@@ -304,7 +305,7 @@ mod tests {
             from: vec![Action::Sync { node: NodeId(0) }],
             ..Own::default()
         };
-        let error = own.watch(System::new(Scope::BASE, &Sound), None).err();
+        let error = own.watch(Cluster::new(Scope::BASE, &Sound), None).err();
         assert!(error.unwrap().starts_with("step 1 of the trace"));
     }
 }

@@ -6,7 +6,7 @@
 
 use crate::reached::bounds;
 use katakv_model_actors::process::text::joined;
-use katakv_model_actors::{Action, DynRules, Scope, State, System, scopes};
+use katakv_model_actors::{Action, Cluster, DynRules, Scope, State, scopes};
 use katakv_model_trace::{Claimed, Trace};
 
 /// The budget of timeouts in the trace of a liveness counterexample. No scope may have more.
@@ -47,7 +47,7 @@ pub fn keep_budgets(path: &mut Claimed, scope: &Scope) {
 /// # Errors
 /// Why there is no such scope, or which step of the trace is not possible in it under `rules`.
 pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Result<Scope, String> {
-    let original = trace.system().map_err(|error| error.to_string())?;
+    let original = trace.cluster().map_err(|error| error.to_string())?;
     let states = trace.replay(&original).map_err(|error| error.to_string())?;
     let (first, end) = (&states[0], &states[trace.steps.len()]);
     let mut raised = Vec::new();
@@ -79,7 +79,7 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     // Allow one more epoch if the trace needs it. An election timeout is enabled only while an epoch is left
     // in the budget, but a failed pre-vote spends none, so the count above misses it.
     let one_more = scopes::with(larger, &format!("epochs={}", larger.epochs + 1));
-    let replay_in = |scope: Scope| begin_with(&mut System::new(scope, rules), &trace.steps).map(|()| scope);
+    let replay_in = |scope: Scope| begin_with(&mut Cluster::new(scope, rules), &trace.steps).map(|()| scope);
     // A client that writes sends all its linearizable reads first, so more of them may displace a session read.
     let same_reads = scopes::with(larger, &format!("reads={}", scope.reads));
     let mut others = [one_more, same_reads].into_iter().flatten();
@@ -120,30 +120,31 @@ fn longer_script(scope: &Scope, end: &State) -> Option<String> {
     Some(format!("client={{writes=[{writes}],reads={reads}}}"))
 }
 
-/// Lets every path of `system` begin with `steps`. Up to 0.7.0 a duplicating network also repeated a client's write.
-/// If `steps` need that, the search keeps that network, and so ends only at a limit or a result.
+/// Lets every path of `cluster` begin with `steps`. Up to 0.7.0 a duplicating network also repeated a
+/// client's write. If `steps` need that, the search keeps that network, and so ends only at a limit or a
+/// result.
 ///
 /// # Errors
 /// The number of a step that is not possible.
-pub(super) fn begin_with(system: &mut System, steps: &[Action]) -> Result<(), usize> {
-    system.prefix = taken(system, steps).or_else(|step| {
-        system.release.repeats_writes = true;
-        taken(system, steps).map_err(|_| step)
+pub(super) fn begin_with(cluster: &mut Cluster, steps: &[Action]) -> Result<(), usize> {
+    cluster.prefix = taken(cluster, steps).or_else(|step| {
+        cluster.release.repeats_writes = true;
+        taken(cluster, steps).map_err(|_| step)
     })?;
     Ok(())
 }
 
-/// `steps` as `system` takes them. A scope that keeps dead messages has some that the scope of the steps has
+/// `steps` as `cluster` takes them. A scope that keeps dead messages has some that the scope of the steps has
 /// dropped.
 /// On an ordered network they are in the way, so they are delivered first.
 ///
 /// # Errors
 /// The number of a step that is not possible.
-pub(crate) fn taken(system: &System, steps: &[Action]) -> Result<Vec<Action>, usize> {
-    let (mut state, mut taken) = (system.initial(), Vec::new());
+pub(crate) fn taken(cluster: &Cluster, steps: &[Action]) -> Result<Vec<Action>, usize> {
+    let (mut state, mut taken) = (cluster.initial(), Vec::new());
     for (number, wanted) in (1_usize..).zip(steps) {
         loop {
-            let (action, next) = towards(system, &state, wanted).ok_or(number)?;
+            let (action, next) = towards(cluster, &state, wanted).ok_or(number)?;
             let is_wanted = action == *wanted;
             state = next;
             taken.push(action);
@@ -156,11 +157,11 @@ pub(crate) fn taken(system: &System, steps: &[Action]) -> Result<Vec<Action>, us
 }
 
 /// The step `wanted`, or else a delivery on its connection that only takes a message out of its way.
-fn towards(system: &System, state: &State, wanted: &Action) -> Option<(Action, State)> {
+fn towards(cluster: &Cluster, state: &State, wanted: &Action) -> Option<(Action, State)> {
     let mut enabled = Vec::new();
-    system.enabled(state, &mut enabled);
+    cluster.enabled(state, &mut enabled);
     if enabled.contains(wanted) {
-        return Some((wanted.clone(), system.perform(state, wanted)?.state));
+        return Some((wanted.clone(), cluster.perform(state, wanted)?.state));
     }
     let connection = |action: &Action| match action {
         Action::Deliver { from, to, .. } => Some((*from, *to)),
@@ -170,7 +171,7 @@ fn towards(system: &System, state: &State, wanted: &Action) -> Option<(Action, S
     let ahead = enabled
         .into_iter()
         .find(|action| connection(action) == Some(needed))?;
-    let next = system.perform(state, &ahead)?.state;
+    let next = cluster.perform(state, &ahead)?.state;
     let is_shorter = next.network().envelopes().len() < state.network().envelopes().len();
     (is_shorter && next.all().eq(state.all())).then_some((ahead, next))
 }

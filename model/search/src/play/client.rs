@@ -9,7 +9,7 @@ use katakv_core::session::{Next, Read, Token};
 use katakv_core::{
     AckLevel, Effect, EntryId, Fate, Input, Log, NodeId, Reply, Request, RequestBody, RequestId,
 };
-use katakv_model_actors::{Ack, Action, CLIENT, Msg, State, System, Transition, properties};
+use katakv_model_actors::{Ack, Action, CLIENT, Cluster, Msg, State, Transition, properties};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -94,13 +94,13 @@ impl Client {
     }
 
     /// Records the requests that a step sends, and the replies that it delivers.
-    pub(super) fn observe(&mut self, system: &System, step: &Action, transition: &Transition) {
+    pub(super) fn observe(&mut self, cluster: &Cluster, step: &Action, transition: &Transition) {
         let node = step.node();
         let state = &transition.state;
         self.steps += 1;
         let sent = sent_requests(step, transition);
         for request in sent {
-            let purpose = self.purpose(system, state, request);
+            let purpose = self.purpose(cluster, state, request);
             self.checks
                 .extend(matches!(purpose, Purpose::Check(_)).then_some(self.steps));
             self.send(node, request.body.clone(), purpose, Answer::Awaited(request.id));
@@ -121,34 +121,34 @@ impl Client {
                 .effects
                 .iter()
                 .any(|it| matches!(it, Effect::Persist(_)));
-        for (node, id, reply) in delivered_replies(system, step, transition) {
+        for (node, id, reply) in delivered_replies(cluster, step, transition) {
             let is_immediate = sent.iter().any(|request| request.id == id);
             let Some(mut exchange) = self.take_answered(node, id, reply, is_immediate) else {
                 continue;
             };
-            let sender = system.scope.sender_of(id);
+            let sender = cluster.scope.sender_of(id);
             if let Reply::Written { at, .. } = reply {
                 self.note_write(sender, *at);
             }
             if let (RequestBody::LinearizableRead { .. }, Some(CLIENT), Some(actor)) =
                 (&exchange.request, sender, state.client())
-                && system
+                && cluster
                     .rules
                     .receive(&mut Read::leader_first(), &mut actor.token(), reply)
                     == Next::Request
             {
                 exchange.purpose = Purpose::Unconfirmed;
             }
-            self.receive(system, state, node, &exchange.request, reply);
+            self.receive(cluster, state, node, &exchange.request, reply);
             if let (Action::NoOp { .. }, Reply::Value { .. } | Reply::Lost(_)) = (step, reply)
-                && self.is_own_read(system, &exchange.request)
+                && self.is_own_read(cluster, &exchange.request)
             {
-                self.finish_read(system, state, node, reply);
+                self.finish_read(cluster, state, node, reply);
             }
             (exchange.answer, exchange.is_new) = (Answer::Reply(reply.clone()), true);
             self.exchanges.push(exchange);
             if matches!(reply, Reply::Value { .. }) && !matches!(step, Action::NoOp { .. }) {
-                self.check_model_read(system, state);
+                self.check_model_read(cluster, state);
             }
         }
     }
@@ -170,27 +170,27 @@ impl Client {
     }
 
     /// Takes over what the model has made of a read: the client actor's token, and the verdict.
-    fn check_model_read(&mut self, system: &System, state: &State) {
+    fn check_model_read(&mut self, cluster: &Cluster, state: &State) {
         let actor = state.client().filter(|it| it.seen > self.token.newest);
         self.token = actor.map_or(self.token, |it| it.token());
-        if let Some(why) = stale_read(system, state).filter(|_| !self.has_unrecorded_write) {
+        if let Some(why) = stale_read(cluster, state).filter(|_| !self.has_unrecorded_write) {
             self.suffer(Harm::WrongAnswer(format!("A read is stale: {why}.")));
         }
     }
 
     /// The request of the session's next read.
-    pub(super) fn read(&self, system: &System) -> RequestBody {
-        Read::session().request(&self.token, system.key().clone())
+    pub(super) fn read(&self, cluster: &Cluster) -> RequestBody {
+        Read::session().request(&self.token, cluster.key().clone())
     }
 
-    fn is_own_read(&self, system: &System, request: &RequestBody) -> bool {
-        [self.read(system), system.rules.fall_back(self.read(system))].contains(request)
+    fn is_own_read(&self, cluster: &Cluster, request: &RequestBody) -> bool {
+        [self.read(cluster), cluster.rules.fall_back(self.read(cluster))].contains(request)
     }
 
     /// The purpose of a request that no client actor sends.
-    pub(super) fn own_purpose(&self, system: &System, request: &RequestBody) -> Purpose {
+    pub(super) fn own_purpose(&self, cluster: &Cluster, request: &RequestBody) -> Purpose {
         match request {
-            RequestBody::Read { .. } if self.is_own_read(system, request) => {
+            RequestBody::Read { .. } if self.is_own_read(cluster, request) => {
                 self.token.in_doubt.map_or(Purpose::Operation, Purpose::Check)
             }
             RequestBody::Read { .. } | RequestBody::LinearizableRead { .. } => Purpose::OtherSession,
@@ -198,9 +198,9 @@ impl Client {
         }
     }
 
-    fn purpose(&self, system: &System, state: &State, request: &Request) -> Purpose {
-        let Some(sender) = system.scope.sender_of(request.id) else {
-            return self.own_purpose(system, &request.body);
+    fn purpose(&self, cluster: &Cluster, state: &State, request: &Request) -> Purpose {
+        let Some(sender) = cluster.scope.sender_of(request.id) else {
+            return self.own_purpose(cluster, &request.body);
         };
         let actor = state.clients().nth(usize::from(sender != CLIENT));
         let is_checking = actor.is_some_and(|it| it.in_doubt.is_some() || it.is_merging());
@@ -217,20 +217,23 @@ impl Client {
 
     /// Handles the reply to a session read, with the code of the real client. After LOST, the session
     /// continues without the lost entries.
-    fn finish_read(&mut self, system: &System, state: &State, node: NodeId, reply: &Reply) {
+    fn finish_read(&mut self, cluster: &Cluster, state: &State, node: NodeId, reply: &Reply) {
         let seen = self.token.position();
-        match system.rules.receive(&mut Read::session(), &mut self.token, reply) {
+        match cluster
+            .rules
+            .receive(&mut Read::session(), &mut self.token, reply)
+        {
             Next::Request => {}
-            Next::Lost(range) => system.rules.forget(&mut self.token, &range),
+            Next::Lost(range) => cluster.rules.forget(&mut self.token, &range),
             _ => {
                 // `wrong_value` relies on every acknowledgement that was sent.
                 let has_all_acks = self.acks(state).count() == state.ledger.acks.len();
-                if has_all_acks && let Some(why) = properties::wrong_value(system, state, node, seen) {
+                if has_all_acks && let Some(why) = properties::wrong_value(cluster, state, node, seen) {
                     self.suffer(Harm::WrongAnswer(why));
                 }
                 let replica = state.replica(node).node();
                 let is_lost = |at: &EntryId| {
-                    system.rules.fate(replica.log(), replica.applied(), *at) == Fate::Truncated
+                    cluster.rules.fate(replica.log(), replica.applied(), *at) == Fate::Truncated
                 };
                 if let Some(at) = self.unchecked.filter(is_lost) {
                     self.suffer(Harm::WrongAnswer(format!(
@@ -267,7 +270,7 @@ impl Client {
 
     fn receive(
         &mut self,
-        system: &System,
+        cluster: &Cluster,
         state: &State,
         node: NodeId,
         request: &RequestBody,
@@ -283,9 +286,9 @@ impl Client {
             ) => {}
             (_, Reply::Written { at, .. }) => {
                 self.acknowledged.insert(*at);
-                system.rules.record_write(&mut self.token, *at);
+                cluster.rules.record_write(&mut self.token, *at);
                 let newest = self.token.newest;
-                let is_dropped = |lower: &mut EntryId| !system.rules.leaves_in_doubt(*lower, newest);
+                let is_dropped = |lower: &mut EntryId| !cluster.rules.leaves_in_doubt(*lower, newest);
                 self.unchecked = self.token.in_doubt.take_if(is_dropped).or(self.unchecked);
                 if request.write_level() != Some(AckLevel::Leader) {
                     self.learn(state, node, *at, Fate::Committed);
@@ -314,7 +317,7 @@ impl Client {
                 let has_promised = self
                     .acks(state)
                     .any(|ack| (ack.at, ack.node) == (*at, node) && !ack.is_disk_lost);
-                if system.scope.limits.quarantine
+                if cluster.scope.limits.quarantine
                     && has_promised
                     && *fate == Fate::Truncated
                     && lost.is_none()
@@ -379,7 +382,7 @@ fn sent_requests<'a>(step: &Action, transition: &'a Transition) -> &'a [Request]
 
 /// The replies that reach a client in `step`, each with its sender.
 pub(super) fn delivered_replies<'a>(
-    system: &System,
+    cluster: &Cluster,
     step: &'a Action,
     transition: &'a Transition,
 ) -> Vec<(NodeId, RequestId, &'a Reply)> {
@@ -392,7 +395,7 @@ pub(super) fn delivered_replies<'a>(
         return vec![(*from, *id, reply)];
     }
     Vec::from_iter(transition.effects.iter().filter_map(|effect| match effect {
-        Effect::Reply { request, reply } if system.scope.sender_of(*request).is_none() => {
+        Effect::Reply { request, reply } if cluster.scope.sender_of(*request).is_none() => {
             Some((step.node(), *request, reply))
         }
         _ => None,
@@ -414,7 +417,7 @@ fn forgotten_by(state: &State, id: NodeId) -> impl Iterator<Item = EntryId> {
 
 /// Describes a stale read that the model's own properties have detected, if any. Those properties cover
 /// linearizable reads, and the reads of the model's client actors.
-fn stale_read(system: &System, state: &State) -> Option<String> {
+fn stale_read(cluster: &Cluster, state: &State) -> Option<String> {
     let name = if state.clients().any(|client| client.stale) {
         "client reads its writes"
     } else if state.clients().any(|client| client.non_monotonic) {
@@ -423,5 +426,5 @@ fn stale_read(system: &System, state: &State) -> Option<String> {
         "linearizable"
     };
     let property = properties::ALL.iter().find(|property| property.name == name)?;
-    (property.why)(system, state)
+    (property.why)(cluster, state)
 }

@@ -1,13 +1,13 @@
 //! A game: an initial path through the model, continued by high-level commands such as "put" and "kill n0".
 
 use super::client::delivered_replies;
-use super::cluster::Cluster;
 use super::command::{Command, Verb};
 use super::exchange::{Answer, Exchange};
+use super::game_state::GameState;
 use crate::own::onward;
 use crate::watchdog::Deadline;
 use katakv_core::{NodeId, Reply};
-use katakv_model_actors::{Action, CLIENT, State, System, properties, scopes};
+use katakv_model_actors::{Action, CLIENT, Cluster, State, properties, scopes};
 use katakv_model_trace::file::STEPS_MAX;
 use katakv_model_trace::{Claimed, Description, Trace, comment};
 use std::collections::VecDeque;
@@ -22,11 +22,11 @@ const ENDING_MAX: usize = 6;
 
 const CHECK: &str = "This only checks that the entry has survived: the client discards the value.";
 
-/// Builds the system for a game that continues `path`: the path's rules and features, with the sandbox's
+/// Builds the cluster for a game that continues `path`: the path's rules and features, with the sandbox's
 /// budgets.
-pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
+pub fn cluster_for(path: &Trace) -> Result<Arc<Cluster>, String> {
     let start = Trace::new(&path.scope, path.mutant.as_deref(), Vec::new());
-    let original = start.system().map_err(|error| error.to_string())?;
+    let original = start.cluster().map_err(|error| error.to_string())?;
     let mut scope = original.scope;
     // The player's puts can only follow the writes of a scope's scripted client. Remove that client unless
     // the path uses it, and otherwise the writes that the path does not send.
@@ -45,9 +45,9 @@ pub fn system_for(path: &Trace) -> Result<Arc<System>, String> {
         }
     }
     // A user's properties and history stay out of a game.
-    let mut system = System::new(scopes::playable(scope), original.rules);
-    system.additions.has_own_rules = original.additions.has_own_rules;
-    Ok(Arc::new(system))
+    let mut cluster = Cluster::new(scopes::playable(scope), original.rules);
+    cluster.additions.has_own_rules = original.additions.has_own_rules;
+    Ok(Arc::new(cluster))
 }
 
 /// A command that was played.
@@ -85,7 +85,7 @@ impl Turn {
 #[derive(Clone)]
 pub struct Frame {
     /// The cluster at that moment.
-    pub cluster: Cluster,
+    pub current: GameState,
     /// How many steps have been taken.
     pub steps: usize,
     /// Whether the frame shows the last of those steps. Otherwise it shows the start, or a fault beginning or
@@ -100,8 +100,8 @@ pub struct Frame {
 /// A game in progress: an initial path, the commands played after it, and the resulting states.
 #[derive(Clone)]
 pub struct Game {
-    /// The system of `trace`.
-    pub system: Arc<System>,
+    /// The cluster of `trace`.
+    pub cluster: Arc<Cluster>,
     /// All steps: those of the path, and then those of the commands.
     pub trace: Trace,
     /// The first state, and the one after each step.
@@ -111,25 +111,25 @@ pub struct Game {
     /// The latest animation frames.
     pub frames: VecDeque<Frame>,
     /// The cluster now.
-    pub cluster: Cluster,
+    pub current: GameState,
     /// The number of the first step after which a property is violated.
     pub violated_at: Option<usize>,
 }
 
 impl Game {
-    /// A game that begins at the end of `path`. `system` is from [`system_for`].
-    pub fn new(system: Arc<System>, path: &Trace, deadline: &mut Deadline) -> Result<Game, String> {
-        let steps = onward::taken(&system, &path.steps)
+    /// A game that begins at the end of `path`. `cluster` is from [`cluster_for`].
+    pub fn new(cluster: Arc<Cluster>, path: &Trace, deadline: &mut Deadline) -> Result<Game, String> {
+        let steps = onward::taken(&cluster, &path.steps)
             .map_err(|step| format!("step {step} of this path is not possible in the sandbox"))?;
         let mut states = Vec::new();
-        let cluster = Cluster::after_path(&system, &steps, |state| states.push(state.clone()));
+        let current = GameState::after_path(&cluster, &steps, |state| states.push(state.clone()));
         let mut game = Game {
-            trace: Trace::new(system.scope.name, path.mutant.as_deref(), steps),
-            system,
+            trace: Trace::new(cluster.scope.name, path.mutant.as_deref(), steps),
+            cluster,
             states,
             turns: Vec::new(),
             frames: VecDeque::new(),
-            cluster,
+            current,
             violated_at: None,
         };
         game.check(0, deadline)?;
@@ -151,29 +151,29 @@ impl Game {
 
     fn play(&mut self, command: Command) {
         let first = self.states.len();
-        let mut record = |step: Option<&Action>, cluster: &Cluster, limit| {
+        let mut record = |step: Option<&Action>, current: &GameState, limit| {
             if let Some(step) = step {
                 self.trace.steps.push(step.clone());
-                self.states.push(cluster.state.clone());
+                self.states.push(current.state.clone());
             }
             if self.frames.len() == FRAMES_MAX {
                 self.frames.pop_front();
             }
             self.frames.push_back(Frame {
-                cluster: cluster.clone(),
+                current: current.clone(),
                 steps: self.trace.steps.len(),
                 is_step: step.is_some(),
                 turns: self.turns.len() + 1,
                 limit,
             });
         };
-        let mut target = command.node.or(self.cluster.leader().map(|it| it.id()));
-        let ended = self.cluster.run(&self.system, command, &mut record);
+        let mut target = command.node.or(self.current.leader().map(|it| it.id()));
+        let ended = self.current.run(&self.cluster, command, &mut record);
         // A put at a node that does not serve goes to the leader.
         if let (Verb::Put(_), None) = (command.verb, ended.refusal) {
             target = self.trace.steps[first - 1..].first().map(Action::node);
         }
-        let exchanges = self.cluster.client.exchanges.iter();
+        let exchanges = self.current.client.exchanges.iter();
         self.turns.push(Turn {
             command,
             target,
@@ -188,7 +188,7 @@ impl Game {
     fn check(&mut self, first: usize, deadline: &mut Deadline) -> Result<(), String> {
         for (step, state) in self.states.iter().enumerate().skip(first) {
             deadline.check()?;
-            if self.violated_at.is_none() && properties::violated(&self.system, state) != 0 {
+            if self.violated_at.is_none() && properties::violated(&self.cluster, state) != 0 {
                 self.violated_at = Some(step);
             }
         }
@@ -198,21 +198,21 @@ impl Game {
     /// The frame after the step with this number, which may be older than [`Game::frames`]. Plays the game
     /// again.
     pub fn frame_after(&self, number: usize) -> Option<Frame> {
-        let frame = |cluster: &Cluster, turns, limit| Frame {
-            cluster: cluster.clone(),
+        let frame = |current: &GameState, turns, limit| Frame {
+            current: current.clone(),
             steps: number,
             is_step: number > 0,
             turns,
             limit,
         };
         let mut taken = number.min(self.path_steps().end - 1);
-        let mut cluster = Cluster::after_path(&self.system, &self.trace.steps[..taken], |_| {});
-        let mut found = (taken == number).then(|| frame(&cluster, 0, 0));
+        let mut current = GameState::after_path(&self.cluster, &self.trace.steps[..taken], |_| {});
+        let mut found = (taken == number).then(|| frame(&current, 0, 0));
         for (turns, turn) in (1..).zip(&self.turns).filter(|(_, it)| it.steps.start <= number) {
-            cluster.run(&self.system, turn.command, &mut |step, cluster, limit| {
+            current.run(&self.cluster, turn.command, &mut |step, current, limit| {
                 taken += usize::from(step.is_some());
                 if step.is_some() && taken == number {
-                    found = Some(frame(cluster, turns, limit));
+                    found = Some(frame(current, turns, limit));
                 }
             });
         }
@@ -222,11 +222,11 @@ impl Game {
     /// Describes the step with this number, counted from 1.
     pub fn description(&self, number: usize) -> Description {
         let mut description = Description::of(
-            &self.system,
+            &self.cluster,
             &self.states[number - 1],
             &self.trace.steps[number - 1],
         );
-        if self.cluster.client.checks.contains(&number) {
+        if self.current.client.checks.contains(&number) {
             description.event += &format!(". {CHECK}");
         }
         if self.killed_in(number).is_some() {
@@ -249,7 +249,7 @@ impl Game {
         let note = |node| format!("The model restarts a node at once, but the game keeps {node} down.");
         Vec::from_iter((0..self.states.len()).map(|number| {
             let check = self
-                .cluster
+                .current
                 .client
                 .checks
                 .contains(&number)
@@ -276,18 +276,18 @@ impl Game {
         let Some(state) = self.violated_at.map(|step| &self.states[step]) else {
             return Vec::new();
         };
-        properties::reasons(&self.system, state, properties::violated(&self.system, state))
+        properties::reasons(&self.cluster, state, properties::violated(&self.cluster, state))
     }
 
     /// Summarizes how the game ends for the client: its latest answers, because the last one may contradict
     /// any earlier reply. Earlier refusals and unanswered requests are left out if the `other` game has them
     /// too.
     pub fn ending(&self, other: &Game) -> Vec<String> {
-        let others = other.cluster.client.answers();
-        let mut own = self.cluster.client.answers();
+        let others = other.current.client.answers();
+        let mut own = self.current.client.answers();
         let refusal = self.turns.last().and_then(|turn| turn.refusal);
         let last = refusal.map(str::to_owned).or_else(|| own.pop());
-        let exchanges = self.cluster.client.exchanges.iter();
+        let exchanges = self.current.client.exchanges.iter();
         let served = exchanges.filter(|it| match &it.answer {
             Answer::Reply(reply) => !matches!(reply, Reply::Refused(_)),
             Answer::Awaited(_) | Answer::Down => false,
@@ -307,8 +307,8 @@ impl Game {
         let mut comments = self.notes();
         // A reply that does not cross the network has no step that would show its delivery.
         for (number, (before, step)) in (1..).zip(self.states.iter().zip(&self.trace.steps)) {
-            let transition = self.system.perform(before, step).expect("the step was taken");
-            for (node, _, reply) in delivered_replies(&self.system, step, &transition) {
+            let transition = self.cluster.perform(before, step).expect("the step was taken");
+            for (node, _, reply) in delivered_replies(&self.cluster, step, &transition) {
                 let line = format!("In the same step, {node} → the client: {reply}");
                 comments[number].extend((step.node() == node).then_some(line));
             }
@@ -319,7 +319,7 @@ impl Game {
         for turn in &self.turns {
             comments[turn.steps.start - 1].push(format!("▶ {}", turn.title()));
         }
-        let harm = self.cluster.client.harm.as_ref().map(ToString::to_string);
+        let harm = self.current.client.harm.as_ref().map(ToString::to_string);
         let head = String::from_iter(harm.iter().chain(remarks).map(|remark| comment(remark)));
         let text = Claimed::from(self.trace.clone()).printed(&comments, &[]);
         Ok(head + &text.map_err(|error| error.to_string())?)

@@ -6,7 +6,7 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `command` | the commands, and their text in an address |
-//! | `cluster` | a state of the model, with the faults that last |
+//! | `game_state` | a state of the model, with the faults that last |
 //! | `run` | the steps of each command |
 //! | `client` | the client's session and answers, and the harm that it notices |
 //! | `exchange` | a request with its answer, and their text |
@@ -14,15 +14,15 @@
 //! | `walk` | the random walks of the search for harm |
 
 mod client;
-mod cluster;
 mod command;
 mod exchange;
 mod game;
+mod game_state;
 mod run;
 pub mod walk;
 
 pub use client::{Client, Harm};
-pub use cluster::Cluster;
 pub use command::{Command, Verb};
 pub use exchange::{Answer, Exchange};
-pub use game::{Frame, Game, Turn, system_for};
+pub use game::{Frame, Game, Turn, cluster_for};
+pub use game_state::GameState;

@@ -1,12 +1,12 @@
 //! Generates and shrinks random sequences of commands. A bug here cannot cause a false report, because
 //! the search for harm replays each finding.
 
-use super::cluster::Cluster;
 use super::command::{Command, Verb};
 use super::game::Game;
+use super::game_state::GameState;
 use crate::mix::dice::Dice;
 use katakv_core::AckLevel;
-use katakv_model_actors::System;
+use katakv_model_actors::Cluster;
 
 /// How often a walk draws commands, at most.
 const DRAWS_MAX: usize = 14;
@@ -17,24 +17,24 @@ const WEIGHTS: [f64; 9] = [5.0, 4.0, 1.0, 3.0, 2.0, 1.5, 1.0, 2.0, 2.0];
 const PUT: Verb = Verb::Put(AckLevel::Quorum);
 
 /// The commands of a walk from the end of `game`, and the cluster after them. A walk ends at the first harm.
-pub fn walk(game: &Game, seed: u64) -> (Vec<Command>, Cluster) {
-    let run = |cluster: &mut Cluster, command| _ = cluster.run(&game.system, command, &mut |_, _, _| {});
+pub fn walk(game: &Game, seed: u64) -> (Vec<Command>, GameState) {
+    let run = |current: &mut GameState, command| _ = current.run(&game.cluster, command, &mut |_, _, _| {});
     let mut dice = Dice::new([seed]);
     // Swarm testing: each walk leaves out some kinds, and favours others.
     let weights = WEIGHTS.map(|weight| weight * dice.one_of(&[0.0, 1.0, 1.0, 3.0]));
-    let mut cluster = game.cluster.clone();
+    let mut current = game.current.clone();
     let mut commands = Vec::new();
     for _ in 0..=dice.below(DRAWS_MAX) + 2 {
-        for command in draw(dice.weighted(&weights), &game.system, &cluster, &mut dice) {
-            run(&mut cluster, command);
+        for command in draw(dice.weighted(&weights), &game.cluster, &current, &mut dice) {
+            run(&mut current, command);
             commands.push(command);
         }
         // A wrong state shows only in replies. So probe with a read at each replica, and with a write if the
         // cluster has had time to recover. Each probe runs on a copy of the cluster.
-        let gets = cluster.ids().into_iter().map(|id| Verb::Get.at(id));
-        for probe in cluster.has_waited.then_some(PUT.into()).into_iter().chain(gets) {
+        let gets = current.ids().into_iter().map(|id| Verb::Get.at(id));
+        for probe in current.has_waited.then_some(PUT.into()).into_iter().chain(gets) {
             let probe = Command::limited(probe, Some(0));
-            let mut probed = cluster.clone();
+            let mut probed = current.clone();
             run(&mut probed, probe);
             if probed.client.harm.is_some() {
                 commands.push(probe);
@@ -42,12 +42,12 @@ pub fn walk(game: &Game, seed: u64) -> (Vec<Command>, Cluster) {
             }
         }
     }
-    (commands, cluster)
+    (commands, current)
 }
 
 /// Generates a random command of the given `kind`, or a few commands that belong together.
-fn draw(kind: usize, system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec<Command> {
-    let ids = cluster.ids();
+fn draw(kind: usize, cluster: &Cluster, current: &GameState, dice: &mut Dice) -> Vec<Command> {
+    let ids = current.ids();
     let node = dice.one_of(&ids);
     let at_once = |command: Command| command.limited(Some(0));
     let limit = (dice.below(4) == 0).then(|| dice.below(8) as u16);
@@ -57,20 +57,20 @@ fn draw(kind: usize, system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec
         0 => {
             let count = dice.one_of(&[0, 1, 1, ids.len() - 2, ids.len() - 2]);
             let mut commands = Vec::from_iter((dice.below(2) == 0).then_some(Verb::Drop.into()));
-            commands.extend(cluster.killed.iter().map(|id| Verb::Restart.at(*id)));
-            commands.extend(cluster.isolated.iter().map(|id| Verb::Reconnect.at(*id)));
+            commands.extend(current.killed.iter().map(|id| Verb::Restart.at(*id)));
+            commands.extend(current.isolated.iter().map(|id| Verb::Reconnect.at(*id)));
             commands.extend((0..count).map(|_| Verb::Isolate.at(dice.one_of(&ids))));
             commands.into_iter().map(at_once).collect()
         }
         1 => {
-            let leaders = cluster.running().filter(|it| it.serving()).map(|it| it.id());
+            let leaders = current.running().filter(|it| it.serving()).map(|it| it.id());
             let targets = Vec::from_iter(leaders.chain([node]));
             vec![PUT.at(dice.one_of(&targets)).limited(limit)]
         }
         2 => single(Verb::Put(AckLevel::Leader)),
         3 => single(Verb::Timeout),
         4 => {
-            let resumed = cluster.stalled.iter().map(|id| at_once(Verb::Resume.at(*id)));
+            let resumed = current.stalled.iter().map(|id| at_once(Verb::Resume.at(*id)));
             resumed.chain([Verb::Wait.into()]).collect()
         }
         5 => vec![at_once(Verb::Kill.at(node)), at_once(Verb::Restart.at(node))],
@@ -79,7 +79,7 @@ fn draw(kind: usize, system: &System, cluster: &Cluster, dice: &mut Dice) -> Vec
             dice.one_of(&[Verb::Get, Verb::Fate, Verb::Fate, Verb::Await])
                 .at(node),
         )],
-        _ => match &cluster.further_verbs(system, node)[..] {
+        _ => match &current.further_verbs(cluster, node)[..] {
             [] => vec![Command::from(Verb::Settle).limited(limit)],
             verbs => single(dice.one_of(verbs)),
         },
@@ -129,11 +129,11 @@ fn simpler(commands: &[Command]) -> Vec<Vec<Command>> {
 }
 
 /// The cluster after `commands`, without the cost of recording them, and how many of them were refused.
-pub fn end_of(game: &Game, commands: &[Command]) -> (Cluster, usize) {
-    let mut cluster = game.cluster.clone();
+pub fn end_of(game: &Game, commands: &[Command]) -> (GameState, usize) {
+    let mut current = game.current.clone();
     let ends = commands
         .iter()
-        .map(|command| cluster.run(&game.system, *command, &mut |_, _, _| {}));
+        .map(|command| current.run(&game.cluster, *command, &mut |_, _, _| {}));
     let refused = ends.filter_map(|ended| ended.refusal).count();
-    (cluster, refused)
+    (current, refused)
 }

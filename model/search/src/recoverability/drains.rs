@@ -6,9 +6,9 @@
 
 use super::Recoverability;
 use super::repair::Repair;
-use katakv_model_actors::system::observed::Watcher;
+use katakv_model_actors::cluster::observed::Watcher;
 use katakv_model_actors::world::digest::Digest;
-use katakv_model_actors::{Action, State, System, Transition};
+use katakv_model_actors::{Action, Cluster, State, Transition};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
@@ -33,12 +33,12 @@ struct Noted {
 }
 
 impl Watcher for Drains {
-    fn reached(&self, system: &System, state: &State, actions: &[Action]) {
+    fn reached(&self, cluster: &Cluster, state: &State, actions: &[Action]) {
         // After the search, Stateright takes the steps to each of its discoveries again.
-        if system.observed.has_ended.load(Ordering::Relaxed) {
+        if cluster.observed.has_ended.load(Ordering::Relaxed) {
             return;
         }
-        let step = system.drain_step_among(state, actions);
+        let step = cluster.drain_step_among(state, actions);
         match &step {
             Some((_, next)) => self.lock().steps.push((state.digest(), next.state.digest())),
             None => self.lock().drained.push(state.clone()),
@@ -57,9 +57,13 @@ impl Watcher for Drains {
 impl Drains {
     /// The result, if the noted steps show that every state recovers. The search must have been exhaustive.
     /// Gives up once `goes_on` says no.
-    pub(crate) fn all_recover(&self, system: &System, goes_on: impl Fn() -> bool) -> Option<Recoverability> {
+    pub(crate) fn all_recover(
+        &self,
+        cluster: &Cluster,
+        goes_on: impl Fn() -> bool,
+    ) -> Option<Recoverability> {
         let Noted { steps, drained } = &*self.lock();
-        let (mut repair, mut timers) = (Repair::new(system), 0);
+        let (mut repair, mut timers) = (Repair::new(cluster), 0);
         for state in drained {
             goes_on().then_some(())?;
             timers = timers.max(repair.timers_needed(state)?);

@@ -30,7 +30,7 @@ use crate::shortest;
 use katakv_core::Log;
 use katakv_model_actors::process::text::joined;
 use katakv_model_actors::words::standing;
-use katakv_model_actors::{Action, MemNode, NetworkKind, State, System};
+use katakv_model_actors::{Action, Cluster, MemNode, NetworkKind, State};
 use katakv_model_trace::Trace;
 use repair::{Repair, drained};
 use std::ops::ControlFlow;
@@ -53,22 +53,22 @@ pub struct Recoverability {
     pub nearest: Option<Trace>,
 }
 
-/// Checks every state of the system's scope. `visit` gets the number of unique states so far and may end the
+/// Checks every state of the cluster's scope. `visit` gets the number of unique states so far and may end the
 /// search, which then returns `None`. `mutant` is the name of the rules, for the trace.
 pub fn analyze(
-    system: &System,
+    cluster: &Cluster,
     mutant: Option<&str>,
     mut visit: impl FnMut(usize) -> ControlFlow<()>,
 ) -> Option<Recoverability> {
-    let mut repair = Repair::new(system);
+    let mut repair = Repair::new(cluster);
     let mut timers = 0;
     // By place in the order of the search: whether a state recovers, and the fair steps between states.
     let (mut recovers, mut steps) = (Vec::new(), Vec::new());
-    let reached = shortest::breadth_first(system, |met| {
+    let reached = shortest::breadth_first(cluster, |met| {
         if met.is_new {
             visit(met.place + 1)?;
             let needed = repair.timers_needed(met.state);
-            recovers.push(needed.is_some() || has_excluded_fair_step(system, met.state));
+            recovers.push(needed.is_some() || has_excluded_fair_step(cluster, met.state));
             timers = timers.max(needed.unwrap_or(0));
         }
         if let Some((from, step)) = &met.step
@@ -95,7 +95,7 @@ pub fn analyze(
         states: recovers.len(),
         stuck: recovers.iter().filter(|recovers| !**recovers).count(),
         timers,
-        nearest: nearest.map(|place| Trace::new(system.scope.name, mutant, reached.path(place))),
+        nearest: nearest.map(|place| Trace::new(cluster.scope.name, mutant, reached.path(place))),
     })
 }
 
@@ -108,35 +108,35 @@ fn is_fair(action: &Action) -> bool {
 
 /// Whether a user's constraint hides a fair step of `state`. That step might lead to a recovery, so such a
 /// state must not be reported as stuck.
-fn has_excluded_fair_step(system: &System, state: &State) -> bool {
-    if system.watchers.is_empty() {
+fn has_excluded_fair_step(cluster: &Cluster, state: &State) -> bool {
+    if cluster.watchers.is_empty() {
         return false;
     }
     let mut actions = Vec::new();
-    system.enabled(state, &mut actions);
+    cluster.enabled(state, &mut actions);
     let mut fair = actions.iter().filter(|action| is_fair(action));
-    fair.any(|action| system.follow(state, action).is_none() && system.perform(state, action).is_some())
+    fair.any(|action| cluster.follow(state, action).is_none() && cluster.perform(state, action).is_some())
 }
 
 /// For one state of a scope that is too large to analyze: deliveries and syncs after which no repair is found, if the scope
 /// asks for recoverability.
-pub(crate) fn steps_until_stuck(system: &System, state: &State) -> Option<Vec<Action>> {
-    system.scope.recoverability.then_some(())?;
-    without_repair(system, state)
+pub(crate) fn steps_until_stuck(cluster: &Cluster, state: &State) -> Option<Vec<Action>> {
+    cluster.scope.recoverability.then_some(())?;
+    without_repair(cluster, state)
 }
 
 /// Deliveries and syncs from `state` after which no repair is found, in any scope.
-pub fn without_repair(system: &System, state: &State) -> Option<Vec<Action>> {
+pub fn without_repair(cluster: &Cluster, state: &State) -> Option<Vec<Action>> {
     let (steps, state) = match state.network().kind() {
         NetworkKind::Duplicating => (Vec::new(), state.clone()),
-        _ => drained(system, state.clone()),
+        _ => drained(cluster, state.clone()),
     };
-    (!Repair::new(system).happens_by_chance(&state)).then_some(steps)
+    (!Repair::new(cluster).happens_by_chance(&state)).then_some(steps)
 }
 
 /// Where an attempt to recover from `state` leaves each replica, in a sentence.
-pub fn attempt_text(system: &System, state: &State) -> Option<String> {
-    let end = Repair::new(system).after_each_timer(state)?;
+pub fn attempt_text(cluster: &Cluster, state: &State) -> Option<String> {
+    let end = Repair::new(cluster).after_each_timer(state)?;
     let nodes = end
         .all()
         .map(|replica| replica.node())
@@ -172,30 +172,30 @@ mod tests {
     fn a_newcomer_that_gets_a_long_log_entry_by_entry_is_not_stuck() {
         let bounds = "start=Leading,disks=Immediate,symmetry=false,nodes=6,moves=4,moved=3,append_entries_max=1,window=4";
         let scope = scopes::chosen("base with recoverability=true", bounds).unwrap();
-        let (system, node) = (System::new(scope, &Sound), NodeId(4));
+        let (cluster, node) = (Cluster::new(scope, &Sound), NodeId(4));
         let wish = Wish::ChangeMembers(MembershipChange::Move {
             from: NodeId(5),
             to: NodeId(0),
         });
-        let asked = system.perform(&system.initial(), &Action::Ask { node, wish });
-        assert_eq!(steps_until_stuck(&system, &asked.unwrap().state), None);
+        let asked = cluster.perform(&cluster.initial(), &Action::Ask { node, wish });
+        assert_eq!(steps_until_stuck(&cluster, &asked.unwrap().state), None);
     }
 
     /// Its peers have left, too, and know nothing of the partition.
     #[test]
     fn a_new_founder_learns_from_the_layout_that_its_partition_has_moved() {
         let scope = scopes::find("moved-away with recoverability=true").unwrap();
-        let system = System::new(scope, &Sound);
+        let cluster = Cluster::new(scope, &Sound);
         let lose = |state, (node, loss)| {
             let node = NodeId(node);
-            system
+            cluster
                 .perform(&state, &Action::Lose { node, loss })
                 .unwrap()
                 .state
         };
         let losses = [(0, Loss::Disk), (1, Loss::Disk), (2, Loss::ALL_RECORDS)];
-        let state = losses.into_iter().fold(system.initial(), lose);
-        assert_eq!(steps_until_stuck(&system, &state), None);
+        let state = losses.into_iter().fold(cluster.initial(), lose);
+        assert_eq!(steps_until_stuck(&cluster, &state), None);
     }
 
     #[test]
@@ -206,10 +206,10 @@ mod tests {
             ("saved/leader-that-has-left", false),
         ] {
             let trace = &Trace::read(&traces.join(name).with_extension("trace")).unwrap()[0];
-            let system = trace.system().unwrap();
-            let states = trace.replay(&system).unwrap();
+            let cluster = trace.cluster().unwrap();
+            let states = trace.replay(&cluster).unwrap();
             let last = states.last().unwrap();
-            assert_eq!(steps_until_stuck(&system, last).is_some(), is_stuck, "{name}");
+            assert_eq!(steps_until_stuck(&cluster, last).is_some(), is_stuck, "{name}");
         }
     }
 }

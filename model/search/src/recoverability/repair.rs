@@ -3,7 +3,7 @@
 use super::TIMERS_MAX;
 use katakv_core::{AckLevel, Index, Log, Message, StartFact, Timer};
 use katakv_model_actors::world::digest::mix;
-use katakv_model_actors::{Action, Ledger, Msg, NetworkKind, State, System, Wish, properties};
+use katakv_model_actors::{Action, Cluster, Ledger, Msg, NetworkKind, State, Wish, properties};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -15,15 +15,15 @@ const CHANCES: (u64, u64) = (20, 40);
 
 /// Repairs states in which no message is in flight and nothing is to be synced.
 pub(super) struct Repair<'a> {
-    system: &'a System,
+    cluster: &'a Cluster,
     /// How many timers each state needs, by its digest without budgets.
     known: HashMap<u64, Option<usize>>,
 }
 
 impl Repair<'_> {
-    pub(super) fn new(system: &System) -> Repair<'_> {
+    pub(super) fn new(cluster: &Cluster) -> Repair<'_> {
         let known = HashMap::new();
-        Repair { system, known }
+        Repair { cluster, known }
     }
 
     /// How many timers it takes until the replicas have recovered. `None` if a message or a sync has to come
@@ -77,7 +77,7 @@ impl Repair<'_> {
     /// Where a repair begins, unless a message or a sync has to come first.
     fn at_rest(&self, state: &State) -> Option<State> {
         if state.network().kind() != NetworkKind::Duplicating {
-            let is_drained = self.system.next_drain_step(state).is_none();
+            let is_drained = self.cluster.next_drain_step(state).is_none();
             return is_drained.then(|| self.without_budgets(state));
         }
         // Such a network is never drained. So it loses all that it has, and repeats nothing from then on.
@@ -105,13 +105,13 @@ impl Repair<'_> {
     /// The state after `timer` and all that follows from it. The timeouts for which a restarted replica waits for a silent peer
     /// count as one.
     fn fire(&self, state: &State, timer: &Action) -> Option<State> {
-        let once = |state: &State| self.drain(self.system.perform(state, timer)?.state);
+        let once = |state: &State| self.drain(self.cluster.perform(state, timer)?.state);
         let mut state = once(state)?;
-        for _ in 1..self.system.scope.limits.recall_attempts {
+        for _ in 1..self.cluster.scope.limits.recall_attempts {
             if state
                 .replica(timer.node())
                 .node()
-                .waits_out(self.system.rules.rules())
+                .waits_out(self.cluster.rules.rules())
             {
                 state = once(&state)?;
             }
@@ -121,7 +121,7 @@ impl Repair<'_> {
 
     /// The state after everything is delivered and synced.
     fn drain(&self, state: State) -> Option<State> {
-        let (steps, state) = drained(self.system, state);
+        let (steps, state) = drained(self.cluster, state);
         (steps.len() < DRAIN_STEPS_MAX).then(|| self.without_budgets(&state))
     }
 
@@ -143,14 +143,14 @@ impl Repair<'_> {
             dropped,
             ..Ledger::default()
         });
-        state.update_digest(self.system.scope.symmetry);
+        state.update_digest(self.cluster.scope.symmetry);
         state
     }
 
     fn is_recovered(&self, state: &State) -> bool {
         let nodes = || state.all().map(|replica| replica.node());
         nodes().any(|leader| {
-            let has_write = |ack| properties::holds_write(self.system, state, leader.log(), ack);
+            let has_write = |ack| properties::holds_write(self.cluster, state, leader.log(), ack);
             let mut promised = state
                 .ledger
                 .acks
@@ -173,10 +173,10 @@ impl Repair<'_> {
 }
 
 /// Delivers and syncs until nothing is left, or messages go in circles. Returns those steps, and the state after them.
-pub(super) fn drained(system: &System, mut state: State) -> (Vec<Action>, State) {
+pub(super) fn drained(cluster: &Cluster, mut state: State) -> (Vec<Action>, State) {
     let mut steps = Vec::new();
     while steps.len() < DRAIN_STEPS_MAX
-        && let Some((action, next)) = step_in_order(system, &state)
+        && let Some((action, next)) = step_in_order(cluster, &state)
     {
         steps.push(action);
         state = next;
@@ -186,9 +186,9 @@ pub(super) fn drained(system: &System, mut state: State) -> (Vec<Action>, State)
 
 /// A delivery or a sync, and the state after it. Appends arrive in the order of the log: each one that overtakes another makes the
 /// leader send its window again.
-fn step_in_order(system: &System, state: &State) -> Option<(Action, State)> {
+fn step_in_order(cluster: &Cluster, state: &State) -> Option<(Action, State)> {
     let mut actions = Vec::new();
-    system.enabled(state, &mut actions);
+    cluster.enabled(state, &mut actions);
     actions.sort_by_key(|action| match action {
         Action::Deliver {
             msg: Msg::Peer(Message::Append { prev, .. }),
@@ -196,7 +196,7 @@ fn step_in_order(system: &System, state: &State) -> Option<(Action, State)> {
         } => prev.index,
         _ => Index::ZERO,
     });
-    let (action, next) = system.drain_step_among(state, &actions)?;
+    let (action, next) = cluster.drain_step_among(state, &actions)?;
     Some((action.clone(), next.state))
 }
 
@@ -233,15 +233,16 @@ mod tests {
     fn a_network_that_repeats_messages_adds_no_delivery_to_a_counterexample() {
         let mutants = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/traces/mutants");
         let trace = &Trace::read(&mutants.join("founder-is-doubted.trace")).unwrap()[0];
-        let system = trace.system().unwrap();
-        let mut stuck = trace.replay(&system).unwrap().pop().unwrap();
+        let cluster = trace.cluster().unwrap();
+        let mut stuck = trace.replay(&cluster).unwrap().pop().unwrap();
         for (kind, has_steps) in [(NetworkKind::Unordered, true), (NetworkKind::Duplicating, false)] {
             stuck.keep_messages(kind, |_| false);
             let sends = |timer| {
-                Some(system.perform(&stuck, timer)?.state).filter(|next| next.network().envelopes().len() > 0)
+                Some(cluster.perform(&stuck, timer)?.state)
+                    .filter(|next| next.network().envelopes().len() > 0)
             };
             let timers = timers(&stuck);
-            let steps = steps_until_stuck(&system, &timers.iter().find_map(sends).unwrap());
+            let steps = steps_until_stuck(&cluster, &timers.iter().find_map(sends).unwrap());
             assert_eq!(steps.map(|steps| !steps.is_empty()), Some(has_steps), "{kind:?}");
         }
     }

@@ -126,7 +126,7 @@ pub static ALL: [Scenario; 7] = [
             step(
                 "n0 has acknowledged its writes, and is down from here on. n1 has all but the last, and n2 has none",
                 |edge| {
-                    (edge.crashes(N0) || edge.system.scope.crashes == 0)
+                    (edge.crashes(N0) || edge.cluster.scope.crashes == 0)
                         && edge.is_overwrite_acknowledged()
                         && edge.log_ends() == [edge.overwrite() + 2, edge.overwrite() + 1, 1]
                         && edge.leaders_of_followers() == [Some(N0); 2]
@@ -293,13 +293,13 @@ impl Edge<'_> {
     }
 
     fn stores(&self, id: NodeId, write: u64) -> bool {
-        let found = self.node(id).store().get(self.system.key());
+        let found = self.node(id).store().get(self.cluster.key());
         found.is_some_and(|found| found.value == value_of(write))
     }
 
     /// The number of the write that overwrites the key: the client actor's first, or else v1.
     fn overwrite(&self) -> u64 {
-        let scope = &self.system.scope;
+        let scope = &self.cluster.scope;
         if scope.has_writing_client() {
             scope.first_client_write().into()
         } else {
@@ -319,7 +319,7 @@ impl Edge<'_> {
 
     /// How many appends fill a window. A single one would be no pipeline.
     fn window(&self) -> u64 {
-        self.system.scope.limits.window.max(2).into()
+        self.cluster.scope.limits.window.max(2).into()
     }
 
     /// Whether n0 has a whole window in flight to `follower`, one entry an append, from the index `first` on.
@@ -424,7 +424,7 @@ impl Edge<'_> {
     }
 
     fn effects(&self) -> Vec<Effect> {
-        let transition = self.system.perform(self.before, self.action);
+        let transition = self.cluster.perform(self.before, self.action);
         transition.map_or(Vec::new(), |it| it.effects.to_vec())
     }
 }

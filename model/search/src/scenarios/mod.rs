@@ -15,9 +15,9 @@ mod definitions;
 pub use definitions::{ALL, WHOLE_DESIGN};
 
 use katakv_core::NodeId;
-use katakv_model_actors::system::observed::Watcher;
-use katakv_model_actors::system::step::Arrival;
-use katakv_model_actors::{Action, Scope, State, System};
+use katakv_model_actors::cluster::observed::Watcher;
+use katakv_model_actors::cluster::step::Arrival;
+use katakv_model_actors::{Action, Cluster, Scope, State};
 
 /// A run that a guarantee's state graph must contain.
 pub struct Scenario {
@@ -45,7 +45,7 @@ struct Milestone {
 
 /// A step, with the states around it.
 struct Edge<'a> {
-    system: &'a System,
+    cluster: &'a Cluster,
     before: &'a State,
     action: &'a Action,
     after: &'a State,
@@ -68,21 +68,21 @@ pub fn of(guarantee: &str) -> impl Iterator<Item = &'static Scenario> {
 
 impl Scenario {
     /// The milestones that a path passes: the number of the step, counted from 1, and the milestone's sentence.
-    pub fn passed_by(&self, system: &System, steps: &[Action]) -> Vec<(usize, &'static str)> {
+    pub fn passed_by(&self, cluster: &Cluster, steps: &[Action]) -> Vec<(usize, &'static str)> {
         let mut passed = Vec::new();
-        let mut before = system.initial();
+        let mut before = cluster.initial();
         for (number, action) in (1..).zip(steps) {
-            let Some(next) = self.milestone(system, passed.len()) else {
+            let Some(next) = self.milestone(cluster, passed.len()) else {
                 break;
             };
-            let Some(transition) = system.perform(&before, action) else {
+            let Some(transition) = cluster.perform(&before, action) else {
                 break;
             };
             if next.forbids(action) {
                 return Vec::new();
             }
             let edge = Edge {
-                system,
+                cluster,
                 before: &before,
                 action,
                 after: &transition.state,
@@ -96,18 +96,21 @@ impl Scenario {
     }
 
     /// The sentence of the first milestone that a path does not pass. `None` if the path is a run of the scenario.
-    pub fn missed_by(&self, system: &System, steps: &[Action]) -> Option<&'static str> {
-        Some(self.milestone(system, self.passed_by(system, steps).len())?.says)
+    pub fn missed_by(&self, cluster: &Cluster, steps: &[Action]) -> Option<&'static str> {
+        Some(
+            self.milestone(cluster, self.passed_by(cluster, steps).len())?
+                .says,
+        )
     }
 
-    fn milestone(&self, system: &System, index: usize) -> Option<&Milestone> {
-        let applies = |it: &&Milestone| (it.applies_to)(&system.scope);
+    fn milestone(&self, cluster: &Cluster, index: usize) -> Option<&Milestone> {
+        let applies = |it: &&Milestone| (it.applies_to)(&cluster.scope);
         self.milestones.iter().filter(applies).nth(index)
     }
 
     /// Records the progress of a search in `state`, and flags the state after the last milestone.
-    fn mark(&self, system: &System, state: &mut State, passed: u8) {
-        if self.milestone(system, passed.into()).is_none() {
+    fn mark(&self, cluster: &Cluster, state: &mut State, passed: u8) {
+        if self.milestone(cluster, passed.into()).is_none() {
             state.flag();
         } else if !state.is_flagged() {
             state.set_milestones(passed);
@@ -123,24 +126,28 @@ impl Milestone {
 }
 
 impl Watcher for &'static Scenario {
-    fn begins(&self, system: &System, state: &mut State, _: Arrival<'_>) {
-        self.mark(system, state, self.passed_by(system, &system.prefix).len() as u8);
+    fn begins(&self, cluster: &Cluster, state: &mut State, _: Arrival<'_>) {
+        self.mark(
+            cluster,
+            state,
+            self.passed_by(cluster, &cluster.prefix).len() as u8,
+        );
     }
 
-    fn admits(&self, system: &System, state: &mut State, arrival: Arrival<'_>) -> bool {
+    fn admits(&self, cluster: &Cluster, state: &mut State, arrival: Arrival<'_>) -> bool {
         let Some((before, action)) = arrival else {
             return true;
         };
-        let Some(next) = self.milestone(system, before.milestones.into()) else {
+        let Some(next) = self.milestone(cluster, before.milestones.into()) else {
             return false;
         };
         let is_passed = (next.is_passed_by)(&Edge {
-            system,
+            cluster,
             before,
             action,
             after: state,
         });
-        self.mark(system, state, before.milestones + u8::from(is_passed));
+        self.mark(cluster, state, before.milestones + u8::from(is_passed));
         // No scenario needs a crash that is not a milestone, and crashes multiply the states.
         let is_other_crash = matches!(action, Action::Crash { .. }) && !is_passed;
         !is_other_crash && !next.forbids(action)

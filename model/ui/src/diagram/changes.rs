@@ -2,7 +2,7 @@
 
 use super::recorded::{RecordedStep, short};
 use katakv_core::{Effect, Entry, Input, Log, MemLog, MemStore, Node, Role};
-use katakv_model_actors::system::step::Step;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::words::records::record_text;
 use katakv_model_actors::{Action, Loss, Replica, StoreAfterCrash};
 

@@ -3,11 +3,11 @@
 use super::opaque::{Caption, lane_of};
 use super::recorded::{RecordedStep, short};
 use katakv_core::{Effect, Input, Message, NodeId, RequestId};
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::process::text::joined;
-use katakv_model_actors::system::step::Step;
 use katakv_model_actors::words::records::node_name;
 use katakv_model_actors::world::nodes::NODES;
-use katakv_model_actors::{Action, CLIENT, Envelope, Msg, NetworkKind, SECOND_CLIENT, System};
+use katakv_model_actors::{Action, CLIENT, Cluster, Envelope, Msg, NetworkKind, SECOND_CLIENT};
 
 /// A message that a step has sent, or a batch of client requests.
 pub(super) struct SentMessage {
@@ -229,7 +229,7 @@ impl SentMessages {
     }
 
     /// Takes the step with this number: what it delivers and what it sends.
-    pub(super) fn take(&mut self, number: usize, system: &System, step: &Step<'_>) {
+    pub(super) fn take(&mut self, number: usize, cluster: &Cluster, step: &Step<'_>) {
         let node = step.action.node();
         if let Action::Deliver { from, msg, .. } = step.action {
             match *from {
@@ -247,7 +247,7 @@ impl SentMessages {
                     self.send(number, node, *to, vec![Msg::Peer(message.clone())], false);
                 }
                 Effect::Reply { request, reply } => {
-                    let actor = system.scope.sender_of(*request);
+                    let actor = cluster.scope.sender_of(*request);
                     // Use id 0 if no actor sent the request. The original id may be `NO_REQUESTER`, which
                     // equals `TOKEN`, so the reply would be labelled as a session token passed between
                     // clients.

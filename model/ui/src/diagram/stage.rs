@@ -8,10 +8,10 @@ use super::text::escape;
 use super::trace_steps::TraceSteps;
 use crate::explain::{Explained, words_of};
 use katakv_core::{EntryId, Log, NodeId, Reply, RequestId, Sound};
-use katakv_model_actors::system::step::Step;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::{
-    Ack, Action, CLIENT, Disks, Msg, NetworkKind, Replica, SECOND_CLIENT, State, System,
+    Ack, Action, CLIENT, Cluster, Disks, Msg, NetworkKind, Replica, SECOND_CLIENT, State,
 };
 use katakv_model_trace::{Description, short_text};
 use std::collections::BTreeSet;
@@ -22,7 +22,7 @@ const ENTRIES_MAX: usize = 17;
 
 /// A path, and what is marked on it.
 pub(crate) struct Stage<'a> {
-    system: &'a System,
+    cluster: &'a Cluster,
     path: &'a Explained,
     /// The step after which the path violates a property, and why.
     violation: Option<(usize, &'a [String])>,
@@ -32,15 +32,15 @@ pub(crate) struct Stage<'a> {
 
 impl<'a> Stage<'a> {
     pub(crate) fn new(
-        system: &'a System,
+        cluster: &'a Cluster,
         path: &'a Explained,
         violation: Option<(usize, &'a [String])>,
     ) -> Stage<'a> {
         let mut stage = Stage {
-            system,
+            cluster,
             path,
             violation,
-            steps: TraceSteps::drawn(system, path, false),
+            steps: TraceSteps::drawn(cluster, path, false),
         };
         for number in 0..path.states.len() {
             let correct = stage.correct(number).map(|(_, sent)| sent);
@@ -82,7 +82,7 @@ impl<'a> Stage<'a> {
             .iter()
             .find(|it| it.is_in_step && it.step == number)?;
         let (before, action) = self.step(number)?;
-        let sound = self.system.alike(self.system.scope, &Sound);
+        let sound = self.cluster.alike(self.cluster.scope, &Sound);
         let Some(transition) = sound.perform(before, action) else {
             return Some((before.clone(), Vec::new()));
         };
@@ -144,7 +144,7 @@ impl<'a> Stage<'a> {
             Some((_, Action::Compact { node })) => format!("{node} is to compact its log"),
             Some((before, action)) => {
                 let text =
-                    short_text(self.system, before, action).replace("crashes, finds", "crashes and finds");
+                    short_text(self.cluster, before, action).replace("crashes, finds", "crashes and finds");
                 String::from_iter(text.split(", ").next())
             }
         };
@@ -196,7 +196,7 @@ impl<'a> Stage<'a> {
 
     /// What is drawn of each node: its disk, and what else changes on the path or is in the `story`.
     fn details(&self, story: &str) -> Vec<Detail> {
-        let (states, scope) = (&self.path.states, &self.system.scope);
+        let (states, scope) = (&self.path.states, &self.cluster.scope);
         let votes = |state: &State| state.replicas().map(|it| it.node().hard().vote);
         let has_votes = states.iter().any(|state| votes(state) != votes(&states[0]));
         let may_say = |words: &[&str]| story.is_empty() || words.iter().any(|word| story.contains(word));
@@ -301,10 +301,10 @@ impl<'a> Stage<'a> {
         };
         let acks = self.path.states[now].ledger.acks.iter().filter(has_arrived);
         Vec::from_iter(acks.map(|ack| {
-            let client = self.system.scope.sender_of(RequestId(ack.write.into()));
+            let client = self.cluster.scope.sender_of(RequestId(ack.write.into()));
             let verb = figure::verb_of(ack, &self.path.states);
             (
-                client.or(self.system.scope.client.is_none().then_some(CLIENT)),
+                client.or(self.cluster.scope.client.is_none().then_some(CLIENT)),
                 ack.at,
                 verb.unwrap_or(format!("v{}", ack.write)),
             )
@@ -314,7 +314,7 @@ impl<'a> Stage<'a> {
     /// The markup of step `now` in words, and of the cluster after it. `story` is the text above the stage.
     pub(crate) fn markup(&self, now: usize, next: &[String], story: &str) -> String {
         let (state, details, correct) = (&self.path.states[now], self.details(story), self.correct(now));
-        let mut figure = Figure::of(self.system, state);
+        let mut figure = Figure::of(self.cluster, state);
         figure.details = &details;
         figure.entries_max = ENTRIES_MAX / state.all().count();
         figure.before = self.step(now).map(|(before, _)| before);
@@ -330,7 +330,7 @@ impl<'a> Stage<'a> {
             without_ids(&self.steps.steps[now].description).replace("has to be rebuilt", "stays a voter");
         let outcome = self
             .step(now)
-            .and_then(|(before, action)| Description::of(self.system, before, action).in_full());
+            .and_then(|(before, action)| Description::of(self.cluster, before, action).in_full());
         let (sentence, fields) = match outcome {
             Some(outcome) => (figure::with_verbs(&outcome, &self.path.states), event),
             None => (event + ".", String::new()),

@@ -6,10 +6,10 @@ use super::figure::{Fault, Figure};
 use super::sent_messages::{SentMessage, SentMessages};
 use crate::explain::{Explained, Explainer, Mistake};
 use katakv_core::{NodeId, Role, SessionRead, Store};
-use katakv_model_actors::system::step::Step;
+use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::words::state_table::{ROWS, StateTable};
 use katakv_model_actors::world::nodes::NODES;
-use katakv_model_actors::{Ack, Action, CLIENT, MemNode, State, System, properties};
+use katakv_model_actors::{Ack, Action, CLIENT, Cluster, MemNode, State, properties};
 use katakv_model_mutants as mutants;
 use katakv_model_search::liveness;
 use katakv_model_trace::{Claimed, Description, FairRun, ReplayError, Trace};
@@ -140,19 +140,23 @@ impl TraceSteps {
     /// Prepares `trace`.
     pub fn of(trace: &Trace) -> Result<TraceSteps, ReplayError> {
         let explainer = Explainer::of(trace)?;
-        Ok(TraceSteps::drawn(explainer.system(), &explainer.explain()?, true))
+        Ok(TraceSteps::drawn(
+            explainer.cluster(),
+            &explainer.explain()?,
+            true,
+        ))
     }
 
-    /// Prepares a path through `system`. Only a page needs a grid for each step.
-    pub fn drawn(system: &System, explained: &Explained, has_grids: bool) -> TraceSteps {
+    /// Prepares a path through `cluster`. Only a page needs a grid for each step.
+    pub fn drawn(cluster: &Cluster, explained: &Explained, has_grids: bool) -> TraceSteps {
         let Claimed { trace, claim } = &explained.claimed;
-        let mut sent_messages = SentMessages::new(system.scope.network);
+        let mut sent_messages = SentMessages::new(cluster.scope.network);
         sent_messages.delivers_latest = claim.run.is_some();
         let mut steps = Vec::from_iter((0..explained.states.len()).map(|number| {
-            let mut step = state_after(system, explained, number, has_grids);
+            let mut step = state_after(cluster, explained, number, has_grids);
             if let Some(action) = trace.steps[..number].last() {
                 let before = &explained.states[number - 1];
-                let transition = system
+                let transition = cluster
                     .perform(before, action)
                     .expect("the step has led to the next state");
                 let taken = Step {
@@ -160,12 +164,12 @@ impl TraceSteps {
                     action,
                     transition: &transition,
                 };
-                sent_messages.take(number, system, &taken);
+                sent_messages.take(number, cluster, &taken);
                 step.node = Some(match action {
                     Action::ClientRequest { .. } => CLIENT,
                     _ => action.node(),
                 });
-                let description = Description::of(system, before, action);
+                let description = Description::of(cluster, before, action);
                 step.told.values.splice(..0, description.decision());
                 step.description = description.event;
                 step.changes.extend(changes::of(&taken));
@@ -187,7 +191,7 @@ impl TraceSteps {
             ),
             None => (
                 format!("{} steps in the scope {}", trace.steps.len(), trace.scope),
-                system.scope.description.to_owned(),
+                cluster.scope.description.to_owned(),
             ),
         };
         about.extend(
@@ -228,26 +232,26 @@ impl TraceSteps {
 }
 
 /// What there is to say about the state after so many steps.
-fn state_after(system: &System, explained: &Explained, number: usize, has_grid: bool) -> DrawnStep {
+fn state_after(cluster: &Cluster, explained: &Explained, number: usize, has_grid: bool) -> DrawnStep {
     let Explained { states, failures, .. } = explained;
     let (state, run, previous) = (
         &states[number],
         explained.claimed.claim.run,
         number.checked_sub(1),
     );
-    let violated = properties::violated(system, state);
-    let violated_before = previous.map_or(0, |before| properties::violated(system, &states[before]));
-    let mut violations = properties::reasons(system, state, violated & !violated_before);
+    let violated = properties::violated(cluster, state);
+    let violated_before = previous.map_or(0, |before| properties::violated(cluster, &states[before]));
+    let mut violations = properties::reasons(cluster, state, violated & !violated_before);
     if !violations.is_empty() {
-        violations.extend(sessions(system, state, violated));
+        violations.extend(sessions(cluster, state, violated));
     }
     if previous.is_none_or(|before| failures[before].is_none()) {
         violations.extend(failures[number].clone());
     }
     let grid = has_grid.then(|| {
-        let mut violations = properties::reasons(system, state, violated);
+        let mut violations = properties::reasons(cluster, state, violated);
         violations.extend(failures[number].clone());
-        let mut figure = Figure::of(system, state);
+        let mut figure = Figure::of(cluster, state);
         figure.faults = Fault::on_path(explained, number);
         figure.violations = &violations;
         figure.nodes()
@@ -302,7 +306,7 @@ fn mark_lost(lines: &mut [String], state: &State, end: &State, run: FairRun) {
 }
 
 /// If a property of sessions is violated: what each session would get from each replica.
-fn sessions(system: &System, state: &State, violated: u64) -> Vec<String> {
+fn sessions(cluster: &Cluster, state: &State, violated: u64) -> Vec<String> {
     let of_sessions = [
         "read your writes",
         "no silent loss",
@@ -317,13 +321,13 @@ fn sessions(system: &System, state: &State, violated: u64) -> Vec<String> {
     let session = |ack: &Ack| {
         let answers = state.all().map(|replica| {
             let node = replica.node();
-            let words = |answer| match (answer, node.store().get(system.key())) {
+            let words = |answer| match (answer, node.store().get(cluster.key())) {
                 (SessionRead::Answer, Some(found)) => String::from_utf8_lossy(&found.value).into_owned(),
                 (SessionRead::Answer, None) => "no value".to_owned(),
                 (SessionRead::NotCaughtUp, _) => "NotCaughtUp".to_owned(),
                 (SessionRead::Lost(_), _) => "LOST".to_owned(),
             };
-            let given = words(system.rules.session_read(node.log(), node.applied(), ack.at));
+            let given = words(cluster.rules.session_read(node.log(), node.applied(), ack.at));
             match words(katakv_core::session_read(node.log(), node.applied(), ack.at)) {
                 right if right == given => format!("{} would answer {given}", node.id()),
                 right => format!(

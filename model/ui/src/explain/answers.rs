@@ -1,7 +1,7 @@
 //! A mistake that is in no step. Properties ask every replica in every state what it would answer or decide.
 
 use katakv_core::{AckLevel, EntryId, Epoch, Index, Log, Reply, SessionRead, Store};
-use katakv_model_actors::{MemNode, State, System};
+use katakv_model_actors::{Cluster, MemNode, State};
 use katakv_model_search::decisions;
 
 /// What a replica would say if it were asked.
@@ -17,8 +17,8 @@ struct Answer {
 
 /// An answer in `state` that differs from the sound one. One about what the `violation` names comes first.
 pub(super) fn wrong_one(
-    mutant: &System,
-    sound: &System,
+    mutant: &Cluster,
+    sound: &Cluster,
     state: &State,
     violation: &str,
 ) -> Option<[String; 2]> {
@@ -45,8 +45,8 @@ pub(super) fn wrong_one(
                 told.push(((!is_named, place), text));
             }
         }
-        let electors = |system: &System| {
-            system
+        let electors = |cluster: &Cluster| {
+            cluster
                 .rules
                 .rules()
                 .electors(node.members(), node.committed_members())
@@ -66,8 +66,8 @@ pub(super) fn wrong_one(
         .map(|(_, text)| text)
 }
 
-fn answers(system: &System, state: &State, node: &MemNode) -> Vec<Answer> {
-    let (rules, mut answers) = (system.rules, Vec::new());
+fn answers(cluster: &Cluster, state: &State, node: &MemNode) -> Vec<Answer> {
+    let (rules, mut answers) = (cluster.rules, Vec::new());
     let mut add = |method, question, about, answer| {
         answers.push(Answer {
             method,
@@ -83,7 +83,7 @@ fn answers(system: &System, state: &State, node: &MemNode) -> Vec<Answer> {
     for ack in &state.ledger.acks {
         let answer = match rules.session_read(node.log(), node.applied(), ack.at) {
             SessionRead::Answer => {
-                let found = node.store().get(system.key());
+                let found = node.store().get(cluster.key());
                 found.map_or("no value".to_owned(), |found| found.value.to_string())
             }
             SessionRead::NotCaughtUp => "not caught up".to_owned(),
@@ -139,8 +139,8 @@ fn answers(system: &System, state: &State, node: &MemNode) -> Vec<Answer> {
             if waits { "yes" } else { "no" }.to_owned(),
         );
     }
-    if system.scope.transactions > 0 {
-        let (key, since) = (system.key(), node.applied());
+    if cluster.scope.transactions > 0 {
+        let (key, since) = (cluster.key(), node.applied());
         let confirms = rules.confirms(node, &[(key.clone(), katakv_core::Absence { since })].into());
         let question = format!(
             "whether {key} has been absent since {since}, by its log up to {}",
@@ -153,7 +153,7 @@ fn answers(system: &System, state: &State, node: &MemNode) -> Vec<Answer> {
             if confirms { "yes" } else { "no" }.to_owned(),
         );
     }
-    let stale = rules.stale_read(node, system.key()).to_string();
+    let stale = rules.stale_read(node, cluster.key()).to_string();
     add("stale_read", format!("for a stale read, {applied}"), None, stale);
     answers
 }

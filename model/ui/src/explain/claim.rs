@@ -47,21 +47,21 @@ impl Explainer {
                 // Avoid reporting the violation twice. Callers already list the violated properties, except
                 // for the refinement check under a mutant.
                 let is_reported = self.mutant.is_none() || !Goal::ViolationOf(property).needs_refinement();
-                match (property.why)(self.system(), &explained.states[end]) {
+                match (property.why)(self.cluster(), &explained.states[end]) {
                     None => explained.remarks.push(format!("“{name}” holds here.")),
                     Some(_) if is_reported => {}
                     Some(why) => explained.failures[end] = Some(format!("“{name}” is violated: {why}.")),
                 }
             }
             Test::Scenario(scenario) => {
-                let missed = scenario.missed_by(self.system(), &explained.claimed.trace.steps);
+                let missed = scenario.missed_by(self.cluster(), &explained.claimed.trace.steps);
                 let remark = |sentence| format!("The path has not passed this milestone: {sentence}.");
                 explained.remarks.extend(missed.map(remark));
             }
             // Only a search can tell that of any other state.
             Test::Recovers if is_whole => {
                 let is_stuck =
-                    recoverability::without_repair(self.system(), &explained.states[end]).is_some();
+                    recoverability::without_repair(self.cluster(), &explained.states[end]).is_some();
                 explained.failures[end] = is_stuck.then(|| {
                     format!(
                         "From here the replicas cannot recover, even if every message arrives and \
@@ -69,7 +69,7 @@ impl Explainer {
                     )
                 });
                 if is_stuck {
-                    let attempt = recoverability::attempt_text(self.system(), &explained.states[end]);
+                    let attempt = recoverability::attempt_text(self.cluster(), &explained.states[end]);
                     explained.remarks.extend(attempt);
                 }
             }
@@ -139,7 +139,7 @@ impl Explainer {
         let steps = &explained.claimed.trace.steps;
         match run.cycle_from {
             Some(first) => {
-                let moment = followed.end().moment(self.system());
+                let moment = followed.end().moment(self.cluster());
                 let why = because(&*property.eventually, &moment);
                 let cycle = cycle(first, &explained.states[first - 1..], &steps[first - 1..]);
                 explained.failures[steps.len()] =

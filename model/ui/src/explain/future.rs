@@ -121,7 +121,11 @@ fn possible(trial: &Trial<'_>, steps: Vec<Action>) -> Option<Trace> {
         .into_iter()
         .chain(scopes::with(scope, "network=Unordered"));
     let mut traces = scopes.map(|scope| Trace::new(scope.name, None, steps.clone()));
-    traces.find(|trace| trace.system().is_ok_and(|system| trace.replay(&system).is_ok()))
+    traces.find(|trace| {
+        trace
+            .cluster()
+            .is_ok_and(|cluster| trace.replay(&cluster).is_ok())
+    })
 }
 
 impl Explainer {

@@ -4,7 +4,7 @@ use super::mistakes::{Harm, Trial};
 use super::{Explainer, Mistake};
 use katakv_core::Sound;
 use katakv_model_actors::properties::witnesses;
-use katakv_model_actors::{System, scopes};
+use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
 use katakv_model_search::shortest;
 use katakv_model_trace::Trace;
@@ -34,7 +34,7 @@ impl Lacked {
 
     fn search(mutant: &'static Mutant) -> Option<Lacked> {
         let witness = witnesses::all().find(|witness| mutant.killed_by == Killer::Witness(witness.name))?;
-        let sound = System::new(scopes::find(mutant.scope)?, &Sound);
+        let sound = Cluster::new(scopes::find(mutant.scope)?, &Sound);
         let steps = shortest::paths_to_witnesses(&sound, shortest::UNIQUE_MAX, &[witness]).pop()??;
         let correct = Trace::new(mutant.scope, None, steps);
         let (steps, states) = (&correct.steps, correct.replay(&sound).ok()?);

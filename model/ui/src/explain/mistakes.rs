@@ -10,7 +10,7 @@
 use super::{Explained, Explainer, Test, words_of};
 use katakv_core::EntryId;
 use katakv_model_actors::properties::{self, Property};
-use katakv_model_actors::{Action, Envelope, State, System, Transition};
+use katakv_model_actors::{Action, Cluster, Envelope, State, Transition};
 use katakv_model_search::liveness::{Followed, Liveness, Point, Runs};
 use katakv_model_search::outline::outline;
 use katakv_model_search::own::Condition;
@@ -101,7 +101,7 @@ impl Explainer {
 
     /// Whether the rules are a mutant's or a user's, and so can be compared with the sound ones.
     fn has_other_rules(&self) -> bool {
-        self.mutant.is_some() || self.system().additions.has_own_rules
+        self.mutant.is_some() || self.cluster().additions.has_own_rules
     }
 
     /// What goes wrong at the end of the path, if other rules may be to blame.
@@ -133,7 +133,7 @@ impl Explainer {
         let end = explained.states.last().filter(|_| self.has_other_rules())?;
         let violated = properties::ALL
             .iter()
-            .filter(|property| !property.holds(self.system(), end));
+            .filter(|property| !property.holds(self.cluster(), end));
         violated.min_by_key(|property| Some(property.name) != expected)
     }
 }
@@ -144,15 +144,15 @@ fn delivery(envelope: &Envelope) -> Action {
 }
 
 /// The step, if it is possible.
-pub(super) fn attempt(system: &System, state: &State, action: &Action) -> Option<Transition> {
-    enabled(system, state)
+pub(super) fn attempt(cluster: &Cluster, state: &State, action: &Action) -> Option<Transition> {
+    enabled(cluster, state)
         .contains(action)
-        .then(|| system.perform(state, action))?
+        .then(|| cluster.perform(state, action))?
 }
 
-pub(super) fn enabled(system: &System, state: &State) -> Vec<Action> {
+pub(super) fn enabled(cluster: &Cluster, state: &State) -> Vec<Action> {
     let mut actions = Vec::new();
-    system.enabled(state, &mut actions);
+    cluster.enabled(state, &mut actions);
     actions
 }
 
@@ -228,7 +228,7 @@ impl Trial<'_> {
         }
     }
 
-    fn system(&self, place: usize, wrong: &Wrong) -> &System {
+    fn cluster(&self, place: usize, wrong: &Wrong) -> &Cluster {
         let runs = if wrong.contains(&place) {
             self.mutant
         } else {
@@ -239,7 +239,7 @@ impl Trial<'_> {
 
     /// Takes the first so many `steps` again, as nearly as it can. Every step that it takes is a possible one.
     pub(super) fn take_again(&self, steps: usize, wrong: &Wrong) -> Vec<Taken> {
-        let (first, mut path) = (self.system(0, wrong).initial(), Vec::<Taken>::new());
+        let (first, mut path) = (self.cluster(0, wrong).initial(), Vec::<Taken>::new());
         for (place, wanted) in (1..).zip(&self.steps[..steps]) {
             let state = path.last().map_or(&first, |taken| &taken.transition.state);
             path.extend(self.repaired(state, place, wanted, wrong).unwrap_or_default());
@@ -250,7 +250,7 @@ impl Trial<'_> {
     /// The step `wanted`, after the syncs that it now has to wait for. Without those, a step of its kind: messages may have other
     /// numbers in them, and a crash may meet other records.
     fn repaired(&self, state: &State, place: usize, wanted: &Action, wrong: &Wrong) -> Option<Vec<Taken>> {
-        let system = self.system(place, wrong);
+        let cluster = self.cluster(place, wrong);
         let (_, source, _) = outline(wanted);
         let is_like = |action: &Action| match (action, wanted) {
             (
@@ -263,10 +263,10 @@ impl Trial<'_> {
             ) => action.node() == source && store == was && keep == kept.min(of),
             _ => outline(action) == outline(wanted),
         };
-        let take = |system: &System, place, before: &State, action: &Action| {
+        let take = |cluster: &Cluster, place, before: &State, action: &Action| {
             Some(Taken {
                 place,
-                transition: attempt(system, before, action)?,
+                transition: attempt(cluster, before, action)?,
                 before: before.clone(),
                 action: action.clone(),
             })
@@ -274,10 +274,10 @@ impl Trial<'_> {
         let mut path = Vec::<Taken>::new();
         loop {
             let state = path.last().map_or(state, |taken| &taken.transition.state);
-            let like = enabled(system, state).into_iter().filter(is_like);
+            let like = enabled(cluster, state).into_iter().filter(is_like);
             let mut like = like.filter(|it| !self.withholds(place, state, it));
-            let step = take(system, Some(place), state, wanted);
-            if let Some(step) = step.or_else(|| like.find_map(|it| take(system, Some(place), state, &it))) {
+            let step = take(cluster, Some(place), state, wanted);
+            if let Some(step) = step.or_else(|| like.find_map(|it| take(cluster, Some(place), state, &it))) {
                 path.push(step);
                 return Some(path);
             }
@@ -308,20 +308,20 @@ impl Trial<'_> {
             Harm::Misses(_, run) => run.faulty_steps,
             _ => self.steps.len(),
         };
-        let first = Point::faulty(self.system(0, wrong).initial(), None);
+        let first = Point::faulty(self.cluster(0, wrong).initial(), None);
         let path = self.take_again(steps, wrong).into_iter();
         let path =
             path.map(|taken| Point::faulty(taken.transition.state, Some((&taken.before, &taken.action))));
         let points = Vec::from_iter([first].into_iter().chain(path));
-        let system = self.system(self.afterwards(), wrong);
+        let cluster = self.cluster(self.afterwards(), wrong);
         match self.harm {
-            Harm::Violates(property) => points.iter().any(|point| !property.holds(system, &point.state)),
+            Harm::Violates(property) => points.iter().any(|point| !property.holds(cluster, &point.state)),
             Harm::Is(condition, value) => points.iter().any(|point| {
                 condition
-                    .is_true(&point.moment(system))
+                    .is_true(&point.moment(cluster))
                     .is_ok_and(|is_true| is_true == value)
             }),
-            Harm::Stuck => recoverability::without_repair(system, &points[points.len() - 1].state).is_some(),
+            Harm::Stuck => recoverability::without_repair(cluster, &points[points.len() - 1].state).is_some(),
             Harm::Misses(property, run) => self.misses(property, run, points, wrong).unwrap_or(false),
         }
     }
@@ -329,7 +329,7 @@ impl Trial<'_> {
     /// Whether a fair run from the end of `faulty` closes a cycle without its goal. It takes the steps of the trace where it can.
     /// Those repeat, so a mistake in one of them is made in every step of its kind.
     fn misses(&self, property: &Liveness, run: FairRun, faulty: Vec<Point>, wrong: &Wrong) -> Option<bool> {
-        let mut followed = Followed::new(property, self.system(self.afterwards(), wrong));
+        let mut followed = Followed::new(property, self.cluster(self.afterwards(), wrong));
         faulty
             .into_iter()
             .try_for_each(|point| followed.push(point))

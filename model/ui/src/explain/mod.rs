@@ -26,7 +26,7 @@ pub use lacked::lacked_path;
 
 use katakv_core::{NodeId, Sound};
 use katakv_model_actors::properties::Property;
-use katakv_model_actors::{Action, State, System};
+use katakv_model_actors::{Action, Cluster, State};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
 use katakv_model_search::find::Goal;
 use katakv_model_search::liveness::{BuiltIn, Liveness, Runs};
@@ -108,7 +108,7 @@ impl Mistake {
 impl Explainer {
     /// Reads the expressions of the claim. The error says what is wrong with one, or that the trace names no scope.
     pub fn new(claimed: Claimed, language: &dyn Language) -> Result<Explainer, String> {
-        let mut system = claimed.trace.system().map_err(|error| error.to_string())?;
+        let mut cluster = claimed.trace.cluster().map_err(|error| error.to_string())?;
         let test = match &claimed.claim.question {
             None => Test::Nothing,
             Some(Question::Always(name)) if name == recoverability::NAME => Test::Recovers,
@@ -116,7 +116,7 @@ impl Explainer {
             Some(Question::Find(text)) => match Goal::named(text) {
                 Some(goal @ Goal::ViolationOf(property)) => {
                     if goal.needs_refinement() {
-                        system = system.with_refinement();
+                        cluster = cluster.with_refinement();
                     }
                     Test::Violates(property)
                 }
@@ -130,15 +130,15 @@ impl Explainer {
         };
         let shown = claimed.claim.shown.iter().map(|text| language.value(text));
         let shown = shown.collect::<Result<_, _>>()?;
-        Ok(Explainer::with(claimed, &system, test, shown))
+        Ok(Explainer::with(claimed, &cluster, test, shown))
     }
 
     /// For a trace without a claim.
     pub fn of(trace: &Trace) -> Result<Explainer, ReplayError> {
-        let system = trace.system()?;
+        let cluster = trace.cluster()?;
         Ok(Explainer::with(
             trace.clone().into(),
-            &system,
+            &cluster,
             Test::Nothing,
             Vec::new(),
         ))
@@ -148,10 +148,10 @@ impl Explainer {
     pub fn against(trace: &Trace, property: &Arc<dyn Condition>) -> Result<Explainer, ReplayError> {
         let claimed = Claimed::new(trace.clone(), Question::Always(property.text().to_owned()));
         let test = Test::Always(Arc::clone(property));
-        Ok(Explainer::with(claimed, &trace.system()?, test, Vec::new()))
+        Ok(Explainer::with(claimed, &trace.cluster()?, test, Vec::new()))
     }
 
-    fn with(mut claimed: Claimed, system: &System, mut test: Test, shown: Vec<Shown>) -> Explainer {
+    fn with(mut claimed: Claimed, cluster: &Cluster, mut test: Test, shown: Vec<Shown>) -> Explainer {
         let mutant = claimed.trace.mutant.as_deref().and_then(mutants::find);
         let guessed = mutant
             .filter(|_| claimed.claim.question.is_none())
@@ -166,9 +166,9 @@ impl Explainer {
         };
         // Replicas keep their names here, whatever an expression says about them.
         let runs = |rules| {
-            let named = system.alike(system.scope.without_symmetry(), rules);
+            let named = cluster.alike(cluster.scope.without_symmetry(), rules);
             Runs::new(
-                named.with_refinement_if(system.checks_refinement()),
+                named.with_refinement_if(cluster.checks_refinement()),
                 false,
                 conditions.clone(),
             )
@@ -179,13 +179,13 @@ impl Explainer {
             is_guessed,
             shown,
             mutant,
-            runs: runs(system.rules),
+            runs: runs(cluster.rules),
             sound: runs(&Sound),
         }
     }
 
-    /// The system of the trace.
-    pub fn system(&self) -> &System {
+    /// The cluster of the trace.
+    pub fn cluster(&self) -> &Cluster {
         &self.runs.faulty
     }
 
@@ -198,7 +198,7 @@ impl Explainer {
     pub fn along(&self, steps: &[Action]) -> Result<Explained, ReplayError> {
         let Claimed { trace, claim } = &self.claimed;
         let path = Trace::new(&trace.scope, trace.mutant.as_deref(), steps.to_vec());
-        let states = path.replay(self.system())?;
+        let states = path.replay(self.cluster())?;
         // A path that leaves the trace before its faults end is still in its first part.
         let run = claim
             .run
@@ -229,14 +229,14 @@ impl Explainer {
             .zip(explained.claimed.trace.steps[..steps].last());
         Moment {
             away: explained.away_after(steps),
-            ..Moment::new(self.system(), &explained.states[steps], arrival)
+            ..Moment::new(self.cluster(), &explained.states[steps], arrival)
         }
     }
 
     fn values(&self, explained: &Explained) -> Vec<Vec<String>> {
         let mut values = vec![Vec::new(); explained.states.len()];
         if let Test::Scenario(scenario) = self.test {
-            for (step, sentence) in scenario.passed_by(self.system(), &explained.claimed.trace.steps) {
+            for (step, sentence) in scenario.passed_by(self.cluster(), &explained.claimed.trace.steps) {
                 values[step].push(format!("Milestone: {sentence}."));
             }
         }

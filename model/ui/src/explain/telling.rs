@@ -8,7 +8,7 @@ use super::mistakes::{Harm, Trial, Wrong, enabled};
 use super::{Mistake, answers, without_method};
 use katakv_core::{Effect, Entry, EntryId, Input, Log};
 use katakv_model_actors::words::{records::without_ids, subject};
-use katakv_model_actors::{Action, Envelope, Msg, State, System, Transition};
+use katakv_model_actors::{Action, Cluster, Envelope, Msg, State, Transition};
 use katakv_model_search::decisions;
 use katakv_model_search::liveness::Point;
 use katakv_model_search::own::Moment;
@@ -125,7 +125,7 @@ impl Trial<'_> {
     /// How the two protocols differ in a step. If no rule of the core decides it, their effects are compared.
     fn in_step(&self, before: &State, action: &Action) -> Told {
         let (mutant, sound) = (&self.mutant.faulty, &self.sound.faulty);
-        let is_allowed = |system: &System| enabled(system, before).contains(action);
+        let is_allowed = |cluster: &Cluster| enabled(cluster, before).contains(action);
         let (decision, (subject, effects)) = if is_allowed(mutant) && !is_allowed(sound) {
             let subject = subject(action);
             let accepts = match action {
@@ -135,7 +135,8 @@ impl Trial<'_> {
             let effects = pair(&subject, accepts, "does not");
             (decisions::decisive(mutant, is_allowed), (subject, Some(effects)))
         } else {
-            let outcome = |system: &System| system.perform(before, action).map(|it| (it.state, it.effects));
+            let outcome =
+                |cluster: &Cluster| cluster.perform(before, action).map(|it| (it.state, it.effects));
             (decisions::decisive(mutant, outcome), self.effect(before, action))
         };
         let cause = decision
@@ -245,16 +246,16 @@ impl Trial<'_> {
         ways.find_map(|runs| self.on_the_way(&runs.faulty))
     }
 
-    /// The first departure on the way of `system` to its first state.
-    fn on_the_way(&self, system: &System) -> Option<(String, Told)> {
-        let mut state = system.empty();
-        for action in system.prelude() {
+    /// The first departure on the way of `cluster` to its first state.
+    fn on_the_way(&self, cluster: &Cluster) -> Option<(String, Told)> {
+        let mut state = cluster.empty();
+        for action in cluster.prelude() {
             if self.departs(&state, &action) {
                 let told = self.in_step(&state, &action);
-                let action = short_text(system, &state, &action);
+                let action = short_text(cluster, &state, &action);
                 return Some((format!("comes before step 1, at “{action}”"), told));
             }
-            state = system.perform(&state, &action)?.state;
+            state = cluster.perform(&state, &action)?.state;
         }
         None
     }

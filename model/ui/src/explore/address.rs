@@ -8,7 +8,7 @@ use super::divergence::Divergence;
 use crate::diagram::escape;
 use katakv_core::NodeId;
 use katakv_model_actors::process::text::joined;
-use katakv_model_actors::{Action, State, System, scopes};
+use katakv_model_actors::{Action, Cluster, State, scopes};
 use katakv_model_search::own::{Language, Own};
 use katakv_model_trace::file::STEPS_MAX;
 use katakv_model_trace::{Claim, Claimed, FairRun, Question, Trace, short_text};
@@ -28,7 +28,7 @@ pub struct Setting {
     pub(super) scope: String,
     #[serde(skip_serializing)]
     pub(super) mutant: Option<String>,
-    /// The place in [`System::RELEASES`].
+    /// The place in [`Cluster::RELEASES`].
     release: usize,
     always: Vec<String>,
     only: Vec<String>,
@@ -115,7 +115,7 @@ impl Setting {
         Claimed { trace, claim }: &Claimed,
         language: &'a dyn Language,
     ) -> Result<(World<'a>, Vec<usize>), String> {
-        for release in 0..System::RELEASES.len() {
+        for release in 0..Cluster::RELEASES.len() {
             let setting = Setting {
                 scope: trace.scope.clone(),
                 mutant: trace.mutant.clone(),
@@ -127,7 +127,7 @@ impl Setting {
                 ..self.clone()
             };
             let mut world = World::new(setting, language)?;
-            if let Some(path) = path(&world.system(&world.own)?, &trace.steps) {
+            if let Some(path) = path(&world.cluster(&world.own)?, &trace.steps) {
                 if let Some(divergence) = &mut world.setting.divergence
                     && divergence.path.is_empty()
                 {
@@ -147,8 +147,8 @@ pub(super) struct World<'a> {
     pub(super) language: &'a dyn Language,
     /// The user's conditions, and the claim if that is an invariant.
     pub(super) own: Own,
-    /// The system without the conditions in `own`.
-    pub(super) plain: System,
+    /// The cluster without the conditions in `own`.
+    pub(super) plain: Cluster,
 }
 
 impl World<'_> {
@@ -174,10 +174,10 @@ impl World<'_> {
             // A claim may also name a built-in check.
             own.always.extend(language.condition(text, &[]));
         }
-        let of_release = System::RELEASES
+        let of_release = Cluster::RELEASES
             .get(setting.release)
             .ok_or("there is no such release")?;
-        let today = Trace::new(&setting.scope, setting.mutant.as_deref(), Vec::new()).system();
+        let today = Trace::new(&setting.scope, setting.mutant.as_deref(), Vec::new()).cluster();
         let mut plain = of_release(today.map_err(|error| error.to_string())?);
         // An expression about messages needs those that the scope would drop.
         plain.scope = own.fit(plain.scope);
@@ -190,14 +190,14 @@ impl World<'_> {
         })
     }
 
-    /// The system that `own` watches.
-    pub(super) fn system(&self, own: &Own) -> Result<System, String> {
+    /// The cluster that `own` watches.
+    pub(super) fn cluster(&self, own: &Own) -> Result<Cluster, String> {
         own.watch(self.plain.fresh(), None)
     }
 
     pub(super) fn walk(&self, path: &[usize]) -> Result<Walk, String> {
         match path {
-            [0, choices @ ..] if choices.len() <= STEPS_MAX => walk(&self.system(&self.own)?, choices)
+            [0, choices @ ..] if choices.len() <= STEPS_MAX => walk(&self.cluster(&self.own)?, choices)
                 .map_err(|step| {
                     format!("step {step} of this address is not possible: it may be of another version")
                 }),
@@ -267,25 +267,25 @@ impl Walk {
     }
 }
 
-fn possible(system: &System, state: &State) -> Vec<Action> {
+fn possible(cluster: &Cluster, state: &State) -> Vec<Action> {
     let mut actions = Vec::new();
-    system.actions(state, &mut actions);
+    cluster.actions(state, &mut actions);
     actions
 }
 
 /// The error is the number of a step that is not possible.
-fn walk(system: &System, choices: &[usize]) -> Result<Walk, usize> {
-    let mut state = system.outset();
+fn walk(cluster: &Cluster, choices: &[usize]) -> Result<Walk, usize> {
+    let mut state = cluster.outset();
     let mut steps = Vec::new();
     let mut states = vec![state.clone()];
     for (number, choice) in (1_usize..).zip(choices) {
-        let action = possible(system, &state).into_iter().nth(*choice).ok_or(number)?;
-        state = system.next_state(&state, action.clone()).ok_or(number)?;
+        let action = possible(cluster, &state).into_iter().nth(*choice).ok_or(number)?;
+        state = cluster.next_state(&state, action.clone()).ok_or(number)?;
         steps.push(action);
         states.push(state.clone());
     }
-    let next = possible(system, &state).into_iter().map(|action| {
-        let after = system.next_state(&state, action.clone());
+    let next = possible(cluster, &state).into_iter().map(|action| {
+        let after = cluster.next_state(&state, action.clone());
         (action, after.map(|after| format!("{after:#?}")))
     });
     Ok(Walk {
@@ -296,16 +296,16 @@ fn walk(system: &System, choices: &[usize]) -> Result<Walk, usize> {
     })
 }
 
-fn path(system: &System, steps: &[Action]) -> Option<Vec<usize>> {
-    let mut state = system.outset();
+fn path(cluster: &Cluster, steps: &[Action]) -> Option<Vec<usize>> {
+    let mut state = cluster.outset();
     let mut path = vec![0];
     for step in steps {
         path.push(
-            possible(system, &state)
+            possible(cluster, &state)
                 .iter()
                 .position(|action| action == step)?,
         );
-        state = system.next_state(&state, step.clone())?;
+        state = cluster.next_state(&state, step.clone())?;
     }
     Some(path)
 }

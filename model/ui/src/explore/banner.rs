@@ -12,7 +12,7 @@ use super::view::{Parts, View, paragraphs};
 use crate::diagram::figure;
 use crate::diagram::{self, Sight, Stage, escape};
 use crate::explain::{Explained, Explainer, Lacked, Mistake, without_method};
-use katakv_model_actors::{Action, System, properties};
+use katakv_model_actors::{Action, Cluster, properties};
 use katakv_model_mutants as mutants;
 use katakv_model_search::own::Own;
 use katakv_model_search::{mutant_search, recoverability};
@@ -27,7 +27,7 @@ const MARKS: &str = " Red: what the broken promise is about.";
 const SIDE_BY_SIDE_MIN: i32 = 880;
 const TIMELINE_WIDTH: i32 = 390;
 
-/// What a person who explores a system should know about it.
+/// What a person who explores a cluster should know about it.
 pub(super) struct Banner {
     /// The mutant, or the scope.
     pub(super) title: String,
@@ -134,8 +134,8 @@ impl Banner {
         })
     }
 
-    pub(super) fn system(&self) -> &System {
-        self.explainers[0].system()
+    pub(super) fn cluster(&self) -> &Cluster {
+        self.explainers[0].cluster()
     }
 
     /// Explains `steps` for each explainer. The first that is violated comes first, and is drawn and saved.
@@ -164,9 +164,9 @@ impl Banner {
 
     fn story(&self, path: &Explained) -> Option<Story> {
         let end = path.states.last()?;
-        let any = || properties::ALL.iter().find(|it| !it.holds(self.system(), end));
+        let any = || properties::ALL.iter().find(|it| !it.holds(self.cluster(), end));
         Story::of(
-            self.system(),
+            self.cluster(),
             path,
             self.explainers[0].violated(path).or_else(any),
         )
@@ -175,7 +175,7 @@ impl Banner {
     /// The markup for the state to which `actions` lead. Of the `next` steps, `None` is one that the model
     /// ignores.
     pub(super) fn page(&self, actions: &[Action], next: &[Option<Action>], width: i32) -> Option<String> {
-        let (system, now, opened) = (self.system(), actions.len(), &self.opened.claimed.trace.steps);
+        let (cluster, now, opened) = (self.cluster(), actions.len(), &self.opened.claimed.trace.steps);
         let so_far = self.along(actions)?;
         let (shown, others) = so_far.split_first()?;
         let goes_on = opened.len() > now && opened.starts_with(actions);
@@ -186,13 +186,13 @@ impl Banner {
         };
         let path = whole.as_ref().unwrap_or(shown);
         let story = self.story(path);
-        let stage = Stage::new(system, path, story.as_ref().map(|it| (it.step, &it.why[..])));
-        let (verdict, violations) = self.verdict(system, shown, others, story.as_ref());
+        let stage = Stage::new(cluster, path, story.as_ref().map(|it| (it.step, &it.why[..])));
+        let (verdict, violations) = self.verdict(cluster, shown, others, story.as_ref());
 
         // The end of the faults has lost some messages that the model still offers.
         let is_fair = |action: &&Action| shown.fair_next.as_ref().is_none_or(|fair| fair.contains(action));
         let next = Vec::from_iter(next.iter().map(|it| it.as_ref().filter(is_fair)));
-        let listed = |action| short_text(system, &shown.states[now], action);
+        let listed = |action| short_text(cluster, &shown.states[now], action);
         let has_ending = story.is_some() || self.lacked.is_some() && !path.mistakes.is_empty();
         let choices = next.iter().enumerate().filter(|_| !has_ending && !goes_on);
         let choices = choices.filter_map(|(choice, action)| {
@@ -297,7 +297,7 @@ impl Banner {
     /// Data for the list in `page/search.js`: the properties to name, and those that the shown state violates.
     fn property_list(&self, shown: &Explained, others: &[Explained]) -> String {
         let [opened, state] = [&self.opened, shown].map(|path| &path.states[path.claimed.trace.steps.len()]);
-        let mut violated = properties::names(properties::violated(self.system(), state));
+        let mut violated = properties::names(properties::violated(self.cluster(), state));
         let fails_own = |it: &Explained| {
             let is_own = matches!(it.claimed.claim.question, Some(Question::Always(_)));
             is_own && it.failure().is_some() && !fails_to_progress(it)
@@ -310,7 +310,7 @@ impl Banner {
                 .then_some("your own properties"),
         );
         let list =
-            serde_json::json!({"named": listed::properties_of(self.system(), opened), "violated": violated});
+            serde_json::json!({"named": listed::properties_of(self.cluster(), opened), "violated": violated});
         format!(
             "<data class=\"properties\" value=\"{}\"></data>",
             escape(&list.to_string())
@@ -321,7 +321,7 @@ impl Banner {
     /// The markup leaves out what the `story` tells.
     pub(super) fn verdict(
         &self,
-        system: &System,
+        cluster: &Cluster,
         explained: &Explained,
         others: &[Explained],
         story: Option<&Story>,
@@ -334,7 +334,7 @@ impl Banner {
             .filter(|_| !explained.mistakes.is_empty());
         let mut folded = Vec::new();
         for property in properties::ALL {
-            if let Some(why) = (property.why)(system, last) {
+            if let Some(why) = (property.why)(cluster, last) {
                 let name = escape(property.name);
                 let line = format!(
                     "<p class=\"broken\"><b>{name}</b> does not hold: {}.</p>",
@@ -360,7 +360,7 @@ impl Banner {
             .own
             .constraints()
             .violated_in(
-                system,
+                cluster,
                 last,
                 explained.states[..steps.len()].last().zip(steps.last()),
             )

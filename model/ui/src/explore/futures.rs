@@ -6,12 +6,12 @@ use super::view::paragraphs;
 use crate::diagram::figure::{Detail, Fault, Figure};
 use crate::diagram::{self, TraceSteps, escape};
 use crate::explain::{Explained, Explainer};
-use katakv_model_actors::{Action, System};
+use katakv_model_actors::{Action, Cluster};
 use katakv_model_search::own::Language;
 
-fn last_nodes(system: &System, explained: &Explained, violations: &[String]) -> String {
+fn last_nodes(cluster: &Cluster, explained: &Explained, violations: &[String]) -> String {
     let end = explained.claimed.trace.steps.len();
-    let mut figure = Figure::of(system, &explained.states[end]);
+    let mut figure = Figure::of(cluster, &explained.states[end]);
     figure.faults = Fault::on_path(explained, end);
     figure.details = &[Detail::Vote];
     figure.violations = violations;
@@ -34,11 +34,11 @@ impl Banner {
         let sound = explainer
             .explain()
             .map_err(|error| format!("under today's correct protocol, {error}"))?;
-        let (wrong_ending, violations) = self.verdict(self.system(), &wrong, &[], None);
-        let (sound_ending, remaining) = self.verdict(explainer.system(), &sound, &[], None);
+        let (wrong_ending, violations) = self.verdict(self.cluster(), &wrong, &[], None);
+        let (sound_ending, remaining) = self.verdict(explainer.cluster(), &sound, &[], None);
         let (rows, first) = diagram::side_by_side(
-            &TraceSteps::drawn(self.system(), &wrong, false),
-            &TraceSteps::drawn(explainer.system(), &sound, false),
+            &TraceSteps::drawn(self.cluster(), &wrong, false),
+            &TraceSteps::drawn(explainer.cluster(), &sound, false),
             &future,
         );
         let mistake = &wrong.mistakes[0];
@@ -63,8 +63,8 @@ impl Banner {
             address = escape(&Setting::default().address_of(&future.claimed, language)?),
             wrong_ending = wrong_ending,
             sound_ending = paragraphs("holds", future.ending.as_deref()) + &sound_ending,
-            wrong_grid = last_nodes(self.system(), &wrong, &violations),
-            sound_grid = last_nodes(explainer.system(), &sound, &remaining),
+            wrong_grid = last_nodes(self.cluster(), &wrong, &violations),
+            sound_grid = last_nodes(explainer.cluster(), &sound, &remaining),
             rows = rows,
         ))
     }

@@ -2,20 +2,20 @@
 
 use katakv_model_actors::properties::{self, witnesses};
 use katakv_model_actors::scopes::GUARANTEES;
-use katakv_model_actors::{State, System};
+use katakv_model_actors::{Cluster, State};
 
 /// The most properties that the Explorer lists by name.
 const NAMED_MAX: usize = 6;
 
 /// Chooses the properties to list by name: first those violated in `last`, the final state of the opened
 /// path, then those of the scope's guarantees, then those that the scope is meant to exercise.
-pub(super) fn properties_of(system: &System, last: &State) -> Vec<&'static str> {
+pub(super) fn properties_of(cluster: &Cluster, last: &State) -> Vec<&'static str> {
     let mut names = Vec::new();
-    let name = system.scope.root_name();
+    let name = cluster.scope.root_name();
     let guarantees = GUARANTEES.iter().filter(|it| it.scopes.contains(&name));
     let guaranteed = guarantees.flat_map(|it| it.properties).copied();
-    let violated = properties::names(properties::violated(system, last));
-    let shown = witnesses::all().filter(|witness| system.scope.shows.contains(&witness.name));
+    let violated = properties::names(properties::violated(cluster, last));
+    let shown = witnesses::all().filter(|witness| cluster.scope.shows.contains(&witness.name));
     for name in violated
         .into_iter()
         .chain(guaranteed)

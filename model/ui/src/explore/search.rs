@@ -60,35 +60,35 @@ impl Wanted {
             claimed.claim.question = Some(Question::Find(text.to_owned()));
             claimed.claim.run = None;
         }
-        let mut system = world.system(&own)?;
+        let mut cluster = world.cluster(&own)?;
         // As in `find`, only a search for violations checks each step against the proof.
         if !text.is_empty() {
-            system = system.with_refinement_if(false);
+            cluster = cluster.with_refinement_if(false);
         }
-        system = goal.prepare(system);
-        system.scope.stop = watchdog::within_free_memory(system.scope.stop);
+        cluster = goal.prepare(cluster);
+        cluster.scope.stop = watchdog::within_free_memory(cluster.scope.stop);
         let (unique_max, states_max) = match self.states {
             0 => (UNIQUE_MAX, usize::MAX),
             states => (states, states),
         };
-        system.scope.stop.states_max = unique_max;
+        cluster.scope.stop.states_max = unique_max;
         let mut goes_on = |so_far: &Tally| {
             progress(json!({
                 "states": so_far.states,
                 "unique": so_far.unique,
-                "depth": system.prefix.len() + so_far.depth,
+                "depth": cluster.prefix.len() + so_far.depth,
                 "recent": format!("{:?}", so_far.recent),
             }))
         };
-        match find::tallied(&system, &goal, states_max, &mut goes_on) {
+        match find::tallied(&cluster, &goal, states_max, &mut goes_on) {
             Answer::Found(steps) => {
-                let more = steps.len() - system.prefix.len();
+                let more = steps.len() - cluster.prefix.len();
                 // For an expression about messages, the prefix may have got more deliveries.
-                claimed.claim.run = claimed.claim.run.filter(|_| system.prefix == own.from);
-                claimed.trace.scope = system.scope.name.to_owned();
+                claimed.claim.run = claimed.claim.run.filter(|_| cluster.prefix == own.from);
+                claimed.trace.scope = cluster.scope.name.to_owned();
                 claimed.trace.steps = steps;
                 // A search also ends where the expression has no value.
-                own.violated(&system, &claimed.trace)?;
+                own.violated(&cluster, &claimed.trace)?;
                 let (found, path) = world.setting.open(&claimed, world.language)?;
                 let address = found.setting.address(&path);
                 Ok(json!({"end": "found", "address": address, "path": path, "steps": more}))
@@ -104,7 +104,7 @@ impl Wanted {
                 )
             }
             Answer::NotExhausted(so_far) => {
-                let limit = advice::exceeded(&system.scope.stop, 0, so_far.seconds, so_far.memory_mib);
+                let limit = advice::exceeded(&cluster.scope.stop, 0, so_far.seconds, so_far.memory_mib);
                 let gap = limit.map(|limit| format!("has reached {limit}"));
                 Ok(json!({"end": "cut off", "unique": so_far.unique, "gap": gap}))
             }

@@ -89,8 +89,8 @@ impl<F: FnOnce(&str)> Server<F> {
         let names = listed::properties_of(&world.plain, world.walk(&path).map_err(impossible)?.end());
         let banner = Banner::new(&world, &path).map_err(impossible)?;
         let picture: Picture = Box::new(move |steps, next| banner.page(steps, next, Sight::WIDTH));
-        let system = world.system(&world.own).map_err(impossible)?;
-        let model = Explored::new(system, &names, world.own, self.states_max, picture);
+        let cluster = world.cluster(&world.own).map_err(impossible)?;
+        let model = Explored::new(cluster, &names, world.own, self.states_max, picture);
         let page = Page::Protocol(Explorer { language, saved }, model.handle());
         self.serve_before(move |hidden| model.serve(hidden), &address, page)
     }

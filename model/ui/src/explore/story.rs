@@ -10,7 +10,7 @@ use katakv_core::{EntryId, Payload};
 use katakv_model_actors::process::text::listed;
 use katakv_model_actors::properties::Property;
 use katakv_model_actors::words::records::without_ids;
-use katakv_model_actors::{State, System};
+use katakv_model_actors::{Cluster, State};
 use katakv_model_mutants::{self as mutants, Mutant};
 use katakv_model_trace::Question;
 use serde::Deserialize;
@@ -96,7 +96,7 @@ pub(super) struct Story {
 
 impl Story {
     /// Tells the failure of the path's claim, or else the violation of `built_in`.
-    pub(super) fn of(system: &System, path: &Explained, built_in: Option<&Property>) -> Option<Story> {
+    pub(super) fn of(cluster: &Cluster, path: &Explained, built_in: Option<&Property>) -> Option<Story> {
         let (states, claim) = (&path.states, &path.claimed.claim);
         let (property, whys) = match (path.failure(), &claim.question) {
             (
@@ -107,7 +107,7 @@ impl Story {
                 let property = built_in?;
                 (
                     property.name,
-                    Vec::from_iter(states.iter().map(|state| (property.why)(system, state))),
+                    Vec::from_iter(states.iter().map(|state| (property.why)(cluster, state))),
                 )
             }
         };

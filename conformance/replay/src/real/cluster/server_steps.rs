@@ -7,7 +7,7 @@ use crate::real::node::{NodeError, place};
 use crate::real::program::{Host, Program};
 use anyhow::{bail, ensure};
 use katakv_core::{Bytes, EntryId, Index, NodeId, Partition, RequestBody, Scan, SnapshotData, Store};
-use katakv_model_actors::{MemNode, Replica, State, System};
+use katakv_model_actors::{Cluster, MemNode, Replica, State};
 use katakv_model_trace::divergence;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -56,7 +56,7 @@ impl fmt::Display for ServerStep {
 
 /// What the model knows when a node takes a server step.
 pub struct Moment<'a> {
-    pub system: &'a System,
+    pub cluster: &'a Cluster,
     pub node: NodeId,
     /// The states of the trace so far. The last one is the present state.
     pub states: &'a [&'a State],
@@ -87,14 +87,14 @@ impl RealCluster {
     /// Starts nodes that can take server steps, for one trace in `partition`.
     pub fn with_background(
         data_dir: &Path,
-        system: &System,
+        cluster: &Cluster,
         partition: Partition,
         segment_bytes: u64,
     ) -> Result<RealCluster, NodeError> {
         RealCluster::on(
             &Host::WithBackground { segment_bytes },
             data_dir,
-            system,
+            cluster,
             0,
             partition,
         )
@@ -122,13 +122,13 @@ impl RealCluster {
             }
             ServerStep::Log => background.advance_log()?,
             ServerStep::Read => {
-                let mut bodies = queries(now.system, now.state());
+                let mut bodies = queries(now.cluster, now.state());
                 bodies.extend(
                     now.keys()
                         .into_iter()
                         .map(|key| RequestBody::StaleRead { key: key.clone() }),
                 );
-                self.query(now.system, now.state(), now.node, bodies)?;
+                self.query(now.cluster, now.state(), now.node, bodies)?;
             }
             ServerStep::BrokenTransfer => {
                 let page = driver.stores().snapshot(partition).page(None, usize::MAX)?;
@@ -171,7 +171,7 @@ impl RealCluster {
             same(format_args!("the version of {key}"), model, real).map_err(NodeError::from)?;
             scans.extend([scan(key, None, 2), scan(&all, Some(key), 2)]);
         }
-        self.query(now.system, now.state(), now.node, scans)
+        self.query(now.cluster, now.state(), now.node, scans)
     }
 }
 
@@ -239,21 +239,21 @@ mod tests {
         let trace = trace_source::walk("base with start=Leading,writes=1", 1, 0, 99).unwrap();
         let mut model = ModelRun::new(&trace).unwrap();
         model.follow(&trace);
-        let system = &model.system;
+        let cluster = &model.cluster;
         let now = Moment {
-            system,
+            cluster,
             node: NodeId(0),
             states: &[model.state_after(model.path.len())],
             may_flush: true,
         };
-        assert_eq!(now.keys(), BTreeSet::from([system.key()]));
+        assert_eq!(now.keys(), BTreeSet::from([cluster.key()]));
         stepped(|| {
-            let mut cluster = RealCluster::with_background(dir.path(), system, Partition(0), 300).unwrap();
+            let mut real = RealCluster::with_background(dir.path(), cluster, Partition(0), 300).unwrap();
             for step in &model.path {
-                cluster.repeat(system, &step.action, &step.transition).unwrap();
+                real.repeat(cluster, &step.action, &step.transition).unwrap();
             }
-            cluster.compare_node(&now, true).unwrap();
-            let (background, driver) = cluster.nodes[0].background().unwrap();
+            real.compare_node(&now, true).unwrap();
+            let (background, driver) = real.nodes[0].background().unwrap();
             driver.stores().staging().discard(Partition(0), 0);
             (0..9).for_each(|_| background.advance_store(true));
             let recovered = background.recover_copy(Partition(0), 0).unwrap();
@@ -264,7 +264,7 @@ mod tests {
                     .starts_with("the recovered store at e1:2 differs"),
                 "{error}"
             );
-            assert_matches!(cluster.compare_node(&now, true), Err(Mismatch::State { .. }));
+            assert_matches!(real.compare_node(&now, true), Err(Mismatch::State { .. }));
         });
     }
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use katakv_core::{Effect, StartFact};
-use katakv_model_actors::{Action, State, StoreAfterCrash, System, first_start_id};
+use katakv_model_actors::{Action, Cluster, State, StoreAfterCrash, first_start_id};
 use katakv_model_trace::Trace;
 use std::assert_matches;
 
@@ -13,36 +13,36 @@ fn lives(witness: &str) -> Vec<Vec<(RecordedNode, Option<Input>)>> {
         env!("CARGO_MANIFEST_DIR")
     );
     let trace = Trace::from_text(&std::fs::read_to_string(file).unwrap()).unwrap();
-    let system = trace.system().unwrap();
+    let cluster = trace.cluster().unwrap();
     let life = |node| {
-        let mut state = system.empty();
-        let mut life = vec![(restarted(&system, &state, node), None)];
-        for action in system.prelude().iter().chain(&trace.steps) {
-            let transition = system.perform(&state, action).unwrap();
+        let mut state = cluster.empty();
+        let mut life = vec![(restarted(&cluster, &state, node), None)];
+        for action in cluster.prelude().iter().chain(&trace.steps) {
+            let transition = cluster.perform(&state, action).unwrap();
             state = transition.state;
             if action.node() == node {
                 life.push((
-                    restarted(&system, &state, node),
+                    restarted(&cluster, &state, node),
                     transition.input.as_deref().cloned(),
                 ));
             }
         }
         life
     };
-    system
+    cluster
         .empty()
         .all()
         .map(|replica| life(replica.node().id()))
         .collect()
 }
 
-fn restarted(system: &System, state: &State, node: NodeId) -> RecordedNode {
+fn restarted(cluster: &Cluster, state: &State, node: NodeId) -> RecordedNode {
     let (keep, of, store) = (
         0,
         state.replica(node).disk().unsynced().len() as u8,
         StoreAfterCrash::Kept,
     );
-    let crashed = system.perform(
+    let crashed = cluster.perform(
         state,
         &Action::Crash {
             node,

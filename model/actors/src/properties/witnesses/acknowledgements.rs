@@ -1,11 +1,11 @@
 //! Acknowledgements at each level, and what becomes of them.
 
 use super::Witness;
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
 use crate::properties::deposed_never_acknowledges::{acknowledged, successors};
 use crate::properties::queries::{leader_acks, leaders, nodes};
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::State;
 use katakv_core::{AckLevel, Effect, Message, NodeId, Reply};
 
 pub(super) const WITNESSES: &[Witness] = &[
@@ -36,8 +36,8 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a write acknowledged at leader reaches all disks",
         "level status is correct",
-        |system, state| {
-            any_status(system, state, AckLevel::All, |reply| {
+        |cluster, state| {
+            any_status(cluster, state, AckLevel::All, |reply| {
                 matches!(reply, Reply::Written { .. })
             })
         },
@@ -45,8 +45,8 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a write is on a quorum and not on all disks",
         "level status is correct",
-        |system, state| {
-            any_status(system, state, AckLevel::All, |reply| {
+        |cluster, state| {
+            any_status(cluster, state, AckLevel::All, |reply| {
                 matches!(reply, Reply::NotYet { copies: 2, .. })
             })
         },
@@ -54,8 +54,8 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "the level of a lost write is asked for",
         "level status is correct",
-        |system, state| {
-            any_status(system, state, AckLevel::Quorum, |reply| {
+        |cluster, state| {
+            any_status(cluster, state, AckLevel::Quorum, |reply| {
                 matches!(reply, Reply::Lost(_))
             })
         },
@@ -119,7 +119,7 @@ fn is_acked(state: &State, level: AckLevel) -> bool {
 
 /// Whether a replica would answer so if it was asked whether a write has reached `level`, of those
 /// acknowledged at level leader.
-fn any_status(system: &System, state: &State, level: AckLevel, is_it: impl Fn(Reply) -> bool) -> bool {
+fn any_status(cluster: &Cluster, state: &State, level: AckLevel, is_it: impl Fn(Reply) -> bool) -> bool {
     let mut acks = leader_acks(state);
-    acks.any(|ack| nodes(state).any(|node| is_it(system.rules.level_status(node, ack.at, level))))
+    acks.any(|ack| nodes(state).any(|node| is_it(cluster.rules.level_status(node, ack.at, level))))
 }

@@ -1,8 +1,8 @@
 //! The client actor and its router: what they learn, and what is refused.
 
 use super::{Step, Witness};
-use crate::system::action::Action;
-use crate::system::state::State;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
 use crate::world::client::Client;
 use katakv_core::{Effect, Input, Refusal, RequestBody};
 

@@ -1,10 +1,10 @@
 //! Compacted logs, and the snapshots that leaders send instead of compacted entries.
 
 use super::{Step, Witness};
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
 use crate::properties::queries::{nodes, session_answer};
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::State;
 use crate::world::losses::StoreAfterCrash;
 use katakv_core::{Base, Log, Message, SessionRead, Store};
 
@@ -12,12 +12,12 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a session whose token is compacted is answered",
         "compaction keeps the epoch history",
-        |system, state| answers_compacted(system, state, |answer| answer == SessionRead::Answer),
+        |cluster, state| answers_compacted(cluster, state, |answer| answer == SessionRead::Answer),
     ),
     Witness::in_state(
         "a session whose token is compacted gets LOST",
         "compaction keeps the epoch history",
-        |system, state| answers_compacted(system, state, |answer| matches!(answer, SessionRead::Lost(_))),
+        |cluster, state| answers_compacted(cluster, state, |answer| matches!(answer, SessionRead::Lost(_))),
     ),
     Witness::in_state(
         "a snapshot waits for the disk",
@@ -70,11 +70,11 @@ pub(super) const WITNESSES: &[Witness] = &[
 ];
 
 /// Whether a replica gives such an answer to a session whose token its log has compacted.
-fn answers_compacted(system: &System, state: &State, is_it: impl Fn(SessionRead) -> bool) -> bool {
+fn answers_compacted(cluster: &Cluster, state: &State, is_it: impl Fn(SessionRead) -> bool) -> bool {
     nodes(state).any(|node| {
         let compacted = node.log().compacted().index;
         let mut acks = state.ledger.acks.iter().filter(|ack| ack.at.index <= compacted);
-        acks.any(|ack| is_it(session_answer(system, node, ack)))
+        acks.any(|ack| is_it(session_answer(cluster, node, ack)))
     })
 }
 

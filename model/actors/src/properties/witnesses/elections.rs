@@ -1,8 +1,8 @@
 //! Who leads, who asks before it campaigns, who steps down.
 
 use super::Witness;
+use crate::cluster::action::Action;
 use crate::properties::queries::{leaders, nodes};
-use crate::system::action::Action;
 use katakv_core::{Epoch, Message, Role};
 use katakv_model_proof::refinement;
 
@@ -31,8 +31,8 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "an idle leader with connected followers keeps leading",
         "a connected leader stays",
-        |system, state| {
-            let allowed = system.scope.limits.quorum_heartbeats;
+        |cluster, state| {
+            let allowed = cluster.scope.limits.quorum_heartbeats;
             let is_idle = state.ledger.levels.is_empty();
             let has_outlived = allowed > 0 && u32::from(state.ledger.heartbeats) > allowed;
             // The leader of the first epoch has sent all of the heartbeats.

@@ -1,8 +1,8 @@
 //! Logs that diverge, are made equal, and are committed and applied.
 
 use super::Witness;
+use crate::cluster::action::Action;
 use crate::properties::queries::{leaders, nodes, pairs};
-use crate::system::action::Action;
 use katakv_core::{Effect, Epoch, Index, Log, Message, Role};
 
 pub(super) const WITNESSES: &[Witness] = &[

@@ -2,10 +2,10 @@
 
 use super::compaction::installs;
 use super::{Step, Witness};
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
 use crate::properties::queries::nodes;
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::State;
 use crate::world::losses::StoreAfterCrash;
 use katakv_core::{EntryId, Fate, Log, MemLog, Op};
 
@@ -13,17 +13,17 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a write's fate is reported as committed",
         "reported fates are correct",
-        |system, state| any_fate(system, state, Fate::Committed),
+        |cluster, state| any_fate(cluster, state, Fate::Committed),
     ),
     Witness::in_state(
         "a write's fate is reported as truncated",
         "reported fates are correct",
-        |system, state| any_fate(system, state, Fate::Truncated),
+        |cluster, state| any_fate(cluster, state, Fate::Truncated),
     ),
     Witness::in_state(
         "a write's fate is reported as unknown",
         "reported fates are correct",
-        |system, state| any_fate(system, state, Fate::Unknown),
+        |cluster, state| any_fate(cluster, state, Fate::Unknown),
     ),
     Witness::in_state(
         "an entry is truncated in favour of an older one",
@@ -97,9 +97,9 @@ fn loses_store(step: &Step<'_>) -> bool {
     matches!(step.action, Action::Crash { store, .. } if *store == lost)
 }
 
-fn any_fate(system: &System, state: &State, wanted: Fate) -> bool {
+fn any_fate(cluster: &Cluster, state: &State, wanted: Fate) -> bool {
     nodes(state).any(|node| {
-        let fate = |at| system.rules.fate(node.log(), node.applied(), at);
+        let fate = |at| cluster.rules.fate(node.log(), node.applied(), at);
         state.ledger.acks.iter().any(|ack| fate(ack.at) == wanted)
     })
 }

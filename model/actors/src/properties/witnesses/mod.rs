@@ -18,9 +18,9 @@ mod sessions;
 mod transactions;
 mod transfers;
 
-use crate::system::System;
-use crate::system::state::State;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::state::State;
+use crate::cluster::step::Step;
 use std::sync::LazyLock;
 
 /// Something that a state or a step can show.
@@ -43,7 +43,7 @@ pub enum Seen {
 }
 
 /// A condition on a state.
-type Condition = fn(&System, &State) -> bool;
+type Condition = fn(&Cluster, &State) -> bool;
 
 impl Witness {
     const fn in_state(name: &'static str, of: &'static str, seen: Condition) -> Witness {
@@ -115,20 +115,20 @@ pub fn bits<'a>(names: impl Iterator<Item = &'a str>) -> u128 {
 }
 
 /// Records the witnesses that `state` shows, among those that are wanted and not seen yet.
-pub(crate) fn observe_state(system: &System, state: &State) {
+pub(crate) fn observe_state(cluster: &Cluster, state: &State) {
     observe(
-        system,
-        |seen| matches!(seen, Seen::InState(seen) if seen(system, state)),
+        cluster,
+        |seen| matches!(seen, Seen::InState(seen) if seen(cluster, state)),
     );
 }
 
 /// Records the witnesses that a step shows, among those that are wanted and not seen yet.
-pub fn observe_step(system: &System, step: &Step<'_>) {
-    observe(system, |seen| matches!(seen, Seen::InStep(seen) if seen(step)));
+pub fn observe_step(cluster: &Cluster, step: &Step<'_>) {
+    observe(cluster, |seen| matches!(seen, Seen::InStep(seen) if seen(step)));
 }
 
-fn observe(system: &System, is_seen: impl Fn(Seen) -> bool) {
-    let witnessed = &system.observed.witnessed;
-    witnessed.set_where(system.wanted_witnesses, |place| is_seen(ALL[place].seen));
-    super::subjects::observe(system, is_seen);
+fn observe(cluster: &Cluster, is_seen: impl Fn(Seen) -> bool) {
+    let witnessed = &cluster.observed.witnessed;
+    witnessed.set_where(cluster.wanted_witnesses, |place| is_seen(ALL[place].seen));
+    super::subjects::observe(cluster, is_seen);
 }

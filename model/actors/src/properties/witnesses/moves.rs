@@ -1,9 +1,9 @@
 //! Replicas that are replaced by others.
 
 use super::{Step, Witness};
+use crate::cluster::action::{Action, Wish};
 use crate::properties::dismissed_stays_out::has_dismissed;
 use crate::properties::queries::{holds_write, last_committed_members, leaders, quorum_acks};
-use crate::system::action::{Action, Wish};
 use crate::world::nodes::NEWCOMER;
 use katakv_core::{Base, Log, Members, MembershipChange, Message, Role};
 
@@ -53,8 +53,8 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a write outlives a replica that had it",
         LOSES,
-        |system, state| {
-            let is_new = |ack| holds_write(system, state, state.replica(NEWCOMER).disk().log(), ack);
+        |cluster, state| {
+            let is_new = |ack| holds_write(cluster, state, state.replica(NEWCOMER).disk().log(), ack);
             let has_left = state.replicas().iter().any(|replica| replica.node().is_vacant());
             state.has_newcomers() && has_left && quorum_acks(state).any(is_new)
         },

@@ -1,10 +1,10 @@
 //! Linearizable reads and stale reads.
 
 use super::Witness;
+use crate::cluster::Cluster;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
 use crate::properties::queries::{leaders, nodes};
-use crate::system::System;
-use crate::system::action::Action;
-use crate::system::state::State;
 use crate::world::network::Msg;
 use katakv_core::{Leadership, Message, Refusal, Reply};
 
@@ -12,8 +12,8 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a stale read lags",
         "stale reads report their lag",
-        |system, state| {
-            any_stale_read(system, state, |reply| {
+        |cluster, state| {
+            any_stale_read(cluster, state, |reply| {
                 matches!(reply, Reply::StaleValue { lag: 1.., .. })
             })
         },
@@ -21,8 +21,8 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a learner refuses a stale read",
         "stale reads report their lag",
-        |system, state| {
-            any_stale_read(system, state, |reply| {
+        |cluster, state| {
+            any_stale_read(cluster, state, |reply| {
                 matches!(reply, Reply::Refused(Refusal::NotCaughtUp { .. }))
             })
         },
@@ -30,9 +30,9 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "every linearizable read is answered",
         "linearizable",
-        |system, state| {
+        |cluster, state| {
             let history = state.ledger.history.as_ref();
-            history.is_some_and(|history| history.answered > 0 && history.answered == system.scope.reads)
+            history.is_some_and(|history| history.answered > 0 && history.answered == cluster.scope.reads)
         },
     ),
     Witness::in_state("a read waits at a deposed leader", "linearizable", |_, state| {
@@ -78,6 +78,6 @@ pub(super) const WITNESSES: &[Witness] = &[
     ),
 ];
 
-fn any_stale_read(system: &System, state: &State, is_it: impl Fn(Reply) -> bool) -> bool {
-    nodes(state).any(|node| is_it(system.rules.stale_read(node, system.key())))
+fn any_stale_read(cluster: &Cluster, state: &State, is_it: impl Fn(Reply) -> bool) -> bool {
+    nodes(state).any(|node| is_it(cluster.rules.stale_read(node, cluster.key())))
 }

@@ -1,9 +1,9 @@
 //! Replicas that have lost their disk.
 
 use super::{Step, Witness};
+use crate::cluster::action::Action;
 use crate::properties::learner_is_promoted::passed_over;
 use crate::properties::queries::{leaders, nodes};
-use crate::system::action::Action;
 use crate::world::losses::Loss;
 use katakv_core::{Index, Log, Membership, Message};
 

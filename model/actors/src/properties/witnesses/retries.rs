@@ -1,7 +1,7 @@
 //! Writes that a client sends again.
 
 use super::{Step, Witness};
-use crate::system::action::Action;
+use crate::cluster::action::Action;
 use crate::world::replica::Replica;
 use katakv_core::{Effect, Outcome, Reply, Role};
 

@@ -1,17 +1,17 @@
 //! Session reads: what a replica would answer to each session token.
 
 use super::Witness;
+use crate::cluster::Cluster;
+use crate::cluster::state::State;
 use crate::properties::queries::{MemNode, nodes, session_answer};
-use crate::system::System;
-use crate::system::state::State;
 use katakv_core::{Role, SessionRead};
 
 pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a follower answers a session read",
         "read your writes",
-        |system, state| {
-            any_answer(system, state, |node, answer| {
+        |cluster, state| {
+            any_answer(cluster, state, |node, answer| {
                 answer == SessionRead::Answer && !matches!(node.role(), Role::Leader(_))
             })
         },
@@ -19,22 +19,22 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a session gets NotCaughtUp",
         "read your writes",
-        |system, state| any_answer(system, state, |_, answer| answer == SessionRead::NotCaughtUp),
+        |cluster, state| any_answer(cluster, state, |_, answer| answer == SessionRead::NotCaughtUp),
     ),
-    Witness::in_state("a session gets LOST", "no silent loss", |system, state| {
-        any_answer(system, state, |_, answer| matches!(answer, SessionRead::Lost(_)))
+    Witness::in_state("a session gets LOST", "no silent loss", |cluster, state| {
+        any_answer(cluster, state, |_, answer| matches!(answer, SessionRead::Lost(_)))
     }),
     Witness::in_state(
         "one session is answered, and another gets LOST",
         "no silent loss",
-        |system, state| {
-            any_answer(system, state, |_, answer| answer == SessionRead::Answer)
-                && any_answer(system, state, |_, answer| matches!(answer, SessionRead::Lost(_)))
+        |cluster, state| {
+            any_answer(cluster, state, |_, answer| answer == SessionRead::Answer)
+                && any_answer(cluster, state, |_, answer| matches!(answer, SessionRead::Lost(_)))
         },
     ),
 ];
 
-fn any_answer(system: &System, state: &State, is_it: impl Fn(&MemNode, SessionRead) -> bool) -> bool {
+fn any_answer(cluster: &Cluster, state: &State, is_it: impl Fn(&MemNode, SessionRead) -> bool) -> bool {
     let mut acks = state.ledger.acks.iter();
-    acks.any(|ack| nodes(state).any(|node| is_it(node, session_answer(system, node, ack))))
+    acks.any(|ack| nodes(state).any(|node| is_it(node, session_answer(cluster, node, ack))))
 }

@@ -33,9 +33,9 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "an unapplied entry ends an absence",
         "no absence hides a value",
-        |system, state| {
+        |cluster, state| {
             nodes(state).any(|node| {
-                let (key, since) = (system.key(), node.applied());
+                let (key, since) = (cluster.key(), node.applied());
                 since != EntryId::ZERO
                     && node.store().version(key).is_none()
                     && !node.confirms(&[(key.clone(), Absence { since })].into())

@@ -1,8 +1,8 @@
 //! Leaders that transfer their leadership.
 
 use super::Witness;
+use crate::cluster::action::Action;
 use crate::properties::queries::leaders;
-use crate::system::action::Action;
 use crate::world::network::Msg;
 use katakv_core::{Effect, Epoch, Message, Refusal, Reply};
 

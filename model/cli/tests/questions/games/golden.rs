@@ -26,7 +26,7 @@ fn story(game: &Game) -> Result<String, String> {
         lines.extend(turn.answers().iter().map(|answer| format!("  {answer}")));
     }
     lines.extend(
-        game.cluster
+        game.current
             .client
             .harm
             .as_ref()

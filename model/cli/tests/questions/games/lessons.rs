@@ -59,9 +59,9 @@ fn lesson(number: usize, events: &[&str], harm: &str) -> Game {
     let [.., correct, wrong] = &games[..] else {
         panic!("the correct protocol comes first")
     };
-    assert_eq!((correct.violated_at, &correct.cluster.client.harm), (None, &None));
+    assert_eq!((correct.violated_at, &correct.current.client.harm), (None, &None));
     let scenario = &scenarios::ALL[number - 1];
-    assert_eq!(scenario.missed_by(&correct.system, &correct.trace.steps), None);
+    assert_eq!(scenario.missed_by(&correct.cluster, &correct.trace.steps), None);
     let lines = Vec::from_iter(correct.turns.iter().flat_map(|turn| {
         let steps = turn
             .steps
@@ -73,7 +73,7 @@ fn lesson(number: usize, events: &[&str], harm: &str) -> Game {
     for event in events {
         assert!(rest.any(|line| line.contains(event)), "{event}: {lines:#?}");
     }
-    let suffered = format!("{:?}", wrong.cluster.client.harm);
+    let suffered = format!("{:?}", wrong.current.client.harm);
     assert!(suffered.contains(harm), "{suffered}");
     assert!(wrong.violated_at.is_some() || harm == "NoAnswer");
     assert!(
@@ -83,7 +83,7 @@ fn lesson(number: usize, events: &[&str], harm: &str) -> Game {
             .all(|turn| turn.refusal.is_none())
     );
     for game in &games {
-        let answers = game.cluster.client.answers().join("\n");
+        let answers = game.current.client.answers().join("\n");
         assert!(
             !answers.contains("another session"),
             "a lesson has one client: {answers}"
@@ -162,7 +162,7 @@ fn one_write_survives_and_the_client_is_told_of_the_other() {
     ];
     let game = lesson(5, &events, GONE);
     assert_eq!(
-        game.cluster
+        game.current
             .state
             .replica(NodeId(0))
             .node()

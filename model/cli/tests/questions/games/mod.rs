@@ -49,7 +49,7 @@ fn a_write_at_level_leader_may_be_lost_but_not_unsynced_or_in_silence() {
             "leader's crash",
         ),
     ] {
-        let harm = |mutant| game("sandbox", mutant, commands).cluster.client.harm;
+        let harm = |mutant| game("sandbox", mutant, commands).current.client.harm;
         assert!(
             harm(Some(mutant)).unwrap().to_string().contains(words),
             "{mutant}"
@@ -57,7 +57,7 @@ fn a_write_at_level_leader_may_be_lost_but_not_unsynced_or_in_silence() {
         assert_eq!(harm(None), None);
     }
     let synced = game("sandbox", None, "isolate-n0_put-leader_kill-n0_wait_get-n1");
-    assert_eq!(synced.cluster.client.harm, None);
+    assert_eq!(synced.current.client.harm, None);
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn ten_minutes_of_play_spend_no_budget() {
     };
     let game = game("sandbox", None, &String::from_iter((0..20).map(round)));
     assert_eq!(game.turns.iter().find_map(|turn| turn.refusal), None);
-    assert_eq!((game.violated_at, &game.cluster.client.harm), (None, &None));
+    assert_eq!((game.violated_at, &game.current.client.harm), (None, &None));
     assert!(game.turns[199].answers()[0].contains("v19"));
 }
 
@@ -261,11 +261,11 @@ fn a_loss_that_the_correct_protocol_reports_is_explained() {
 fn the_trace_of_a_game_keeps_its_token_and_its_harm() {
     for mutant in [None, Some("fallback-drops-token")] {
         let played = game("sandbox", mutant, "stall-n2_put-quorum_kill-n1_get-n1");
-        let opened = futures(&played.trace, "").wrong.cluster.client;
+        let opened = futures(&played.trace, "").wrong.current.client;
         assert_eq!(opened.harm.is_some(), mutant.is_some());
     }
     let played = game("sandbox", None, "put-quorum_kill_wait_get");
-    let opened = futures(&played.trace, "").wrong.cluster.client;
+    let opened = futures(&played.trace, "").wrong.current.client;
     assert_eq!(opened.token.newest.to_string(), "e2:3");
 }
 

@@ -4,11 +4,11 @@ mod messages;
 
 use katakv_core::{Effect, Log, NodeId, Role, SessionRead};
 use katakv_model_actors::words::records::{record_text, without_ids};
-use katakv_model_actors::{Action, MemNode, Msg, Replica, State, System};
+use katakv_model_actors::{Action, Cluster, MemNode, Msg, Replica, State};
 
-/// One step as a system takes it.
+/// One step as a cluster takes it.
 pub struct Run<'a> {
-    system: &'a System,
+    cluster: &'a Cluster,
     action: &'a Action,
     pub before: &'a State,
     pub after: State,
@@ -16,13 +16,13 @@ pub struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    pub fn new(system: &'a System, before: &'a State, action: &'a Action) -> Run<'a> {
-        let taken = system
+    pub fn new(cluster: &'a Cluster, before: &'a State, action: &'a Action) -> Run<'a> {
+        let taken = cluster
             .perform(before, action)
             .map(|it| (it.state, it.effects.to_vec()));
         let (after, effects) = taken.unwrap_or((before.clone(), Vec::new()));
         Run {
-            system,
+            cluster,
             action,
             before,
             after,
@@ -279,7 +279,7 @@ impl<'a> Run<'a> {
             (
                 "would now answer LOST",
                 self.after.ledger.acks.iter().any(|ack| {
-                    let answer = self.system.rules.session_read(new.log(), new.applied(), ack.at);
+                    let answer = self.cluster.rules.session_read(new.log(), new.applied(), ack.at);
                     says(ack.at.to_string()) && matches!(answer, SessionRead::Lost(_))
                 }),
             ),

@@ -49,7 +49,7 @@ fn continued(mutant: &str, commands: &str) -> Futures {
 
 fn runs(game: &Game) -> impl Iterator<Item = Run<'_>> {
     let steps = game.states.iter().zip(&game.trace.steps);
-    steps.map(|(before, action)| Run::new(&game.system, before, action))
+    steps.map(|(before, action)| Run::new(&game.cluster, before, action))
 }
 
 fn page(want: &str, game: &Game) -> String {
@@ -83,8 +83,8 @@ fn check_step(run: &Run<'_>, event: &str, outcome: &str, context: &str) {
 #[test]
 fn saved_traces_and_diagrams_say_what_each_step_has_done() {
     for trace in GOLDEN.iter().chain(RANDOM.iter().map(|game| &game.trace)) {
-        let system = trace.system().unwrap();
-        let states = trace.replay(&system).unwrap();
+        let cluster = trace.cluster().unwrap();
+        let states = trace.replay(&cluster).unwrap();
         let text = trace.with_violations().unwrap();
         assert_eq!(Trace::from_text(&text).unwrap().steps, trace.steps);
         let drawn = diagram::page(&diagram::TraceSteps::of(trace).unwrap());
@@ -97,7 +97,7 @@ fn saved_traces_and_diagrams_say_what_each_step_has_done() {
                 .strip_prefix("# ")
                 .filter(|it| it.starts_with(char::is_lowercase));
             check_step(
-                &Run::new(&system, before, action),
+                &Run::new(&cluster, before, action),
                 event,
                 outcome.unwrap_or_default(),
                 &text,
@@ -129,7 +129,7 @@ fn the_sandbox_says_what_each_step_has_done() {
                 game.trace.mutant.as_deref(),
                 &(commands + "_wait"),
             );
-            assert!(later.cluster.leader().is_some(), "{context}");
+            assert!(later.current.leader().is_some(), "{context}");
         }
     }
     for words in ["stops leading:", "is fresher", "grants", "refuses", "holds back"] {
@@ -190,7 +190,7 @@ fn the_displayed_history_reads_its_writes() {
 fn requests_that_share_an_id_keep_their_own_answers() {
     let client = continued("queue-bound-off-by-one", "isolate-n0.0_get-n0_wait_get-n0")
         .wrong
-        .cluster
+        .current
         .client;
     let answers = client.answers().join("\n");
     for words in [
@@ -282,7 +282,7 @@ fn a_violation_blames_a_node_only_for_an_answer_that_it_has_given() {
     for trace in counterexamples() {
         let game = futures(trace, "").wrong;
         let said = game.violations().concat();
-        for id in game.cluster.ids() {
+        for id in game.current.ids() {
             let is_blamed = ["answers", "reports"]
                 .iter()
                 .any(|verb| said.contains(&format!("{id} {verb}")));
@@ -300,10 +300,10 @@ fn the_client_knows_only_the_replies_that_were_delivered() {
             let mut path = game.trace.clone();
             path.steps.truncate(end);
             let delivered = Vec::from_iter(runs(&game).take(end).flat_map(|run| run.delivered_replies()));
-            for exchange in futures(&path, "").wrong.cluster.client.exchanges {
+            for exchange in futures(&path, "").wrong.current.client.exchanges {
                 match &exchange.answer {
                     Answer::Reply(reply) => assert!(delivered.contains(reply), "{exchange}: {path:?}"),
-                    _ => undelivered += usize::from(game.system.scope.client.is_some()),
+                    _ => undelivered += usize::from(game.cluster.scope.client.is_some()),
                 }
             }
         }
@@ -321,7 +321,7 @@ fn a_request_that_is_answered_in_the_end_is_no_harm() {
         ("never-steps-down", "isolate-n0_put-quorum_wait_reconnect-n0"),
     ] {
         let game = game("sandbox with network=Unordered", Some(mutant), commands);
-        assert_eq!(game.cluster.client.harm, None, "{mutant}");
+        assert_eq!(game.current.client.harm, None, "{mutant}");
     }
 }
 
@@ -334,7 +334,7 @@ fn no_harm_rests_on_the_clients_own_delete_or_on_a_node_that_has_panicked() {
             "isolate-n0_wait_reconnect-n0_isolate-n1_wait_kill-n0_restart-n0_get-n0",
         ),
     ] {
-        assert_eq!(continued(mutant, commands).wrong.cluster.client.harm, None);
+        assert_eq!(continued(mutant, commands).wrong.current.client.harm, None);
     }
 }
 
@@ -342,7 +342,7 @@ fn no_harm_rests_on_the_clients_own_delete_or_on_a_node_that_has_panicked() {
 fn a_message_that_the_mutant_loses_does_not_reach_the_correct_protocol() {
     for trace in counterexamples() {
         let both = futures(trace, "");
-        for lost in both.wrong.cluster.state.network().envelopes() {
+        for lost in both.wrong.current.state.network().envelopes() {
             let delivery = Action::Deliver {
                 from: lost.from,
                 to: lost.to,
@@ -383,7 +383,7 @@ fn both_futures_name_an_action_that_differs() {
 #[test]
 fn a_stalled_disk_costs_one_epoch_however_long_the_player_waits() {
     let game = game("sandbox", None, &format!("kill-n0_stall-n1{}", "_wait".repeat(9)));
-    assert!(game.cluster.state.all().all(|it| it.node().epoch().0 <= 2));
+    assert!(game.current.state.all().all(|it| it.node().epoch().0 <= 2));
 }
 
 #[test]
@@ -404,11 +404,14 @@ fn the_list_of_steps_calls_no_step_down_a_heartbeat() {
 fn every_game_takes_a_put_and_can_be_searched_from() {
     let continued = counterexamples().map(|trace| futures(trace, "wait_put-quorum_get").sound);
     let continued = Vec::from_iter(continued);
-    for game in continued.iter().filter(|game| game.cluster.leader().is_some()) {
+    for game in continued.iter().filter(|game| game.current.leader().is_some()) {
         assert_eq!(game.turns[1].refusal, None, "{:?}", game.trace);
-        assert_eq!((game.violated_at, &game.cluster.client.harm), (None, &None));
+        assert_eq!((game.violated_at, &game.current.client.harm), (None, &None));
     }
-    for Game { trace, system, .. } in continued.iter().chain(RANDOM.iter()) {
-        assert_eq!(onward::scope_after(trace, system.scope, system.rules).err(), None);
+    for Game { trace, cluster, .. } in continued.iter().chain(RANDOM.iter()) {
+        assert_eq!(
+            onward::scope_after(trace, cluster.scope, cluster.rules).err(),
+            None
+        );
     }
 }

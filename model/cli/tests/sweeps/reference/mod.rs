@@ -68,7 +68,7 @@ fn draw_start(dice: &mut Dice) -> Option<Trace> {
         (dice.below(3) == 0).then_some(mutant.name),
         Vec::new(),
     );
-    trace.steps = random_walks::path(&trace.system().ok()?, dice.word(), 0, steps);
+    trace.steps = random_walks::path(&trace.cluster().ok()?, dice.word(), 0, steps);
     Some(trace)
 }
 

@@ -1,10 +1,10 @@
 //! The reference checker: breadth-first search over whole states, and a cycle search for liveness.
 //!
 //! The checker shares only definitions with the real searches: the steps of the model, and which of them are
-//! fair. States are compared field by field, and each is expanded by a new system with empty caches.
+//! fair. States are compared field by field, and each is expanded by a new `Cluster` with empty caches.
 
 use super::predicates::{At, Predicate};
-use katakv_model_actors::{Action, DynRules, Scope, State, System};
+use katakv_model_actors::{Action, Cluster, DynRules, Scope, State};
 use katakv_model_search::liveness::{Point, Runs};
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
@@ -31,11 +31,11 @@ impl Graph {
     /// Every step from `state`.
     fn steps(&mut self, state: &Rc<State>) -> &[At] {
         self.edges.entry(Rc::clone(state)).or_insert_with(|| {
-            let system = System::new(self.scope, self.rules);
+            let cluster = Cluster::new(self.scope, self.rules);
             let mut actions = Vec::new();
-            system.enabled(state, &mut actions);
+            cluster.enabled(state, &mut actions);
             let step = |action| {
-                let next = system.perform(state, &action).expect("no step is skipped");
+                let next = cluster.perform(state, &action).expect("no step is skipped");
                 At::after(state, action, next.state)
             };
             actions.into_iter().map(step).collect()
@@ -50,7 +50,7 @@ impl Graph {
             skip_no_op_deliveries: true,
             ..self.scope
         };
-        let first = System::new(plain, self.rules).initial();
+        let first = Cluster::new(plain, self.rules).initial();
         let mut path = vec![At::first(first)];
         for step in steps {
             let mut possible = self.steps(&path.last()?.state).iter();
@@ -81,7 +81,7 @@ impl Graph {
     /// Whether some fair run that begins with `prefix` violates `property`: the goal is due, but is never
     /// reached. `None` if the search gives up.
     pub fn violates(&mut self, prefix: &[At], only: &Predicate, property: &LeadsTo) -> Option<bool> {
-        let runs = Runs::new(System::new(self.scope, self.rules), false, Vec::new());
+        let runs = Runs::new(Cluster::new(self.scope, self.rules), false, Vec::new());
         let is_owed = (prefix.iter()).fold(property.whenever.is_none(), |was, at| property.is_owed(was, at));
         let mut open = vec![(prefix.last()?.clone(), is_owed)];
         let mut expanded = HashSet::new();

@@ -6,7 +6,7 @@ use super::predicates::{At, Predicate};
 use crate::explorer::{address, explorer};
 use katakv_model::expression::Cel;
 use katakv_model::question::{Answer, Question};
-use katakv_model_actors::{Action, DynRules, NetworkKind, Scope, System, properties};
+use katakv_model_actors::{Action, Cluster, DynRules, NetworkKind, Scope, properties};
 use katakv_model_mutants::Mutant;
 use katakv_model_search::check::{SearchOptions, Verdict};
 use katakv_model_search::check_own;
@@ -37,8 +37,8 @@ fn nearest(moments: &[(usize, At)], goal: &Predicate) -> Option<usize> {
 }
 
 impl Case<'_> {
-    fn system(&self) -> System {
-        System::new(self.scope, self.rules)
+    fn cluster(&self) -> Cluster {
+        Cluster::new(self.scope, self.rules)
     }
 
     fn own(&self, always: &[&str]) -> Own {
@@ -68,12 +68,12 @@ impl Case<'_> {
     /// A predicate that is true where the built-in property `name` is violated. An empty name matches any
     /// property.
     fn violation(&self, name: &'static str) -> Predicate {
-        let system = self.system();
+        let cluster = self.cluster();
         Predicate::new(name, move |at| {
             let mut named = properties::ALL
                 .iter()
                 .filter(|it| name.is_empty() || it.name == name);
-            named.any(|property| !property.holds(&system, &at.state))
+            named.any(|property| !property.holds(&cluster, &at.state))
         })
     }
 
@@ -137,7 +137,7 @@ impl Case<'_> {
         let mutant = self.from.mutant.as_deref();
         let question = Question::new(&goal.text).expect(&about);
         let (found, scope) = question
-            .ask_within(self.system(), mutant, &mut self.own(&[]), count, |_| {})
+            .ask_within(self.cluster(), mutant, &mut self.own(&[]), count, |_| {})
             .expect(&about);
         let traces = Vec::from_iter(
             found
@@ -267,12 +267,12 @@ impl Case<'_> {
         }
         assert_eq!(found["answer"]["end"], "found", "{}", self.about((&goal, &found)));
         let (scope, path) = address(&found["answer"]["address"]);
-        let system = System::new(crate::scope(&scope), self.rules);
-        let mut state = system.initial();
+        let cluster = Cluster::new(crate::scope(&scope), self.rules);
+        let mut state = cluster.initial();
         let steps = path[1..].iter().map(|choice| {
             let mut actions = Vec::new();
-            system.enabled(&state, &mut actions);
-            state = system
+            cluster.enabled(&state, &mut actions);
+            state = cluster
                 .perform(&state, &actions[*choice])
                 .expect("the step is possible")
                 .state;

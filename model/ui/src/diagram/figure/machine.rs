@@ -52,7 +52,9 @@ impl Figure<'_> {
         let marked = |row: &str, class: &str| row.replacen("class=\"", &format!("class=\"{class} "), 1);
         // The correct alternative has its own role and epoch, and no violation is about it.
         let right = |row: &str| {
-            let class = self.correct.map(|state| Figure::of(self.system, state).class(id));
+            let class = self
+                .correct
+                .map(|state| Figure::of(self.cluster, state).class(id));
             marked(row, &format!("right {}", class.unwrap_or_default())).replace("named\">", "\">")
         };
         let rows = rows_in(self.state).into_iter().enumerate().map(|(index, row)| {
@@ -195,7 +197,7 @@ impl Figure<'_> {
             if matches!(step, Action::Timeout { .. }) {
                 return Some((before.replica(id).timer(), "fired", "has fired"));
             }
-            let effects = self.system.perform(before, step)?.effects;
+            let effects = self.cluster.perform(before, step)?.effects;
             let is_reset = effects.contains(&Effect::Arm(armed));
             is_reset.then_some((armed, "reset", "was reset"))
         });

@@ -13,7 +13,7 @@ use super::text::escape;
 use crate::explain::{Explained, words_of};
 use katakv_core::{EntryId, Message, NodeId};
 use katakv_model_actors::process::text::joined;
-use katakv_model_actors::{Action, CLIENT, Msg, SECOND_CLIENT, State, System};
+use katakv_model_actors::{Action, CLIENT, Cluster, Msg, SECOND_CLIENT, State};
 use machine::part;
 
 pub(crate) const STYLE: &str = include_str!("figure.css");
@@ -51,7 +51,7 @@ pub(crate) struct Note {
 
 /// What to draw, and what to mark.
 pub(crate) struct Figure<'a> {
-    system: &'a System,
+    cluster: &'a Cluster,
     state: &'a State,
     /// The steps that the reader has not seen yet, each with the state before it.
     pub(crate) news: Vec<(&'a State, &'a Action)>,
@@ -69,9 +69,9 @@ pub(crate) struct Figure<'a> {
 }
 
 impl<'a> Figure<'a> {
-    pub(crate) fn of(system: &'a System, state: &'a State) -> Figure<'a> {
+    pub(crate) fn of(cluster: &'a Cluster, state: &'a State) -> Figure<'a> {
         Figure {
-            system,
+            cluster,
             state,
             news: Vec::new(),
             details: &[],

@@ -48,7 +48,7 @@ pub(super) fn frame(game: &Game, frame: &Frame) -> Value {
         (None, None) => "The start.".to_owned(),
     };
     json!({
-        "parts": stage::parts(game, &frame.cluster, step, &caption),
+        "parts": stage::parts(game, &frame.current, step, &caption),
         "commands": with_limit(commands, Some(frame.limit)),
         "extent": Extent { turns: frame.turns, steps: frame.steps },
     })
@@ -74,9 +74,9 @@ fn caption(game: &Game, is_paused: bool) -> String {
         refusal.to_owned()
     } else if is_paused && steps > 0 {
         format!("Paused after step {}", step_markup(game, steps))
-    } else if let Some(leader) = game.cluster.leader() {
+    } else if let Some(leader) = game.current.leader() {
         format!("{} leads. No timer fires until you let it.", leader.id())
-    } else if let Some(next) = game.cluster.leader_after_wait(&game.system) {
+    } else if let Some(next) = game.current.leader_after_wait(&game.cluster) {
         format!("No leader serves. “Run until quiet” elects {next}.")
     } else {
         "No leader serves, and “Run until quiet” will not change that. A leader needs a majority of voters \
@@ -96,12 +96,12 @@ fn with_limit(commands: &[Command], limit: Option<u16>) -> String {
 
 fn markup(game: &Game, paused_at: Option<u16>, note: &str) -> String {
     let commands = game.commands();
-    let parts = stage::parts(game, &game.cluster, None, &caption(game, paused_at.is_some()));
+    let parts = stage::parts(game, &game.current, None, &caption(game, paused_at.is_some()));
     let [network, nodes @ .., client, puts, internals] = &parts[..] else {
         unreachable!("every stage has these parts")
     };
     let nodes = game
-        .cluster
+        .current
         .ids()
         .into_iter()
         .zip(nodes.as_chunks().0)
@@ -132,7 +132,7 @@ fn markup(game: &Game, paused_at: Option<u16>, note: &str) -> String {
         note = note,
         resumed = with_limit(&commands, None),
         stepped = stepped,
-        bugs = bug_menu(mutant, game.system.additions.has_own_rules),
+        bugs = bug_menu(mutant, game.cluster.additions.has_own_rules),
         bug = bug.unwrap_or_default(),
         end = game.trace.steps.len() + 1,
         network = network,
@@ -148,7 +148,7 @@ fn markup(game: &Game, paused_at: Option<u16>, note: &str) -> String {
 
 /// Renders the failure that the client has noticed, if any.
 pub(super) fn harm(game: &Game) -> String {
-    let harm = game.cluster.client.harm.as_ref().map(ToString::to_string);
+    let harm = game.current.client.harm.as_ref().map(ToString::to_string);
     paragraphs("broken harm", harm.as_deref())
 }
 
@@ -156,7 +156,7 @@ pub(super) fn harm(game: &Game) -> String {
 pub(super) fn findings(game: &Game) -> String {
     let properties = match (game.violated_at, game.violations().first()) {
         (Some(step), Some(why)) => paragraphs("broken", [&*format!("After step {step}, {why}")]),
-        _ if game.cluster.client.harm.is_some() => String::new(),
+        _ if game.current.client.harm.is_some() => String::new(),
         _ => paragraphs(
             "holds",
             ["No step so far has violated a built-in safety property."],
@@ -167,9 +167,9 @@ pub(super) fn findings(game: &Game) -> String {
 }
 
 fn verdict(game: &Game) -> String {
-    let is_broken = game.cluster.client.harm.is_some() || game.violated_at.is_some();
+    let is_broken = game.current.client.harm.is_some() || game.violated_at.is_some();
     let compare = is_broken.then_some("<button id=\"futures\">Compare with the correct protocol</button>");
-    let unharmed = game.violated_at.filter(|_| game.cluster.client.harm.is_none());
+    let unharmed = game.violated_at.filter(|_| game.current.client.harm.is_none());
     let remark = unharmed.map(|_| "No harm to the client yet. “Break it for me” searches on from here.");
     harm(game) + &findings(game) + &paragraphs("remark", remark) + compare.unwrap_or_default()
 }

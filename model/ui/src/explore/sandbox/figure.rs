@@ -4,19 +4,19 @@ use super::stage;
 use crate::diagram::figure::{Detail, Note, label};
 use katakv_core::{EntryId, NodeId, Op, Reply, RequestBody};
 use katakv_model_actors::{Action, CLIENT, Msg};
-use katakv_model_search::play::{Answer, Cluster, Game};
+use katakv_model_search::play::{Answer, Game, GameState};
 
 /// Renders the end of `game`. The reader has already seen its first `seen` steps.
 pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
-    let (cluster, client) = (&game.cluster, &game.cluster.client);
-    let mut figure = stage::figure(game, cluster);
+    let (current, client) = (&game.current, &game.current.client);
+    let mut figure = stage::figure(game, current);
     figure.details = details;
     figure.news = game.states.iter().zip(&game.trace.steps).skip(seen).collect();
     figure.notes.extend(
-        cluster
+        current
             .ids()
             .into_iter()
-            .filter_map(|id| exchange(cluster, id))
+            .filter_map(|id| exchange(current, id))
             .flatten(),
     );
     if let Some(Action::Deliver {
@@ -31,7 +31,7 @@ pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
             format!("arrived: {}", label(msg)),
         ));
     }
-    let mut in_flight = Vec::from_iter(cluster.state.network().envelopes());
+    let mut in_flight = Vec::from_iter(current.state.network().envelopes());
     in_flight.retain(|it| matches!(it.msg, Msg::Peer(_)));
     in_flight.sort_by_key(|it| it.from < it.to);
     figure.notes.extend(
@@ -56,8 +56,8 @@ pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
 }
 
 /// The client's latest request to a node and its answer, unless that came before the latest command.
-fn exchange(cluster: &Cluster, id: NodeId) -> Option<Vec<Note>> {
-    let latest = cluster.client.exchanges.iter().rfind(|it| it.node == id);
+fn exchange(current: &GameState, id: NodeId) -> Option<Vec<Note>> {
+    let latest = current.client.exchanges.iter().rfind(|it| it.node == id);
     let exchange = latest.filter(|it| it.is_new || matches!(it.answer, Answer::Awaited(_)))?;
     let asked = match &exchange.request {
         RequestBody::Read { key, seen } if *seen == EntryId::ZERO => format!("get {key}, no token"),
@@ -66,7 +66,7 @@ fn exchange(cluster: &Cluster, id: NodeId) -> Option<Vec<Note>> {
     };
     let asked = Note::new([CLIENT, id], "", asked);
     let is_on_its_way = || {
-        cluster
+        current
             .state
             .network()
             .envelopes()
@@ -77,8 +77,8 @@ fn exchange(cluster: &Cluster, id: NodeId) -> Option<Vec<Note>> {
         Answer::Reply(reply @ Reply::Value { .. }) => ("", reply.to_string()),
         Answer::Reply(Reply::Lost(_)) => ("failed", "LOST".to_owned()),
         Answer::Reply(reply) => ("failed", reply.to_string()),
-        Answer::Awaited(_) if !cluster.is_down(id) && is_on_its_way() => return Some(vec![asked]),
-        Answer::Awaited(_) if !cluster.is_down(id) => ("held", "no answer yet".to_owned()),
+        Answer::Awaited(_) if !current.is_down(id) && is_on_its_way() => return Some(vec![asked]),
+        Answer::Awaited(_) if !current.is_down(id) => ("held", "no answer yet".to_owned()),
         _ => ("held", "no answer".to_owned()),
     };
     Some(vec![asked, Note::new([id, CLIENT], class, answer)])

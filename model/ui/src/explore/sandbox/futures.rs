@@ -34,14 +34,14 @@ fn drawn(game: &Game, mistakes: &[Mistake]) -> TraceSteps {
     let mut explained = Explained::new(game.trace.clone().into(), game.states.clone());
     explained.values = game.notes();
     explained.mistakes = mistakes.to_vec();
-    TraceSteps::drawn(&game.system, &explained, false)
+    TraceSteps::drawn(&game.cluster, &explained, false)
 }
 
 /// The number of the first step at which the two games differ, in the action or in its effects.
 fn first_difference(Futures { wrong, sound, .. }: &Futures) -> usize {
     let outcome = |game: &Game, place: usize| {
         let step = game.trace.steps.get(place)?;
-        let transition = game.system.perform(&game.states[place], step)?;
+        let transition = game.cluster.perform(&game.states[place], step)?;
         let replicas = transition.state.replicas().map(std::sync::Arc::clone);
         Some((step.clone(), transition.effects, replicas))
     };
@@ -57,7 +57,7 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
     let mutant = wrong.trace.mutant.as_deref().and_then(mutants::find);
     let bug = match mutant {
         Some(mutant) => mutant.description,
-        None if wrong.system.additions.has_own_rules => "your rules",
+        None if wrong.cluster.additions.has_own_rules => "your rules",
         None => return Err("this game has no bug, so it has only one future".to_owned()),
     };
     if wrong.trace.steps.len() > STEPS_MAX {
@@ -108,9 +108,9 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
         );
     }
     let ending = |game: &Game, other| {
-        let class = game.cluster.client.harm.as_ref().map_or("holds", |_| "broken");
+        let class = game.current.client.harm.as_ref().map_or("holds", |_| "broken");
         let mut text = game.ending(other).join("\n");
-        if game.cluster.client.harm.is_none() && text.contains("LOST") && loses_leader_write(game) {
+        if game.current.client.harm.is_none() && text.contains("LOST") && loses_leader_write(game) {
             text += "\nThat write had only level leader: it may be lost, as long as the client is told.";
         }
         paragraphs(class, [&*text])
@@ -140,12 +140,12 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
 
 /// Whether the latest LOST that the client has got is for a write at level `leader`.
 fn loses_leader_write(game: &Game) -> bool {
-    let mut latest_first = game.cluster.client.exchanges.iter().rev();
+    let mut latest_first = game.current.client.exchanges.iter().rev();
     let lost = latest_first.find_map(|exchange| match exchange.answer {
         Answer::Reply(Reply::Lost(range)) => Some(range),
         _ => None,
     });
-    let mut acks = game.cluster.state.ledger.acks.iter();
+    let mut acks = game.current.state.ledger.acks.iter();
     lost.is_some_and(|range| acks.any(|ack| ack.level == AckLevel::Leader && range.contains(ack.at)))
 }
 

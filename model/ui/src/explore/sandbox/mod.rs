@@ -19,7 +19,7 @@ mod stage;
 
 use super::address::{Setting, World};
 use crate::harm::{Futures, WALKS_MAX};
-use katakv_model_actors::System;
+use katakv_model_actors::Cluster;
 use katakv_model_search::play::{self, Command, Game};
 use katakv_model_search::watchdog::Deadline;
 use katakv_model_trace::Trace;
@@ -59,20 +59,20 @@ enum Want {
     Steps,
 }
 
-/// The system of the latest game and the name of its mutant, kept only for speed. Each request replays its
-/// whole game, and finds all but the newest steps in this system's caches.
-static LATEST: Mutex<Option<(Arc<System>, Option<String>)>> = Mutex::new(None);
+/// The `Cluster` of the latest game and the name of its mutant, kept only for speed. Each request replays its
+/// whole game, and finds all but the newest steps in this cluster's caches.
+static LATEST: Mutex<Option<(Arc<Cluster>, Option<String>)>> = Mutex::new(None);
 
 fn played(path: &Trace, commands: &[Command], deadline: &mut Deadline) -> Result<Game, String> {
     let latest = || LATEST.lock().unwrap_or_else(PoisonError::into_inner);
-    let fresh = play::system_for(path)?;
+    let fresh = play::cluster_for(path)?;
     let known = latest()
         .take()
-        .filter(|(system, mutant)| (system.scope.name, mutant) == (fresh.scope.name, &path.mutant));
-    let system = known.map_or(fresh, |(system, _)| system);
-    // If the game reaches a limit, `?` returns before the system is put back, which frees its caches.
-    let game = Game::new(system, path, deadline)?.after(commands, deadline)?;
-    *latest() = Some((Arc::clone(&game.system), path.mutant.clone()));
+        .filter(|(cluster, mutant)| (cluster.scope.name, mutant) == (fresh.scope.name, &path.mutant));
+    let cluster = known.map_or(fresh, |(cluster, _)| cluster);
+    // If the game reaches a limit, `?` returns before the cluster is put back, which frees its caches.
+    let game = Game::new(cluster, path, deadline)?.after(commands, deadline)?;
+    *latest() = Some((Arc::clone(&game.cluster), path.mutant.clone()));
     Ok(game)
 }
 

@@ -8,7 +8,7 @@ use katakv_core::{AckLevel, Input, NodeId, Op, Progress, Reply, RequestBody, Req
 use katakv_model_actors::process::text::joined;
 use katakv_model_actors::words::records::node_name;
 use katakv_model_actors::{Action, CLIENT, Disks, MemNode, Msg};
-use katakv_model_search::play::{Answer, Client, Cluster, Game, Verb};
+use katakv_model_search::play::{Answer, Client, Game, GameState, Verb};
 
 /// How many of its latest requests the client shows.
 const EXCHANGES_SHOWN: usize = 3;
@@ -18,38 +18,38 @@ const ENTRIES_SHOWN: usize = 6;
 
 /// The markup of the network, of each node and its buttons, of the client and its buttons, and of the
 /// internals. `step` is the number of a step to animate, and `caption` is markup.
-pub(super) fn parts(game: &Game, cluster: &Cluster, step: Option<usize>, caption: &str) -> Vec<String> {
-    let ids = cluster.ids();
+pub(super) fn parts(game: &Game, current: &GameState, step: Option<usize>, caption: &str) -> Vec<String> {
+    let ids = current.ids();
     let mut parts = vec![format!(
         "<div class=\"ring of{}\" aria-hidden=\"true\">{}{}</div><p class=\"caption\">{caption}</p>",
         ids.len(),
-        ring(game, cluster),
-        messages(game, cluster, step),
+        ring(game, current),
+        messages(game, current, step),
     )];
     parts.extend(
         ids.into_iter()
-            .flat_map(|id| [node(game, cluster, id), buttons(game, cluster, id)]),
+            .flat_map(|id| [node(game, current, id), buttons(game, current, id)]),
     );
     parts.extend([
-        client(&cluster.client),
-        put_buttons(game, cluster),
-        internals(game, cluster),
+        client(&current.client),
+        put_buttons(game, current),
+        internals(game, current),
     ]);
     parts
 }
 
 /// The picture of a cluster, with its faults.
-pub(super) fn figure<'a>(game: &'a Game, cluster: &'a Cluster) -> Figure<'a> {
-    let mut figure = Figure::of(&game.system, &cluster.state);
+pub(super) fn figure<'a>(game: &'a Game, current: &'a GameState) -> Figure<'a> {
+    let mut figure = Figure::of(&game.cluster, &current.state);
     figure.entries_max = ENTRIES_SHOWN;
-    let down = cluster.ids().into_iter().filter(|id| cluster.is_down(*id));
+    let down = current.ids().into_iter().filter(|id| current.is_down(*id));
     figure.faults.extend(down.map(|id| (id, Fault::Down)));
     figure
         .faults
-        .extend(cluster.isolated.iter().map(|id| (*id, Fault::CutOff)));
+        .extend(current.isolated.iter().map(|id| (*id, Fault::CutOff)));
     figure
         .faults
-        .extend(cluster.stalled.iter().map(|id| (*id, Fault::Stalled)));
+        .extend(current.stalled.iter().map(|id| (*id, Fault::Stalled)));
     figure
 }
 
@@ -59,18 +59,18 @@ fn between(from: NodeId, to: NodeId) -> String {
     format!("style=\"--x0:var(--{from}x);--y0:var(--{from}y);--x1:var(--{to}x);--y1:var(--{to}y)\"")
 }
 
-fn ring(game: &Game, cluster: &Cluster) -> String {
-    let ids = cluster.ids();
+fn ring(game: &Game, current: &GameState) -> String {
+    let ids = current.ids();
     let mut markup = format!("<b class=\"disc user\" {}>client</b>", between(CLIENT, CLIENT));
     for (place, &id) in ids.iter().enumerate() {
         for &peer in &ids[..place] {
-            let cut = if cluster.connects(id, peer) { "" } else { " cut" };
+            let cut = if current.connects(id, peer) { "" } else { " cut" };
             markup += &format!("<i class=\"wire{cut}\" {}></i>", between(id, peer));
         }
-        let epoch = cluster.state.replica(id).node().epoch();
+        let epoch = current.state.replica(id).node().epoch();
         markup += &format!(
             "<b class=\"disc {}\" {}>{id}<small>{epoch}</small></b>",
-            figure(game, cluster).class(id),
+            figure(game, current).class(id),
             between(id, id)
         );
     }
@@ -78,7 +78,7 @@ fn ring(game: &Game, cluster: &Cluster) -> String {
 }
 
 /// Renders a packet on each connection with messages in flight, and one for the message delivered in `step`.
-fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
+fn messages(game: &Game, current: &GameState, step: Option<usize>) -> String {
     let mark = |class: &str, from, to, label: &str| {
         format!(
             "<i class=\"packet {class}\" {}>{}</i>",
@@ -93,14 +93,14 @@ fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
             .unwrap_or_default()
             .to_owned()
     };
-    let before = step.map_or(&cluster.state, |step| &game.states[step - 1]);
-    let mut envelopes = Vec::from_iter(cluster.state.network().envelopes());
-    envelopes.retain(|it| !cluster.is_down(it.from) && !cluster.is_down(it.to));
+    let before = step.map_or(&current.state, |step| &game.states[step - 1]);
+    let mut envelopes = Vec::from_iter(current.state.network().envelopes());
+    envelopes.retain(|it| !current.is_down(it.from) && !current.is_down(it.to));
     let mut markup = String::new();
     for queue in envelopes.chunk_by(|one, next| (one.from, one.to) == (next.from, next.to)) {
         let last = queue[queue.len() - 1];
         let is_new = before.network().envelopes().all(|old| old != last);
-        markup += &if cluster.connects(last.from, last.to) {
+        markup += &if current.connects(last.from, last.to) {
             mark(
                 if is_new { "leaves" } else { "" },
                 last.from,
@@ -118,7 +118,7 @@ fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
     markup += &match step {
         Action::Deliver { from, msg, .. } => mark("arrives", *from, node, &kind(msg)),
         Action::Write { .. } | Action::Idempotent { .. } | Action::NoOp { .. } | Action::Read { .. } => {
-            let input = game.system.perform(before, step).and_then(|it| it.input);
+            let input = game.cluster.perform(before, step).and_then(|it| it.input);
             let kind = input.as_deref().and_then(request_kind);
             String::from_iter(kind.map(|kind| mark("travels", CLIENT, node, kind)))
         }
@@ -127,12 +127,12 @@ fn messages(game: &Game, cluster: &Cluster, step: Option<usize>) -> String {
         _ => String::new(),
     };
     // An acknowledgement for a client actor is among the messages in flight.
-    let mut direct = cluster
-        .state
-        .ledger
-        .acks
-        .iter()
-        .filter(|ack| game.system.scope.sender_of(RequestId(ack.write.into())).is_none());
+    let mut direct = current.state.ledger.acks.iter().filter(|ack| {
+        game.cluster
+            .scope
+            .sender_of(RequestId(ack.write.into()))
+            .is_none()
+    });
     if direct.any(|ack| {
         before
             .ledger
@@ -162,22 +162,22 @@ fn request_kind(input: &Input) -> Option<&'static str> {
     })
 }
 
-fn node(game: &Game, cluster: &Cluster, id: NodeId) -> String {
-    let (node, figure) = (cluster.state.replica(id).node(), figure(game, cluster));
+fn node(game: &Game, current: &GameState, id: NodeId) -> String {
+    let (node, figure) = (current.state.replica(id).node(), figure(game, current));
     let role = match node.serving() {
-        _ if cluster.is_down(id) => "<mark>down</mark>".to_owned(),
+        _ if current.is_down(id) => "<mark>down</mark>".to_owned(),
         true => format!("<b>{}</b>, serves", figure::role(node)),
         false => figure::role(node),
     };
     let value = node
         .store()
-        .get(game.system.key())
+        .get(game.cluster.key())
         .map(|found| found.value.to_string());
     let mut facts = vec![role, format!("epoch {}", node.epoch().0)];
     facts.extend(value.map(|value| format!("k = {}", escape(&value))));
     for (nodes, fault) in [
-        (&cluster.isolated, "isolated"),
-        (&cluster.stalled, "disk stalled"),
+        (&current.isolated, "isolated"),
+        (&current.stalled, "disk stalled"),
     ] {
         facts.extend(nodes.contains(&id).then(|| format!("<mark>{fault}</mark>")));
     }
@@ -190,13 +190,13 @@ fn node(game: &Game, cluster: &Cluster, id: NodeId) -> String {
 }
 
 /// Renders what the logs do not show: each leader's view of its followers, the latest votes, and the router.
-fn internals(game: &Game, cluster: &Cluster) -> String {
-    let nodes = Vec::from_iter(cluster.state.all().map(|replica| replica.node()));
-    let window = game.system.scope.limits.window;
+fn internals(game: &Game, current: &GameState) -> String {
+    let nodes = Vec::from_iter(current.state.all().map(|replica| replica.node()));
+    let window = game.cluster.scope.limits.window;
     let mut markup = String::new();
     for leader in nodes
         .iter()
-        .filter(|it| !cluster.is_down(it.id()) && matches!(it.role(), Role::Leader(_)))
+        .filter(|it| !current.is_down(it.id()) && matches!(it.role(), Role::Leader(_)))
     {
         let rows = leader.followers().map(|(id, progress)| {
             let Progress { matched, next, .. } = progress;
@@ -222,7 +222,7 @@ fn internals(game: &Game, cluster: &Cluster) -> String {
     if !votes.is_empty() {
         markup += &format!("<p><b>Votes in {epoch}:</b> {votes}</p>");
     }
-    if let Some(router) = cluster.state.router() {
+    if let Some(router) = current.state.router() {
         let known = router
             .directory
             .leader()
@@ -232,23 +232,23 @@ fn internals(game: &Game, cluster: &Cluster) -> String {
     markup
 }
 
-fn buttons(game: &Game, cluster: &Cluster, id: NodeId) -> String {
-    let replica = cluster.state.replica(id);
+fn buttons(game: &Game, current: &GameState, id: NodeId) -> String {
+    let replica = current.state.replica(id);
     let toggle = |is_on, begin, end| if is_on { end } else { begin };
     let mut all = vec![
         (Verb::Get, "get"),
         toggle(
-            cluster.is_down(id),
+            current.is_down(id),
             (Verb::Kill, "kill"),
             (Verb::Restart, "restart"),
         ),
         toggle(
-            cluster.isolated.contains(&id),
+            current.isolated.contains(&id),
             (Verb::Isolate, "isolate"),
             (Verb::Reconnect, "reconnect"),
         ),
         toggle(
-            cluster.stalled.contains(&id),
+            current.stalled.contains(&id),
             (Verb::Stall, "stall disk"),
             (Verb::Resume, "resume disk"),
         ),
@@ -258,17 +258,17 @@ fn buttons(game: &Game, cluster: &Cluster, id: NodeId) -> String {
             (Verb::Timeout, "heartbeat"),
         ),
     ];
-    if game.system.scope.disks == Disks::Immediate {
+    if game.cluster.scope.disks == Disks::Immediate {
         all.retain(|(verb, _)| *verb != Verb::Stall);
     }
     // Give a deposed leader that still serves its own put button. The client's buttons reach only the latest
     // leader.
-    if replica.node().serving() && cluster.leader().map(MemNode::id) != Some(id) {
+    if replica.node().serving() && current.leader().map(MemNode::id) != Some(id) {
         all.push((Verb::Put(AckLevel::Quorum), "put here"));
     }
     all.extend(
-        cluster
-            .further_verbs(&game.system, id)
+        current
+            .further_verbs(&game.cluster, id)
             .into_iter()
             .map(|verb| (verb, verb.word())),
     );
@@ -281,7 +281,7 @@ fn buttons(game: &Game, cluster: &Cluster, id: NodeId) -> String {
 }
 
 /// A button is disabled if the scope has no such put left.
-fn put_buttons(game: &Game, cluster: &Cluster) -> String {
+fn put_buttons(game: &Game, current: &GameState) -> String {
     let levels = [
         (AckLevel::Quorum, "two nodes have"),
         (AckLevel::Leader, "the leader has"),
@@ -289,11 +289,11 @@ fn put_buttons(game: &Game, cluster: &Cluster) -> String {
     ];
     String::from_iter(levels.map(|(level, who)| {
         let is_refused = |it: &MemNode| {
-            cluster
-                .step_for(&game.system, Verb::Put(level), it.id())
+            current
+                .step_for(&game.cluster, Verb::Put(level), it.id())
                 .is_none()
         };
-        let attributes = if cluster.leader().is_some_and(is_refused) {
+        let attributes = if current.leader().is_some_and(is_refused) {
             "title=\"The scope allows no such put now\" disabled".to_owned()
         } else {
             format!("title=\"Acknowledged once {who} synced it\"")

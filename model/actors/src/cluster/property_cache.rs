@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const SLOTS: usize = 1 << 18;
 
 /// The digests of what properties read, where all of them hold. Each digest has one slot, which it takes from the one
-/// before. A search fills all of them, most other users of a system none.
+/// before. A search fills all of them, most other users of a `Cluster` none.
 pub(crate) struct PropertyCache(LazyLock<Box<[AtomicU64]>>);
 
 impl Default for PropertyCache {

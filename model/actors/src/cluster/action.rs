@@ -11,8 +11,8 @@ use katakv_core::{
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// One atomic step of the system. It changes one replica, or the client and its router. `node` is the replica
-/// that it happens at.
+/// One atomic step of the cluster. It changes one replica, or the client and its router. `node` is the
+/// replica that it happens at.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 // The fields say what they are; those that do not have a comment.
 #[allow(missing_docs)]

@@ -1,4 +1,4 @@
-//! One state of the whole system, and the digest that identifies it.
+//! One state of the whole cluster, and the digest that identifies it.
 //!
 //! The protocol knows no order among its members, so a state and its five renamings are one. They are not
 //! rewritten into one: they share one *digest*, the least over the renamings, and a search remembers only
@@ -8,7 +8,7 @@
 //! single one.
 
 use crate::actors::{ActorStates, BEHIND_ROUTER, ProcessState, ReplicaStep, Wakeup};
-use crate::system::additions::OwnHistory;
+use crate::cluster::additions::OwnHistory;
 use crate::world::client::{CLIENT, Client, SECOND_CLIENT};
 use crate::world::digest::{digest, mix};
 use crate::world::ledger::Ledger;

@@ -1,9 +1,9 @@
 //! What a search has seen so far.
 
-use super::System;
+use super::Cluster;
 use super::action::Action;
 use super::step::{Arrival, Step, Transition};
-use crate::system::state::State;
+use crate::cluster::state::State;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
@@ -13,15 +13,15 @@ pub trait Watcher: Send + Sync {
     fn stepped(&self, _step: &Step<'_>) {}
 
     /// The search has reached `state`, in which `actions` are possible.
-    fn reached(&self, _system: &System, _state: &State, _actions: &[Action]) {}
+    fn reached(&self, _cluster: &Cluster, _state: &State, _actions: &[Action]) {}
 
     /// The search begins in `state`. The watcher may [flag](State::flag) the state.
-    fn begins(&self, system: &System, state: &mut State, arrival: Arrival<'_>) {
-        self.admits(system, state, arrival);
+    fn begins(&self, cluster: &Cluster, state: &mut State, arrival: Arrival<'_>) {
+        self.admits(cluster, state, arrival);
     }
 
     /// Whether the search enters `state`. The watcher may flag the state.
-    fn admits(&self, _system: &System, _state: &mut State, _arrival: Arrival<'_>) -> bool {
+    fn admits(&self, _cluster: &Cluster, _state: &mut State, _arrival: Arrival<'_>) -> bool {
         true
     }
 

@@ -1,8 +1,8 @@
-//! What a user of the library adds to a [`System`]: rules, properties, and a history variable.
+//! What a user of the library adds to a [`Cluster`]: rules, properties, and a history variable.
 
-use crate::system::System;
-use crate::system::state::State;
-use crate::system::step::Step;
+use crate::cluster::Cluster;
+use crate::cluster::state::State;
+use crate::cluster::step::Step;
 use crate::world::digest::digest;
 use crate::world::scope::Scope;
 use stateright::{Expectation, Model, Property};
@@ -12,7 +12,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 /// A way in which a search skips states. None changes a verdict on the built-in rules and properties, but each can hide a violation
-/// that involves yours. So a system switches those off, and [`System::reduce`] lets you have one back.
+/// that involves yours. So a cluster switches those off, and [`Cluster::reduce`] lets you have one back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reduction {
     /// States that differ only in the names of the replicas count as one. Safe if your rules and properties treat all replicas
@@ -46,7 +46,7 @@ impl Reduction {
 #[derive(Clone, Default)]
 pub struct Additions {
     /// The user's properties.
-    pub properties: Vec<Property<System>>,
+    pub properties: Vec<Property<Cluster>>,
     /// Whether the rules are the user's.
     pub has_own_rules: bool,
     /// The first value of the user's history.
@@ -58,16 +58,16 @@ pub struct Additions {
 }
 
 impl Additions {
-    /// Whether the system takes steps that the built-in model cannot repeat.
+    /// Whether the cluster takes steps that the built-in model cannot repeat.
     pub fn changes_steps(&self) -> bool {
         self.has_own_rules || self.history.is_some()
     }
 }
 
-impl System {
+impl Cluster {
     /// Marks the rules as a user's. They may treat one replica unlike the others, so this switches [`Reduction::Symmetry`] off.
     #[must_use]
-    pub fn with_own_rules(mut self) -> System {
+    pub fn with_own_rules(mut self) -> Cluster {
         self.additions.has_own_rules = true;
         self.suspend(&[Reduction::Symmetry])
     }
@@ -75,14 +75,14 @@ impl System {
     /// Adds a property, as `ActorModel::property` does. That switches off every [`Reduction`] that you have not asked for.
     ///
     /// # Panics
-    /// If the system has a property of this name.
+    /// If the cluster has a property of this name.
     #[must_use]
     pub fn property(
         mut self,
         expectation: Expectation,
         name: &'static str,
-        condition: fn(&System, &State) -> bool,
-    ) -> System {
+        condition: fn(&Cluster, &State) -> bool,
+    ) -> Cluster {
         assert!(
             self.properties().iter().all(|it| it.name != name),
             "there is already a property “{name}”"
@@ -97,18 +97,18 @@ impl System {
 
     /// Adds a variable to each state, which [`State::history`] reads. It begins as `initial`, on empty disks, and `record`
     /// updates it after each step. States with different values are different states, so keep the values few.
-    /// This switches reductions off as [`System::property`] does.
+    /// This switches reductions off as [`Cluster::property`] does.
     ///
     /// # Panics
-    /// If the system has a history already. Use a tuple or a struct for several variables.
+    /// If the cluster has a history already. Use a tuple or a struct for several variables.
     #[must_use]
-    pub fn history<H>(mut self, initial: H, record: fn(&mut H, &Step<'_>)) -> System
+    pub fn history<H>(mut self, initial: H, record: fn(&mut H, &Step<'_>)) -> Cluster
     where
         H: Clone + Debug + Hash + Send + Sync + 'static,
     {
         assert!(
             self.additions.history.is_none(),
-            "a system has one history: use a tuple or a struct"
+            "a cluster has one history: use a tuple or a struct"
         );
         self.additions.history = Some(
             Recorded {
@@ -122,7 +122,7 @@ impl System {
 
     /// Keeps a reduction of the scope on in spite of what you have added. It is up to you that it hides nothing.
     #[must_use]
-    pub fn reduce(mut self, reduction: Reduction) -> System {
+    pub fn reduce(mut self, reduction: Reduction) -> Cluster {
         self.additions.allowed.push(reduction);
         for _ in self.additions.suspended.extract_if(.., |it| *it == reduction) {
             *reduction.switch(&mut self.scope) = true;
@@ -130,7 +130,7 @@ impl System {
         self
     }
 
-    fn suspend(mut self, reductions: &[Reduction]) -> System {
+    fn suspend(mut self, reductions: &[Reduction]) -> Cluster {
         for &reduction in reductions {
             if !self.additions.allowed.contains(&reduction)
                 && std::mem::take(reduction.switch(&mut self.scope))
@@ -141,29 +141,30 @@ impl System {
         self
     }
 
-    /// A search would pass silently if a program had replaced [`System::scope`], and so switched a reduction on again.
+    /// A search would pass silently if a program had replaced [`Cluster::scope`], and so switched a reduction
+    /// on again.
     pub(crate) fn assert_suspended(&self) {
         let mut scope = self.scope;
         for reduction in &self.additions.suspended {
             assert!(
                 !*reduction.switch(&mut scope),
-                "the scope was changed after the system was made, and {reduction:?} is on again: change the scope first"
+                "{reduction:?} is on again: change the scope before you make the cluster"
             );
         }
     }
 }
 
 impl State {
-    /// The variable that [`System::history`] has added.
+    /// The variable that [`Cluster::history`] has added.
     ///
     /// # Panics
-    /// If the system has no history of this type.
+    /// If the cluster has no history of this type.
     pub fn history<H: 'static>(&self) -> &H {
         let value = self
             .own_history
             .as_ref()
             .and_then(|it| it.variable.value().downcast_ref());
-        value.unwrap_or_else(|| panic!("the system has no history of the type {}", type_name::<H>()))
+        value.unwrap_or_else(|| panic!("the cluster has no history of the type {}", type_name::<H>()))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The system: a scope and the rules that it runs under. Properties judge its states and steps, and
+//! The cluster: a scope and the rules that it runs under. Properties judge its states and steps, and
 //! [`transitions`](crate::transitions) says which steps there are.
 //!
 //! | file | what it holds |
@@ -38,8 +38,8 @@ use std::sync::OnceLock;
 pub(crate) const OTHER_KEY: &str = "other";
 
 /// A scope with the rules that it runs under.
-pub struct System {
-    /// The bounds. Other parts are derived from them, so make another system for other bounds.
+pub struct Cluster {
+    /// The bounds. Other parts are derived from them, so make another cluster for other bounds.
     pub scope: Scope,
     /// The decisions of the protocol.
     pub rules: &'static DynRules,
@@ -81,11 +81,11 @@ pub struct Release {
     /// Whether a duplicating network also repeats a client's write, as in the models up to 0.7.0.
     pub repeats_writes: bool,
     /// Whether the setup steps before the initial state may deliver messages that change nothing. See
-    /// [`System::with_drained_start`].
+    /// [`Cluster::with_drained_start`].
     pub(crate) has_drained_start: bool,
 }
 
-impl System {
+impl Cluster {
     /// The replicas, clients and router of the scope.
     pub fn actors(&self) -> &Actors {
         self.actors.get_or_init(|| {
@@ -111,15 +111,15 @@ impl System {
         })
     }
 
-    /// The same system, in which each step must refine the proved protocol. `check` searches such systems. Mutants are
-    /// searched without it: it would catch many of them first, and no longer show which guarantee they break.
-    pub fn with_refinement(self) -> System {
+    /// Makes each step of the cluster refine the proved protocol, as `check` does. Mutants are searched
+    /// without this check: it would catch many of them first, and hide which guarantee they break.
+    pub fn with_refinement(self) -> Cluster {
         self.with_refinement_if(true)
     }
 
-    /// The same system, with or without the check against the proved protocol.
-    pub fn with_refinement_if(self, checks_refinement: bool) -> System {
-        System {
+    /// The same cluster, with or without the check against the proved protocol.
+    pub fn with_refinement_if(self, checks_refinement: bool) -> Cluster {
+        Cluster {
             checks_refinement,
             actors: OnceLock::new(),
             ..self
@@ -133,7 +133,7 @@ impl System {
 
     /// Makes the setup steps before the initial state also deliver messages that have no effect, unless the
     /// scope skips such deliveries. The released test vectors start from the resulting state.
-    pub fn with_drained_start(mut self) -> System {
+    pub fn with_drained_start(mut self) -> Cluster {
         self.release.has_drained_start = true;
         self
     }

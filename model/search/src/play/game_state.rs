@@ -7,12 +7,12 @@
 use super::client::Client;
 use super::command::Verb;
 use katakv_core::{EntryId, Index, Log, MembershipChange, Message, NodeId, Role};
-use katakv_model_actors::{Action, Expects, MemNode, Msg, State, System, Wish};
+use katakv_model_actors::{Action, Cluster, Expects, MemNode, Msg, State, Wish};
 use std::collections::BTreeSet;
 
 /// The complete state of a game between two commands: the model's state, the client, and the ongoing faults.
 #[derive(Clone)]
-pub struct Cluster {
+pub struct GameState {
     /// The state of the model.
     pub state: State,
     /// The client that puts and gets.
@@ -31,9 +31,9 @@ pub(super) fn leads(node: &MemNode) -> bool {
     matches!(node.role(), Role::Leader(_))
 }
 
-impl Cluster {
-    pub(super) fn new(state: State) -> Cluster {
-        Cluster {
+impl GameState {
+    pub(super) fn new(state: State) -> GameState {
+        GameState {
             state,
             client: Client::default(),
             isolated: BTreeSet::new(),
@@ -105,9 +105,9 @@ impl Cluster {
     }
 
     /// The step of the model that does `verb` at `node`, if that is possible now.
-    pub fn step_for(&self, system: &System, verb: Verb, node: NodeId) -> Option<Action> {
+    pub fn step_for(&self, cluster: &Cluster, verb: Verb, node: NodeId) -> Option<Action> {
         let mut enabled = Vec::new();
-        system.enabled(&self.state, &mut enabled);
+        cluster.enabled(&self.state, &mut enabled);
         enabled
             .into_iter()
             .find(|step| step.node() == node && self.verb_of(step) == Some(verb))
@@ -144,9 +144,9 @@ impl Cluster {
     }
 
     /// The optional commands, such as a compaction, that the scope allows at `node` now.
-    pub fn further_verbs(&self, system: &System, node: NodeId) -> Vec<Verb> {
+    pub fn further_verbs(&self, cluster: &Cluster, node: NodeId) -> Vec<Verb> {
         let mut enabled = Vec::new();
-        system.enabled(&self.state, &mut enabled);
+        cluster.enabled(&self.state, &mut enabled);
         enabled.retain(|step| step.node() == node);
         let mut verbs = Vec::from_iter(enabled.iter().filter_map(|step| self.verb_of(step)));
         verbs.retain(|verb| !matches!(verb, Verb::Put(_) | Verb::Kill | Verb::Timeout | Verb::Request));

@@ -1,10 +1,10 @@
 //! Which built-in properties Stateright sees by name. [`properties::listed`](crate::properties::listed) makes and decides them.
 
-use super::System;
+use super::Cluster;
 use super::state::State;
 use std::sync::atomic::AtomicBool;
 
-/// The built-in properties of one system.
+/// The built-in properties of one cluster.
 pub struct Listed {
     /// Each name, and the [bits](crate::properties::bits) of the invariants that it stands for.
     pub always: Vec<(&'static str, u64)>,
@@ -14,6 +14,6 @@ pub struct Listed {
 /// A witness that one state can show.
 pub(crate) struct Example {
     pub(crate) name: &'static str,
-    pub(crate) is_shown_by: fn(&System, &State) -> bool,
+    pub(crate) is_shown_by: fn(&Cluster, &State) -> bool,
     pub(crate) is_found: AtomicBool,
 }

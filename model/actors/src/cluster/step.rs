@@ -1,7 +1,7 @@
 //! A transition, and how properties and witnesses see it.
 
-use crate::system::action::Action;
-use crate::system::state::State;
+use crate::cluster::action::Action;
+use crate::cluster::state::State;
 use crate::world::network::Msg;
 use crate::world::replica::Replica;
 use katakv_core::{Base, Effect, Input, Membership, Message, NodeId, Reply, Role};
