@@ -137,7 +137,7 @@ impl World {
         if self.stage != Stage::ReadYourWrites {
             return BTreeSet::new();
         }
-        let written = state.ledger.acks.iter().map(|ack| ack.at);
+        let written = state.history.acks.iter().map(|ack| ack.at);
         let read = state.all().map(|replica| replica.node().applied());
         written.chain(read).chain([EntryId::ZERO]).collect()
     }

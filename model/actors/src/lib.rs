@@ -9,7 +9,7 @@
 //! | module | what it holds |
 //! |---|---|
 //! | [`process`] | Ctrl-C, memory figures, text |
-//! | [`world`] | replicas, disks, the network, clients, the router, and the ledger |
+//! | [`world`] | replicas, disks, the network, clients, the router, and the history |
 //! | [`actors`] | replicas, clients and the router as Stateright actors |
 //! | [`cluster`] | a scope with its rules; states, actions and steps |
 //! | [`properties`] | what must hold in every state, and the witnesses: what must happen somewhere |
@@ -39,9 +39,9 @@ pub use cluster::additions::Reduction;
 pub use cluster::state::State;
 pub use cluster::step::{Step, Transition};
 pub use world::client::{CLIENT, Client, SECOND_CLIENT, Script};
+pub use world::client_history::ClientHistory;
 pub use world::disk::Disk;
-pub use world::history::History;
-pub use world::ledger::{Ack, Expects, IdempotentWrites, Ledger};
+pub use world::history::{Ack, Expects, History, IdempotentWrites};
 pub use world::losses::{Loss, StoreAfterCrash};
 pub use world::network::{Envelope, Msg, Network, NetworkKind};
 pub use world::nodes::{MEMBERS, NEWCOMER};

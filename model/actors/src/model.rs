@@ -4,7 +4,7 @@
 //! - **budgets**, without which there would be no end of states: [`Cluster::enabled`];
 //! - **disks that lose records**, and other events that are neither a message nor a timer:
 //!   [`Cluster::perform`];
-//! - **a history** of what clients were answered: the [`Ledger`](crate::Ledger);
+//! - **a history** of what clients were answered: [`History`](crate::History);
 //! - **reductions**: see [`Reduction`](crate::Reduction). Symmetry is in the `Hash` of a [`State`], so Stateright's own is not needed.
 //!
 //! Stateright has no way to end a search, or to look at a step. So the methods below also have side effects: they count states and note

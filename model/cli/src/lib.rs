@@ -14,7 +14,7 @@ pub mod question;
 #[cfg(not(target_family = "wasm"))]
 pub use explore::explore;
 pub use katakv_model_actors::{
-    Ack, Action, CLIENT, Client, Cluster, Disks, Envelope, Ledger, Msg, Network, NetworkKind, Reduction,
+    Ack, Action, CLIENT, Client, Cluster, Disks, Envelope, History, Msg, Network, NetworkKind, Reduction,
     Replica, Scope, Start, State, Step, scopes,
 };
 pub use model::model;

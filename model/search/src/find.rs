@@ -59,7 +59,7 @@ pub fn by_facts<E>(
     // Most states differ from an earlier one only in what is in flight.
     let mut asked = HashSet::new();
     let is_it = |met: &Visit<'_>| {
-        let is_new = met.is_new && asked.insert((met.state.property_digest, met.state.ledger.spent()));
+        let is_new = met.is_new && asked.insert((met.state.property_digest, met.state.history.spent()));
         Ok(met.state.is_flagged() || (is_new && is_it(met.state)?))
     };
     first(cluster, is_it, progress)
@@ -314,7 +314,7 @@ mod tests {
             let first_state = Once::new();
             let is_acknowledged = |_: &Cluster, state: &State| {
                 first_state.call_once(|| std::thread::sleep(pause));
-                !state.ledger.acks.is_empty()
+                !state.history.acks.is_empty()
             };
             let mut has_reported = false;
             let path = shortest_again(&mut cluster, usize::MAX, is_acknowledged, |_| has_reported = true);

@@ -12,13 +12,13 @@ const BOUNDS: usize = 20;
 
 /// Each key, its bound, and how much of it `state` has used.
 pub fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] {
-    let (ledger, idempotent) = (&state.ledger, &state.ledger.idempotent_writes);
+    let (history, idempotent) = (&state.history, &state.history.idempotent_writes);
     let epoch = state
         .all()
         .map(|replica| replica.node().epoch().0)
         .max()
         .unwrap_or_default();
-    let writes = (ledger.levels.len() - ledger.transactions.len()) as u8;
+    let writes = (history.levels.len() - history.transactions.len()) as u8;
     [
         ("epochs", scope.epochs as u8, epoch as u8),
         (
@@ -43,30 +43,30 @@ pub fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] 
         (
             "transactions",
             scope.transactions,
-            ledger.transactions.len() as u8,
+            history.transactions.len() as u8,
         ),
         (
             "reads",
             scope.reads,
-            ledger.history.as_ref().map_or(0, |history| history.reads),
+            history.client_history.as_ref().map_or(0, |it| it.reads),
         ),
-        ("crashes", scope.crashes, ledger.crashes),
-        ("losses", scope.losses.0, ledger.losses),
-        ("heartbeats", scope.heartbeats, ledger.heartbeats),
-        ("pre_votes", scope.pre_votes, ledger.pre_votes),
-        ("transfers", scope.transfers, ledger.transfers),
-        ("compactions", scope.compactions, ledger.compactions),
-        ("ticks", scope.ticks, ledger.ticks),
-        ("expiries", scope.expiries, ledger.expiries),
-        ("moves", scope.moves, ledger.moves),
-        ("undos", scope.undos, ledger.undos),
+        ("crashes", scope.crashes, history.crashes),
+        ("losses", scope.losses.0, history.losses),
+        ("heartbeats", scope.heartbeats, history.heartbeats),
+        ("pre_votes", scope.pre_votes, history.pre_votes),
+        ("transfers", scope.transfers, history.transfers),
+        ("compactions", scope.compactions, history.compactions),
+        ("ticks", scope.ticks, history.ticks),
+        ("expiries", scope.expiries, history.expiries),
+        ("moves", scope.moves, history.moves),
+        ("undos", scope.undos, history.undos),
         ("retries", scope.retries, idempotent.retries),
         (
             "registrations",
             scope.registrations,
             idempotent.registrations.saturating_sub(1),
         ),
-        ("router", scope.router.unwrap_or_default(), ledger.router_resets),
+        ("router", scope.router.unwrap_or_default(), history.router_resets),
         (
             "handovers",
             scope.handovers,
@@ -134,8 +134,8 @@ impl Watcher for Spent {
         };
         let nodes = before.find(action.node()).zip(state.find(action.node()));
         let nodes = nodes.map(|(old, new)| (old.node(), new.node()));
-        // Only epochs are spent without a change of the ledger.
-        if !Arc::ptr_eq(&before.ledger, &state.ledger)
+        // Only epochs are spent without a change of the history.
+        if !Arc::ptr_eq(&before.history, &state.history)
             || nodes.is_some_and(|(old, new)| new.epoch() > old.epoch())
         {
             self.note_budgets(&cluster.scope, state);

@@ -10,16 +10,16 @@ pub const NAMES: [&str; 8] = ["n0", "n1", "n2", "nodes", "acks", "writes", "cras
 
 /// The value of one of [`NAMES`]. It depends only on what properties read, and on what is spent of the budgets.
 pub fn of(cluster: &Cluster, state: &State, name: &str) -> Value {
-    let (ledger, node) = (&state.ledger, |id| node(cluster, state, id, |_| true));
+    let (history, node) = (&state.history, |id| node(cluster, state, id, |_| true));
     match name {
         "n0" => node(NodeId(0)),
         "n1" => node(NodeId(1)),
         "n2" => node(NodeId(2)),
         "nodes" => state.all().map(|replica| node(replica.node().id())).collect(),
-        "acks" => ledger.acks.iter().map(|one| ack(cluster, state, one)).collect(),
-        "writes" => ledger.levels.len().into(),
-        "crashes" => ledger.crashes.into(),
-        "losses" => ledger.losses.into(),
+        "acks" => history.acks.iter().map(|one| ack(cluster, state, one)).collect(),
+        "writes" => history.levels.len().into(),
+        "crashes" => history.crashes.into(),
+        "losses" => history.losses.into(),
         _ => unreachable!("{name} is no variable"),
     }
 }

@@ -56,7 +56,7 @@ fn at_replica(cluster: &Cluster, step: &Step<'_>, before: &Replica, after: &Repl
         Effect::Reply { request, reply } => Some(answer(step, *request, reply)),
         _ => None,
     }));
-    for ack in &step.transition.state.ledger.acks {
+    for ack in &step.transition.state.history.acks {
         let is_lost = |node: &MemNode| {
             matches!(
                 cluster.rules.session_read(node.log(), node.applied(), ack.at),
@@ -284,7 +284,7 @@ fn answer(step: &Step<'_>, request: RequestId, reply: &Reply) -> String {
         if requests.iter().any(|it| it.id == request && matches!(it.body, RequestBody::AwaitLevel { .. })));
     let level = usize::try_from(request.0)
         .ok()
-        .and_then(|write| state.ledger.levels.get(write));
+        .and_then(|write| state.history.levels.get(write));
     match (reply, level) {
         (Reply::Written { at, outcome, .. }, Some(level)) if outcome.is_done() => {
             format!("acknowledges the write v{} ({at}) at level {level}", request.0)

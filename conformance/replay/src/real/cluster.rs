@@ -179,7 +179,7 @@ impl RealCluster {
                         node.go_back((*records).into())?;
                     }
                     Loss::Disk | Loss::Record => {
-                        node.lose_disk(expected.state.ledger.losses.into())?;
+                        node.lose_disk(expected.state.history.losses.into())?;
                         self.has_lost_disk = true;
                     }
                 }
@@ -316,7 +316,7 @@ impl RealCluster {
 /// A stale read; a session read, the levels and the fate of each acknowledged write; and the fate of the last
 /// entry of each log. In the model these are properties and not steps, since they change nothing.
 fn queries(cluster: &Cluster, state: &State) -> Vec<RequestBody> {
-    let acks = &state.ledger.acks;
+    let acks = &state.history.acks;
     let last = state.all().map(|replica| replica.node().log().last());
     let entries: BTreeSet<EntryId> = acks.iter().map(|ack| ack.at).chain(last).collect();
     let key = cluster.key().clone();

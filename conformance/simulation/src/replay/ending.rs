@@ -39,7 +39,7 @@ impl Servers<'_> {
             let committed = self.compare_replicas(of)?;
             committed.check(&self.sessions.history())?;
             for ack in last
-                .ledger
+                .history
                 .acks
                 .iter()
                 .filter(|ack| of == partition() && ack.level != AckLevel::Leader)

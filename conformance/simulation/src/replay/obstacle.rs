@@ -110,7 +110,7 @@ pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> O
             (!matches!(input, Input::Requests(_))).then_some(Obstacle::NeedlessInput)
         }
         Action::Register { .. } => {
-            let registered = u32::from(state.ledger.idempotent_writes.registrations);
+            let registered = u32::from(state.history.idempotent_writes.registrations);
             (registered >= limits.clients_max).then_some(Obstacle::ClientTable)
         }
         // A server does not begin a transfer again that is under way.

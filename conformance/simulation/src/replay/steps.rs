@@ -61,7 +61,7 @@ impl Servers<'_> {
             // The real router watches the nodes by itself.
             (Action::NotifyRouter { .. } | Action::ResetRouter, _) => return Ok(()),
             (Action::Crash { keep, store, .. }, _) => self.crash(node, *keep, *store)?,
-            (Action::Lose { .. }, _) => self.rebuild(node, next.state.ledger.losses.into()),
+            (Action::Lose { .. }, _) => self.rebuild(node, next.state.history.losses.into()),
             (Action::Transfer { to, .. }, _) => self.transfer_leadership(node, *to)?,
             (Action::Ask { wish, .. }, _) => self.change_layout(node, wish)?,
             (Action::Compact { .. }, _) => {
@@ -161,7 +161,7 @@ impl Servers<'_> {
             [positions(&model)],
             [positions(&status)],
         )?;
-        let tokens = state.ledger.acks.iter().map(|ack| ack.at).chain([EntryId::ZERO]);
+        let tokens = state.history.acks.iter().map(|ack| ack.at).chain([EntryId::ZERO]);
         let mut reads = Vec::from_iter(tokens.map(|seen| RequestBody::Read {
             key: KEY.into(),
             seen,

@@ -120,7 +120,7 @@ impl EventLogs {
 
     /// Some requests are no steps in the model. So at the end, each replica is asked about each acknowledged write.
     fn query_all_replicas(&mut self, cluster: &Cluster, state: &State) {
-        let acks = state.ledger.acks.iter();
+        let acks = state.history.acks.iter();
         let bodies = acks.flat_map(|ack| {
             let (key, at, level) = (cluster.key().clone(), ack.at, AckLevel::All);
             [

@@ -1,7 +1,7 @@
 //! What can happen next, and how a trace says it.
 
 use crate::world::client::{CLIENT, SECOND_CLIENT};
-use crate::world::ledger::Expects;
+use crate::world::history::Expects;
 use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::network::Msg;
 use crate::world::renaming::Renaming;

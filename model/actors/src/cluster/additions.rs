@@ -95,20 +95,20 @@ impl Cluster {
         self.suspend(&Reduction::ALL)
     }
 
-    /// Adds a variable to each state, which [`State::history`] reads. It begins as `initial`, on empty disks, and `record`
-    /// updates it after each step. States with different values are different states, so keep the values few.
-    /// This switches reductions off as [`Cluster::property`] does.
+    /// Adds a variable to each state, which [`State::own_history`] reads. It begins as `initial`, on empty
+    /// disks, and `record` updates it after each step. States with different values are different states, so
+    /// keep the values few. This switches reductions off as [`Cluster::property`] does.
     ///
     /// # Panics
-    /// If the cluster has a history already. Use a tuple or a struct for several variables.
+    /// If the cluster has a history of yours already. Use a tuple or a struct for several variables.
     #[must_use]
-    pub fn history<H>(mut self, initial: H, record: fn(&mut H, &Step<'_>)) -> Cluster
+    pub fn own_history<H>(mut self, initial: H, record: fn(&mut H, &Step<'_>)) -> Cluster
     where
         H: Clone + Debug + Hash + Send + Sync + 'static,
     {
         assert!(
             self.additions.history.is_none(),
-            "a cluster has one history: use a tuple or a struct"
+            "a cluster takes one history of yours: use a tuple or a struct"
         );
         self.additions.history = Some(
             Recorded {
@@ -155,11 +155,11 @@ impl Cluster {
 }
 
 impl State {
-    /// The variable that [`Cluster::history`] has added.
+    /// The variable that [`Cluster::own_history`] has added.
     ///
     /// # Panics
     /// If the cluster has no history of this type.
-    pub fn history<H: 'static>(&self) -> &H {
+    pub fn own_history<H: 'static>(&self) -> &H {
         let value = self
             .own_history
             .as_ref()

@@ -11,7 +11,7 @@ use crate::actors::{ActorStates, BEHIND_ROUTER, ProcessState, ReplicaStep, Wakeu
 use crate::cluster::additions::OwnHistory;
 use crate::world::client::{CLIENT, Client, SECOND_CLIENT};
 use crate::world::digest::{digest, mix};
-use crate::world::ledger::Ledger;
+use crate::world::history::History;
 use crate::world::network::{Envelope, Network, NetworkKind};
 use crate::world::nodes::{MEMBERS, NEWCOMER};
 use crate::world::renaming::Renaming;
@@ -35,8 +35,8 @@ pub struct State {
     /// several times.
     pub actors: Box<ActorStates>,
     /// What clients were answered, and the budgets.
-    pub ledger: Arc<Ledger>,
-    /// See [`State::history`].
+    pub history: Arc<History>,
+    /// A user's variable: see [`State::own_history`].
     pub(crate) own_history: Option<OwnHistory>,
     /// The step properties that were violated on the way here. The digest leaves out the reasons.
     pub(crate) step_violations: Option<Arc<StepViolations>>,
@@ -45,8 +45,8 @@ pub struct State {
     pub(crate) digest: u64,
     /// The digest of what cached properties read: everything but the network, the router and what is spent of budgets.
     pub property_digest: u64,
-    /// [`Ledger::digest_without_names`], mixed with the step violations.
-    pub(crate) ledger_digest: u64,
+    /// [`History::digest_without_names`], mixed with the step violations.
+    pub(crate) history_digest: u64,
 }
 
 impl State {
@@ -54,7 +54,7 @@ impl State {
     pub(crate) fn with(&self, actors: ActorStates) -> State {
         State {
             actors: Box::new(actors),
-            ledger: Arc::clone(&self.ledger),
+            history: Arc::clone(&self.history),
             own_history: self.own_history.clone(),
             step_violations: self.step_violations.clone(),
             ..*self
@@ -184,15 +184,15 @@ impl State {
         self.actors.network = Network::of(kind, kept.cloned());
     }
 
-    pub(crate) fn ledger_mut(&mut self) -> &mut Ledger {
-        Arc::make_mut(&mut self.ledger)
+    pub(crate) fn history_mut(&mut self) -> &mut History {
+        Arc::make_mut(&mut self.history)
     }
 
     pub(crate) fn record_step_violations(&mut self, violations: StepViolations) {
         let bits = violations
             .keys()
             .filter_map(|index| 1_u16.checked_shl(*index as u32));
-        self.ledger_mut().broken = bits.sum();
+        self.history_mut().broken = bits.sum();
         self.step_violations = Some(Arc::new(violations));
     }
 
@@ -226,19 +226,19 @@ impl State {
     pub fn update_digest(&mut self, symmetry: bool) {
         let violated = self.step_violations.iter().flat_map(|it| it.keys());
         let add = |digest, index: &usize| mix([digest, *index as u64]);
-        self.update_digest_with(violated.fold(self.ledger.digest_without_names(), add), symmetry);
+        self.update_digest_with(violated.fold(self.history.digest_without_names(), add), symmetry);
     }
 
-    /// The same after a step from `before`. Most steps leave the ledger as it is.
+    /// The same after a step from `before`. Most steps leave the history as it is.
     pub(crate) fn update_digest_after(&mut self, before: &State, symmetry: bool) {
-        match Arc::ptr_eq(&self.ledger, &before.ledger) {
-            true => self.update_digest_with(before.ledger_digest, symmetry),
+        match Arc::ptr_eq(&self.history, &before.history) {
+            true => self.update_digest_with(before.history_digest, symmetry),
             false => self.update_digest(symmetry),
         }
     }
 
-    fn update_digest_with(&mut self, ledger_digest: u64, symmetry: bool) {
-        self.ledger_digest = ledger_digest;
+    fn update_digest_with(&mut self, history_digest: u64, symmetry: bool) {
+        self.history_digest = history_digest;
         let digests = self
             .renamings(symmetry)
             .map(|renaming| self.digests_renamed(renaming));
@@ -287,21 +287,21 @@ impl State {
         let newcomers = newcomers.reduce(|others, last| mix([others, last])).unwrap_or(0);
         let read_by_properties = mix([
             mix(replicas) ^ newcomers,
-            self.ledger_digest,
-            self.ledger.digest_renamed(name),
+            self.history_digest,
+            self.history.digest_renamed(name),
             self.client()
                 .map_or(0, |client| digest(&(client, self.second_client()))),
         ]);
         let whole = mix([
             read_by_properties,
-            self.ledger.spent(),
+            self.history.spent(),
             self.network().digest_renamed(name),
             self.router().map_or(0, |router| router.digest_renamed(name)),
         ]);
         let whole = self
             .own_history
             .as_ref()
-            .map_or(whole, |history| mix([whole, history.digest]));
+            .map_or(whole, |own| mix([whole, own.digest]));
         (whole, read_by_properties)
     }
 }

@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn no_cached_property_reads_what_the_key_leaves_out() {
         let budgets = "spent crashes heartbeats pre_votes compactions transfers losses ticks expiries";
-        let budgets = budgets.split(' ').map(|budget| format!("ledger.{budget}"));
+        let budgets = budgets.split(' ').map(|budget| format!("history.{budget}"));
         let left_out = Vec::from_iter(budgets.chain([".network".into(), ".router".into(), ".actors".into()]));
         for module in MODULES.iter().chain(&["queries"]) {
             let file = format!("{}/src/properties/{module}.rs", env!("CARGO_MANIFEST_DIR"));

@@ -17,7 +17,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
 
 /// A session covers the whole partition, so a read must also report the loss of a write to another key.
 fn unreported_loss(cluster: &Cluster, state: &State) -> Option<String> {
-    let lost = state.ledger.acks.iter().find(|ack| {
+    let lost = state.history.acks.iter().find(|ack| {
         state.clients().any(|client| client.relies_on(ack.at))
             && nodes(state).any(|node| is_lost(cluster, state, node, ack))
     })?;
@@ -31,7 +31,7 @@ fn unreported_loss(cluster: &Cluster, state: &State) -> Option<String> {
 fn stale_read(cluster: &Cluster, state: &State) -> Option<String> {
     state.clients().find(|client| client.stale)?;
     let number = cluster.scope.first_client_write();
-    let ack = state.ledger.acks.iter().find(|ack| ack.write == number);
+    let ack = state.history.acks.iter().find(|ack| ack.write == number);
     let write = ack.map_or(format!("v{number}"), write_text);
     Some(format!(
         "the write {write} was acknowledged to the client, and a later read of its session has missed it"

@@ -16,7 +16,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     let mut compacted = nodes(state).filter(|node| node.log().compacted().index > Index::ZERO);
     compacted.find_map(|node| {
         let whole = whole(state, node.log());
-        state.ledger.acks.iter().find_map(|ack| {
+        state.history.acks.iter().find_map(|ack| {
             let answer = cluster.rules.session_read(node.log(), node.applied(), ack.at);
             let expected = cluster.rules.session_read(&whole, node.applied(), ack.at);
             (answer != expected).then(|| {
@@ -33,7 +33,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
 fn whole(state: &State, log: &MemLog) -> MemLog {
     let compacted = log.compacted().index.0 as usize;
     let mut whole = MemLog::default();
-    for entry in state.ledger.dropped.iter().take(compacted).chain(log.all()) {
+    for entry in state.history.dropped.iter().take(compacted).chain(log.all()) {
         whole.append(entry.clone());
     }
     whole

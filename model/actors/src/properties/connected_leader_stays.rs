@@ -23,7 +23,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     if !cluster.scope.limits.pre_vote || cluster.scope.start != Start::Leading || cluster.scope.moves > 0 {
         return None;
     }
-    let suspects = |member: &NodeId| state.ledger.has_suspected_leader(*member);
+    let suspects = |member: &NodeId| state.history.has_suspected_leader(*member);
     if suspects(&LEADER) || MEMBERS.iter().filter(|member| suspects(member)).count() > 1 {
         return None;
     }

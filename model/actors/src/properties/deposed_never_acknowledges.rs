@@ -34,9 +34,9 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
 }
 
 /// The writes that the step acknowledges at level quorum or all. Registrations and no-ops have no level in
-/// the ledger.
+/// the history.
 pub(super) fn acknowledged<'a>(step: &'a Step<'_>) -> impl Iterator<Item = EntryId> + 'a {
-    let levels = &step.transition.state.ledger.levels;
+    let levels = &step.transition.state.history.levels;
     step.effects().filter_map(move |effect| match effect {
         Effect::Reply {
             request,

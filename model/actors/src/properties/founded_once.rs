@@ -26,7 +26,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
             || (state.replica(id).past().is_founder && !has_forgotten(state, id))
     };
     let founds = |node: &&MemNode| {
-        state.ledger.has_lost_disk(node.id())
+        state.history.has_lost_disk(node.id())
             && is_empty(node)
             && (!may_lag(node.id()) || nodes(state).filter(is_empty).count() > 1)
     };

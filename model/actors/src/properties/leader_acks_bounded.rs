@@ -1,7 +1,7 @@
 use super::queries::{holds_write, is_recovering, leader_acks, write_text};
 use super::{Cluster, Property, State};
 use crate::process::text::listed;
-use crate::world::ledger::Ack;
+use crate::world::history::Ack;
 use katakv_core::REPLICAS;
 
 pub(super) const PROPERTY: Property = Property {
@@ -19,7 +19,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
         let had_it = state.all().filter(|replica| {
             let id = replica.node().id();
             is_recovering(state, id)
-                || state.ledger.has_gone_back(id)
+                || state.history.has_gone_back(id)
                 || holds_write(cluster, state, replica.disk().log(), ack)
         });
         had_it.count() <= REPLICAS / 2

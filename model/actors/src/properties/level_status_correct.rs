@@ -19,7 +19,7 @@ const LEVELS: [AckLevel; 3] = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All
 
 fn why(cluster: &Cluster, state: &State) -> Option<String> {
     leaders(state).find_map(|(node, _)| {
-        let acks = state.ledger.acks.iter();
+        let acks = state.history.acks.iter();
         let mut statuses = acks.flat_map(|ack| LEVELS.map(|level| (ack.at, level)));
         statuses.find_map(|(at, level)| wrong_status(cluster, node, at, level))
     })

@@ -10,17 +10,17 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &Cluster, state: &State) -> Option<String> {
-    let history = state
-        .ledger
+    let clients = state
         .history
+        .client_history
         .as_ref()
-        .filter(|history| !history.linearizable)?;
-    let Some(read) = history.impossible_read() else {
+        .filter(|clients| !clients.linearizable)?;
+    let Some(read) = clients.impossible_read() else {
         return Some("no order of the operations explains the replies".to_owned());
     };
     let value = |write: Option<u8>| write.map_or("no value".to_owned(), |write| format!("v{write}"));
     let acks = state
-        .ledger
+        .history
         .acks
         .iter()
         .filter(|ack| read.writes_before.contains(&ack.write));

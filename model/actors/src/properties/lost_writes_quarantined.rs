@@ -1,6 +1,6 @@
 use super::queries::{holds_write, is_payload_of, leader_acks, write_text};
 use super::{Cluster, Property, State};
-use crate::world::ledger::Ack;
+use crate::world::history::Ack;
 use katakv_core::Entry;
 
 pub(super) const PROPERTY: Property = Property {

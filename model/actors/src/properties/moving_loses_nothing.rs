@@ -17,7 +17,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     let members = last_committed_members(state);
     quorum_acks(state).find_map(|ack| {
         let has_it = |node: &NodeId| {
-            state.ledger.has_lost_disk(*node)
+            state.history.has_lost_disk(*node)
                 || holds_write(cluster, state, state.replica(*node).disk().log(), ack)
         };
         let copies = |group: Members| group.replicas.into_iter().filter(has_it).count();

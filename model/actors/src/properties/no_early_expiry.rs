@@ -4,7 +4,7 @@ use super::steps::StepProperty;
 use crate::cluster::Cluster;
 use crate::cluster::action::Action;
 use crate::cluster::step::Step;
-use crate::world::ledger::Ledger;
+use crate::world::history::History;
 use katakv_core::{Bytes, Effect, Entry, EntryId, Log, Op, Payload, RequestBody, Store};
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -77,9 +77,9 @@ fn expired_early(cluster: &Cluster, step: &Step<'_>) -> Option<(EntryId, u64)> {
             let write = cluster
                 .write_of(value)
                 .filter(|_| version.epoch == expiry.id.epoch)?;
-            let place = Ledger::first_clock(&cluster.scope, version.epoch) + usize::from(write);
+            let place = History::first_clock(&cluster.scope, version.epoch) + usize::from(write);
             // The client actor's writes all count from 0.
-            let accepted_ms = *state.ledger.accepted_at_ms.get(place).unwrap_or(&0);
+            let accepted_ms = *state.history.accepted_at_ms.get(place).unwrap_or(&0);
             (clock_ms < accepted_ms + u64::from(ttl)).then_some((*version, accepted_ms))
         })
     };

@@ -36,7 +36,7 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
 
 /// The step's answers to idempotent writes: the request, its entry, and whether that is said to be applied.
 fn answers(step: &Step<'_>) -> impl Iterator<Item = (RequestId, EntryId, bool)> {
-    let writes = step.transition.state.ledger.levels.len() as u64;
+    let writes = step.transition.state.history.levels.len() as u64;
     step.effects().filter_map(move |effect| match effect {
         Effect::Reply {
             request,
@@ -49,7 +49,7 @@ fn answers(step: &Step<'_>) -> impl Iterator<Item = (RequestId, EntryId, bool)> 
 fn is_true(step: &Step<'_>, request: RequestId, at: EntryId, done: bool) -> bool {
     let state = &step.transition.state;
     let node = state.replica(step.action.node()).node();
-    let is_at_leader = done && state.ledger.levels[request.0 as usize] == AckLevel::Leader;
+    let is_at_leader = done && state.history.levels[request.0 as usize] == AckLevel::Leader;
     let is_that_write = entry_at(state, node.log(), at.index).is_some_and(|entry| {
         let seq = write_id(entry).map(|(_, seq)| seq);
         entry.id == at && seq == Some(request.0 + 1)

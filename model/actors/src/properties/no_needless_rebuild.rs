@@ -14,7 +14,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         let node = step.action.node();
         !step.becomes_learner()
             || matches!(step.delivered(), Some((_, _, Message::Dismissed { .. })))
-            || step.transition.state.ledger.has_lost_disk(node)
+            || step.transition.state.history.has_lost_disk(node)
             || step.before.replica(node).node().is_new()
             || (matches!(step.action, Action::Crash { .. })
                 && !step.before.replica(node).disk().hard().membership.is_voter())

@@ -14,7 +14,7 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(cluster: &Cluster, state: &State) -> Option<String> {
-    state.ledger.acks.iter().find_map(|ack| {
+    state.history.acks.iter().find_map(|ack| {
         nodes(state).find_map(|node| {
             if matches!(session_answer(cluster, node, ack), SessionRead::Lost(_)) {
                 let other = nodes(state).find(|other| has_applied(cluster, state, other, ack))?;

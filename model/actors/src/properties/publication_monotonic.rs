@@ -13,7 +13,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     holds: |_, step| {
         let epoch = |state: &State| Some(state.router()?.directory.elected()?.epoch);
         // They are sorted, so two results of one epoch are neighbours.
-        let published = &step.transition.state.ledger.published;
+        let published = &step.transition.state.history.published;
         let is_unique = published
             .array_windows()
             .all(|[one, next]| one.epoch != next.epoch);
@@ -23,7 +23,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
 };
 
 fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
-    let mut pairs = step.transition.state.ledger.published.array_windows();
+    let mut pairs = step.transition.state.history.published.array_windows();
     if let Some([one, other]) = pairs.find(|[one, next]| one.epoch == next.epoch) {
         let (epoch, one, other) = (one.epoch.0, one.leader, other.leader);
         return Some(format!(

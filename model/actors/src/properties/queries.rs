@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::cluster::state::State;
-use crate::world::ledger::Ack;
+use crate::world::history::Ack;
 use crate::world::nodes::MEMBERS;
 use crate::world::replica::Replica;
 use katakv_core::{
@@ -18,17 +18,17 @@ pub(super) fn nodes(state: &State) -> impl Iterator<Item = &MemNode> {
     state.all().map(|replica| replica.node())
 }
 
-/// Whether a replica is being rebuilt. The ledger knows it of a lost disk, whatever the replica says. After its
+/// Whether a replica is being rebuilt. The history records a lost disk, whatever the replica says. After its
 /// disk has gone back, a replica finds out by itself.
 pub(super) fn is_learner(state: &State, node: NodeId) -> bool {
-    state.ledger.is_rebuilding(node) || !state.replica(node).node().membership().is_voter()
+    state.history.is_rebuilding(node) || !state.replica(node).node().membership().is_voter()
 }
 
 /// Whether a replica has lost synced records, and is not yet a voter again in a way that survives a crash.
 pub(crate) fn is_recovering(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node);
-    let is_recalling = state.ledger.has_gone_back(node) && replica.node().is_recalling();
-    state.ledger.has_lost_disk(node)
+    let is_recalling = state.history.has_gone_back(node) && replica.node().is_recalling();
+    state.history.has_lost_disk(node)
         && (is_learner(state, node)
             || replica.disk().hard().membership != replica.node().membership()
             || is_recalling)
@@ -68,13 +68,13 @@ pub(super) fn leaders(state: &State) -> impl Iterator<Item = (&MemNode, &Leaders
 
 /// The writes that were acknowledged at level leader: a failover may lose them.
 pub(super) fn leader_acks(state: &State) -> impl Iterator<Item = &Ack> {
-    let acks = state.ledger.acks.iter();
+    let acks = state.history.acks.iter();
     acks.filter(|ack| ack.level == AckLevel::Leader)
 }
 
 /// The writes that were acknowledged at level quorum or all: nothing may lose them.
 pub(super) fn quorum_acks(state: &State) -> impl Iterator<Item = &Ack> {
-    let acks = state.ledger.acks.iter();
+    let acks = state.history.acks.iter();
     acks.filter(|ack| ack.level != AckLevel::Leader)
 }
 
@@ -84,7 +84,7 @@ pub fn entry_at<'a>(state: &'a State, log: &'a MemLog, index: Index) -> Option<&
     if index > log.compacted().index {
         return log.entry(index);
     }
-    let dropped = state.ledger.dropped.get(index.previous().0 as usize)?;
+    let dropped = state.history.dropped.get(index.previous().0 as usize)?;
     (log.epoch_at(index) == Some(dropped.id.epoch)).then_some(dropped)
 }
 

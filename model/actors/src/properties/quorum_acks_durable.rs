@@ -3,7 +3,7 @@ use super::queries::{
     write_text,
 };
 use super::{Cluster, Property, State};
-use crate::world::ledger::Ack;
+use crate::world::history::Ack;
 use crate::world::replica::Replica;
 use katakv_core::{AckLevel, Entry, Membership, NodeId, Payload, REPLICAS};
 use std::sync::Arc;
@@ -35,7 +35,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
         }
         // A retry may be acknowledged in a later epoch than that of its entry. The leader of an epoch in between never serves.
         let is_between = |leader: &MemNode| {
-            state.ledger.idempotent_writes.retries > 0
+            state.history.idempotent_writes.retries > 0
                 && !leader.serving()
                 && nodes(state).any(|other| other.epoch() > leader.epoch())
         };
@@ -67,7 +67,7 @@ fn copies_promised(cluster: &Cluster, state: &State, ack: &Ack) -> usize {
     };
     let is_excused = |replica: &&Arc<Replica>| {
         let node = replica.node();
-        let has_lost_it = match state.ledger.is_rebuilding(node.id()) {
+        let has_lost_it = match state.history.is_rebuilding(node.id()) {
             true => !follows_promotion(cluster, state, replica, ack),
             false => {
                 is_recovering(state, node.id()) && !holds_write(cluster, state, replica.disk().log(), ack)
@@ -137,7 +137,7 @@ mod tests {
     fn a_write_at_level_all_needs_every_disk() {
         let (cluster, states) = written();
         let mut state = states[9].clone();
-        state.ledger_mut().acks[0].level = AckLevel::All;
+        state.history_mut().acks[0].level = AckLevel::All;
         assert!(why(&cluster, &state).is_some());
     }
 }

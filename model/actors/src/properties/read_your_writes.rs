@@ -15,7 +15,7 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(cluster: &Cluster, state: &State) -> Option<String> {
-    state.ledger.acks.iter().find_map(|ack| {
+    state.history.acks.iter().find_map(|ack| {
         let answers = |node: &&_| session_answer(cluster, node, ack) == SessionRead::Answer;
         nodes(state).filter(answers).find_map(|node| {
             let (id, key) = (node.id(), cluster.key());

@@ -64,8 +64,8 @@ fn listed_entries(state: &State) -> impl Iterator<Item = EntryId> {
         let is_new = move |id: &EntryId| !logs().take(place).any(|earlier| lists(earlier, *id));
         log.all().iter().map(|entry| entry.id).filter(is_new)
     });
-    let dropped = state.ledger.dropped.iter().map(|entry| entry.id);
-    let acknowledged = state.ledger.acks.iter().map(|ack| ack.at);
+    let dropped = state.history.dropped.iter().map(|entry| entry.id);
+    let acknowledged = state.history.acks.iter().map(|ack| ack.at);
     in_logs.chain(dropped).chain(acknowledged)
 }
 
@@ -127,17 +127,17 @@ fn would_vote(state: &State, id: NodeId, candidate: NodeId, last: EntryId) -> bo
 fn is_voter(state: &State, id: NodeId) -> bool {
     let (node, disk) = (state.replica(id).node(), state.replica(id).disk());
     // Its disk stands for it here, and may still lack what its memory has got again.
-    if state.ledger.has_lost_disk(id)
+    if state.history.has_lost_disk(id)
         && (!disk.hard().membership.is_voter() || lacks_promise(state, id, disk.hard(), disk.log()))
     {
         return false;
     }
-    let may_start_over = state.ledger.has_gone_back(id) || state.has_newcomers();
+    let may_start_over = state.history.has_gone_back(id) || state.has_newcomers();
     let starts_over = may_start_over
-        && ((node.is_new() && state.ledger.has_gone_back(id)) || !node.membership().is_voter());
+        && ((node.is_new() && state.history.has_gone_back(id)) || !node.membership().is_voter());
     // A replica that lacks a promise for no such reason has made a false one, and that is no excuse.
-    let may_forget = state.ledger.has_lost_disk(id) || state.has_newcomers();
-    !(state.ledger.is_rebuilding(id) || (may_forget && has_forgotten(state, id)) || starts_over)
+    let may_forget = state.history.has_lost_disk(id) || state.has_newcomers();
+    !(state.history.is_rebuilding(id) || (may_forget && has_forgotten(state, id)) || starts_over)
 }
 
 fn has(log: &MemLog, id: EntryId) -> bool {

@@ -27,7 +27,7 @@ pub(super) struct StepProperty {
     pub(super) holds: fn(&Cluster, &Step<'_>) -> bool,
 }
 
-/// Every step property. Add a new one at the end: the first sixteen are the bits of `Ledger::broken`.
+/// Every step property. Add a new one at the end: the first sixteen are the bits of `History::broken`.
 pub(super) const ALL: [StepProperty; 16] = [
     pre_vote_predicts_vote::PROPERTY,
     transfer_target_caught_up::PROPERTY,
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_records_more_step_properties_than_the_ledger_has_bits() {
+    fn a_state_records_more_step_properties_than_the_history_has_bits() {
         let initial = Cluster::new(Scope::BASE, &Sound).initial();
         let mut digests = vec![initial.property_digest()];
         for (index, bits) in [(3, 8), (16, 0), (17, 0)] {
@@ -182,7 +182,7 @@ mod tests {
             state.record_step_violations([(index, "why".to_owned())].into());
             state.update_digest(true);
             assert_eq!(why_broken(&state, index).as_deref(), Some("why"));
-            assert_eq!(state.ledger.broken, bits);
+            assert_eq!(state.history.broken, bits);
             assert!(!digests.contains(&state.property_digest()), "{index}");
             digests.push(state.property_digest());
         }
@@ -221,7 +221,7 @@ mod tests {
         let holds = |epochs: [u64; 2]| {
             let mut state = cluster.initial();
             let [first, second] = epochs.map(Epoch);
-            state.ledger_mut().published = [(first, N0), (second, N1)]
+            state.history_mut().published = [(first, N0), (second, N1)]
                 .map(|(epoch, leader)| Elected { epoch, leader })
                 .into();
             let (property, message) = (

@@ -87,7 +87,7 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
             ],
             writes,
             Seen::InState(|cluster, state| {
-                let mut acks = state.ledger.acks.iter();
+                let mut acks = state.history.acks.iter();
                 acks.any(|ack| nodes(state).any(|node| has_applied(cluster, state, node, ack)))
             }),
         ),
@@ -135,10 +135,10 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
             |scope| scope.reads > 0,
             Seen::InState(|_, state| {
                 state
-                    .ledger
                     .history
+                    .client_history
                     .as_ref()
-                    .is_some_and(|history| history.answered > 0)
+                    .is_some_and(|it| it.answered > 0)
             }),
         ),
         subject(
@@ -159,12 +159,12 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
         subject(
             &["transaction outcomes are final"],
             writes,
-            Seen::InState(|_, state| !state.ledger.outcomes.is_empty()),
+            Seen::InState(|_, state| !state.history.outcomes.is_empty()),
         ),
         subject(
             &["exactly once", "no false duplicate"],
             |scope| scope.retries > 0,
-            Seen::InState(|_, state| state.ledger.idempotent_writes.retries > 0),
+            Seen::InState(|_, state| state.history.idempotent_writes.retries > 0),
         ),
         subject(
             &["refusals change nothing"],
@@ -174,7 +174,7 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
         subject(
             &["a learner never campaigns", "a learner is never counted"],
             losses,
-            Seen::InState(|_, state| state.ledger.rebuilding != 0),
+            Seen::InState(|_, state| state.history.rebuilding != 0),
         ),
         subject(
             &["a learner never votes"],

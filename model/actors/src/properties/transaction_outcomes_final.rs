@@ -13,15 +13,15 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &Cluster, state: &State) -> Option<String> {
-    let ledger = &state.ledger;
-    if ledger.transactions.is_empty() && ledger.outcomes.is_empty() {
+    let history = &state.history;
+    if history.transactions.is_empty() && history.outcomes.is_empty() {
         return None;
     }
     let done = || {
-        ledger
+        history
             .acks
             .iter()
-            .filter(|ack| ledger.transactions.contains(&ack.write))
+            .filter(|ack| history.transactions.contains(&ack.write))
     };
     nodes(state).find_map(|node| {
         let oracle = Oracle::replay(entries(state, node.log(), node.applied().index));
@@ -30,7 +30,7 @@ fn why(_: &Cluster, state: &State) -> Option<String> {
         let undone = done()
             .map(|ack| ack.at)
             .find(|at| has_applied(*at) && (!holds(*at) || !oracle.outcome(*at).is_done()));
-        let mut reported = ledger.outcomes.iter().filter(|(at, _)| has_applied(*at));
+        let mut reported = history.outcomes.iter().filter(|(at, _)| has_applied(*at));
         let other = reported.find(|(at, outcome)| oracle.outcome(*at) != *outcome);
         let (at, told) = undone.map(|at| (at, Outcome::Done)).or(other.copied())?;
         let found = if holds(at) {

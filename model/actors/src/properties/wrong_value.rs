@@ -5,7 +5,7 @@
 use super::oracle::Oracle;
 use super::queries::{MemNode, entries, has_applied, is_payload_of, write_text};
 use super::{Cluster, State, names, violated};
-use crate::world::ledger::Ack;
+use crate::world::history::Ack;
 use crate::world::scope::Start;
 use katakv_core::{AckLevel, EntryId, NodeId, Store};
 
@@ -23,7 +23,7 @@ pub fn wrong_value(cluster: &Cluster, state: &State, id: NodeId, seen: EntryId) 
     // is exactly at `seen`: the client may have accepted the loss of an earlier one.
     let is_promised = |ack: &&Ack| ack.at == seen || (ack.level != AckLevel::Leader && ack.at <= seen);
     let is_of_key = |ack: &&Ack| cluster.op(ack.write, 0).key() == cluster.key();
-    let newest = state.ledger.acks.iter().filter(is_of_key).rfind(is_promised);
+    let newest = state.history.acks.iter().filter(is_of_key).rfind(is_promised);
     if let Some(ack) = newest.filter(|ack| misses(cluster, state, node, ack)) {
         let harm = if node.applied().index < ack.at.index {
             "A read is stale"
@@ -41,7 +41,7 @@ pub fn wrong_value(cluster: &Cluster, state: &State, id: NodeId, seen: EntryId) 
         // The client sees both copies only in their acknowledgements.
         let mut copies = applied()
             .filter(|entry| is_payload_of(cluster, &entry.payload, ack))
-            .filter(|entry| state.ledger.acks.iter().any(|ack| ack.at == entry.id));
+            .filter(|entry| state.history.acks.iter().any(|ack| ack.at == entry.id));
         if let Some((first, second)) = copies.next().zip(copies.next()) {
             return Some(format!(
                 "A write is applied twice: {id} has applied v{} as {}, and its retry as {}.",

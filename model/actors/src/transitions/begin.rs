@@ -8,8 +8,8 @@ use crate::cluster::state::State;
 use crate::cluster::step::Transition;
 use crate::cluster::{Cluster, Release};
 use crate::properties::{subjects, witnesses};
+use crate::world::client_history::ClientHistory;
 use crate::world::history::History;
-use crate::world::ledger::Ledger;
 use crate::world::network::NetworkKind;
 use crate::world::replica::{DynRules, Replica};
 use crate::world::scope::{Scope, Start};
@@ -118,7 +118,7 @@ impl Cluster {
         while let Some(action) = next {
             state = self.perform(&state, &action).expect("it is possible").state;
             steps.push(action);
-            let has_registered = state.ledger.idempotent_writes.registrations > 0;
+            let has_registered = state.history.idempotent_writes.registrations > 0;
             let registers = self.scope.start == Start::Registered && !has_registered;
             next = self
                 .next_drain_step(&state)
@@ -135,16 +135,16 @@ impl Cluster {
     pub fn empty(&self) -> State {
         let mut state = State {
             actors: Box::new(self.actors().started()),
-            ledger: Arc::new(Ledger {
-                history: (self.scope.reads > 0).then(History::new),
-                ..Ledger::default()
+            history: Arc::new(History {
+                client_history: (self.scope.reads > 0).then(ClientHistory::new),
+                ..History::default()
             }),
             own_history: self.additions.history.clone(),
             step_violations: None,
             milestones: 0,
             digest: 0,
             property_digest: 0,
-            ledger_digest: 0,
+            history_digest: 0,
         };
         state.update_digest(self.scope.symmetry);
         state

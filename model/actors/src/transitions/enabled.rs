@@ -5,9 +5,9 @@ use crate::cluster::Cluster;
 use crate::cluster::action::{Action, Wish};
 use crate::cluster::state::State;
 use crate::world::client::{CLIENT, Client, RequestKind, SECOND_CLIENT};
+use crate::world::client_history::READERS;
 use crate::world::disk::DAMAGE_DEPTH;
-use crate::world::history::READERS;
-use crate::world::ledger::Ledger;
+use crate::world::history::History;
 use crate::world::losses::Loss;
 use crate::world::network::Envelope;
 use crate::world::replica::Replica;
@@ -27,8 +27,8 @@ impl Cluster {
         for replica in state.all() {
             let node = replica.node().id();
             self.enabled_wakeups(replica, state, actions);
-            self.enabled_requests(replica, &state.ledger, actions);
-            self.enabled_faults(replica, &state.ledger, actions);
+            self.enabled_requests(replica, &state.history, actions);
+            self.enabled_faults(replica, &state.history, actions);
             self.enabled_moves(replica, state, actions);
             if self.scope.losses.0 > 0 {
                 actions.extend(
@@ -38,7 +38,7 @@ impl Cluster {
                         .map(|wish| Action::Ask { node, wish }),
                 );
             }
-            self.enabled_losses(replica, &state.ledger, actions);
+            self.enabled_losses(replica, &state.history, actions);
             if self.may_get_client_request(state, replica) {
                 actions.push(Action::ClientRequest { node });
             }
@@ -67,10 +67,10 @@ impl Cluster {
             actions.retain(|action| self.assumes(state, action));
         }
         if let (Some(router), Some(resets)) = (state.router(), self.scope.router) {
-            let published = state.ledger.published.iter();
+            let published = state.history.published.iter();
             actions.extend(published.map(|result| Action::NotifyRouter { result: *result }));
             let has_something_to_forget = router.directory != Default::default();
-            if state.ledger.router_resets < resets && has_something_to_forget {
+            if state.history.router_resets < resets && has_something_to_forget {
                 actions.push(Action::ResetRouter);
             }
         }
@@ -80,7 +80,7 @@ impl Cluster {
     /// so these wait for its read in progress, and it sends no request after them.
     fn enabled_late_writes(&self, state: &State, actions: &mut Vec<Action>) {
         let late = self.scope.late_writes();
-        let next = state.ledger.levels.len();
+        let next = state.history.levels.len();
         if next > late.start {
             actions.retain(|action| !matches!(action, Action::ClientRequest { .. }));
         }
@@ -117,27 +117,27 @@ impl Cluster {
         }
         for wakeup in state.wakeups(node) {
             if let Wakeup::Timer(timer) = wakeup
-                && self.may_fire(replica, timer, &state.ledger)
+                && self.may_fire(replica, timer, &state.history)
             {
                 actions.push(Action::Timeout { node, timer });
             }
         }
     }
 
-    fn may_fire(&self, replica: &Replica, timer: Timer, ledger: &Ledger) -> bool {
+    fn may_fire(&self, replica: &Replica, timer: Timer, history: &History) -> bool {
         let has_budget = match timer {
             Timer::Election if self.only_asks(replica) => {
-                ledger.pre_votes < self.scope.pre_votes && !replica.node().is_vacant()
+                history.pre_votes < self.scope.pre_votes && !replica.node().is_vacant()
             }
             Timer::Election => {
                 let may_ask = match (self.scope.limits.pre_vote, self.asks_as_learner(replica)) {
-                    (true, _) => ledger.pre_votes < self.scope.pre_votes,
-                    (false, true) => ledger.pre_votes < self.scope.pre_votes.max(1),
+                    (true, _) => history.pre_votes < self.scope.pre_votes,
+                    (false, true) => history.pre_votes < self.scope.pre_votes.max(1),
                     (false, false) => true,
                 };
                 may_ask && replica.node().epoch().0 < self.scope.epochs
             }
-            Timer::Heartbeat => ledger.heartbeats < self.scope.heartbeats,
+            Timer::Heartbeat => history.heartbeats < self.scope.heartbeats,
         };
         // A recalling replica asks again. That is bounded by the pre-votes, or by the time that it waits.
         let is_bounded = || self.scope.limits.pre_vote || replica.node().waits_out(self.rules.rules());
@@ -145,26 +145,26 @@ impl Cluster {
     }
 
     /// What clients ask for where it is accepted. Elsewhere it is refused, and nothing changes.
-    fn enabled_requests(&self, replica: &Replica, ledger: &Ledger, actions: &mut Vec<Action>) {
+    fn enabled_requests(&self, replica: &Replica, history: &History, actions: &mut Vec<Action>) {
         let node = replica.node().id();
         let levels = || self.scope.levels.iter().copied();
         if self.scope.start == Start::Registered {
-            self.enabled_idempotent(replica, ledger, actions);
+            self.enabled_idempotent(replica, history, actions);
         } else if replica.node().serving() {
             for count in self.scope.batches.iter().copied() {
-                if ledger.writes() + usize::from(count) <= usize::from(self.scope.writes) {
+                if history.writes() + usize::from(count) <= usize::from(self.scope.writes) {
                     actions.extend(levels().map(|level| Action::Write { node, level, count }));
                 }
             }
-            if ledger.transactions.len() < usize::from(self.scope.transactions) {
-                let seen = ledger.acks.iter().map(|ack| Some(ack.at));
+            if history.transactions.len() < usize::from(self.scope.transactions) {
+                let seen = history.acks.iter().map(|ack| Some(ack.at));
                 for expects in seen.chain([None]) {
                     actions.extend(levels().map(|level| Action::Transact { node, level, expects }));
                 }
             }
         }
-        if let Some(history) = &ledger.history
-            && history.reads < self.scope.reads
+        if let Some(clients) = &history.client_history
+            && clients.reads < self.scope.reads
             && !self.scope.has_writing_client()
             && self.serves(replica)
         {
@@ -180,9 +180,9 @@ impl Cluster {
     }
 
     /// Crashes, lost disks, and what operators and clocks do.
-    fn enabled_faults(&self, replica: &Replica, ledger: &Ledger, actions: &mut Vec<Action>) {
+    fn enabled_faults(&self, replica: &Replica, history: &History, actions: &mut Vec<Action>) {
         let (node, scope) = (replica.node().id(), &self.scope);
-        if ledger.crashes < scope.crashes {
+        if history.crashes < scope.crashes {
             let of = replica.disk().unsynced().len() as u8;
             for store in scope.stores.iter().copied() {
                 actions.extend((0..=of).map(|keep| Action::Crash {
@@ -194,31 +194,31 @@ impl Cluster {
             }
         }
         let leads = matches!(replica.node().role(), Role::Leader(_));
-        if leads && ledger.transfers < scope.transfers && replica.node().epoch().0 < scope.epochs {
+        if leads && history.transfers < scope.transfers && replica.node().epoch().0 < scope.epochs {
             let peers = replica.node().peers();
             match scope.sick {
                 true => actions.push(Action::StepDown { node }),
                 false => actions.extend(peers.map(|to| Action::Transfer { node, to })),
             }
         }
-        if ledger.ticks < scope.ticks {
+        if history.ticks < scope.ticks {
             actions.push(Action::Tick { node });
         }
         let store = replica.node().store();
         let now_ms = replica.clock_ms().max(store.clock_ms());
-        if leads && ledger.expiries < scope.expiries && !store.deadlines().due(now_ms, 1).is_empty() {
+        if leads && history.expiries < scope.expiries && !store.deadlines().due(now_ms, 1).is_empty() {
             actions.push(Action::Expire { node });
         }
         let dropped = replica.node().log().compacted().index;
-        if ledger.compactions < scope.compactions && replica.node().applied().index > dropped {
+        if history.compactions < scope.compactions && replica.node().applied().index > dropped {
             actions.push(Action::Compact { node });
         }
     }
 
     /// Disks that are lost or go back.
-    fn enabled_losses(&self, replica: &Replica, ledger: &Ledger, actions: &mut Vec<Action>) {
+    fn enabled_losses(&self, replica: &Replica, history: &History, actions: &mut Vec<Action>) {
         let (node, (losses_max, losses)) = (replica.node().id(), self.scope.losses);
-        if ledger.losses >= losses_max {
+        if history.losses >= losses_max {
             return;
         }
         let is_possible = |loss: &Loss| match loss {
@@ -238,7 +238,7 @@ impl Cluster {
         };
         match (client.next_kind(self.workload()), state.router()) {
             (None, _) => false,
-            _ if state.ledger.writes() < self.scope.first_client_write().into() => false,
+            _ if state.history.writes() < self.scope.first_client_write().into() => false,
             (Some(RequestKind::SessionRead), _) => sent_reads(state) < script.reads,
             (Some(RequestKind::Write), Some(router)) => router.may_send(true, replica.node().id()),
             (Some(RequestKind::Write | RequestKind::LinearizableRead), _) => replica.node().serving(),

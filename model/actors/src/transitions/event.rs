@@ -4,7 +4,7 @@ use crate::cluster::action::Action;
 use crate::cluster::state::State;
 use crate::cluster::{Cluster, OTHER_KEY};
 use crate::transitions::idempotent::FIRST_REGISTRATION;
-use crate::world::history::READERS;
+use crate::world::client_history::READERS;
 use crate::world::replica::Event;
 use katakv_core::{Condition, Input, Log, Op, Request, RequestBody, RequestId, Transaction};
 
@@ -18,7 +18,7 @@ impl Cluster {
                 return Event::Crash { keep, store };
             }
             Action::Lose { loss, .. } => {
-                let (loss, rebuild_id) = (*loss, u64::from(state.ledger.losses) + 1);
+                let (loss, rebuild_id) = (*loss, u64::from(state.history.losses) + 1);
                 return Event::Loss { loss, rebuild_id };
             }
             Action::Tick { .. } => return Event::Tick,
@@ -40,7 +40,7 @@ impl Cluster {
 
     /// The requests that reach a leader together. A write has the number of its request.
     fn requests(&self, state: &State, action: &Action) -> Vec<Request> {
-        let (ledger, next) = (&state.ledger, state.ledger.levels.len() as u8);
+        let (history, next) = (&state.history, state.history.levels.len() as u8);
         let clock_ms = state.replica(action.node()).clock_ms();
         let request = |id: u64, body| Request {
             id: RequestId(id),
@@ -73,7 +73,7 @@ impl Cluster {
                 vec![request(next.into(), RequestBody::Transact { transaction, level })]
             }
             Action::Read { .. } => {
-                let reads = ledger.history.as_ref().map_or(0, |history| history.reads);
+                let reads = history.client_history.as_ref().map_or(0, |it| it.reads);
                 let key = self.key().clone();
                 vec![request(
                     READERS + u64::from(reads),
@@ -81,12 +81,12 @@ impl Cluster {
                 )]
             }
             Action::Register { .. } => {
-                let registrations = u64::from(ledger.idempotent_writes.registrations);
+                let registrations = u64::from(history.idempotent_writes.registrations);
                 vec![request(FIRST_REGISTRATION + registrations, RequestBody::Register)]
             }
             // A retry has the same id as the first attempt.
             Action::Idempotent { write, .. } => {
-                let body = self.idempotent_write(ledger, action, clock_ms);
+                let body = self.idempotent_write(history, action, clock_ms);
                 vec![request((*write).into(), body)]
             }
             _ => unreachable!("{action} is no request"),

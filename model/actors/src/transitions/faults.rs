@@ -74,7 +74,7 @@ impl Cluster {
             } => {
                 let replica = state.replica(node).node();
                 // In the server, too, such a replica gets no timeouts: `Founding::lets_new_replicas_go_on`.
-                if replica.is_new() && state.ledger.has_lost_disk(node) {
+                if replica.is_new() && state.history.has_lost_disk(node) {
                     return Some(NO_FOUNDER);
                 }
                 let mut silent = replica.unanswered().filter(|_| replica.is_recalling());
@@ -94,7 +94,7 @@ impl Cluster {
 /// memory. A restart makes it a lost disk again.
 fn is_replaced_and_empty(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node);
-    state.ledger.has_gone_back(node)
+    state.history.has_gone_back(node)
         && !replica.past().is_founder
         && replica.disk().hard() == HardState::default()
 }
@@ -109,13 +109,13 @@ fn may_find_out(state: &State, replica: &Replica, failing: NodeId) -> bool {
             .has(|it| (it.from, it.to) == (failing, asker) && it.is_answer())
     };
     let mut asked = replica.node().unanswered();
-    state.ledger.has_gone_back(asker) && asked.any(|peer| peer != failing || is_answered())
+    state.history.has_gone_back(asker) && asked.any(|peer| peer != failing || is_answered())
 }
 
 /// Whether the disk of `node` has gone back, and a message from before that is still on its way to `peer`. The peer does not
 /// remember that promise yet, so [`mishap`] does not see the rollback.
 fn may_get_forgotten_promise(state: &State, node: NodeId, peer: NodeId) -> bool {
-    state.ledger.has_gone_back(node)
+    state.history.has_gone_back(node)
         && state.replica(node).node().membership().is_voter()
         && state.network().has(|envelope| {
             (envelope.from, envelope.to) == (node, peer)
@@ -137,7 +137,7 @@ fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
     Loss::Latest(records) == Loss::ALL_RECORDS
         || restarted_without(state.replica(node), records).is_some_and(|restarted| {
             (restarted.hard().vote != Some(node) || has_announced(state, &restarted))
-                && !(state.ledger.is_rebuilding(node) && restarted.membership().is_voter())
+                && !(state.history.is_rebuilding(node) && restarted.membership().is_voter())
         })
 }
 
@@ -169,7 +169,7 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
     let (node, id) = (replica.node(), replica.node().id());
     // What only its memory has, a crash takes again.
     let (hard, log) = (replica.disk().hard(), replica.disk().log());
-    if state.ledger.has_gone_back(id) && hard.membership.is_voter() {
+    if state.history.has_gone_back(id) && hard.membership.is_voter() {
         // An empty disk that nobody vouches for is found out by any peer's log.
         let looks_whole = hard != HardState::default() || replica.past().is_founder;
         if looks_whole && lacks_promise(state, id, hard, log) {

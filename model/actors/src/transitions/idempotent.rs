@@ -7,7 +7,7 @@
 
 use crate::cluster::action::Action;
 use crate::cluster::{Cluster, OTHER_KEY};
-use crate::world::ledger::{Expects, Ledger};
+use crate::world::history::{Expects, History};
 use crate::world::replica::Replica;
 use katakv_core::{Condition, EntryId, IdempotentWrite, Op, RequestBody, Transaction, WriteId};
 
@@ -17,9 +17,9 @@ pub(crate) const FIRST_REGISTRATION: u64 = 2_000;
 impl Cluster {
     /// The idempotent writes and registrations that a leader accepts. Other replicas refuse them, and nothing
     /// changes.
-    pub(crate) fn enabled_idempotent(&self, replica: &Replica, ledger: &Ledger, actions: &mut Vec<Action>) {
+    pub(crate) fn enabled_idempotent(&self, replica: &Replica, history: &History, actions: &mut Vec<Action>) {
         let node = replica.node().id();
-        let known = &ledger.idempotent_writes;
+        let known = &history.idempotent_writes;
         if known.client.is_some() && self.serves(replica) {
             let mut send = |write: u8, level, expects| {
                 let done = 0..=write.min(known.done_max());
@@ -31,14 +31,14 @@ impl Cluster {
                     done,
                 }));
             };
-            let next = ledger.levels.len() as u8;
-            if ledger.writes() < usize::from(self.scope.writes) {
+            let next = history.levels.len() as u8;
+            if history.writes() < usize::from(self.scope.writes) {
                 for level in self.scope.levels {
                     send(next, *level, Expects::Anything);
                 }
             }
-            if ledger.transactions.len() < usize::from(self.scope.transactions) {
-                let seen = ledger.acks.iter().map(|ack| Expects::Version(ack.at));
+            if history.transactions.len() < usize::from(self.scope.transactions) {
+                let seen = history.acks.iter().map(|ack| Expects::Version(ack.at));
                 for expects in seen.chain([Expects::Absent]) {
                     for level in self.scope.levels {
                         send(next, *level, expects);
@@ -46,12 +46,12 @@ impl Cluster {
                 }
             }
             if known.retries < self.scope.retries {
-                for (write, (level, expects)) in (0..).zip(ledger.levels.iter().zip(&known.expects)) {
+                for (write, (level, expects)) in (0..).zip(history.levels.iter().zip(&known.expects)) {
                     send(write, *level, *expects);
                 }
             }
         }
-        // The ledger also counts the registration of the start.
+        // The history also counts the registration of the start.
         let budget = self.scope.registrations.saturating_add(1);
         if replica.node().serving() && known.registrations < budget {
             actions.push(Action::Register { node });
@@ -60,7 +60,7 @@ impl Cluster {
 
     /// The write of an [`Action::Idempotent`] at a leader whose clock shows `since_ms`: a change of the key,
     /// perhaps with a condition, and perhaps an increment of a counter.
-    pub(crate) fn idempotent_write(&self, ledger: &Ledger, action: &Action, since_ms: u64) -> RequestBody {
+    pub(crate) fn idempotent_write(&self, history: &History, action: &Action, since_ms: u64) -> RequestBody {
         let Action::Idempotent {
             write,
             level,
@@ -89,7 +89,7 @@ impl Cluster {
             ops: [self.op(*write, since_ms)].into_iter().chain(count).collect(),
         };
         let write_id = WriteId {
-            client: ledger.idempotent_writes.client.unwrap_or(EntryId::ZERO),
+            client: history.idempotent_writes.client.unwrap_or(EntryId::ZERO),
             seq: u64::from(*write) + 1,
             done: u64::from(*done),
         };

@@ -13,13 +13,13 @@
 //! | `event` | what a fault, a clock or a request gives to a replica |
 //! | `perform` | one transition |
 //! | `restarts` | which messages of an earlier start a replica may still get |
-//! | `record`, `history` | what a transition adds to the ledger; to its history of reads and writes |
+//! | `record`, `client_history` | what a transition adds to the history; to its reads and writes |
 
 mod begin;
+mod client_history;
 mod enabled;
 pub(crate) mod event;
 pub(crate) mod faults;
-mod history;
 pub(crate) mod idempotent;
 pub(crate) mod moves;
 pub(crate) mod no_op;

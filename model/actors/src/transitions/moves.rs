@@ -15,7 +15,7 @@ impl Cluster {
         if self.scope.moves == 0 {
             return;
         }
-        let (node, members, ledger) = (replica.node().id(), replica.node().members(), &state.ledger);
+        let (node, members, history) = (replica.node().id(), replica.node().members(), &state.history);
         let mut ask = |wish| actions.push(Action::Ask { node, wish });
         // A node may hear from any other one that the layout has changed, or never.
         if replica.node().is_new() && state.all().any(|other| other.node().committed_group().is_some()) {
@@ -24,7 +24,7 @@ impl Cluster {
         // With four nodes, one of its own peers is always still a member.
         let is_adrift =
             self.scope.nodes > 4 && replica.node().leader().is_none() && !replica.node().is_vacant();
-        if is_adrift && ledger.pre_votes < self.scope.pre_votes {
+        if is_adrift && history.pre_votes < self.scope.pre_votes {
             let others = state
                 .all()
                 .map(|other| other.node())
@@ -36,7 +36,7 @@ impl Cluster {
         }
         match members.moving {
             _ if !matches!(replica.node().role(), Role::Leader(_)) => {}
-            None if ledger.moves < self.scope.moves => {
+            None if history.moves < self.scope.moves => {
                 let nodes = MEMBERS.into_iter().chain(self.scope.newcomers());
                 for to in nodes.filter(|other| !members.contains(*other)) {
                     let leaving = self.scope.leaving.iter().copied().map(NodeId);
@@ -45,7 +45,7 @@ impl Cluster {
                         .for_each(|from| ask(Wish::ChangeMembers(MembershipChange::Move { from, to })));
                 }
             }
-            Some(_) if ledger.undos < self.scope.undos => ask(Wish::ChangeMembers(MembershipChange::Undo)),
+            Some(_) if history.undos < self.scope.undos => ask(Wish::ChangeMembers(MembershipChange::Undo)),
             _ => {}
         }
     }
@@ -74,7 +74,7 @@ impl Cluster {
             Wish::ChangeMembers(MembershipChange::Move { from, to }),
             Timer::Heartbeat,
         );
-        match state.ledger.moves {
+        match state.history.moves {
             0 => Some(Action::Ask { node, wish }),
             // The newcomer has to hear that its promotion is committed.
             _ => (state.replica(node).node().members().moving).map(|_| Action::Timeout { node, timer }),

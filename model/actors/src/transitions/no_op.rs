@@ -3,7 +3,7 @@
 
 use crate::cluster::Cluster;
 use crate::cluster::state::State;
-use crate::world::ledger::Ledger;
+use crate::world::history::History;
 use crate::world::protocol::NO_REQUESTER;
 use crate::world::replica::Replica;
 use crate::world::scope::Start;
@@ -30,7 +30,7 @@ fn read_positions(state: &State) -> BTreeSet<EntryId> {
         let indexes = (1..=log.last().index.0).map(Index);
         positions.extend(indexes.filter_map(|index| Some(EntryId::new(log.epoch_at(index)?, index))));
     }
-    for ack in &state.ledger.acks {
+    for ack in &state.history.acks {
         positions.remove(&ack.at);
     }
     positions
@@ -53,7 +53,7 @@ impl Cluster {
             };
             no_ops.extend(self.scope.levels.iter().copied().map(delete));
             if self.scope.start == Start::Registered {
-                no_ops.push(self.unwritten(&state.ledger, UNUSED_SEQ));
+                no_ops.push(self.unwritten(&state.history, UNUSED_SEQ));
                 no_ops.push(request(RequestBody::Register));
             }
         }
@@ -63,7 +63,7 @@ impl Cluster {
             let takes_retries = leadership.pending.len() < limits.uncommitted_max as usize;
             // A retry waits for the entry that is already in the log.
             let retried = leadership.unapplied.writes.keys().filter(|_| !takes_retries);
-            no_ops.extend(retried.map(|(_, seq)| self.unwritten(&state.ledger, *seq)));
+            no_ops.extend(retried.map(|(_, seq)| self.unwritten(&state.history, *seq)));
         }
         if !takes_reads {
             no_ops.push(request(RequestBody::LinearizableRead { key: key() }));
@@ -77,7 +77,7 @@ impl Cluster {
             let read = |seen| request(RequestBody::Read { key: key(), seen });
             no_ops.extend(read_positions(state).into_iter().map(read));
         }
-        for at in state.ledger.acks.iter().map(|ack| ack.at) {
+        for at in state.history.acks.iter().map(|ack| ack.at) {
             let scan = Scan {
                 prefix: key(),
                 after: None,
@@ -103,9 +103,9 @@ impl Cluster {
     }
 
     /// An idempotent write that is refused.
-    fn unwritten(&self, ledger: &Ledger, seq: u64) -> Input {
+    fn unwritten(&self, history: &History, seq: u64) -> Input {
         let write_id = WriteId {
-            client: ledger.idempotent_writes.client.unwrap_or(EntryId::ZERO),
+            client: history.idempotent_writes.client.unwrap_or(EntryId::ZERO),
             seq,
             done: seq - 1,
         };

@@ -92,8 +92,8 @@ impl Cluster {
         state
     }
 
-    /// Completes a transition after the actors have taken their step: the ledger, lost and dead messages, and what step
-    /// properties say.
+    /// Completes a transition after the actors have taken their step: the history, lost and dead messages,
+    /// and what step properties say.
     #[inline]
     fn complete(
         &self,
@@ -131,7 +131,7 @@ impl Cluster {
         if let Some(network) = self.network_across_starts(before.network(), action, taken, sent) {
             next.actors.network = network;
         }
-        if self.scope.drop_dead_messages && next.ledger.losses == self.scope.losses.0 {
+        if self.scope.drop_dead_messages && next.history.losses == self.scope.losses.0 {
             drop_dead_messages(self.rules, &mut next);
         }
         let mut transition = Transition {

@@ -1,11 +1,11 @@
-//! What a transition adds to the ledger.
+//! What a transition adds to the history.
 
 use crate::cluster::Cluster;
 use crate::cluster::action::{Action, Wish};
 use crate::cluster::state::State;
 use crate::transitions::idempotent::FIRST_REGISTRATION;
 use crate::world::client::{CLIENT, Client};
-use crate::world::ledger::{Expects, Ledger};
+use crate::world::history::{Expects, History};
 use crate::world::network::Msg;
 use crate::world::protocol::NO_REQUESTER;
 use crate::world::replica::Replica;
@@ -16,35 +16,35 @@ use katakv_core::{
 };
 
 impl Cluster {
-    /// Updates the ledger of `next`. All else in it is already as it is after the step.
+    /// Updates the history of `next`. The rest of `next` already shows the step.
     pub(crate) fn record(&self, before: &State, next: &mut State, action: &Action, effects: &[Effect]) {
         let node = action.node();
         self.record_action(before, next, action);
-        self.record_history(before, next, action, effects);
+        self.record_client_history(before, next, action, effects);
         for effect in effects {
             if let Effect::Reply { request, reply } = effect
                 && *request != NO_REQUESTER
             {
-                self.record_reply(next.ledger_mut(), node, *request, reply);
+                self.record_reply(next.history_mut(), node, *request, reply);
             }
         }
         if node != CLIENT && self.scope.compactions > 0 {
             record_dropped(next, before.replica(node), effects);
         }
-        if node != CLIENT && next.ledger.is_rebuilding(node) && is_voter_again(next, node) {
-            next.ledger_mut().rebuilding &= !(1 << node.0);
+        if node != CLIENT && next.history.is_rebuilding(node) && is_voter_again(next, node) {
+            next.history_mut().rebuilding &= !(1 << node.0);
         }
         if is_dismissal(action, before, next) {
             // It gives up what it had acknowledged at level leader.
-            let acks = next.ledger_mut().acks.iter_mut();
+            let acks = next.history_mut().acks.iter_mut();
             acks.filter(|ack| ack.node == node)
                 .for_each(|ack| ack.is_disk_lost = true);
         }
         if next.router().is_some() {
             let results = next.replicas().map(|replica| replica.node().elected());
             for result in results.into_iter().flatten() {
-                if let Err(place) = next.ledger.published.binary_search(&result) {
-                    next.ledger_mut().published.insert(place, result);
+                if let Err(place) = next.history.published.binary_search(&result) {
+                    next.history_mut().published.insert(place, result);
                 }
             }
         }
@@ -67,88 +67,88 @@ impl Cluster {
         let group = |state: &State| Some(state.find(node)?.node().group()?.at);
         let regroups = group(next) > group(before);
         let sent_writes = next.client().map_or(0, Client::sent_writes);
-        let ledger = next.ledger_mut();
+        let history = next.history_mut();
         if suspects_leader {
-            ledger.suspecting |= 1 << node.0;
+            history.suspecting |= 1 << node.0;
         }
         match action {
             Action::Write { level, count, .. } => {
-                ledger.levels.extend((0..*count).map(|_| *level));
+                history.levels.extend((0..*count).map(|_| *level));
             }
             Action::Transact { level, .. } => {
-                ledger.transactions.push(ledger.levels.len() as u8);
-                ledger.levels.push(*level);
+                history.transactions.push(history.levels.len() as u8);
+                history.levels.push(*level);
             }
-            Action::Idempotent { write, .. } if usize::from(*write) < ledger.levels.len() => {
-                ledger.idempotent_writes.retries += 1;
+            Action::Idempotent { write, .. } if usize::from(*write) < history.levels.len() => {
+                history.idempotent_writes.retries += 1;
             }
             Action::Idempotent { level, expects, .. } => {
                 if *expects != Expects::Anything {
-                    ledger.transactions.push(ledger.levels.len() as u8);
+                    history.transactions.push(history.levels.len() as u8);
                 }
-                ledger.levels.push(*level);
-                ledger.idempotent_writes.expects.push(*expects);
+                history.levels.push(*level);
+                history.idempotent_writes.expects.push(*expects);
             }
-            Action::Register { .. } => ledger.idempotent_writes.registrations += 1,
+            Action::Register { .. } => history.idempotent_writes.registrations += 1,
             // A router may make the client send a write again.
             Action::ClientRequest { .. }
-                if usize::from(self.scope.first_client_write()) + sent_writes > ledger.levels.len()
+                if usize::from(self.scope.first_client_write()) + sent_writes > history.levels.len()
                     && sent_writes > 0 =>
             {
                 let script = self.scope.client.expect("a client has a script");
-                ledger.levels.push(script.writes[sent_writes - 1]);
+                history.levels.push(script.writes[sent_writes - 1]);
             }
             Action::Ask {
                 wish: Wish::ChangeMembers(MembershipChange::Undo),
                 ..
-            } => ledger.undos += u8::from(regroups),
+            } => history.undos += u8::from(regroups),
             Action::Ask {
                 wish: Wish::AskIfDismissed(_),
                 ..
-            } => ledger.pre_votes += 1,
-            Action::Ask { .. } => ledger.moves += u8::from(regroups),
-            Action::Crash { .. } => ledger.crashes += 1,
-            Action::Lose { loss, .. } => ledger.lose_disk(node, *loss),
-            Action::Compact { .. } => ledger.compactions += 1,
-            Action::Tick { .. } => ledger.ticks += 1,
-            Action::Expire { .. } => ledger.expiries += 1,
-            Action::Transfer { .. } | Action::StepDown { .. } => ledger.transfers += 1,
+            } => history.pre_votes += 1,
+            Action::Ask { .. } => history.moves += u8::from(regroups),
+            Action::Crash { .. } => history.crashes += 1,
+            Action::Lose { loss, .. } => history.lose_disk(node, *loss),
+            Action::Compact { .. } => history.compactions += 1,
+            Action::Tick { .. } => history.ticks += 1,
+            Action::Expire { .. } => history.expiries += 1,
+            Action::Transfer { .. } | Action::StepDown { .. } => history.transfers += 1,
             Action::Timeout { timer, .. } => match timer {
-                Timer::Heartbeat => ledger.heartbeats += 1,
+                Timer::Heartbeat => history.heartbeats += 1,
                 Timer::Election => {
                     let replica = before.replica(node);
                     let only_asks = self.only_asks(replica) || self.asks_as_learner(replica);
-                    ledger.pre_votes += u8::from(self.scope.limits.pre_vote || only_asks);
+                    history.pre_votes += u8::from(self.scope.limits.pre_vote || only_asks);
                 }
             },
             Action::ResetRouter => {
-                ledger.router_resets += 1;
+                history.router_resets += 1;
                 let client = before.client();
-                ledger.reset_within_session |= client.is_some_and(Client::is_between_write_and_read);
+                history.reset_within_session |= client.is_some_and(Client::is_between_write_and_read);
             }
             _ => {}
         }
     }
 
     /// A reply counts when it leaves the replica: the client need not receive it.
-    fn record_reply(&self, ledger: &mut Ledger, node: NodeId, request: RequestId, reply: &Reply) {
+    fn record_reply(&self, history: &mut History, node: NodeId, request: RequestId, reply: &Reply) {
         match reply {
             Reply::Written { at, .. } if request.0 >= FIRST_REGISTRATION => {
-                ledger.idempotent_writes.client.get_or_insert(*at);
+                history.idempotent_writes.client.get_or_insert(*at);
                 return;
             }
             Reply::Written { at, outcome, .. } => {
                 if *outcome != Outcome::Done || !self.is_put_or_delete(request.0 as u8) {
-                    ledger.outcomes.insert((*at, *outcome));
+                    history.outcomes.insert((*at, *outcome));
                 }
                 if outcome.is_done() {
-                    ledger.acknowledge(request, *at, node);
+                    history.acknowledge(request, *at, node);
                 }
             }
             _ => return,
         }
         if self.scope.start == Start::Registered {
-            ledger.idempotent_writes.answered |= 1 << request.0;
+            history.idempotent_writes.answered |= 1 << request.0;
         }
     }
 }
@@ -188,7 +188,7 @@ fn suspects_leader(before: &State, next: &State, action: &Action) -> bool {
 
 /// Records the leader's clock for each write that it has appended.
 fn record_clock(scope: &Scope, before: &State, next: &mut State, action: &Action) {
-    let sent = before.ledger.levels.len();
+    let sent = before.history.levels.len();
     let writes = match action {
         Action::Write { count, .. } => sent..sent + usize::from(*count),
         Action::Transact { .. } => sent..sent + 1,
@@ -197,8 +197,8 @@ fn record_clock(scope: &Scope, before: &State, next: &mut State, action: &Action
     };
     let [old, new] = [before, &*next].map(|state| state.replica(action.node()));
     if new.node().log().last() > old.node().log().last() {
-        let (clock_ms, first) = (old.clock_ms(), Ledger::first_clock(scope, old.node().epoch()));
-        let clocks_ms = &mut next.ledger_mut().accepted_at_ms;
+        let (clock_ms, first) = (old.clock_ms(), History::first_clock(scope, old.node().epoch()));
+        let clocks_ms = &mut next.history_mut().accepted_at_ms;
         clocks_ms.resize(clocks_ms.len().max(first + writes.end), 0);
         clocks_ms[first..][writes].fill(clock_ms);
     }
@@ -215,8 +215,8 @@ fn record_dropped(next: &mut State, before: &Replica, effects: &[Effect]) {
         _ => None,
     });
     let to = sent.fold(dropped, Ord::max);
-    if to.0 as usize > next.ledger.dropped.len() {
-        next.ledger_mut().keep_dropped(before.node().log(), to);
+    if to.0 as usize > next.history.dropped.len() {
+        next.history_mut().keep_dropped(before.node().log(), to);
     }
 }
 

@@ -6,7 +6,7 @@ use super::records::{log_text, record_text};
 use crate::cluster::state::State;
 use crate::process::text::joined;
 use crate::world::client::Client;
-use crate::world::ledger::Ack;
+use crate::world::history::Ack;
 use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
@@ -149,20 +149,20 @@ impl StateTable {
     /// The table of a state of the model.
     pub fn of(state: &State) -> StateTable {
         let cells = |cell: fn(&Replica) -> String| state.all().map(|replica| cell(replica)).collect();
-        let ledger = &state.ledger;
-        let mut clients: Vec<String> = ledger.acks.iter().map(Ack::to_string).collect();
-        let outcomes = ledger.outcomes.iter();
+        let history = &state.history;
+        let mut clients: Vec<String> = history.acks.iter().map(Ack::to_string).collect();
+        let outcomes = history.outcomes.iter();
         clients.extend(outcomes.map(|(at, outcome)| format!("{at}: {outcome}")));
-        if let Some(history) = &ledger.history {
+        if let Some(client_history) = &history.client_history {
             clients.push(format!(
                 "linearizable reads: {}, answered: {}",
-                history.reads, history.answered
+                client_history.reads, client_history.answered
             ));
         }
         clients.extend(state.client().map(client));
         let other = state.second_client();
         clients.extend(other.map(|other| client(other).replacen("client", "second client", 1)));
-        clients.extend(state.router().map(|it| router(it, &ledger.published)));
+        clients.extend(state.router().map(|it| router(it, &history.published)));
         clients.extend(state.own_history.as_ref().map(|it| format!("your history: {it}")));
         StateTable {
             rows: ROWS.map(|(_, cell)| cells(cell)).into(),

@@ -17,7 +17,7 @@
 mod handover;
 mod oracle;
 
-use crate::world::history::READERS;
+use crate::world::client_history::READERS;
 use crate::world::nodes::IDS;
 use crate::world::replica::DynRules;
 use crate::world::scope::Scope;

@@ -1,192 +1,294 @@
-//! The operations of clients and their replies, for Stateright's linearizability tester.
-//!
-//! An operation begins when it reaches the leader and ends when its reply leaves. A real client's operation
-//! takes longer at both ends, and a history stays linearizable when operations take longer: this is the
-//! strictest reading. Each operation has a client of its own, because the operations of one client are
-//! already ordered in time. A write stays open if it is not answered, or if its level is `leader`, which
-//! promises no majority: it may have happened or not. So does an expiry, and a transaction in conflict.
-//!
-//! The register holds the number of the write that has changed the key last. Other properties check what that write made of it.
+//! The history: what clients were answered, what only an observer of the whole cluster can know, and how much
+//! of the scope's budgets is spent. Properties and budgets use it; replicas do not.
 
-use stateright::semantics::register::{Register, RegisterOp, RegisterRet};
-use stateright::semantics::{ConsistencyTester, LinearizabilityTester};
-use std::collections::BTreeMap;
+use crate::world::client_history::ClientHistory;
+use crate::world::digest::{Digest, digest};
+use crate::world::losses::Loss;
+use crate::world::nodes::{MEMBERS, NEWCOMER};
+use crate::world::scope::Scope;
+use katakv_core::{AckLevel, Elected, Entry, EntryId, Epoch, Index, Log, MemLog, NodeId, Outcome, RequestId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::hash::{Hash, Hasher};
 
-/// The requests of linearizable reads are numbered from here, and so are their readers. A writer has the number of its write.
-pub(crate) const READERS: u64 = 500;
-/// Each expiry counts as a client, too.
-const EXPIRIES: u64 = 100;
+/// The condition of a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Expects {
+    /// None.
+    Anything,
+    /// The key does not exist.
+    Absent,
+    /// The key has the version that this entry wrote.
+    Version(EntryId),
+}
 
-/// One register's history. 0 is the value of an absent key.
-#[derive(Clone, Debug, PartialEq, Hash)]
+/// A write that was acknowledged. What the properties promise, they promise about these.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ack {
+    /// The number of the write. Every write has a value of its own.
+    pub write: u8,
+    /// Its entry, which is the session's token.
+    pub at: EntryId,
+    /// Its level.
+    pub level: AckLevel,
+    /// The replica that acknowledged it.
+    pub node: NodeId,
+    /// That replica has lost its disk since, or the disk has gone back, or it is dismissed.
+    pub is_disk_lost: bool,
+}
+
+/// The history of a run, as far as properties and budgets need it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
-    /// By client.
-    operations: BTreeMap<u64, Operation>,
-    /// How many reads have begun.
-    pub reads: u8,
-    /// How many reads were answered.
+    /// Every acknowledged write, in the order of the writes.
+    pub acks: Vec<Ack>,
+    /// The level of each write. Its length is the number of writes so far.
+    pub levels: Vec<AckLevel>,
+    /// Which of the writes were transactions, in order.
+    pub transactions: Vec<u8>,
+    /// The leader's clock when it appended each write, in milliseconds. Only kept where writes have a TTL. With retries, several
+    /// leaders may append one write, and each epoch has places of its own.
+    pub accepted_at_ms: Vec<u64>,
+    /// The outcomes that were reported to clients, by entry, except the [`Outcome::Done`] of a put or a delete.
+    pub outcomes: BTreeSet<(EntryId, Outcome)>,
+    /// The entries that some log has dropped, from index 1: what a whole log would still hold.
+    pub dropped: Vec<Entry>,
+    /// Every election result that a leader has published, in order. Only kept where there is a router.
+    pub published: Vec<Elected>,
+    /// Operations and replies in real time, in scopes with linearizable reads.
+    pub client_history: Option<ClientHistory>,
+    /// What is known of idempotent writes, in scopes that have them.
+    pub idempotent_writes: IdempotentWrites,
+
+    /// Crashes so far.
+    pub crashes: u8,
+    /// Heartbeat timeouts so far.
+    pub heartbeats: u8,
+    /// Election timeouts so far, where a replica asks for pre-votes first.
+    pub pre_votes: u8,
+    /// Compactions so far.
+    pub compactions: u8,
+    /// Leadership transfers so far.
+    pub transfers: u8,
+    /// Lost disks so far. It is also the rebuild id of the replica that was rebuilt last.
+    pub losses: u8,
+    /// How often a replica's clock has advanced.
+    pub ticks: u8,
+    /// How often a leader was given the time while keys were due.
+    pub expiries: u8,
+    /// Moves that have begun.
+    pub moves: u8,
+    /// Moves that were undone.
+    pub undos: u8,
+    /// How often the router has forgotten everything.
+    pub router_resets: u8,
+    /// Whether it did so between the client's acknowledged write and its first read.
+    pub reset_within_session: bool,
+
+    /// Which of the first sixteen step properties were violated, as bits. Sound rules violate none.
+    pub broken: u16,
+    /// The replicas that have had a reason to suspect that nobody leads, as bits by id. Only kept with
+    /// `Limits::pre_vote`.
+    pub suspecting: u8,
+    /// The replicas that have ever lost their disk, as bits by id.
+    pub lost: u8,
+    /// Those of them that have not yet committed the entry that makes them voters again. The history keeps
+    /// this so that properties need not believe the replicas.
+    pub rebuilding: u8,
+    /// The replicas whose disk has gone back to an earlier state, as bits by id.
+    pub went_back: u8,
+}
+
+/// Clients and their idempotent writes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct IdempotentWrites {
+    /// Registrations so far.
+    pub registrations: u8,
+    /// The id of the first client that has registered. All writes are its own.
+    pub client: Option<EntryId>,
+    /// The condition of each write.
+    pub expects: Vec<Expects>,
+    /// The writes whose result a leader has sent, as bits. The client need not have received it.
     pub answered: u8,
-    /// Whether some order of the operations explains the replies and respects real time.
-    pub linearizable: bool,
+    /// Retries so far.
+    pub retries: u8,
 }
 
-impl Eq for History {}
-
-#[derive(Clone, Debug, PartialEq, Hash)]
-struct Operation {
-    op: RegisterOp<u8>,
-    /// The clients whose operations had ended when it began.
-    after: Vec<u64>,
-    reply: Option<RegisterRet<u8>>,
+impl IdempotentWrites {
+    /// The client may say that it needs no results up to this number: it knows all of them.
+    pub(crate) fn done_max(&self) -> u8 {
+        self.answered.trailing_ones() as u8
+    }
 }
 
-/// A read that no order of the operations explains. Each number is that of a write.
-pub(crate) struct ImpossibleRead {
-    pub(crate) got: Option<u8>,
-    /// The writes that had ended when it began.
-    pub(crate) writes_before: Vec<u8>,
-    /// What the reads have got that had ended by then, if it is something else.
-    pub(crate) reads_before: Vec<Option<u8>>,
+fn contains(set: u8, node: NodeId) -> bool {
+    set >> node.0 & 1 == 1
 }
 
 impl History {
-    pub(crate) fn new() -> History {
-        History {
-            operations: BTreeMap::new(),
-            reads: 0,
-            answered: 0,
-            linearizable: true,
+    /// Where the clocks of the leader of `epoch` begin in `accepted_at_ms`.
+    pub(crate) fn first_clock(scope: &Scope, epoch: Epoch) -> usize {
+        match scope.retries {
+            0 => 0,
+            _ => usize::from(scope.writes + scope.transactions) * epoch.0.saturating_sub(1) as usize,
         }
     }
 
-    pub(crate) fn write_begins(&mut self, write: u8, deletes: bool) {
-        let value = if deletes { 0 } else { write + 1 };
-        self.begin(write.into(), RegisterOp::Write(value));
+    /// The writes so far that are no transactions.
+    pub(crate) fn writes(&self) -> usize {
+        self.levels.len() - self.transactions.len()
     }
 
-    pub(crate) fn write_ends(&mut self, write: u8) {
-        self.end(write.into(), RegisterRet::WriteOk);
+    /// Whether `node` has had a reason to suspect that nobody leads.
+    pub(crate) fn has_suspected_leader(&self, node: NodeId) -> bool {
+        contains(self.suspecting, node)
     }
 
-    pub(crate) fn expiry_begins(&mut self, expiry: u8) {
-        self.begin(EXPIRIES + u64::from(expiry), RegisterOp::Write(0));
+    /// Whether `node` has ever lost its disk.
+    pub(crate) fn has_lost_disk(&self, node: NodeId) -> bool {
+        contains(self.lost, node)
     }
 
-    pub(crate) fn read_begins(&mut self) {
-        self.begin(READERS + u64::from(self.reads), RegisterOp::Read);
-        self.reads += 1;
+    /// Whether `node` has lost its disk and is not a voter again.
+    pub(crate) fn is_rebuilding(&self, node: NodeId) -> bool {
+        contains(self.rebuilding, node)
     }
 
-    /// A reader got the value of `write`, or none.
-    pub(crate) fn read_ends(&mut self, reader: u64, write: Option<u8>) {
-        self.answered += 1;
-        let value = write.map_or(0, |write| write + 1);
-        self.end(reader, RegisterRet::ReadOk(value));
+    /// Whether the disk of `node` has gone back to an earlier state.
+    pub(crate) fn has_gone_back(&self, node: NodeId) -> bool {
+        contains(self.went_back, node)
     }
 
-    /// The last read without whose reply the history would be linearizable.
-    pub(crate) fn impossible_read(&self) -> Option<ImpossibleRead> {
-        let got = |client: &u64| match self.operations[client].reply {
-            Some(RegisterRet::ReadOk(value)) => Some(value.checked_sub(1)),
-            _ => None,
+    pub(crate) fn lose_disk(&mut self, node: NodeId, loss: Loss) {
+        self.losses += 1;
+        self.lost |= 1 << node.0;
+        for ack in self.acks.iter_mut().filter(|ack| ack.node == node) {
+            ack.is_disk_lost = true;
+        }
+        if loss == Loss::ALL_RECORDS {
+            // The record of a rebuild is gone, too.
+            self.rebuilding &= !(1 << node.0);
+        }
+        match loss {
+            Loss::Latest(_) => self.went_back |= 1 << node.0,
+            Loss::Disk | Loss::Record => self.rebuilding |= 1 << node.0,
+        }
+    }
+
+    /// Keeps the entries of `log` up to `to`, which a compaction or a snapshot replaces.
+    pub(crate) fn keep_dropped(&mut self, log: &MemLog, to: Index) {
+        let known = self.dropped.len();
+        let more = (to.0 as usize).saturating_sub(known);
+        self.dropped
+            .extend(log.entries_after(Index(known as u64), more, usize::MAX));
+    }
+
+    /// `node` has acknowledged the write that `request` asked for. Requests have the numbers of their writes.
+    pub(crate) fn acknowledge(&mut self, request: RequestId, at: EntryId, node: NodeId) {
+        let write = request.0 as u8;
+        let level = self.levels[usize::from(write)];
+        let ack = Ack {
+            write,
+            at,
+            level,
+            node,
+            is_disk_lost: false,
         };
-        let is_to_blame = |reader: &&u64| {
-            let mut without = self.clone();
-            without.operations.remove(reader);
-            got(reader).is_some() && without.tester().is_ok_and(|tester| tester.is_consistent())
-        };
-        let reader = self.operations.keys().rfind(is_to_blame)?;
-        let before = &self.operations[reader].after;
-        Some(ImpossibleRead {
-            got: got(reader)?,
-            writes_before: before
-                .iter()
-                .filter(|it| **it < EXPIRIES)
-                .map(|it| *it as u8)
-                .collect(),
-            reads_before: before
-                .iter()
-                .filter_map(got)
-                .filter(|it| Some(*it) != got(reader))
-                .collect(),
-        })
-    }
-
-    fn begin(&mut self, client: u64, op: RegisterOp<u8>) {
-        let (after, reply) = (self.replies().into_keys().collect(), None);
-        let earlier = self.operations.insert(client, Operation { op, after, reply });
-        assert!(earlier.is_none(), "each operation begins once");
-    }
-
-    /// Only a reply can contradict the history, so only here is it checked.
-    fn end(&mut self, client: u64, reply: RegisterRet<u8>) {
-        let operation = self.operations.get_mut(&client).expect("it has begun");
-        assert!(
-            operation.reply.replace(reply).is_none(),
-            "each operation is answered once"
-        );
-        self.linearizable = self
-            .tester()
-            .expect("each reply follows its request")
-            .is_consistent();
-    }
-
-    fn replies(&self) -> BTreeMap<u64, RegisterRet<u8>> {
-        let operations = self.operations.iter();
-        operations
-            .filter_map(|(client, it)| Some((*client, it.reply.clone()?)))
-            .collect()
-    }
-
-    /// The tester tries every order of the open operations. So it gets only those that can explain a reply: the others may
-    /// never have happened.
-    fn tester(&self) -> Result<LinearizabilityTester<u64, Register<u8>>, String> {
-        let (mut tester, mut replies) = (LinearizabilityTester::new(Register(0)), self.replies());
-        let was_read = |value| replies.values().any(|reply| *reply == RegisterRet::ReadOk(value));
-        let mut operations = Vec::from_iter(&self.operations);
-        operations.retain(|(_, it)| {
-            it.reply.is_some() || matches!(it.op, RegisterOp::Write(value) if was_read(value))
-        });
-        operations.sort_by_key(|(_, it)| it.after.len());
-        for (client, operation) in operations {
-            for (earlier, reply) in operation
-                .after
-                .iter()
-                .filter_map(|earlier| replies.remove_entry(earlier))
-            {
-                tester.on_return(earlier, reply)?;
-            }
-            tester.on_invoke(*client, operation.op.clone())?;
+        // A retry is acknowledged again, by the same leader or another.
+        if !self.acks.contains(&ack) {
+            let place = self.acks.partition_point(|other| other.write <= write);
+            self.acks.insert(place, ack);
         }
-        for (client, reply) in replies {
-            tester.on_return(client, reply)?;
+    }
+
+    /// What is spent of most budgets, as one word. No cached property reads it.
+    pub fn spent(&self) -> u64 {
+        u64::from_le_bytes([
+            self.crashes,
+            self.heartbeats,
+            self.pre_votes,
+            self.compactions,
+            self.transfers,
+            self.losses,
+            self.ticks,
+            self.expiries,
+        ])
+    }
+
+    /// The digest of the lists that name no replica.
+    pub(crate) fn digest_without_names(&self) -> u64 {
+        let mut hasher = Digest::default();
+        for ack in &self.acks {
+            (ack.write, ack.level, ack.is_disk_lost, ack.at).hash(&mut hasher);
         }
-        Ok(tester)
+        (&self.levels, &self.transactions, &self.outcomes, &self.dropped).hash(&mut hasher);
+        if self.idempotent_writes.registrations > 0 {
+            self.idempotent_writes.hash(&mut hasher);
+        }
+        if self.ticks > 0 {
+            self.accepted_at_ms.hash(&mut hasher);
+        }
+        self.client_history.hash(&mut hasher);
+        hasher.finish()
+    }
+
+    /// The digest of the rest, with the replicas renamed.
+    pub(crate) fn digest_renamed(&self, name: impl Fn(NodeId) -> NodeId) -> u64 {
+        let [low, high] = self.broken.to_le_bytes();
+        let mut hasher = Digest::default();
+        // All the sets are renamed at once: a search does this for each state that it generates.
+        let sets = u32::from_le_bytes([self.suspecting, self.lost, self.rebuilding, self.went_back]);
+        let renamed = MEMBERS.map(|member| (sets >> member.0 & 0x0101_0101) << name(member).0);
+        let rest = u32::from_le_bytes([self.router_resets, self.reset_within_session.into(), low, high]);
+        hasher.write_u64(u64::from(renamed.iter().sum::<u32>()) << 32 | u64::from(rest));
+        // The newcomers are in none of the renamed sets.
+        let of_moves = (self.moves, self.undos, sets >> NEWCOMER.0 & 0x0707_0707);
+        if of_moves != (0, 0, 0) {
+            of_moves.hash(&mut hasher);
+        }
+        for ack in &self.acks {
+            name(ack.node).hash(&mut hasher);
+        }
+        if !self.published.is_empty() {
+            // A sum, because two results of one epoch have no order.
+            let results = self.published.iter();
+            let results = results.map(|result| digest(&(result.epoch, name(result.leader))));
+            hasher.write_u64(results.fold(0, u64::wrapping_add));
+        }
+        hasher.finish()
+    }
+}
+
+impl Hash for History {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.spent());
+        state.write_u64(self.digest_without_names());
+        state.write_u64(self.digest_renamed(|node| node));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::HashSet;
 
-    /// With all twenty open writes, the tester would never end.
+    /// A search visits only one of two states with the same digest. So whatever a property reads belongs to it.
     #[test]
-    fn only_open_writes_that_were_read_are_ordered() {
-        for (reads, is_linearizable) in [
-            ([0, 7, 7], true),
-            ([9, 7, 3], true),
-            ([7, 0, 0], false),
-            ([7, 9, 7], false),
-        ] {
-            let mut history = History::new();
-            history.write_begins(0, false);
-            history.write_ends(0);
-            (1..=20).for_each(|write| history.write_begins(write, false));
-            for (reader, write) in (READERS..).zip(reads) {
-                history.read_begins();
-                history.read_ends(reader, Some(write));
-            }
-            assert_eq!(history.linearizable, is_linearizable, "{reads:?}");
-        }
+    fn what_only_properties_read_is_in_the_digest() {
+        let edits: [fn(&mut History); 7] = [
+            |_| {},
+            |history| history.broken = 1 << 13,
+            |history| history.suspecting = 1,
+            |history| history.lost = 1,
+            |history| history.rebuilding = 1,
+            |history| history.went_back = 1,
+            |history| history.reset_within_session = true,
+        ];
+        let digests = edits.map(|edit| {
+            let mut history = History::default();
+            edit(&mut history);
+            digest(&history)
+        });
+        assert_eq!(HashSet::from(digests).len(), edits.len());
     }
 }

@@ -9,18 +9,18 @@
 //! | `protocol` | the rules that a replica runs: the sound ones, or a mutant's |
 //! | `network`, `late` | messages in flight; how many restarts each has outlived |
 //! | `client`, `router` | what a client knows and does, and the router between it and the replicas |
-//! | `ledger`, `history` | what clients were answered, and how much of the scope's budgets is spent |
+//! | `history`, `client_history` | what clients were answered, and what is spent of the budgets |
 //! | `scope`, `scope_rules`, `scope_set` | what bounds a search |
 //! | `renaming` | new names for the replicas |
 //! | `digest` | hashing |
 
 mod checkpoint;
 pub(crate) mod client;
+pub(crate) mod client_history;
 pub mod digest;
 pub(crate) mod disk;
 pub(crate) mod history;
 pub(crate) mod late;
-pub(crate) mod ledger;
 pub(crate) mod losses;
 pub(crate) mod network;
 pub mod nodes;

@@ -5,8 +5,8 @@
 //!
 //! Where restarted replicas ask their peers, a restart leaves the node's messages in flight, and marks them as [`Late`].
 
+use crate::world::client_history::READERS;
 use crate::world::digest::{digest, mix};
-use crate::world::history::READERS;
 use crate::world::late::Late;
 use katakv_core::{Input, Message, NodeId, Refusal, Reply, Request, RequestId};
 use serde::{Deserialize, Serialize};

@@ -202,7 +202,7 @@ impl Expression {
                 digest(&(state.digest(), whole))
             });
             let away = away.map(|away| state.canonical_renaming(cluster.scope.symmetry).name(away));
-            (state.property_digest(), state.ledger.spent(), in_flight, away)
+            (state.property_digest(), state.history.spent(), in_flight, away)
         };
         digest(&(
             // The rules are part of the key, because a mutant can give other `answers` about a write in the

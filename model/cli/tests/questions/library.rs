@@ -106,7 +106,7 @@ fn a_reduction_is_on_only_if_the_scope_has_it_and_the_user_asks_in_either_order(
     let base = || Cluster::new(Scope::BASE, &Sound);
     assert_eq!(switches(base()), [true; 3]);
     assert_eq!(switches(with_property(base())), [false; 3]);
-    assert_eq!(switches(base().history((), |(), _| {})), [false; 3]);
+    assert_eq!(switches(base().own_history((), |(), _| {})), [false; 3]);
     assert_eq!(
         switches(with_property(base().reduce(Reduction::Symmetry))),
         [true, false, false]
@@ -127,10 +127,10 @@ fn each_false_property_gets_a_counterexample_although_a_built_in_one_fails_first
     let name = "base with disks=immediate,start=leading,network=ordered,writes=1";
     let checker = Cluster::new(scope(name), &CommitsAlone)
         .property(Expectation::Always, "n1 stores nothing", |_, it| {
-            it.replica(NodeId(1)).node().commit().0 < 2 && it.ledger.acks.is_empty()
+            it.replica(NodeId(1)).node().commit().0 < 2 && it.history.acks.is_empty()
         })
         .property(Expectation::Always, "the write stays in flight", |_, it| {
-            it.ledger.acks.is_empty() || it.network().has(|_| true)
+            it.history.acks.is_empty() || it.network().has(|_| true)
         })
         .checker()
         .spawn_bfs()
@@ -154,15 +154,15 @@ fn a_history_tells_apart_paths_that_end_in_the_same_state() {
         }
     }
     let checker = Cluster::new(scope("base with disks=immediate,network=ordered"), &Sound)
-        .history(Vec::new(), record)
+        .own_history(Vec::new(), record)
         .property(Expectation::Sometimes, "n0, n1", |_, it| {
-            *it.history::<Vec<u8>>() == [0, 1]
+            *it.own_history::<Vec<u8>>() == [0, 1]
         })
         .property(Expectation::Sometimes, "n1, n0", |_, it| {
-            *it.history::<Vec<u8>>() == [1, 0]
+            *it.own_history::<Vec<u8>>() == [1, 0]
         })
         .property(Expectation::Always, "once each", |_, it| {
-            it.history::<Vec<u8>>().len() <= 3
+            it.own_history::<Vec<u8>>().len() <= 3
         })
         .checker()
         .spawn_bfs()

@@ -33,7 +33,7 @@ const ATOMS: [Atom; 14] = [
     ("lags", |at| {
         some(at, |node| some(at, |other| node.commit() < other.commit()))
     }),
-    ("acknowledged", |at| !at.state.ledger.acks.is_empty()),
+    ("acknowledged", |at| !at.state.history.acks.is_empty()),
     ("away", |at| at.away.is_some()),
     ("n0-serves", |at| at.state.replica(NodeId(0)).node().serving()),
     ("n1-away", |at| at.away == Some(NodeId(1))),

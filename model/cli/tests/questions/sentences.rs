@@ -241,7 +241,7 @@ fn a_read_after_a_write_does_not_overlap_its_retry() {
 fn no_node_is_said_to_have_lost_a_disk_that_is_intact() {
     let mut learners = 0;
     for (_, found) in counterexamples() {
-        for state in found.states.iter().filter(|state| state.ledger.losses == 0) {
+        for state in found.states.iter().filter(|state| state.history.losses == 0) {
             let table = state.to_string();
             assert!(
                 !table.contains("lost its disk") && !table.contains("disk was lost"),

@@ -87,7 +87,7 @@ fn a_search_with_before_finds_what_one_without_reductions_and_caches_finds() {
         (
             lossy,
             "before.acks.size() < acks.size()",
-            |before, _, after| before.ledger.acks.len() < after.ledger.acks.len(),
+            |before, _, after| before.history.acks.len() < after.history.acks.len(),
             true,
         ),
         (

@@ -84,16 +84,16 @@ fn every_mutants_trace_ends_with_the_first_violation() {
             elsewhere.actors.actor_states[router] = Arc::clone(&initial.actors.actor_states[router]);
         }
         elsewhere.actors.network = initial.actors.network;
-        let ledger = Arc::make_mut(&mut elsewhere.ledger);
+        let history = Arc::make_mut(&mut elsewhere.history);
         for spent in [
-            &mut ledger.crashes,
-            &mut ledger.heartbeats,
-            &mut ledger.pre_votes,
-            &mut ledger.compactions,
-            &mut ledger.transfers,
-            &mut ledger.losses,
-            &mut ledger.ticks,
-            &mut ledger.expiries,
+            &mut history.crashes,
+            &mut history.heartbeats,
+            &mut history.pre_votes,
+            &mut history.compactions,
+            &mut history.transfers,
+            &mut history.losses,
+            &mut history.ticks,
+            &mut history.expiries,
         ] {
             *spent += 1;
         }

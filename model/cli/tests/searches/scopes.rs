@@ -201,7 +201,7 @@ fn a_crash_loses_only_what_was_sent_to_the_replica() {
 #[test]
 fn a_second_disk_may_go_back_when_the_first_replica_has_recovered() {
     let cluster = Cluster::new(find("restored-twice"), &Sound);
-    let both = |state: &State| state.ledger.went_back.count_ones() == 2;
+    let both = |state: &State| state.history.went_back.count_ones() == 2;
     assert!(shortest::search(&cluster, 500_000, both).found.is_some());
 }
 

@@ -59,7 +59,7 @@ fn stateright_has_the_same_states_and_offers_each_step() {
 
 fn compare_with_stateright(scope: Scope) {
     let cluster = Cluster::new(scope, &Sound);
-    let identity = |state: &State| (digest(&(&state.actors, &state.ledger)), state.digest());
+    let identity = |state: &State| (digest(&(&state.actors, &state.history)), state.digest());
     let mut open = cluster.init_states();
     let mut seen = HashSet::from([identity(&open[0])]);
     while let Some(state) = open.pop() {

@@ -24,7 +24,7 @@ fn loses_a_write((scope, with): (&str, &str), choose: Choice) -> bool {
                 Some(AckLevel::Quorum) => level != AckLevel::Leader,
                 lowest => lowest == Some(level),
             };
-            let promised = state.ledger.acks.iter().filter(|ack| is_promised(ack.level));
+            let promised = state.history.acks.iter().filter(|ack| is_promised(ack.level));
             let mut promised = promised.inspect(|_| compared.set(compared.get() + 1));
             promised.any(|ack| log.epoch_at(ack.at.index) != Some(ack.at.epoch))
         })

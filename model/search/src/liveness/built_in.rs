@@ -72,7 +72,7 @@ pub static BUILT_IN: [BuiltIn; 5] = [
         ],
         one_stays_away: true,
         is_about_writes: true,
-        goal: |at| running(at).all(|node| at.state.ledger.acks.iter().all(|ack| answers(at, node, ack))),
+        goal: |at| running(at).all(|node| at.state.history.acks.iter().all(|ack| answers(at, node, ack))),
         missing: unanswered_session,
     },
     BuiltIn {
@@ -133,7 +133,7 @@ fn unapplied_entry(at: &Moment<'_>) -> Option<String> {
 
 fn unanswered_session(at: &Moment<'_>) -> Option<String> {
     running(at).find_map(|node| {
-        let ack = at.state.ledger.acks.iter().find(|ack| !answers(at, node, ack))?;
+        let ack = at.state.history.acks.iter().find(|ack| !answers(at, node, ack))?;
         Some(format!(
             "{} has applied {}, and would tell the session that wrote v{} ({}) that it is not caught up",
             node.id(),

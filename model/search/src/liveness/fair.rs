@@ -104,10 +104,10 @@ impl Point {
     /// Why the running voters are no majority, if a lost disk is the reason. No protocol is live then.
     pub fn without_majority(&self) -> Option<String> {
         let Point { state, .. } = self;
-        (self.is_fair() && state.ledger.lost != 0).then_some(())?;
+        (self.is_fair() && state.history.lost != 0).then_some(())?;
         let cannot_vote = |id: NodeId| {
             let node = state.replica(id).node();
-            state.ledger.lost & bit(id) != 0 && (!node.membership().is_voter() || node.is_recalling())
+            state.history.lost & bit(id) != 0 && (!node.membership().is_voter() || node.is_recalling())
         };
         let nodes = state.all().map(|replica| replica.node());
         let latest = nodes.max_by_key(|node| (node.log().last().epoch, node.log().last().index))?;
@@ -366,13 +366,13 @@ impl Runs {
             away.is_none_or(|away| ![envelope.from, envelope.to].contains(&away))
         });
         if (
-            state.ledger.heartbeats,
-            state.ledger.pre_votes,
-            state.ledger.suspecting,
+            state.history.heartbeats,
+            state.history.pre_votes,
+            state.history.suspecting,
         ) != (0, 0, 0)
         {
-            let ledger = Arc::make_mut(&mut state.ledger);
-            (ledger.heartbeats, ledger.pre_votes, ledger.suspecting) = (0, 0, 0);
+            let history = Arc::make_mut(&mut state.history);
+            (history.heartbeats, history.pre_votes, history.suspecting) = (0, 0, 0);
         }
         state.update_digest(self.fair.scope.symmetry);
         if let Part::Fair { may_lose, .. } = &mut point.part {

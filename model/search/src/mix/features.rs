@@ -43,9 +43,9 @@ pub const FEATURES: &[Feature] = &[
     upheaval("move", "moves=#,symmetry=false", has_moved),
     feature("compaction", "compactions=#", |step| matches!(step.action, Action::Compact { .. })),
     feature("transfer", "transfers=#,epochs=2", hands_over),
-    feature("read", "reads=#", |step| grows(step, |state| state.ledger.history.as_ref().map(|history| history.answered))),
+    feature("read", "reads=#", |step| grows(step, |state| state.history.client_history.as_ref().map(|it| it.answered))),
     feature("TTL", "ttl=1,ticks=#,expiries=#", expires),
-    feature("retry", "start=Registered,retries=#", |step| grows(step, |state| state.ledger.idempotent_writes.retries)),
+    feature("retry", "start=Registered,retries=#", |step| grows(step, |state| state.history.idempotent_writes.retries)),
     feature("transaction", "transactions=#", answers_transaction),
     feature("client", "client={writes=[],reads=#}", |step| grows(step, |state| state.client().map(|client| client.answered))),
 ];
@@ -182,7 +182,7 @@ fn expires(step: &Step<'_>) -> bool {
 }
 
 fn answers_transaction(step: &Step<'_>) -> bool {
-    let transactions = &step.transition.state.ledger.transactions;
+    let transactions = &step.transition.state.history.transactions;
     step.effects().any(|effect| {
         matches!(effect, Effect::Reply { request, reply: Reply::Written { .. } }
             if transactions.iter().any(|write| u64::from(*write) == request.0))

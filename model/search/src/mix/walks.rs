@@ -50,12 +50,13 @@ struct End {
 impl PathEnd for End {
     /// How much it has spent of the scarce budgets, and then its length.
     fn cost(&self) -> (usize, usize) {
-        let ledger = &self.state.ledger;
+        let history = &self.state.history;
         let epoch = self.state.all().map(|replica| replica.node().epoch().0).max();
-        let reads = ledger.history.as_ref().map_or(0, |history| history.reads);
-        let spent = ledger.crashes + ledger.losses + ledger.compactions + ledger.moves + ledger.undos + reads;
+        let reads = history.client_history.as_ref().map_or(0, |it| it.reads);
+        let spent =
+            history.crashes + history.losses + history.compactions + history.moves + history.undos + reads;
         (
-            usize::from(spent) + ledger.levels.len() + epoch.unwrap_or(0) as usize,
+            usize::from(spent) + history.levels.len() + epoch.unwrap_or(0) as usize,
             self.depth,
         )
     }
@@ -166,7 +167,7 @@ fn situation(state: &State, replica: &Replica) -> u64 {
             node.applied().index < node.commit(),
         ),
         // It has acknowledged a write, and does not know that this is committed.
-        (state.ledger.acks.iter()).any(|ack| ack.node == node.id() && ack.at.index > node.commit()),
+        (state.history.acks.iter()).any(|ack| ack.node == node.id() && ack.at.index > node.commit()),
     );
     let among_others = (
         others().any(|other| other.epoch() > node.epoch()),

@@ -102,13 +102,9 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
 /// client writes before it reads, so one that has read gets only more reads.
 fn longer_script(scope: &Scope, end: &State) -> Option<String> {
     let (script, client) = (scope.client?, end.client()?);
-    let own = end.ledger.levels.iter().skip(scope.first_client_write().into());
+    let own = end.history.levels.iter().skip(scope.first_client_write().into());
     let sent = own.take(client.sent_writes());
-    let has_asked_leader = end
-        .ledger
-        .history
-        .as_ref()
-        .is_some_and(|history| history.reads > 0);
+    let has_asked_leader = end.history.client_history.as_ref().is_some_and(|it| it.reads > 0);
     let more = if client.sent_reads == 0 && !has_asked_leader {
         script.writes
     } else {

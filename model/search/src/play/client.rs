@@ -87,7 +87,7 @@ impl Client {
     /// The acknowledgements that replicas have sent, and that have reached the client.
     pub(super) fn acks<'a>(&self, state: &'a State) -> impl Iterator<Item = &'a Ack> {
         state
-            .ledger
+            .history
             .acks
             .iter()
             .filter(|ack| self.acknowledged.contains(&ack.at))
@@ -227,7 +227,7 @@ impl Client {
             Next::Lost(range) => cluster.rules.forget(&mut self.token, &range),
             _ => {
                 // `wrong_value` relies on every acknowledgement that was sent.
-                let has_all_acks = self.acks(state).count() == state.ledger.acks.len();
+                let has_all_acks = self.acks(state).count() == state.history.acks.len();
                 if has_all_acks && let Some(why) = properties::wrong_value(cluster, state, node, seen) {
                     self.suffer(Harm::WrongAnswer(why));
                 }
@@ -407,7 +407,7 @@ pub(super) fn delivered_replies<'a>(
 fn forgotten_by(state: &State, id: NodeId) -> impl Iterator<Item = EntryId> {
     let node = state.replica(id).node();
     let own = state
-        .ledger
+        .history
         .acks
         .iter()
         .filter(move |ack| ack.node == id && !ack.is_disk_lost && !node.is_vacant());

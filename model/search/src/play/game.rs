@@ -40,7 +40,7 @@ pub fn cluster_for(path: &Trace) -> Result<Arc<Cluster>, String> {
             scope =
                 scopes::with(scope, "client=none,router=none,handovers=0").map_err(|it| it.to_string())?;
         } else if let Ok([.., end]) = path.replay(&original).as_deref() {
-            script.writes = &script.writes[..end.ledger.levels.len().saturating_sub(scope.writes.into())];
+            script.writes = &script.writes[..end.history.levels.len().saturating_sub(scope.writes.into())];
             scope.client = Some(script);
         }
     }

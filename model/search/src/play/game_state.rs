@@ -114,7 +114,7 @@ impl GameState {
     }
 
     fn verb_of(&self, step: &Action) -> Option<Verb> {
-        let writes = self.state.ledger.levels.len();
+        let writes = self.state.history.levels.len();
         Some(match *step {
             Action::Idempotent { write, .. } if usize::from(write) < writes => Verb::Retry,
             Action::Write { level, .. }
@@ -159,7 +159,7 @@ impl GameState {
     pub(super) fn can_read_under(&self, seen: EntryId) -> bool {
         let mut logs = self.state.all().map(|replica| replica.node().log());
         logs.any(|log| log.epoch_at(seen.index) == Some(seen.epoch))
-            || self.state.ledger.acks.iter().any(|ack| ack.at == seen)
+            || self.state.history.acks.iter().any(|ack| ack.at == seen)
     }
 
     /// Whether the election timer of a running node would fire, given time.
@@ -200,7 +200,7 @@ impl GameState {
     /// Whether the cluster must be available: it has had time to recover, and at most one node has a fault. A
     /// lost disk counts as a fault, because its node may still be a learner.
     pub(super) fn owes_answers(&self) -> bool {
-        let faults = self.killed.union(&self.isolated).count() + usize::from(self.state.ledger.losses);
+        let faults = self.killed.union(&self.isolated).count() + usize::from(self.state.history.losses);
         // A real node may restart after a failed assertion, but the game keeps it down.
         let panics = self.state.all().filter(|it| it.has_panicked()).count();
         self.has_waited && faults + panics <= 1

@@ -3,7 +3,7 @@
 use super::TIMERS_MAX;
 use katakv_core::{AckLevel, Index, Log, Message, StartFact, Timer};
 use katakv_model_actors::world::digest::mix;
-use katakv_model_actors::{Action, Cluster, Ledger, Msg, NetworkKind, State, Wish, properties};
+use katakv_model_actors::{Action, Cluster, History, Msg, NetworkKind, State, Wish, properties};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -125,23 +125,23 @@ impl Repair<'_> {
         (steps.len() < DRAIN_STEPS_MAX).then(|| self.without_budgets(&state))
     }
 
-    /// The same state with fresh budgets, and with only that part of the ledger that the steps of a repair
+    /// The same state with fresh budgets, and with only that part of the history that the steps of a repair
     /// need.
     fn without_budgets(&self, state: &State) -> State {
         let mut state = state.clone();
-        let Ledger {
+        let History {
             acks,
             levels,
             transactions,
             dropped,
             ..
-        } = Arc::unwrap_or_clone(state.ledger);
-        state.ledger = Arc::new(Ledger {
+        } = Arc::unwrap_or_clone(state.history);
+        state.history = Arc::new(History {
             acks,
             levels,
             transactions,
             dropped,
-            ..Ledger::default()
+            ..History::default()
         });
         state.update_digest(self.cluster.scope.symmetry);
         state
@@ -152,7 +152,7 @@ impl Repair<'_> {
         nodes().any(|leader| {
             let has_write = |ack| properties::holds_write(self.cluster, state, leader.log(), ack);
             let mut promised = state
-                .ledger
+                .history
                 .acks
                 .iter()
                 .filter(|ack| ack.level != AckLevel::Leader);

@@ -289,7 +289,7 @@ impl Edge<'_> {
 
     /// The levels of the acknowledged writes.
     fn acks(&self) -> Vec<AckLevel> {
-        self.after.ledger.acks.iter().map(|ack| ack.level).collect()
+        self.after.history.acks.iter().map(|ack| ack.level).collect()
     }
 
     fn stores(&self, id: NodeId, write: u64) -> bool {

@@ -299,7 +299,7 @@ impl<'a> Stage<'a> {
                     .flat_map(|it| &it.delivered)
                     .any(|step| *step <= now)
         };
-        let acks = self.path.states[now].ledger.acks.iter().filter(has_arrived);
+        let acks = self.path.states[now].history.acks.iter().filter(has_arrived);
         Vec::from_iter(acks.map(|ack| {
             let client = self.cluster.scope.sender_of(RequestId(ack.write.into()));
             let verb = figure::verb_of(ack, &self.path.states);

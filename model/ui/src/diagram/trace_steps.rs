@@ -342,7 +342,7 @@ fn sessions(cluster: &Cluster, state: &State, violated: u64) -> Vec<String> {
             Vec::from_iter(answers).join("; ")
         )
     };
-    state.ledger.acks.iter().map(session).collect()
+    state.history.acks.iter().map(session).collect()
 }
 
 fn initial_text(state: &State) -> String {

@@ -80,7 +80,7 @@ fn answers(cluster: &Cluster, state: &State, node: &MemNode) -> Vec<Answer> {
         EntryId::ZERO => "having applied nothing".to_owned(),
         applied => format!("having applied up to {applied}"),
     };
-    for ack in &state.ledger.acks {
+    for ack in &state.history.acks {
         let answer = match rules.session_read(node.log(), node.applied(), ack.at) {
             SessionRead::Answer => {
                 let found = node.store().get(cluster.key());

@@ -29,7 +29,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "quorum acknowledgements durable",
         |_, state| {
             let newest = leaders(state).map(|(node, _)| node.epoch()).max();
-            let mut acks = state.ledger.acks.iter();
+            let mut acks = state.history.acks.iter();
             acks.any(|ack| ack.level != AckLevel::Leader && newest > Some(ack.at.epoch))
         },
     ),
@@ -95,7 +95,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a write at level leader is acknowledged when another commits",
         "leader acknowledgements bounded",
         |step| {
-            let levels = &step.before.ledger.levels;
+            let levels = &step.before.history.levels;
             matches!(step.delivered(), Some((_, _, Message::Appended { .. })))
                 && step.effects().any(|effect| {
                     matches!(effect, Effect::Reply { request, .. }
@@ -114,7 +114,7 @@ pub(super) const WITNESSES: &[Witness] = &[
 ];
 
 fn is_acked(state: &State, level: AckLevel) -> bool {
-    state.ledger.acks.iter().any(|ack| ack.level == level)
+    state.history.acks.iter().any(|ack| ack.level == level)
 }
 
 /// Whether a replica would answer so if it was asked whether a write has reached `level`, of those

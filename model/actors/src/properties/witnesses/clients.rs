@@ -15,7 +15,7 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "the router is reset after a put, and the get sees the put",
         "client reads its writes",
-        |_, state| state.ledger.reset_within_session && is_client(state, |client| client.has_read),
+        |_, state| state.history.reset_within_session && is_client(state, |client| client.has_read),
     ),
     Witness::in_state(
         "the client reads another client's write twice",

@@ -73,7 +73,7 @@ pub(super) const WITNESSES: &[Witness] = &[
 fn answers_compacted(cluster: &Cluster, state: &State, is_it: impl Fn(SessionRead) -> bool) -> bool {
     nodes(state).any(|node| {
         let compacted = node.log().compacted().index;
-        let mut acks = state.ledger.acks.iter().filter(|ack| ack.at.index <= compacted);
+        let mut acks = state.history.acks.iter().filter(|ack| ack.at.index <= compacted);
         acks.any(|ack| is_it(session_answer(cluster, node, ack)))
     })
 }

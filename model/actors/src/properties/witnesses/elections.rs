@@ -33,8 +33,8 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a connected leader stays",
         |cluster, state| {
             let allowed = cluster.scope.limits.quorum_heartbeats;
-            let is_idle = state.ledger.levels.is_empty();
-            let has_outlived = allowed > 0 && u32::from(state.ledger.heartbeats) > allowed;
+            let is_idle = state.history.levels.is_empty();
+            let has_outlived = allowed > 0 && u32::from(state.history.heartbeats) > allowed;
             // The leader of the first epoch has sent all of the heartbeats.
             is_idle && has_outlived && leaders(state).any(|(node, _)| node.epoch() == Epoch(1))
         },

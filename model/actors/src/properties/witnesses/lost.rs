@@ -69,7 +69,7 @@ pub(super) const WITNESSES: &[Witness] = &[
             step.replica().is_some_and(|(before, after)| {
                 let holds = |log: &MemLog, id: EntryId| log.epoch_at(id.index) == Some(id.epoch);
                 let (before, after) = (before.node().log(), after.node().log());
-                let mut acks = step.before.ledger.acks.iter();
+                let mut acks = step.before.history.acks.iter();
                 matches!(step.action, Action::Crash { .. })
                     && acks.any(|ack| !holds(before, ack.at) && holds(after, ack.at))
             })
@@ -100,6 +100,6 @@ fn loses_store(step: &Step<'_>) -> bool {
 fn any_fate(cluster: &Cluster, state: &State, wanted: Fate) -> bool {
     nodes(state).any(|node| {
         let fate = |at| cluster.rules.fate(node.log(), node.applied(), at);
-        state.ledger.acks.iter().any(|ack| fate(ack.at) == wanted)
+        state.history.acks.iter().any(|ack| fate(ack.at) == wanted)
     })
 }

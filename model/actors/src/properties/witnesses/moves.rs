@@ -82,7 +82,7 @@ pub(super) const WITNESSES: &[Witness] = &[
     ),
     Witness::in_state("a replica that has left comes back", DISMISSED, |_, state| {
         let members = last_committed_members(state);
-        state.ledger.moves > 1 && members.moving.is_none() && !members.contains(NEWCOMER)
+        state.history.moves > 1 && members.moving.is_none() && !members.contains(NEWCOMER)
     }),
 ];
 

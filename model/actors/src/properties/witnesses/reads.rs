@@ -31,8 +31,8 @@ pub(super) const WITNESSES: &[Witness] = &[
         "every linearizable read is answered",
         "linearizable",
         |cluster, state| {
-            let history = state.ledger.history.as_ref();
-            history.is_some_and(|history| history.answered > 0 && history.answered == cluster.scope.reads)
+            let clients = state.history.client_history.as_ref();
+            clients.is_some_and(|it| it.answered > 0 && it.answered == cluster.scope.reads)
         },
     ),
     Witness::in_state("a read waits at a deposed leader", "linearizable", |_, state| {

@@ -106,7 +106,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a learner is never counted",
         |step| {
             matches!(step.delivered(), Some((from, _, Message::VoteFor { .. } | Message::Appended { .. }))
-                if step.before.ledger.is_rebuilding(from))
+                if step.before.history.is_rebuilding(from))
         },
     ),
 ];

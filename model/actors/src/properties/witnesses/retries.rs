@@ -46,7 +46,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         },
     ),
     Witness::in_step("a truncated write is executed again", "exactly once", |step| {
-        let is_acked = |write: u8| step.before.ledger.acks.iter().any(|ack| ack.write == write);
+        let is_acked = |write: u8| step.before.history.acks.iter().any(|ack| ack.write == write);
         is_retry(step)
             && appends(step)
             && matches!(step.action, Action::Idempotent { write, .. } if is_acked(*write))
@@ -58,7 +58,7 @@ pub(super) const WITNESSES: &[Witness] = &[
 
 /// Whether the client sends a write that it has sent before.
 fn is_retry(step: &Step<'_>) -> bool {
-    let sent = step.before.ledger.levels.len();
+    let sent = step.before.history.levels.len();
     matches!(step.action, Action::Idempotent { write, .. } if usize::from(*write) < sent)
 }
 

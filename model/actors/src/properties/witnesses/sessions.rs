@@ -35,6 +35,6 @@ pub(super) const WITNESSES: &[Witness] = &[
 ];
 
 fn any_answer(cluster: &Cluster, state: &State, is_it: impl Fn(&MemNode, SessionRead) -> bool) -> bool {
-    let mut acks = state.ledger.acks.iter();
+    let mut acks = state.history.acks.iter();
     acks.any(|ack| nodes(state).any(|node| is_it(node, session_answer(cluster, node, ack))))
 }

@@ -6,17 +6,17 @@ use katakv_core::{Absence, AckLevel, EntryId, Outcome, Store};
 
 pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state("a transaction is applied", "applied as specified", |_, state| {
-        let ledger = &state.ledger;
-        ledger
+        let history = &state.history;
+        history
             .acks
             .iter()
-            .any(|ack| ledger.transactions.contains(&ack.write))
+            .any(|ack| history.transactions.contains(&ack.write))
     }),
     Witness::in_state(
         "a transaction conflicts",
         "transaction outcomes are final",
         |_, state| {
-            let mut outcomes = state.ledger.outcomes.iter();
+            let mut outcomes = state.history.outcomes.iter();
             outcomes.any(|(_, outcome)| matches!(outcome, Outcome::Conflict { .. }))
         },
     ),

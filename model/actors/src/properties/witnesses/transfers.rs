@@ -49,7 +49,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "no write during a transfer",
         |step| {
             // Only the leader of the first epoch is asked to transfer its leadership.
-            let was_asked = step.before.ledger.transfers > 0;
+            let was_asked = step.before.history.transfers > 0;
             let has_aborted = step.replica().is_some_and(|(leader, _)| {
                 leader.node().epoch() == Epoch(1) && leader.node().transfer_target().is_none()
             });

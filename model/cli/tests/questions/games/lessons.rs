@@ -108,7 +108,10 @@ fn the_leader_crashes_right_after_acknowledging() {
         ],
         GONE,
     );
-    let acknowledged = game.states.iter().position(|state| !state.ledger.acks.is_empty());
+    let acknowledged = game
+        .states
+        .iter()
+        .position(|state| !state.history.acks.is_empty());
     assert_matches!(game.trace.steps[acknowledged.unwrap()], Action::Crash { .. });
 }
 

@@ -267,7 +267,7 @@ impl<'a> Run<'a> {
             (
                 "acknowledges",
                 self.after
-                    .ledger
+                    .history
                     .acks
                     .iter()
                     .any(|it| says(format!("v{} ({}) at level {}", it.write, it.at, it.level))),
@@ -278,7 +278,7 @@ impl<'a> Run<'a> {
             ),
             (
                 "would now answer LOST",
-                self.after.ledger.acks.iter().any(|ack| {
+                self.after.history.acks.iter().any(|ack| {
                     let answer = self.cluster.rules.session_read(new.log(), new.applied(), ack.at);
                     says(ack.at.to_string()) && matches!(answer, SessionRead::Lost(_))
                 }),

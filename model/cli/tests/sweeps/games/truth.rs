@@ -73,7 +73,7 @@ fn check_step(run: &Run<'_>, event: &str, outcome: &str, context: &str) {
     for phrase in phrases(outcome).iter().filter(|phrase| !phrase.is_empty()) {
         assert_eq!(run.does(phrase), Some(true), "{event}: {phrase}\n{context}");
     }
-    let acknowledges = run.after.ledger.acks.len() > run.before.ledger.acks.len();
+    let acknowledges = run.after.history.acks.len() > run.before.history.acks.len();
     assert!(
         !acknowledges || outcome.contains("acknowledges"),
         "{event}\n{context}"

@@ -66,10 +66,10 @@ const OF_NODE: Table<fn(&Replica) -> u64> = &[
 
 /// The numeric fields of a state, each in CEL and in Rust. `@` is a placeholder for an optional `before.`.
 const OF_STATE: Table<fn(&State) -> usize> = &[
-    ("@writes", |it| it.ledger.levels.len()),
-    ("@crashes", |it| it.ledger.crashes.into()),
-    ("@losses", |it| it.ledger.losses.into()),
-    ("@acks.size()", |it| it.ledger.acks.len()),
+    ("@writes", |it| it.history.levels.len()),
+    ("@crashes", |it| it.history.crashes.into()),
+    ("@losses", |it| it.history.losses.into()),
+    ("@acks.size()", |it| it.history.acks.len()),
     ("@members.size()", |it| {
         it.all().filter(|one| is_member(it, one.node().id())).count()
     }),

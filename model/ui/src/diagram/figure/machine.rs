@@ -279,7 +279,7 @@ pub(crate) fn verb_of(ack: &Ack, states: &[State]) -> Option<String> {
 pub(crate) fn with_verbs(text: &str, states: &[State]) -> String {
     // Only a whole word is the name of a write. In `k=v1`, it is a value.
     let mut text = format!(" {text}");
-    for ack in states.last().iter().flat_map(|state| &state.ledger.acks) {
+    for ack in states.last().iter().flat_map(|state| &state.history.acks) {
         if let Some(verb) = verb_of(ack, states) {
             let [old, new] =
                 [format!("v{}", ack.write), format!("the {verb}")].map(|it| format!(" {it} ({})", ack.at));

@@ -145,7 +145,7 @@ fn loses_leader_write(game: &Game) -> bool {
         Answer::Reply(Reply::Lost(range)) => Some(range),
         _ => None,
     });
-    let mut acks = game.current.state.ledger.acks.iter();
+    let mut acks = game.current.state.history.acks.iter();
     lost.is_some_and(|range| acks.any(|ack| ack.level == AckLevel::Leader && range.contains(ack.at)))
 }
 

@@ -127,7 +127,7 @@ fn messages(game: &Game, current: &GameState, step: Option<usize>) -> String {
         _ => String::new(),
     };
     // An acknowledgement for a client actor is among the messages in flight.
-    let mut direct = current.state.ledger.acks.iter().filter(|ack| {
+    let mut direct = current.state.history.acks.iter().filter(|ack| {
         game.cluster
             .scope
             .sender_of(RequestId(ack.write.into()))
@@ -135,7 +135,7 @@ fn messages(game: &Game, current: &GameState, step: Option<usize>) -> String {
     });
     if direct.any(|ack| {
         before
-            .ledger
+            .history
             .acks
             .iter()
             .all(|old| (old.at, old.node) != (ack.at, ack.node))

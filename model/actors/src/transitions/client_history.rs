@@ -1,36 +1,36 @@
-//! What a transition adds to the history of the key, in scopes with linearizable reads.
+//! What a transition adds to the client history of the key, in scopes with linearizable reads.
 
 use crate::cluster::Cluster;
 use crate::cluster::action::Action;
 use crate::cluster::state::State;
 use crate::properties::entry_at;
 use crate::world::client::FIRST_READ;
-use crate::world::history::{History, READERS};
+use crate::world::client_history::{ClientHistory, READERS};
 use katakv_core::{AckLevel, Effect, EntryId, Op, Reply};
 use std::collections::BTreeSet;
 
 impl Cluster {
-    /// The ledger of `next` has the new writes already.
-    pub(super) fn record_history(
+    /// `next.history` has the new writes already.
+    pub(super) fn record_client_history(
         &self,
         before: &State,
         next: &mut State,
         action: &Action,
         effects: &[Effect],
     ) {
-        if next.ledger.history.is_none() {
+        if next.history.client_history.is_none() {
             return;
         }
-        let writes = next.ledger.levels.len() as u8;
+        let writes = next.history.levels.len() as u8;
         let changes_key = |write: &u8| self.op(*write, 0).key() == self.key();
-        for write in (before.ledger.levels.len() as u8..writes).filter(changes_key) {
-            history(next).write_begins(write, matches!(self.op(write, 0), Op::Delete { .. }));
+        for write in (before.history.levels.len() as u8..writes).filter(changes_key) {
+            client_history(next).write_begins(write, matches!(self.op(write, 0), Op::Delete { .. }));
         }
         let sent = |state: &State| state.client().map(|client| client.sent_linearizable_reads);
         match action {
-            Action::ClientRequest { .. } if sent(next) > sent(before) => history(next).read_begins(),
-            Action::Read { .. } => history(next).read_begins(),
-            Action::Expire { .. } => history(next).expiry_begins(before.ledger.expiries),
+            Action::ClientRequest { .. } if sent(next) > sent(before) => client_history(next).read_begins(),
+            Action::Read { .. } => client_history(next).read_begins(),
+            Action::Expire { .. } => client_history(next).expiry_begins(before.history.expiries),
             _ => {}
         }
         let mut answered = BTreeSet::new();
@@ -43,12 +43,12 @@ impl Cluster {
                     let write = request.0 as u8;
                     // A retry is acknowledged again.
                     let is_first =
-                        answered.insert(write) && before.ledger.acks.iter().all(|ack| ack.write != write);
+                        answered.insert(write) && before.history.acks.iter().all(|ack| ack.write != write);
                     if is_first
                         && changes_key(&write)
-                        && next.ledger.levels[usize::from(write)] != AckLevel::Leader
+                        && next.history.levels[usize::from(write)] != AckLevel::Leader
                     {
-                        history(next).write_ends(write);
+                        client_history(next).write_ends(write);
                     }
                 }
                 Reply::Value { value, version, .. } if (READERS..FIRST_READ).contains(&request.0) => {
@@ -56,7 +56,7 @@ impl Cluster {
                         true => value.as_ref().and_then(|value| self.write_of(value)),
                         false => version.and_then(|version| self.write_at(next, action, version)),
                     };
-                    history(next).read_ends(request.0, write);
+                    client_history(next).read_ends(request.0, write);
                 }
                 _ => {}
             }
@@ -66,12 +66,12 @@ impl Cluster {
     /// The write that the replica of `action` has in this entry.
     fn write_at(&self, state: &State, action: &Action, at: EntryId) -> Option<u8> {
         let entry = entry_at(state, state.replica(action.node()).node().log(), at.index)?;
-        let mut writes = 0..state.ledger.levels.len() as u8;
+        let mut writes = 0..state.history.levels.len() as u8;
         writes.find(|write| entry.payload.ops().iter().any(|op| self.is_op_of(op, *write)))
     }
 }
 
-fn history(state: &mut State) -> &mut History {
-    let history = state.ledger_mut().history.as_mut();
-    history.expect("a scope with reads has a history")
+fn client_history(state: &mut State) -> &mut ClientHistory {
+    let client_history = state.history_mut().client_history.as_mut();
+    client_history.expect("a scope with reads has a client history")
 }
