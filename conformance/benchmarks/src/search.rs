@@ -5,7 +5,7 @@
 //! for each other, or there is no second core.
 
 use criterion::{BenchmarkId, Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Cluster, Scope, scopes};
 use stateright::{Checker, Model};
 
@@ -15,7 +15,7 @@ fn scope(name: &str) -> Scope {
 
 /// Unique states of `scope`, searched to its end.
 fn search(scope: Scope, threads: usize) -> usize {
-    let checker = Cluster::new(scope, &Sound).checker().threads(threads);
+    let checker = Cluster::new(scope, &Correct).checker().threads(threads);
     let checker = checker.spawn_dfs().join();
     checker.assert_properties();
     checker.unique_state_count()

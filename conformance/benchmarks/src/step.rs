@@ -33,7 +33,7 @@ impl Cluster {
             nodes: MEMBERS.map(|id| {
                 let config = Config::new(id, MEMBERS, limits);
                 let (log, store) = (MemLog::default(), MemStore::default());
-                recover(config, [], log, store, &mut Vec::new()).expect("an empty disk is sound")
+                recover(config, [], log, store, &mut Vec::new()).expect("an empty disk has no damage")
             }),
             network: VecDeque::new(),
             effects: Vec::new(),
@@ -55,7 +55,7 @@ impl Cluster {
     /// One step, and the sync of its record.
     fn step(&mut self, at: NodeId, input: Input) {
         let node = &mut self.nodes[usize::from(at.0)];
-        step(&Sound, node, input, &mut self.effects);
+        step(&Correct, node, input, &mut self.effects);
         let records = node.records_in_flight();
         for effect in self.effects.drain(..) {
             match effect {

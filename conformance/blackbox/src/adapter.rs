@@ -3,7 +3,7 @@
 use crate::lines::{self, Answer, Event, Output, json};
 use anyhow::{Context, ensure};
 use katakv_core::{
-    Config, Effect, Input, Limits, MemLog, MemStore, Node, NodeId, Op, Payload, Record, Role, Sound, Timer,
+    Config, Correct, Effect, Input, Limits, MemLog, MemStore, Node, NodeId, Op, Payload, Record, Role, Timer,
     recover, step,
 };
 use std::io::{BufRead, Read, Write};
@@ -109,7 +109,7 @@ impl Adapter {
             }
             Event::Requests { requests } => Input::Requests(requests.into_iter().map(Into::into).collect()),
         };
-        step(&Sound, self.node()?, input, &mut effects);
+        step(&Correct, self.node()?, input, &mut effects);
         Ok(effects)
     }
 

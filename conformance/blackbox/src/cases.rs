@@ -9,7 +9,7 @@ use crate::process::Program;
 use crate::run::run;
 use crate::stage::{Paths, Stage};
 use anyhow::Context;
-use katakv_core::{NodeId, REPLICAS, Sound};
+use katakv_core::{Correct, NodeId, REPLICAS};
 use katakv_model_actors::world::digest::{Digests, digest};
 use katakv_model_actors::{Action, Cluster, MEMBERS};
 use katakv_model_search::graph::Graph;
@@ -63,7 +63,11 @@ impl Cases {
                 Paths::LongWalks(_) => Keys::Several,
                 Paths::EveryEdge | Paths::Walks(_) => Keys::One,
             };
-            let world = Arc::new(World::new(stage, as_released(Cluster::new(scope, &Sound)), keys));
+            let world = Arc::new(World::new(
+                stage,
+                as_released(Cluster::new(scope, &Correct)),
+                keys,
+            ));
             let paths = match kind {
                 Paths::EveryEdge => Graph::walk(&world.cluster, |before, action, transition| {
                     let node = before.replica(action.node()).node();

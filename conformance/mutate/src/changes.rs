@@ -6,7 +6,7 @@ use std::ops::Range;
 use syn::spanned::Spanned;
 use syn::visit::Visit;
 
-/// The variable that has the name of the active change. Without it, the code is sound.
+/// The variable that has the name of the active change. Without it, the code is unchanged.
 pub const ACTIVE: &str = "KATAKV_SEEDED_BUG";
 /// The variable that has the name of a file. The changes in all functions that are called are noted there.
 pub const REACHED: &str = "KATAKV_SEEDED_BUGS_REACHED";
@@ -42,8 +42,8 @@ pub fn insert(changes: &[Change], source: &str) -> anyhow::Result<String> {
             let (before, after) = (&source[start..place.start], &source[place.end..end]);
             chosen += &format!("{name:?} => {before}{replace}{after}\n");
         }
-        let sound = &source[start..end];
-        text.replace_range(start..end, &format!("{{ {chosen}_ => {sound}\n}} }}"));
+        let correct = &source[start..end];
+        text.replace_range(start..end, &format!("{{ {chosen}_ => {correct}\n}} }}"));
     }
     Ok(text)
 }

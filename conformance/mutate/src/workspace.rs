@@ -85,7 +85,8 @@ impl Workspace {
                 (content, unchanged_since) = (changed.into_bytes(), None);
                 wrong.push(path.clone());
             }
-            // Cargo does not compile a test again for its package's program, so it would start the sound one. `src` comes first.
+            // Cargo does not compile a test again for its package's program, so it would start the unchanged
+            // one. `src` comes first.
             let tests = path.ancestors().find(|folder| folder.ends_with("tests"));
             let is_wrong = |src: PathBuf| wrong.iter().any(|file| file.starts_with(&src));
             let is_stale = tests.is_some_and(|tests| is_wrong(tests.with_file_name("src")));

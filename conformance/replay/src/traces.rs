@@ -2,7 +2,7 @@
 
 use crate::shrink;
 use anyhow::{Context, anyhow, ensure};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Cluster, Scope, ScopeSet, scopes};
 use katakv_model_search::check;
 use katakv_model_search::edge_class::EdgeClass;
@@ -27,7 +27,7 @@ pub struct Suite {
 impl Suite {
     pub fn of(scope: Scope) -> anyhow::Result<Suite> {
         ensure_fits(scope)?;
-        let graph = Graph::walk(&Cluster::new(scope, &Sound), |_, _, _| {});
+        let graph = Graph::walk(&Cluster::new(scope, &Correct), |_, _, _| {});
         let mut edges = BTreeMap::new();
         for edge in graph.edges.iter().flatten() {
             *edges.entry(EdgeClass::of(&edge.action)).or_default() += 1;
@@ -63,7 +63,7 @@ fn ensure_fits(mut scope: Scope) -> anyhow::Result<()> {
         return Ok(());
     }
     scope.stop.states_max = STATES_MAX;
-    let states = check::exhaust(Cluster::new(scope, &Sound), 1, |_| {}).unique;
+    let states = check::exhaust(Cluster::new(scope, &Correct), 1, |_| {}).unique;
     ensure!(
         states < STATES_MAX,
         "`{}` has more than {STATES_MAX} states, too many to take every edge. Lower a bound with --with, or give \
@@ -75,17 +75,17 @@ fn ensure_fits(mut scope: Scope) -> anyhow::Result<()> {
 
 /// The traces of the specification in the folder `specs`: the shortest way to each witness, and to where each
 /// mutant fails. Most are in scopes that are too large to be replayed edge by edge. Only the steps remain
-/// that the sound model takes.
+/// that the correct model takes.
 pub fn of_specification(specs: &Path, is_chosen: fn(&Scope) -> bool) -> anyhow::Result<Vec<Trace>> {
     let mut traces = Vec::new();
     for folder in ["mutants", "witnesses"] {
         for trace in load(&specs.join("traces").join(folder))? {
-            let sound = Trace {
+            let correct = Trace {
                 mutant: None,
                 ..trace
             };
-            if scopes::find(&sound.scope).is_some_and(|scope| is_chosen(&scope)) {
-                traces.extend(shrink::possible(&sound));
+            if scopes::find(&correct.scope).is_some_and(|scope| is_chosen(&scope)) {
+                traces.extend(shrink::possible(&correct));
             }
         }
     }

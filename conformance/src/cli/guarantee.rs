@@ -4,7 +4,7 @@
 use super::model::{self, liveness, liveness_summary, unless_cut_off, worst_of};
 use super::part::{Part, number};
 use super::serving::Searched;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::scopes::{Guarantee, Selection};
 use katakv_model_search::check::Verdict;
 use katakv_model_search::guarantee::GuaranteeReport;
@@ -58,7 +58,7 @@ pub fn check(
     report: &mut Report,
 ) -> (Part, Verdicts) {
     model::search(&guarantee.all_scopes(), report, false);
-    let safety = GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Sound);
+    let safety = GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Correct);
     let states: usize = safety.scopes.iter().map(|report| report.unique).sum();
     let summary = if safety.verdict() == Verdict::Holds {
         format!(
@@ -153,7 +153,7 @@ pub fn check_selection(selection: &Selection, report: &mut Report, verbose: bool
         table::short_summary,
     );
     let judge = |guarantee: &&'static Guarantee| {
-        GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Sound)
+        GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Correct)
     };
     let guarantees = Vec::from_iter(selection.guarantees.iter().map(judge));
     if is_brief {

@@ -170,7 +170,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
         Err(divergence) => {
             if traces[divergence.trace].mutant.is_some() {
                 text += &format!(
-                    "Sound nodes part from it at step {}: {}.\n\n",
+                    "Correct nodes part from it at step {}: {}.\n\n",
                     divergence.step, divergence.action
                 );
             }
@@ -181,7 +181,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     };
     let mut part = result(&suites, &coverage, started.elapsed(), is_whole, report);
     if traces.iter().any(|trace| trace.mutant.is_some()) {
-        text += "Sound nodes take the same steps: the mistake is in nothing that a replay asks them.\n";
+        text += "Correct nodes take the same steps: the mistake is in nothing that a replay asks them.\n";
     }
     let schedules = server_steps::schedules(&selection, &traces, saved.schedules)?;
     if !schedules.is_empty() {

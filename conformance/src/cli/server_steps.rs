@@ -36,8 +36,8 @@ pub fn schedules(
         return Ok(saved);
     }
     let count = traces.len().div_ceil(ONE_OF);
-    let sound = Vec::from_iter(traces.iter().filter(|trace| trace.mutant.is_none()));
-    let mut chosen = Vec::from_iter(sample(sound, count).map(|(_, trace)| trace.clone()));
+    let correct = Vec::from_iter(traces.iter().filter(|trace| trace.mutant.is_none()));
+    let mut chosen = Vec::from_iter(sample(correct, count).map(|(_, trace)| trace.clone()));
     chosen.extend(walks(selection, count).map(walk));
     saved
         .into_iter()
@@ -191,8 +191,8 @@ mod tests {
             replay(schedules, dir.path(), 2, &file, &mut part).unwrap();
             part
         };
-        let sound = Schedule::of(walk(0)).unwrap();
-        let part = run(&[sound.clone(), sound.clone()]);
+        let correct = Schedule::of(walk(0)).unwrap();
+        let part = run(&[correct.clone(), correct.clone()]);
         assert!(part.holds && part.summary.contains("on 2 paths"), "{}", part.text);
         assert_eq!(
             part.json["server_steps"]["reached"]["the log begins a segment"],
@@ -201,9 +201,9 @@ mod tests {
 
         let broken = Schedule {
             segment_bytes: 1,
-            ..sound.clone()
+            ..correct.clone()
         };
-        let part = run(&[sound, broken]);
+        let part = run(&[correct, broken]);
         assert!(
             !part.holds && part.text.contains("diverge: trace 1, step 0"),
             "{}",

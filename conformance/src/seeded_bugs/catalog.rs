@@ -14,7 +14,7 @@ pub struct SeededBug {
     pub description: String,
     /// The source file, from the root of the workspace.
     pub file: PathBuf,
-    /// The sound code. It occurs exactly once in the file.
+    /// The correct code. It occurs exactly once in the file.
     pub find: String,
     /// The wrong code that takes its place.
     pub replace: String,

@@ -136,7 +136,7 @@ fn one_generated_trace_can_be_replayed() {
     assert!(out.contains("1 trace, "), "{out}");
 }
 
-/// Real nodes are sound, so they diverge from a mutant of the model.
+/// Real nodes are correct, so they diverge from a mutant of the model.
 #[test]
 fn a_divergence_is_a_failure_and_is_drawn() {
     let dir = tempfile::tempdir().unwrap();
@@ -186,7 +186,7 @@ fn a_counterexample_is_replayed_with_its_mistake_and_without() {
     for said in [
         "take all 11 steps",
         "n0 and n2 both lead",
-        "Sound nodes part from it at step ",
+        "Correct nodes part from it at step ",
         "model: records “epoch 1”\n  node:  records “vote n0 in e1”\n",
     ] {
         assert!(out.contains(said), "{said}: {out}");
@@ -204,7 +204,7 @@ fn a_saved_counterexample_passes_only_with_the_ending_that_is_expected() {
     let scope = "base with start=leading,writes=1,losses=2,losses_at_once=true";
     let cluster = katakv_model_actors::Cluster::new(
         katakv_model_actors::scopes::find(scope).unwrap(),
-        &katakv_core::Sound,
+        &katakv_core::Correct,
     );
     let lost = katakv_model_search::shortest::counterexample(&cluster, None, |_| {}).unwrap();
     std::fs::write(dir.path().join("lost"), serde_json::to_string(&lost).unwrap()).unwrap();

@@ -1,7 +1,7 @@
 //! What the documents name exists: commands with their options, scopes, mutants, files, and names in the code. Each
 //! property is in the specification, and figures that the code decides are right.
 
-use katakv_core::{Limits, Message, Rules, Sound, WRITES_IN_FLIGHT_MAX};
+use katakv_core::{Correct, Limits, Message, Rules, WRITES_IN_FLIGHT_MAX};
 use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::scopes::Guarantee;
 use katakv_model_actors::{ScopeSet, properties, scopes};
@@ -278,7 +278,7 @@ fn the_protocol_lists_every_message_with_its_fields_and_whether_it_is_held() {
         expected.insert((
             format!("`{name}`"),
             BTreeSet::from_iter(fields.cloned()),
-            Sound.waits_for_sync(&message),
+            Correct.waits_for_sync(&message),
         ));
     }
     let page = std::fs::read_to_string(root().join("specs/protocol.md")).unwrap();

@@ -32,7 +32,8 @@ fn the_coverage_counts_each_replayed_edge_once() {
     assert_eq!(coverage.steps, 2 * prelude + 8);
 }
 
-/// The replicas are sound in these traces, so only the comparison with the real client finds the difference.
+/// The replicas are correct in these traces, so only the comparison with the real client finds the
+/// difference.
 #[test]
 fn the_real_client_diverges_from_every_mutant_of_the_client() {
     for (mutant, model, real) in [
@@ -74,7 +75,7 @@ fn a_difference_is_found_after_a_shared_prefix_of_any_length() {
     }
 }
 
-/// This mutant takes the same steps as the sound protocol, and answers a session too early.
+/// This mutant takes the same steps as the correct protocol, and answers a session too early.
 #[test]
 fn the_answers_to_sessions_are_compared() {
     let mut trace = trace_source::find("tiny", Some("acknowledged at leader"), 0).unwrap();

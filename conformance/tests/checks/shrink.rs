@@ -37,7 +37,8 @@ fn padded(mut trace: Trace) -> Trace {
     trace
 }
 
-/// Real nodes are sound, so they diverge from a model with a mutant: here only after an election and a write.
+/// Real nodes are correct, so they diverge from a model with a mutant: here only after an election and a
+/// write.
 #[test]
 fn no_step_of_a_shrunk_trace_can_be_left_out() {
     let data_dir = temporary_in_memory().unwrap();

@@ -1,6 +1,6 @@
 //! The replay of whole scopes, and of every mutant.
 
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Action, Cluster, Scope, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_mutants::Killer;
@@ -30,7 +30,7 @@ fn data_dir() -> tempfile::TempDir {
 #[test]
 fn the_traces_of_a_scope_take_every_edge() {
     let suite = suite("takeover");
-    let cluster = Cluster::new(scope("takeover"), &Sound);
+    let cluster = Cluster::new(scope("takeover"), &Correct);
     let (mut taken, mut possible) = (HashSet::new(), HashSet::new());
     let (mut seen, mut enabled) = (HashSet::new(), Vec::new());
     for trace in &suite.traces {
@@ -156,10 +156,10 @@ fn the_same_scope_gives_the_same_traces() {
     assert_eq!(suite("takeover").traces, suite("takeover").traces);
 }
 
-/// Whether the sound protocol goes through the same states. Then the mutant only answers questions about a state
-/// wrongly, and the replay, which compares states, has nothing to find.
+/// Whether the correct protocol goes through the same states. Then the mutant only answers questions about a
+/// state wrongly, and the replay, which compares states, has nothing to find.
 fn changes_only_answers(trace: &Trace) -> bool {
-    let sound = Trace {
+    let correct = Trace {
         mutant: None,
         ..trace.clone()
     };
@@ -173,11 +173,11 @@ fn changes_only_answers(trace: &Trace) -> bool {
     };
     // Also exempt the traces that have a client. The mutants of the client have their own test,
     // `the_real_client_diverges_from_every_mutant_of_the_client`.
-    scope(&trace.scope).client.is_some() || replicas(&sound) == replicas(trace)
+    scope(&trace.scope).client.is_some() || replicas(&correct) == replicas(trace)
 }
 
-/// Real nodes are always sound. So they must diverge from a model with a mutant, somewhere on the way to its
-/// counterexample. Otherwise the replay would not see that decision at all.
+/// Real nodes are always correct. So they must diverge from a model with a mutant, somewhere on the way to
+/// its counterexample. Otherwise the replay would not see that decision at all.
 #[test]
 fn real_nodes_diverge_from_every_mutant() {
     let mut diverged = 0;

@@ -22,8 +22,8 @@
 use crate::driver::{Driver, DriverConfig, HandleError, OpenError, OutgoingSnapshot, Output, Replica};
 use katakv_codec::{self as codec, DecodeError};
 use katakv_core::{
-    Bytes, Effect, Entry, EntryId, Input, Limits, MemLog, MemStore, Message, Node, NodeId, Partition, Reply,
-    RequestId, Snapshot, SnapshotData, Sound, Store, StoreData, Timer, step,
+    Bytes, Correct, Effect, Entry, EntryId, Input, Limits, MemLog, MemStore, Message, Node, NodeId,
+    Partition, Reply, RequestId, Snapshot, SnapshotData, Store, StoreData, Timer, step,
 };
 use katakv_policy::data_dir::Survey;
 use katakv_storage::store::StoreError;
@@ -205,7 +205,7 @@ impl Lockstep {
 
     pub fn handle(&mut self, partition: Partition, input: Input) -> Result<Vec<Done>, LockstepError> {
         self.handle_by(partition, input, |node, input, effects| {
-            step(&Sound, node, input, effects)
+            step(&Correct, node, input, effects)
         })
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Three replicas run [`katakv_core::step`], and a client runs [`katakv_core::session`]. The server and the
 //! real client call the same functions. This file adds only the wiring and the properties. An *epoch*
-//! is Raft's term, and `Sound` selects the protocol without any deliberate bug.
+//! is Raft's term, and `Correct` selects the protocol without any deliberate bug.
 //!
 //! ```text
 //! cargo run --example three_guarantees -- check          every property holds
@@ -19,7 +19,7 @@
 //!   failover may lose the write.
 //! - The client then reads the key at replica 2. If that replica is behind, it falls back to 1, then to 0.
 //!
-//! To break the protocol, edit a rule in `model/core/src/rules.rs`, or replace `Sound` in `main` with your
+//! To break the protocol, edit a rule in `model/core/src/rules.rs`, or replace `Correct` in `main` with your
 //! own [`Rules`]. The tests at the end of this file do the latter.
 //!
 //! Nothing crashes here, and disks sync at once. The full model in `model/actors` adds those faults and more:
@@ -28,8 +28,8 @@
 use clap::{Parser, ValueEnum};
 use katakv_core::session::{self, Next, Read, Token};
 use katakv_core::{
-    AckLevel, Bytes, Config, Effect, Epoch, Index, Input, Limits, Log, MemLog, MemStore, Message, Node,
-    NodeId, Op, Reply, Request, RequestBody, RequestId, Role, Rules, Sound, Timer,
+    AckLevel, Bytes, Config, Correct, Effect, Epoch, Index, Input, Limits, Log, MemLog, MemStore, Message,
+    Node, NodeId, Op, Reply, Request, RequestBody, RequestId, Role, Rules, Timer,
 };
 use stateright::actor::{Actor, ActorModel, ActorModelState, Id, Network, Out, model_timeout};
 use stateright::{Checker, Expectation, HasDiscoveries, Model};
@@ -423,7 +423,7 @@ enum Command {
 #[expect(clippy::print_stdout, reason = "this is a command-line program")]
 fn main() -> ExitCode {
     let args = Args::parse();
-    let model = model(&Sound, args.bug);
+    let model = model(&Correct, args.bug);
     // A search may fail one assertion thousands of times. The counterexample has the message once.
     let print_panic = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
@@ -467,20 +467,20 @@ fn main() -> ExitCode {
 
 #[test]
 fn the_guarantees_hold() {
-    let checker = model(&Sound, false).checker().spawn_dfs().join();
+    let checker = model(&Correct, false).checker().spawn_dfs().join();
     checker.assert_properties();
     assert!(failures(&checker).is_empty());
 }
 
 #[test]
 fn the_bug_breaks_read_your_writes_and_nothing_else() {
-    let checker = model(&Sound, true).checker().spawn_dfs().join();
+    let checker = model(&Correct, true).checker().spawn_dfs().join();
     assert_eq!(failures(&checker), ["read-your-writes"]);
 }
 
 #[test]
 fn the_counterexample_is_a_shortest_one() {
-    let text = explain(model(&Sound, true), "read-your-writes");
+    let text = explain(model(&Correct, true), "read-your-writes");
     assert!(text.contains("counterexample Path[17]"), "{text}");
 }
 

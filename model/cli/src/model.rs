@@ -1,10 +1,10 @@
 //! Makes the model for a user of the library.
 
-use katakv_core::{Rules, Sound};
+use katakv_core::{Correct, Rules};
 use katakv_model_actors::{Cluster, Scope, Start, scopes};
 use std::any::TypeId;
 
-/// `scope` under `rules`, as a Stateright `Model`. The correct rules are [`Sound`]. With any others,
+/// `scope` under `rules`, as a Stateright `Model`. The built-in rules are [`Correct`]. With any others,
 /// [`Reduction::Symmetry`](crate::Reduction::Symmetry) is off until you ask for it.
 ///
 /// # Errors
@@ -12,7 +12,7 @@ use std::any::TypeId;
 pub fn model<R: Rules + Send + Sync + 'static>(scope: Scope, rules: R) -> Result<Cluster, String> {
     let scope = scopes::of_program(scope).map_err(|error| error.to_string())?;
     let mut cluster = Cluster::new(scope, Box::leak(Box::new(rules)));
-    if TypeId::of::<R>() != TypeId::of::<Sound>() {
+    if TypeId::of::<R>() != TypeId::of::<Correct>() {
         cluster = cluster.with_own_rules();
     }
     // Hardly anything could happen in such a search, so every invariant would hold.

@@ -71,7 +71,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if !entries.is_empty() {
             self.append_to_log(after, entries);
             self.replicate_to_all();
-            // No entry of the batch is durable yet, so the sound protocol answers no write here. The call
+            // No entry of the batch is durable yet, so the correct protocol answers no write here. The call
             // lets a mutant answer too early.
             self.maybe_commit();
         } else if retries && self.node.leads() {

@@ -7,7 +7,7 @@ pub mod tour;
 
 pub use search::{Counterexample, Finding, Outcome};
 
-use katakv_core::Sound;
+use katakv_core::Correct;
 use std::iter::repeat_n;
 use std::sync::Arc;
 use tour::{Promise, Stop};
@@ -117,14 +117,20 @@ impl Subject {
         let only = listed.map(|it| it.violates);
         match self {
             Subject::Replica => {
-                let rules = rules(replica::MUTANTS, mutant, &Sound);
-                let sound = mutant.map(|_| replica::model(&Sound));
-                search::check(|| replica::model(rules), sound, &replica::SIMPLER, only, progress)
+                let rules = rules(replica::MUTANTS, mutant, &Correct);
+                let correct = mutant.map(|_| replica::model(&Correct));
+                search::check(
+                    || replica::model(rules),
+                    correct,
+                    &replica::SIMPLER,
+                    only,
+                    progress,
+                )
             }
             Subject::Connection => {
-                let rules = rules(connection::MUTANTS, mutant, &Sound);
-                let sound = mutant.map(|_| connection::model(&Sound));
-                search::check(|| connection::model(rules), sound, &[], only, progress)
+                let rules = rules(connection::MUTANTS, mutant, &Correct);
+                let correct = mutant.map(|_| connection::model(&Correct));
+                search::check(|| connection::model(rules), correct, &[], only, progress)
             }
         }
     }
@@ -133,11 +139,11 @@ impl Subject {
     pub fn start(self, mutant: Option<&str>) -> Arc<Stop> {
         match self {
             Subject::Replica => {
-                let model = replica::model(rules(replica::MUTANTS, mutant, &Sound));
+                let model = replica::model(rules(replica::MUTANTS, mutant, &Correct));
                 tour::start(model, None, &[], "")
             }
             Subject::Connection => {
-                let model = connection::model(rules(connection::MUTANTS, mutant, &Sound));
+                let model = connection::model(rules(connection::MUTANTS, mutant, &Correct));
                 tour::start(model, None, &[], "")
             }
         }
@@ -170,13 +176,13 @@ impl<R: ?Sized> Mutant<R> {
     }
 }
 
-/// The rules of the mutant called `name`, or without a name the `sound` ones.
+/// The rules of the mutant called `name`, or without a name the `correct` ones.
 ///
 /// # Panics
 /// If there is no such mutant.
-fn rules<R: ?Sized>(mutants: &[Mutant<R>], name: Option<&str>, sound: &'static R) -> &'static R {
+fn rules<R: ?Sized>(mutants: &[Mutant<R>], name: Option<&str>, correct: &'static R) -> &'static R {
     let find = |name| mutants.iter().find(|mutant| mutant.name == name);
-    name.map_or(sound, |name| {
+    name.map_or(correct, |name| {
         find(name).expect("the mutant is of this model").rules
     })
 }

@@ -82,11 +82,11 @@ impl fmt::Display for Finding {
 type Boundary<A, C, H> = fn(&C, &ActorModelState<A, H>) -> bool;
 
 /// Searches the model that `model` builds, for all properties or `only` one. A counterexample is a shortest one within the
-/// first of the `simpler` boundaries that has any, or else within the model's own. A mutant's counterexample is compared with the `sound`
-/// model.
+/// first of the `simpler` boundaries that has any, or else within the model's own. A mutant's counterexample
+/// is compared with the `correct` model.
 pub(crate) fn check<A, C, H>(
     model: impl Fn() -> ActorModel<A, C, H>,
-    sound: Option<ActorModel<A, C, H>>,
+    correct: Option<ActorModel<A, C, H>>,
     simpler: &[Boundary<A, C, H>],
     only: Option<&str>,
     progress: &mut dyn FnMut(usize),
@@ -131,7 +131,7 @@ where
         Finding::Violated(Counterexample {
             property,
             steps: choices.count(),
-            start: tour::start(model(), sound, &actions, property),
+            start: tour::start(model(), correct, &actions, property),
             may_be_long,
         })
     } else if checker.state_count() >= TRANSITIONS_MAX {

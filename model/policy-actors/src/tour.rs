@@ -86,11 +86,11 @@ pub(crate) trait Told:
     fn why(&self, property: &str, state: &Self::State) -> String;
 }
 
-/// The first stop of `model`, from which `guide` is the first path. `sound` is the correct model, if this one is a mutant.
-/// Of several violated properties, a stop names the `preferred` one.
+/// The first stop of `model`, from which `guide` is the first path. If `model` is a mutant, `correct` is the
+/// model without its bug. Of several violated properties, a stop names the `preferred` one.
 pub(crate) fn start<M: Told>(
     model: M,
-    sound: Option<M>,
+    correct: Option<M>,
     guide: &[M::Action],
     preferred: &'static str,
 ) -> Arc<Stop> {
@@ -98,7 +98,7 @@ pub(crate) fn start<M: Told>(
     let strides = guide.chunk_by(|_, next| M::choice(next).is_none());
     let tour = Tour {
         model: Arc::new(model),
-        sound: sound.map(Arc::new),
+        correct: correct.map(Arc::new),
         guide: Vec::from_iter(
             strides
                 .filter(|it| M::choice(&it[0]).is_some())
@@ -138,7 +138,7 @@ fn violated<M: Model>(model: &M, state: &M::State) -> Vec<&'static str> {
 struct Tour<M: Model> {
     model: Arc<M>,
     /// `None` after the first mistake: from there on, the correct rules might never have reached the state.
-    sound: Option<Arc<M>>,
+    correct: Option<Arc<M>>,
     /// The remaining strides of the counterexample, while the tour follows it.
     guide: Vec<Vec<M::Action>>,
     preferred: &'static str,
@@ -181,8 +181,8 @@ impl<M: Told> Tour<M> {
             };
             let (own, next) = take(&self.model);
             let mut wrong = None;
-            if let (Some(sound), None) = (&self.sound, &mistake) {
-                mistake = Mistake::between(&own, &take(sound).0);
+            if let (Some(correct), None) = (&self.correct, &mistake) {
+                mistake = Mistake::between(&own, &take(correct).0);
                 wrong = mistake.as_ref().and_then(|it| it.wrong.as_ref());
             }
             let has_room = notes.len() < NOTES_MAX;
@@ -194,7 +194,7 @@ impl<M: Told> Tour<M> {
         }
         let rest = Tour {
             model: Arc::clone(&self.model),
-            sound: self.sound.clone().filter(|_| mistake.is_none()),
+            correct: self.correct.clone().filter(|_| mistake.is_none()),
             guide: guide.to_vec(),
             preferred: self.preferred,
         };
@@ -209,9 +209,9 @@ impl<M: Told> Tour<M> {
 }
 
 impl Mistake {
-    fn between(own: &[Note], sound: &[Note]) -> Option<Mistake> {
+    fn between(own: &[Note], correct: &[Note]) -> Option<Mistake> {
         let last = |one: &[Note], other: &[Note]| one.iter().rfind(|it| !other.contains(it)).cloned();
-        let (wrong, correct) = (last(own, sound), last(sound, own));
+        let (wrong, correct) = (last(own, correct), last(correct, own));
         Some(Mistake {
             lane: wrong.as_ref().or(correct.as_ref())?.lane,
             wrong: wrong.map(|it| it.text),

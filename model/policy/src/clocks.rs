@@ -16,7 +16,7 @@ pub struct ClockReading {
     pub unix_ms: u64,
 }
 
-/// Two sound clocks drift apart by at most one part in so many.
+/// Two correct clocks drift apart by at most one part in so many.
 const DRIFT_DIVISOR: u64 = 1000;
 /// What rounding to milliseconds can add up to.
 const ROUNDING_MS: u64 = 2;

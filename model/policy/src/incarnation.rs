@@ -95,7 +95,7 @@ impl Incarnations {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{EntryId, Epoch, Promise, Sound};
+    use katakv_core::{Correct, EntryId, Epoch, Promise};
 
     const PEER: NodeId = NodeId(1);
     const OWN: Incarnation = Incarnation(70);
@@ -115,15 +115,15 @@ mod tests {
     fn a_question_shuts_out_the_earlier_connections_of_its_sender() {
         let mut node = Incarnations::new(OWN);
         node.deliver(PEER, on(2), &VOTE);
-        assert!(node.admits(&Sound, PEER, on(1), &VOTE));
+        assert!(node.admits(&Correct, PEER, on(1), &VOTE));
         assert_eq!(node.addressee(PEER), None);
 
         node.deliver(PEER, on(2), &QUESTION);
         for message in [VOTE, QUESTION] {
-            let admitted = [1, 2, 3].map(|connection| node.admits(&Sound, PEER, on(connection), &message));
+            let admitted = [1, 2, 3].map(|connection| node.admits(&Correct, PEER, on(connection), &message));
             assert_eq!(admitted, [false, true, true], "{message}");
         }
-        assert!(node.admits(&Sound, NodeId(2), on(1), &VOTE));
+        assert!(node.admits(&Correct, NodeId(2), on(1), &VOTE));
         assert_eq!(node.addressee(PEER), on(2).from);
     }
 
@@ -137,8 +137,8 @@ mod tests {
         };
         for (to, takes_answer) in [(Some(OWN), true), (Some(Incarnation(69)), false), (None, true)] {
             let envelope = Envelope { to, ..on(1) };
-            assert_eq!(node.admits(&Sound, PEER, envelope, &answer), takes_answer);
-            assert!(node.admits(&Sound, PEER, envelope, &VOTE));
+            assert_eq!(node.admits(&Correct, PEER, envelope, &answer), takes_answer);
+            assert!(node.admits(&Correct, PEER, envelope, &VOTE));
         }
     }
 }

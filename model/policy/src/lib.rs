@@ -18,7 +18,7 @@
 //! | [`web`] | which HTTP requests may come from a foreign web page |
 //!
 //! `katakv-model-policy` checks the first two exhaustively. Each of them is a trait whose default methods are the correct
-//! rules, so that a mutant overrides one method. [`katakv_core::Sound`] overrides none.
+//! rules, so that a mutant overrides one method. [`katakv_core::Correct`] overrides none.
 
 pub mod clocks;
 pub mod connection;

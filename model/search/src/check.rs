@@ -16,7 +16,7 @@ use crate::reached::Spent;
 use crate::recoverability::{self, Drains, Recoverability};
 use crate::scenarios::WHOLE_DESIGN;
 use crate::{shortest, shrink};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::cluster::listed::Listed;
 use katakv_model_actors::process::{interrupt, memory};
 use katakv_model_actors::properties::{self, steps_refine, subjects, witnesses};
@@ -31,7 +31,7 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Checks a scope under the sound rules. After Ctrl-C, the report has what was found until then.
+/// Checks a scope under the correct rules. After Ctrl-C, the report has what was found until then.
 pub fn run(scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
     let searched = run_watched(scope, None, &own::NONE, None, options, progress);
     searched.expect("there is no trace to follow")
@@ -64,8 +64,8 @@ pub(crate) fn run_watched(
         return search(Cluster::new(scope, mutant.rules), mutant.rules);
     }
     if !options.coverage {
-        let cluster = Cluster::new(scope, &Sound).with_refinement();
-        return beyond_the_proof(cluster, |cluster| search(cluster, &Sound));
+        let cluster = Cluster::new(scope, &Correct).with_refinement();
+        return beyond_the_proof(cluster, |cluster| search(cluster, &Correct));
     }
     // Rules are `'static`, and these take a few hundred bytes.
     let coverage: &'static Coverage = Box::leak(Box::default());
@@ -74,7 +74,7 @@ pub(crate) fn run_watched(
         .with_refinement();
     cluster.watchers.push(Box::new(coverage));
     // What happens after the search does not count as covered.
-    let mut report = beyond_the_proof(cluster, |cluster| search(cluster, &Sound))?;
+    let mut report = beyond_the_proof(cluster, |cluster| search(cluster, &Correct))?;
     report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
     Ok(report)
 }
@@ -359,14 +359,14 @@ mod tests {
         }
         let verdict = |rules: &'static DynRules, states_max| {
             // The report of a small search stands in for that of ten million states.
-            let mut report = exhaust(Cluster::new(Scope::BASE, &Sound), 1, |_| {});
+            let mut report = exhaust(Cluster::new(Scope::BASE, &Correct), 1, |_| {});
             report.scope = scopes::find(WHOLE_DESIGN.scope).unwrap();
             report.scope.stop.states_max = states_max;
             require_scenario(&mut report, rules);
             report.verdict()
         };
-        assert_eq!(verdict(&Sound, usize::MAX), Verdict::Holds);
-        assert_eq!(verdict(&Sound, 10), Verdict::NotExhausted);
+        assert_eq!(verdict(&Correct, usize::MAX), Verdict::Holds);
+        assert_eq!(verdict(&Correct, 10), Verdict::NotExhausted);
         assert_eq!(verdict(&WaitsForAll, usize::MAX), Verdict::Fails);
     }
 }

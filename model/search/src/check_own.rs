@@ -5,7 +5,7 @@ use crate::find::{self, Answer, Goal};
 use crate::own::{self, Condition, EVALUATION_TIMEOUT, Outcome, Own};
 use crate::reached::{Reached, Spent};
 use crate::shrink;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::{Cluster, Scope, State, scopes};
 use katakv_model_mutants::Mutant;
@@ -40,11 +40,11 @@ pub fn run(
     mut progress: impl FnMut(Stage) + Send,
     mut found_early: impl FnMut(&Outcome),
 ) -> Result<(ScopeReport, OwnReport), String> {
-    // The built-in scopes are known to recover under the sound rules, and a constraint only removes states.
+    // The built-in scopes are known to recover under the correct rules, and a constraint only removes states.
     let is_known_to_recover = mutant.is_none() && scopes::names().contains(&scope.name);
     let may_be_stuck = scope.recoverability && !is_known_to_recover;
     let (mut scope, spent, mut found) = (own.fit(scope), Spent::default(), OwnReport::default());
-    let cluster = move || Cluster::new(scope, mutant.map_or(&Sound, |mutant| mutant.rules));
+    let cluster = move || Cluster::new(scope, mutant.map_or(&Correct, |mutant| mutant.rules));
     // Removes from `own`, and returns, the user's property that is violated at the end of `trace`.
     let take_violated = |own: &mut Own, trace: &Trace| {
         let violated = own.violated(&own.constraints().watch(cluster(), None)?, trace)?;

@@ -1,13 +1,13 @@
-//! Which call of [`Rules`] a mutant answers otherwise than the sound protocol, as a question with both
+//! Which call of [`Rules`] a mutant answers differently from the correct protocol, as a question with both
 //! answers.
 //!
 //! `Watched` stands in for the mutant's rules. It passes each call on, and notes those whose answer is not
-//! the sound one.
+//! the correct one.
 
 use crate::trigger::Comparison;
 use katakv_core::{
-    Branch, Bytes, Counter, Coverage, EntryId, Epoch, Index, Members, Membership, Message, NodeId, Payload,
-    Rules, Sound,
+    Branch, Bytes, Correct, Counter, Coverage, EntryId, Epoch, Index, Members, Membership, Message, NodeId,
+    Payload, Rules,
 };
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::{Cluster, DynRules};
@@ -72,7 +72,7 @@ fn counted(counter: Counter) -> &'static str {
 
 struct Watch {
     rules: &'static DynRules,
-    /// The calls that get the sound answer.
+    /// The calls that get the correct answer.
     corrected: Vec<Decision>,
     wrong: Vec<Decision>,
 }
@@ -80,7 +80,7 @@ struct Watch {
 thread_local! {
     /// Rules are `'static` and shared, so they cannot own what one explanation notes.
     static WATCH: RefCell<Watch> = RefCell::new(Watch {
-        rules: &Sound,
+        rules: &Correct,
         corrected: Vec::new(),
         wrong: Vec::new(),
     });
@@ -96,19 +96,19 @@ fn decide<T: PartialEq>(
     words: impl Fn(&T) -> String,
 ) -> T {
     let rules = WATCH.with_borrow(|watch| watch.rules);
-    let (given, sound) = (call(rules.rules()), call(&Sound));
-    if given == sound {
+    let (given, correct) = (call(rules.rules()), call(&Correct));
+    if given == correct {
         return given;
     }
     let decision = Decision {
         method,
         question: question(),
         wrong: words(&given),
-        right: words(&sound),
+        right: words(&correct),
     };
     WATCH.with_borrow_mut(|watch| {
         if watch.corrected.contains(&decision) {
-            return sound;
+            return correct;
         }
         if !watch.wrong.contains(&decision) {
             watch.wrong.push(decision);
@@ -121,7 +121,7 @@ fn decide<T: PartialEq>(
 /// `format!`.
 macro_rules! questions {
     ($($method:ident($($name:ident: $type:ty),*) -> $answer:ty = $words:expr, ($($question:tt)*);)*) => {
-        // A method that is left out would get the sound answer, whatever the mutant says.
+        // A method that is left out would get the correct answer, whatever the mutant says.
         #[deny(clippy::missing_trait_methods)]
         impl Rules for Watched {
             $(fn $method(&self, $($name: $type),*) -> $answer {

@@ -406,7 +406,7 @@ impl fmt::Debug for Judged {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::Sound;
+    use katakv_core::Correct;
     use katakv_model_actors::Scope;
     use katakv_model_actors::cluster::observed::Watcher;
     use katakv_model_actors::cluster::step::Arrival;
@@ -424,7 +424,7 @@ mod tests {
     #[test]
     fn a_panic_in_the_search_is_a_discovery() {
         let discoveries = |watchers| {
-            let mut cluster = Cluster::new(Scope::BASE, &Sound);
+            let mut cluster = Cluster::new(Scope::BASE, &Correct);
             cluster.watchers = watchers;
             let model = Explored::new(cluster, &[], Own::default(), 1_000, Box::new(|_, _| None));
             Vec::from_iter(model.checker().spawn_bfs().join().discoveries().into_keys())

@@ -5,7 +5,7 @@ use crate::progress::{POLL, Progress, Stage};
 use crate::recoverability;
 use crate::scenarios::{self, Scenario};
 use crate::shortest::{self, Visit};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::process::memory;
 use katakv_model_actors::properties::witnesses::{self, Seen, Witness};
@@ -44,7 +44,7 @@ pub(crate) fn scenario(cluster: Cluster, scenario: &'static Scenario) -> Answer 
 
 /// The shortest run of a scenario in its own scope. `None` if the protocol has no such run.
 pub fn trace_of(wanted: &'static Scenario) -> Option<Trace> {
-    match scenario(Cluster::new(scopes::find(wanted.scope)?, &Sound), wanted) {
+    match scenario(Cluster::new(scopes::find(wanted.scope)?, &Correct), wanted) {
         Answer::Found(steps) => Some(Trace::new(wanted.scope, None, steps)),
         Answer::Unreachable(_) | Answer::NotExhausted(_) => None,
     }
@@ -309,7 +309,7 @@ mod tests {
     #[test]
     fn the_search_for_a_shorter_path_reports_its_progress_and_keeps_the_time_limit() {
         let search = |seconds_max, pause| {
-            let mut cluster = Cluster::new(scopes::find("tiny").unwrap(), &Sound);
+            let mut cluster = Cluster::new(scopes::find("tiny").unwrap(), &Correct);
             cluster.scope.stop.seconds_max = seconds_max;
             let first_state = Once::new();
             let is_acknowledged = |_: &Cluster, state: &State| {

@@ -7,8 +7,8 @@ use crate::scope_report::ScopeReport;
 use crate::verdict::Verdict;
 use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{
-    Absences, AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, NodeId,
-    Recovery, Reply, RequestBody, Rules, SessionRead, Sound,
+    Absences, AckLevel, Bytes, Correct, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog,
+    NodeId, Recovery, Reply, RequestBody, Rules, SessionRead,
 };
 use katakv_model_actors::{DynRules, MemNode, Protocol};
 use katakv_model_mutants::Mutant;
@@ -85,7 +85,7 @@ impl Comparison {
         }
         let mut correct = state.clone();
         let result = call(self.mutant, state);
-        if result != call(&Sound, &mut correct) || *state != correct {
+        if result != call(&Correct, &mut correct) || *state != correct {
             self.has_differed.store(true, Ordering::Relaxed);
         }
         result
@@ -106,7 +106,7 @@ impl Protocol for Compared {
         }
         let mut correct_node = node.clone();
         let mut correct_effects = effects.clone();
-        Sound.step(&mut correct_node, input.clone(), &mut correct_effects);
+        Correct.step(&mut correct_node, input.clone(), &mut correct_effects);
         // An assertion that fails only under the mutant is a difference, too.
         let result = catch_unwind(AssertUnwindSafe(|| self.0.mutant.step(node, input, effects)));
         let differs = result.is_err() || (&*node, &*effects) != (&correct_node, &correct_effects);

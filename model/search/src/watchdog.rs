@@ -150,7 +150,8 @@ mod tests {
         assert_eq!([Some(120), None].map(|mib| share(mib, 2, 3)), [80, u64::MAX]);
         tiny.stop.memory_mib_max = 1;
         assert!(!is_out_of_memory(1, &tiny.stop) && !has_lacked_memory());
-        let search = crate::shortest::search(&Cluster::new(tiny, &katakv_core::Sound), usize::MAX, |_| false);
+        let search =
+            crate::shortest::search(&Cluster::new(tiny, &katakv_core::Correct), usize::MAX, |_| false);
         assert_eq!(
             (search.unique, search.exhausted, has_lacked_memory()),
             (1024, false, true)

@@ -1,5 +1,5 @@
-//! How two outcomes of one step differ, in the words of a trace: those of a mutant and of the sound protocol, or those of the
-//! model and of a real node.
+//! How two outcomes of one step differ, in the words of a trace: those of a mutant and of the correct
+//! protocol, or those of the model and of a real node.
 
 use katakv_core::{
     Base, Effect, Elected, EpochHistory, Index, Log, Message, NodeId, Promise, Record, Role, SnapshotData,

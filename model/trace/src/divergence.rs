@@ -51,7 +51,7 @@ fn lines(mut difference: Difference, values: [&dyn Debug; 2]) -> [String; 2] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{Epoch, Message, NodeId, Sound};
+    use katakv_core::{Correct, Epoch, Message, NodeId};
     use katakv_model_actors::{Action, Cluster, Scope};
 
     #[test]
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn only_the_fields_that_differ_are_told() {
-        let (cluster, node, timer) = (Cluster::new(Scope::BASE, &Sound), NodeId(0), Timer::Election);
+        let (cluster, node, timer) = (Cluster::new(Scope::BASE, &Correct), NodeId(0), Timer::Election);
         let before = cluster.initial();
         let after = cluster
             .perform(&before, &Action::Timeout { node, timer })

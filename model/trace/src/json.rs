@@ -1,7 +1,7 @@
 //! Traces as JSON. Messages have gained fields over the releases, which an older file lacks.
 
 use crate::{Claim, Claimed, Trace, releases};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants::{Mutant, RELEASED};
 use serde::Deserialize;
@@ -48,10 +48,10 @@ pub(crate) fn under_their_rules(mut traces: Vec<Claimed>) -> Vec<Claimed> {
             let named =
                 |mutant: Mutant| clusters(mutant.rules, true).map(move |cluster| (mutant.name, cluster));
             let former = Vec::from_iter(RELEASED.into_iter().flat_map(named));
-            Some((Vec::from_iter(clusters(&Sound, false)), former))
+            Some((Vec::from_iter(clusters(&Correct, false)), former))
         });
-        if let Some((sound, former)) = both
-            && sound.iter().all(|cluster| trace.replay(cluster).is_err())
+        if let Some((correct, former)) = both
+            && correct.iter().all(|cluster| trace.replay(cluster).is_err())
             && let Some((name, _)) = former.iter().find(|(_, cluster)| trace.replay(cluster).is_ok())
         {
             trace.mutant = Some((*name).to_owned());

@@ -39,7 +39,7 @@ pub use description::Description;
 pub use text::comment;
 pub use wording::short_text;
 
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Action, Cluster, Loss, State, properties, scopes};
 use katakv_model_mutants as mutants;
 use serde::{Deserialize, Serialize};
@@ -49,7 +49,7 @@ use serde::{Deserialize, Serialize};
 pub struct Trace {
     /// The name of the scope.
     pub scope: String,
-    /// The name of the mutant; `None` for the sound rules.
+    /// The name of the mutant; `None` for the correct rules.
     pub mutant: Option<String>,
     /// What happens, in order.
     pub steps: Vec<Action>,
@@ -76,7 +76,7 @@ pub enum ReplayError {
 }
 
 impl Trace {
-    /// The steps from the initial state of `scope` on, under the rules of `mutant` or the sound ones.
+    /// The steps from the initial state of `scope` on, under the rules of `mutant` or the correct ones.
     pub fn new(scope: &str, mutant: Option<&str>, steps: Vec<Action>) -> Trace {
         Trace {
             scope: scope.to_owned(),
@@ -99,7 +99,7 @@ impl Trace {
         let mutant = self.mutant.as_ref().map(find).transpose()?;
         let today = || match mutant {
             Some(mutant) => Cluster::new(scope, mutant.rules),
-            None => Cluster::new(scope, &Sound),
+            None => Cluster::new(scope, &Correct),
         };
         let releases = releases(mutant.is_some());
         let is_possible =
@@ -176,12 +176,13 @@ impl Trace {
     }
 }
 
-/// The models that a trace may be of, the newest first. The nodes of 0.3.0 are not sound, so they need a mutant.
+/// The models that a trace may be of, the newest first. The nodes of 0.3.0 are not correct, so they need a
+/// mutant.
 fn releases(has_mutant: bool) -> &'static [fn(Cluster) -> Cluster] {
     static NEWEST_FIRST: [fn(Cluster) -> Cluster; 5] = {
         let [today, of_0_4_0, of_0_3_0, of_0_6_0, of_0_7_0] = Cluster::RELEASES;
         [today, of_0_7_0, of_0_6_0, of_0_4_0, of_0_3_0]
     };
-    let [sound @ .., _] = &NEWEST_FIRST;
-    if has_mutant { &NEWEST_FIRST } else { sound }
+    let [correct @ .., _] = &NEWEST_FIRST;
+    if has_mutant { &NEWEST_FIRST } else { correct }
 }

@@ -11,7 +11,7 @@ use crate::diagram::{self, TraceSteps};
 use crate::explain::{Explained, Explainer};
 use crate::trace_source;
 pub use crate::trace_source::golden_file as of_mutant;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::properties::witnesses::{self, Witness};
 use katakv_model_actors::{Cluster, ScopeSet, scopes};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
@@ -73,7 +73,8 @@ pub fn files(
             continue;
         }
         progress(scope.name);
-        let paths = shortest::paths_to_witnesses(&Cluster::new(scope, &Sound), shortest::UNIQUE_MAX, &shown);
+        let paths =
+            shortest::paths_to_witnesses(&Cluster::new(scope, &Correct), shortest::UNIQUE_MAX, &shown);
         for (witness, steps) in shown.into_iter().zip(paths) {
             let Some(steps) = steps else { continue };
             let trace = Trace::new(scope.name, None, steps);

@@ -33,13 +33,13 @@ enum Finding {
     Violation,
 }
 
-/// One game played twice: under a mutant's rules, and under the sound ones.
+/// One game played twice: under a mutant's rules, and under the correct ones.
 pub struct Futures {
     /// The game under the rules that the initial path was found with, usually a mutant's.
     pub wrong: Game,
-    /// The sound protocol takes the steps of the path as nearly as it can, and then gets the same commands.
-    pub sound: Game,
-    /// Says how the sound protocol's steps differ from those of the path.
+    /// The correct protocol takes the steps of the path as nearly as it can, and then gets the same commands.
+    pub correct: Game,
+    /// Says how the correct protocol's steps differ from those of the path.
     path_difference: Option<String>,
 }
 
@@ -48,12 +48,12 @@ impl Futures {
     pub fn new(path: &Trace, deadline: &mut Deadline) -> Result<Futures, String> {
         let wrong = Game::new(cluster_for(path)?, path, deadline)?;
         let explainer = Explainer::of(&wrong.trace).map_err(|error| error.to_string())?;
-        let (steps, path_difference) = explainer.sound_steps(&wrong.states);
+        let (steps, path_difference) = explainer.correct_steps(&wrong.states);
         let path = Trace::new(&wrong.trace.scope, None, steps);
-        let sound = Game::new(cluster_for(&path)?, &path, deadline)?;
+        let correct = Game::new(cluster_for(&path)?, &path, deadline)?;
         Ok(Futures {
             wrong,
-            sound,
+            correct,
             path_difference,
         })
     }
@@ -62,7 +62,7 @@ impl Futures {
     pub fn after(&self, commands: &[Command], deadline: &mut Deadline) -> Result<Futures, String> {
         Ok(Futures {
             wrong: self.wrong.clone().after(commands, deadline)?,
-            sound: self.sound.clone().after(commands, deadline)?,
+            correct: self.correct.clone().after(commands, deadline)?,
             path_difference: self.path_difference.clone(),
         })
     }
@@ -97,21 +97,26 @@ impl Futures {
     /// A sentence for each way in which the two games do not get the same steps of the path, or the same
     /// commands.
     pub fn differences(&self) -> Vec<String> {
-        let turns = (1..).zip(self.wrong.turns.iter().zip(&self.sound.turns));
-        let of_turns = turns.filter_map(|(number, (wrong, sound))| match (wrong.refusal, sound.refusal) {
-            (None, Some(why)) => Some(format!(
-                "Only with the bug does action {number} happen. Without it: {why}"
-            )),
-            // The ending of a game already has the refusal of its last command.
-            (Some(why), None) if number < self.wrong.turns.len() => Some(format!(
-                "Only without the bug does action {number} happen. With it: {why}"
-            )),
-            (None, None) if wrong.target != sound.target && wrong.command.verb.has_node() => Some(format!(
-                "Action {number} happens at {} with the bug, and at {} without it.",
-                wrong.target?, sound.target?
-            )),
-            _ => None,
-        });
+        let turns = (1..).zip(self.wrong.turns.iter().zip(&self.correct.turns));
+        let of_turns =
+            turns.filter_map(
+                |(number, (wrong, correct))| match (wrong.refusal, correct.refusal) {
+                    (None, Some(why)) => Some(format!(
+                        "Only with the bug does action {number} happen. Without it: {why}"
+                    )),
+                    // The ending of a game already has the refusal of its last command.
+                    (Some(why), None) if number < self.wrong.turns.len() => Some(format!(
+                        "Only without the bug does action {number} happen. With it: {why}"
+                    )),
+                    (None, None) if wrong.target != correct.target && wrong.command.verb.has_node() => {
+                        Some(format!(
+                            "Action {number} happens at {} with the bug, and at {} without it.",
+                            wrong.target?, correct.target?
+                        ))
+                    }
+                    _ => None,
+                },
+            );
         self.path_difference.iter().cloned().chain(of_turns).collect()
     }
 
@@ -148,7 +153,7 @@ impl Futures {
         // The comparison says most if the correct protocol carries out every command.
         let best = found
             .into_iter()
-            .min_by_key(|(kind, commands)| (*kind, walk::end_of(&self.sound, commands).1, commands.len()));
+            .min_by_key(|(kind, commands)| (*kind, walk::end_of(&self.correct, commands).1, commands.len()));
         Ok(best.map(|(_, commands)| commands))
     }
 
@@ -171,8 +176,8 @@ impl Futures {
         if self.finding(&wrong) != Some(kind) {
             return false;
         }
-        let (sound, _) = walk::end_of(&self.sound, commands);
-        let is_noticed = kind == Finding::Violation || wrong.client.answers() != sound.client.answers();
-        self.wrong.trace.mutant.is_none() || (is_noticed && sound.client.harm.is_none())
+        let (correct, _) = walk::end_of(&self.correct, commands);
+        let is_noticed = kind == Finding::Violation || wrong.client.answers() != correct.client.answers();
+        self.wrong.trace.mutant.is_none() || (is_noticed && correct.client.harm.is_none())
     }
 }

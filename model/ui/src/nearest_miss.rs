@@ -4,7 +4,7 @@
 //! there before the change, so the place where that path now ends points to the cause.
 
 use crate::{golden, trace_source};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::properties::witnesses::{self, Witness};
 use katakv_model_actors::{Cluster, Scope};
 use katakv_model_search::check::ScopeReport;
@@ -64,7 +64,7 @@ impl Guide {
 
     /// The shortest path to `witness` in `scope`, under the correct rules.
     fn of_correct_rules(witness: &Witness, scope: Scope) -> Option<Guide> {
-        let Answer::Found(steps) = find::witness(&Cluster::new(scope, &Sound), witness, |_| {}) else {
+        let Answer::Found(steps) = find::witness(&Cluster::new(scope, &Correct), witness, |_| {}) else {
             return None;
         };
         let numbered = (1..).zip(steps).map(|(number, step)| format!("{number}. {step}"));

@@ -231,14 +231,14 @@ fn properties_table(verdicts: impl IntoIterator<Item = (&'static str, PropertyVe
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::Sound;
+    use katakv_core::Correct;
     use katakv_model_actors::Cluster;
     use katakv_model_search::check;
     use katakv_model_search::recoverability::Recoverability;
 
     #[test]
     fn not_all_holds_if_a_state_is_stuck() {
-        let mut report = check::exhaust(Cluster::new(Scope::BASE, &Sound), 1, |_| {});
+        let mut report = check::exhaust(Cluster::new(Scope::BASE, &Correct), 1, |_| {});
         assert!(verdict(&report).contains("properties hold"));
         report.recovery = Some(Recoverability {
             states: report.unique,

@@ -1,7 +1,7 @@
 //! The trace that a mutant's name, a scope or a file stands for.
 
 use crate::explain::Explainer;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::process::suggest;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::{Cluster, Scope, scopes};
@@ -114,7 +114,7 @@ fn check_only(name: &str, place: usize) -> Result<(), SourceError> {
 /// prints.
 pub fn walk(name: &str, seed: u64, number: u64, steps_max: usize) -> Result<Trace, SourceError> {
     let scope = scope(name)?.ok_or_else(|| SourceError::UnknownScope(name.to_owned()))?;
-    let steps = random_walks::path(&Cluster::new(scope, &Sound), seed, number, steps_max);
+    let steps = random_walks::path(&Cluster::new(scope, &Correct), seed, number, steps_max);
     Ok(Trace::new(scope.name, None, steps))
 }
 
@@ -133,7 +133,7 @@ fn of_witness(scope: Scope, name: &str) -> Result<Trace, SourceError> {
     let witness = witnesses::all().find(|witness| witness.name == name);
     let witness =
         witness.ok_or_else(|| SourceError::UnknownWitness(name.to_owned(), scope.shows.to_vec()))?;
-    let cluster = Cluster::new(scope, &Sound);
+    let cluster = Cluster::new(scope, &Correct);
     let paths = shortest::paths_to_witnesses(&cluster, shortest::UNIQUE_MAX, &[witness]);
     let steps = paths.into_iter().flatten().next();
     let steps = steps.ok_or_else(|| SourceError::NotFound(format!("{name:?} in {}", scope.name)))?;

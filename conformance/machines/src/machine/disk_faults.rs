@@ -33,7 +33,7 @@ pub struct DiskConditions {
 }
 
 impl DiskConditions {
-    pub const SOUND: DiskConditions = DiskConditions {
+    pub const HEALTHY: DiskConditions = DiskConditions {
         latency_max: [Some(Duration::from_millis(1)); 3],
         sync_takes: Duration::ZERO,
         page_takes: Duration::ZERO,
@@ -98,7 +98,7 @@ impl DiskFaults {
     pub(crate) const NONE: DiskFaults = DiskFaults {
         aim: Aim::None,
         has_refused_call: false,
-        conditions: DiskConditions::SOUND,
+        conditions: DiskConditions::HEALTHY,
         power: Power::Stays,
         has_met_damage: false,
         hides_damage: false,

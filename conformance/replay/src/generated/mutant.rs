@@ -2,7 +2,7 @@
 
 use crate::real::answer_as;
 use anyhow::ensure;
-use katakv_core::{Log, Sound, fate};
+use katakv_core::{Correct, Log, fate};
 use katakv_model_actors::{Action, Cluster, Msg, State, Transition, scopes};
 use katakv_model_mutants::{Killer, Mutant};
 use katakv_model_trace::Trace;
@@ -21,7 +21,7 @@ const STATES_MAX: usize = 20_000;
 
 /// The correct protocol and a mutant, in the same scope.
 pub(super) struct Contrast {
-    sound: Cluster,
+    correct: Cluster,
     wrong: Cluster,
 }
 
@@ -56,7 +56,7 @@ impl Contrast {
     pub fn new(mutant: &Mutant, scope: &str) -> anyhow::Result<Contrast> {
         let scope = scopes::by_name(scope)?;
         Ok(Contrast {
-            sound: Cluster::new(scope, &Sound),
+            correct: Cluster::new(scope, &Correct),
             wrong: Cluster::new(scope, mutant.rules),
         })
     }
@@ -76,9 +76,9 @@ impl Contrast {
 
     /// Whether the mutant would do something else in one of the correct protocol's `steps`.
     fn differs_in(&self, steps: &[Action]) -> bool {
-        let mut state = self.sound.initial();
+        let mut state = self.correct.initial();
         for action in steps {
-            match self.sound.perform(&state, action) {
+            match self.correct.perform(&state, action) {
                 Some(next) if self.differs(&state, action, &next) => return true,
                 Some(next) => state = next.state,
                 None => break,
@@ -87,7 +87,7 @@ impl Contrast {
         false
     }
 
-    fn differs(&self, before: &State, action: &Action, sound: &Transition) -> bool {
+    fn differs(&self, before: &State, action: &Action, correct: &Transition) -> bool {
         let Some(wrong) = self.wrong.perform(before, action) else {
             return true;
         };
@@ -104,8 +104,8 @@ impl Contrast {
             let in_flight = state.network().envelopes().map(|envelope| envelope.msg.clone());
             Vec::from_iter(in_flight.filter(|msg| matches!(msg, Msg::Request(_))))
         };
-        let (one, other) = (&sound.state, &wrong.state);
-        effects != sound.effects[..]
+        let (one, other) = (&correct.state, &wrong.state);
+        effects != correct.effects[..]
             || one
                 .all()
                 .zip(other.all())
@@ -118,13 +118,13 @@ impl Contrast {
     /// What the correct protocol takes of `steps`, and where that leads. Where the bug has changed a message, the correct
     /// one is delivered.
     fn follow(&self, steps: &[Action]) -> (Vec<Action>, State) {
-        let mut state = self.sound.initial();
+        let mut state = self.correct.initial();
         let mut taken = Vec::new();
         for wanted in steps {
             let enabled = self.enabled(&state);
             let same = enabled.iter().find(|action| *action == wanted);
             if let Some(action) = same.or_else(|| enabled.iter().find(|action| is_alike(action, wanted)))
-                && let Some(next) = self.sound.perform(&state, action)
+                && let Some(next) = self.correct.perform(&state, action)
             {
                 state = next.state;
                 taken.push(action.clone());
@@ -140,7 +140,7 @@ impl Contrast {
         while let Some((state, path)) = open.pop_front() {
             for action in self.enabled(&state) {
                 if obstacle_of_step(&path, &state, &action).is_none()
-                    && let Some(next) = self.sound.perform(&state, &action)
+                    && let Some(next) = self.correct.perform(&state, &action)
                 {
                     let longer = || path.iter().chain([&action]).cloned().collect();
                     if self.differs(&state, &action, &next) {
@@ -157,7 +157,7 @@ impl Contrast {
 
     fn enabled(&self, state: &State) -> Vec<Action> {
         let mut actions = Vec::new();
-        self.sound.enabled(state, &mut actions);
+        self.correct.enabled(state, &mut actions);
         actions
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{HEADING, mutant, name, script, stored};
 use anyhow::Context;
-use katakv_core::{Branch, Coverage, Rules, Sound};
+use katakv_core::{Branch, Correct, Coverage, Rules};
 use katakv_model_actors::cluster::observed::Watcher;
 use katakv_model_actors::cluster::step::Arrival;
 use katakv_model_actors::process::terminal::Progress;
@@ -70,7 +70,7 @@ pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
     for (title, about, scope) in goals(guarantee)? {
         progress.show(|| format!("searching: {title}"));
         let goal = Goal::named(title).context("a scope names an unknown witness")?;
-        let steps = shortest(|| Cluster::new(scope, &Sound), goal)
+        let steps = shortest(|| Cluster::new(scope, &Correct), goal)
             .with_context(|| format!("“{title}” never happens in {}", scope.name))?;
         selected.push(Selected {
             name: name(&[guarantee.name, title]),
@@ -241,10 +241,10 @@ pub(super) fn branches_of<'a>(
     let recorder = Recorder::leaked();
     let mut branches = BTreeSet::new();
     for trace in traces {
-        let sound = trace.cluster()?;
-        let cluster = sound.alike(sound.scope, recorder);
+        let correct = trace.cluster()?;
+        let cluster = correct.alike(correct.scope, recorder);
         let mut state = cluster.empty();
-        for action in sound.prelude().iter().chain(&trace.steps) {
+        for action in correct.prelude().iter().chain(&trace.steps) {
             state = cluster
                 .perform(&state, action)
                 .context("a step is not possible")?

@@ -2,7 +2,7 @@ use super::select::{branches_of, goals, mutants_of};
 use super::*;
 use crate::real::{Mismatch, RealCluster};
 use crate::shrink::possible;
-use katakv_core::{Branch, Sound};
+use katakv_core::{Branch, Correct};
 use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::{Action, DynRules};
 use katakv_model_search::find::Goal;
@@ -129,7 +129,7 @@ fn the_test_of_each_mutant_fails_with_that_mutant() {
                 harness::replay(&[possible(&wrong).unwrap()], dir.path(), 1, |_| {})
                     .is_err_and(|it| it.step > 0)
             } else {
-                assert!(!fails_on_nodes_with(&Sound, trace, dir.path()), "{name}");
+                assert!(!fails_on_nodes_with(&Correct, trace, dir.path()), "{name}");
                 fails_on_nodes_with(mutant.rules, trace, dir.path())
             };
             blind.extend((!fails).then_some(name));

@@ -2,7 +2,7 @@
 //! to get wrong. These paths overwrite and delete keys, and let replicas fall behind until they need snapshots.
 
 use super::schedule::realizable;
-use katakv_core::{NodeId, Role, Sound, Timer};
+use katakv_core::{Correct, NodeId, Role, Timer};
 use katakv_model_actors::{Action, CLIENT, Cluster, State, scopes};
 use katakv_model_trace::Trace;
 use rand::rngs::StdRng;
@@ -41,7 +41,7 @@ pub fn walk(number: u64) -> Trace {
 /// A walk through `scope`. `allows` gets the steps so far, and the state before the last of them.
 pub fn walk_in(scope: &str, number: u64, allows: fn(&[Action], &State) -> bool) -> Trace {
     let scope = scopes::by_name(scope).expect("the bounds are valid");
-    let cluster = Cluster::new(scope, &Sound);
+    let cluster = Cluster::new(scope, &Correct);
     let mut random = StdRng::seed_from_u64(number);
     let mut state = cluster.initial();
     let mut steps = Vec::new();

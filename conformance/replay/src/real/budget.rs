@@ -2,7 +2,7 @@
 //! own count is not used.
 
 use super::node::place;
-use katakv_core::{AckLevel, Epoch, Message, NodeId, REPLICAS, Sound, Timer};
+use katakv_core::{AckLevel, Correct, Epoch, Message, NodeId, REPLICAS, Timer};
 use katakv_model_actors::{Action, DynRules, MemNode, Scope, Start, Wish};
 
 #[derive(Clone)]
@@ -31,7 +31,7 @@ impl Budget {
             left: scope,
             has_asked: false,
             clocks_ms: [0; 2 * REPLICAS],
-            rules: &Sound,
+            rules: &Correct,
         }
     }
 

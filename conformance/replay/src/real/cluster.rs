@@ -12,8 +12,8 @@ use super::program::Host;
 use super::snapshots;
 use katakv_codec as codec;
 use katakv_core::{
-    AckLevel, Base, Effect, EntryId, Input, Log, Message, NodeId, Partition, Record, Request, RequestBody,
-    RequestId, Snapshot, SnapshotData, Sound, Timer,
+    AckLevel, Base, Correct, Effect, EntryId, Input, Log, Message, NodeId, Partition, Record, Request,
+    RequestBody, RequestId, Snapshot, SnapshotData, Timer,
 };
 use katakv_model_actors::{
     Action, Cluster, Disks, DynRules, Loss, MEMBERS, Msg, Replica, Scope, State, Transition,
@@ -43,7 +43,7 @@ pub struct RealCluster {
 impl RealCluster {
     /// Three nodes with empty directories below `data_dir`. What is there is removed.
     pub fn new(data_dir: &Path, scope: Scope) -> Result<RealCluster, NodeError> {
-        RealCluster::of(None, data_dir, &Cluster::new(scope, &Sound), 0)
+        RealCluster::of(None, data_dir, &Cluster::new(scope, &Correct), 0)
     }
 
     /// Starts new nodes for the model `cluster`. With a `binary`, each node is a process of that program.
@@ -211,7 +211,7 @@ impl RealCluster {
         }
         let mistake = self.nodes[place(id)].mistake;
         self.network
-            .drop_refused(mistake.map_or(&Sound, |mistake| mistake.rules()));
+            .drop_refused(mistake.map_or(&Correct, |mistake| mistake.rules()));
         self.enabled_steps
             .step_taken(action, self.nodes[place(id)].replica(), &effects);
         same_effects(id, &expected.effects[..], &effects[..])
@@ -370,7 +370,7 @@ mod tests {
     /// flight. Also returns what the model enables.
     fn during_an_election(data_dir: &Path) -> (RealCluster, Vec<Action>) {
         let scope = scopes::find("tiny").expect("the scope exists");
-        let cluster = Cluster::new(scope, &Sound);
+        let cluster = Cluster::new(scope, &Correct);
         let mut real = RealCluster::new(data_dir, scope).unwrap();
         let (mut state, mut enabled) = (cluster.empty(), Vec::new());
         for step in 0..=3 {

@@ -23,8 +23,8 @@ use super::mismatch::Mismatch;
 use super::network::{Envelope, SimulatedNetwork};
 use super::node::{NodeError, RealNode, place};
 use katakv_core::{
-    Effect, EntryId, Log, Message, NodeId, Partition, Reply, Snapshot, SnapshotData, Sound, StartFact, Store,
-    Timer,
+    Correct, Effect, EntryId, Log, Message, NodeId, Partition, Reply, Snapshot, SnapshotData, StartFact,
+    Store, Timer,
 };
 use katakv_model_actors::{Action, Cluster, Loss, MemNode, Msg, Scope, State, StoreAfterCrash, Wish};
 
@@ -178,7 +178,7 @@ impl EnabledSteps {
             if let Some(timer) = real.timer(partition)
                 && budget.may_fire(timer, replica)
                 && (!replica.is_recalling()
-                    || (left.unanswered && (left.limits.pre_vote || replica.waits_out(&Sound))))
+                    || (left.unanswered && (left.limits.pre_vote || replica.waits_out(&Correct))))
             {
                 steps.push(Action::Timeout { node, timer });
             }
@@ -304,7 +304,7 @@ mod tests {
     #[test]
     fn a_step_that_was_taken_acknowledges_no_version_with_a_conflict() {
         let (condition, version) = (0, None);
-        let state = katakv_model_actors::Cluster::new(Scope::BASE, &katakv_core::Sound).empty();
+        let state = katakv_model_actors::Cluster::new(Scope::BASE, &katakv_core::Correct).empty();
         for (outcome, versions) in [(Outcome::Done, 1), (Outcome::Conflict { condition, version }, 0)] {
             let mut steps = EnabledSteps::new(Scope::BASE);
             let (request, at, copies) = (RequestId(1), EntryId::ZERO, 2);

@@ -1,6 +1,6 @@
 //! A mutant's mistake, built into a real node.
 
-use katakv_core::{Effect, Input, Refusal, Reply, RequestBody, SessionRead, Sound, step};
+use katakv_core::{Correct, Effect, Input, Refusal, Reply, RequestBody, SessionRead, step};
 use katakv_model_actors::{DynRules, MemNode, Protocol};
 use katakv_node::driver::Replica;
 
@@ -37,7 +37,7 @@ pub fn with_mistake(
 /// The ids of the questions that the harness asks after each step.
 const QUESTIONS_ABOVE: u64 = u64::MAX / 2;
 
-/// Gives the questions in `input` the mutant's answers, where these are not the sound ones.
+/// Gives the questions in `input` the mutant's answers, where these are not the correct ones.
 pub fn answer_as(rules: &DynRules, node: &MemNode, input: &Input, effects: &mut [Effect]) {
     let Input::Requests(questions) = input else {
         return;
@@ -46,7 +46,7 @@ pub fn answer_as(rules: &DynRules, node: &MemNode, input: &Input, effects: &mut 
         if let Effect::Reply { request, reply } = effect
             && let Some(question) = questions.iter().find(|question| question.id == *request)
             && let Some(given) = answer(rules, node, &question.body)
-            && Some(&given) != answer(&Sound, node, &question.body).as_ref()
+            && Some(&given) != answer(&Correct, node, &question.body).as_ref()
         {
             *reply = given;
         }

@@ -107,7 +107,7 @@ impl Host {
             paused: Duration::ZERO,
             starts_at: Duration::ZERO,
             copy: None,
-            disk: DiskConditions::SOUND,
+            disk: DiskConditions::HEALTHY,
             since_damage: Duration::ZERO,
             may_have_failed: false,
             is_damaged: false,
@@ -124,7 +124,7 @@ impl Host {
     /// Makes a new directory look as if a program that names no founding had run there.
     pub fn forget_founding(&mut self) {
         self.command(|| {
-            founding_file::write(DATA.as_ref(), &Origin::unnamed()).expect("the disk is sound");
+            founding_file::write(DATA.as_ref(), &Origin::unnamed()).expect("the disk is healthy");
             Ok(())
         });
     }
@@ -142,7 +142,7 @@ impl Host {
         &mut self,
         work: impl FnOnce() -> Result<T, OpenError> + Send + 'static,
     ) {
-        self.machine.set_disk(DiskConditions::SOUND);
+        self.machine.set_disk(DiskConditions::HEALTHY);
         self.machine.set_power(Power::Stays);
         let process = Process::start(&self.machine, async { work() }).expect(HAS_ROOM);
         let result = process.result().expect("the command does not panic");
@@ -275,7 +275,7 @@ impl Host {
                 _ => disk().open(segment, Mode::Write)?.write_all_at(&[0; 64], 0),
             }
         });
-        harmed.expect("the disk is sound");
+        harmed.expect("the disk is healthy");
     }
 
     /// Makes disk and clock as the active faults of this machine say. `stops`: the disk finishes no write any more.
@@ -285,7 +285,7 @@ impl Host {
         stops: bool,
         now: Duration,
     ) {
-        let (mut disk, mut time) = (DiskConditions::SOUND, EPOCH + now);
+        let (mut disk, mut time) = (DiskConditions::HEALTHY, EPOCH + now);
         for fault in active {
             let mut slow_down = |to: Option<Duration>| {
                 for work in fault.disk_work() {
@@ -327,7 +327,7 @@ impl Host {
     /// After the process has run for `time`: whether it has just gone on for too long with damage that it has not reported. A
     /// slow disk holds up its end.
     pub fn ignores_damage(&mut self, time: Duration) -> bool {
-        let is_fast = self.disk.latency_max == DiskConditions::SOUND.latency_max;
+        let is_fast = self.disk.latency_max == DiskConditions::HEALTHY.latency_max;
         if !(is_fast && self.is_running() && self.machine.hides_damage()) {
             return false;
         }

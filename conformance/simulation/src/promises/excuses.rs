@@ -10,7 +10,7 @@ const AFTERMATH: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub struct Excuses<'a> {
-    /// The largest difference between two sound clocks, of nodes or of the history.
+    /// The largest difference between two correct clocks, of nodes or of the history.
     pub drift: Duration,
     /// How long a healthy leader needs at most until it has removed a key that is due.
     pub late: Duration,

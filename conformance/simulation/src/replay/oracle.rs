@@ -7,8 +7,8 @@ use super::gate::Entries;
 use super::sessions::{Answer, Finished, Operation, SESSIONS, describe, short};
 use anyhow::{Context, anyhow, bail, ensure};
 use katakv_core::{
-    AckLevel, Bytes, Config, EntryId, Index, Input, Limits, MemLog, MemStore, Message, Partition, Payload,
-    Sound, Store, recover, step,
+    AckLevel, Bytes, Config, Correct, EntryId, Index, Input, Limits, MemLog, MemStore, Message, Partition,
+    Payload, Store, recover, step,
 };
 use katakv_model_actors::MEMBERS;
 use std::collections::BTreeSet;
@@ -64,8 +64,8 @@ impl Committed {
                 durable: Index::ZERO,
             };
             replica.validate(from, &message)?;
-            step(&Sound, &mut replica, Input::Receive { from, message }, effects);
-            step(&Sound, &mut replica, Input::Synced(1), effects);
+            step(&Correct, &mut replica, Input::Receive { from, message }, effects);
+            step(&Correct, &mut replica, Input::Synced(1), effects);
             stores.push(replica.store().clone());
         }
         Ok(Committed { partition, stores })

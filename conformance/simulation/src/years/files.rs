@@ -90,7 +90,7 @@ fn rewrite_layout(
             let mut saved = layout_file::read(DATA.as_ref())?.expect("the layout has changed");
             damage(&mut saved.layout);
             layout_file::write(DATA.as_ref(), saved.initialized_under, saved.layout)
-                .expect("the disk is sound");
+                .expect("the disk is healthy");
             Ok(())
         });
         Ok(())

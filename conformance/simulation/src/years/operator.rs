@@ -171,7 +171,7 @@ impl World<'_> {
                 Making::Restore { waits_for_all } => {
                     let saved = saved.expect("there is a backup");
                     let restored = backup::restore_with(&saved, &config.data, config.driver(), waits_for_all);
-                    restored.expect("the backup is whole, and the disk is sound");
+                    restored.expect("the backup is whole, and the disk is healthy");
                 }
             }
             Ok(())

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 /// How many random paths through each scope may look for a branch.
 const PATHS_MAX: u64 = 2_000;
 
-/// The sound rules, which also collect the branches that steps take.
+/// The correct rules, which also collect the branches that steps take.
 struct Taken(Mutex<BTreeSet<Branch>>);
 
 impl Rules for Taken {

@@ -1,4 +1,4 @@
-//! Sound recordings are accepted.
+//! The recordings of correct nodes are accepted.
 
 use super::event_logs::{EventLogs, QUESTIONS};
 use super::tampered::event_logs;
@@ -19,7 +19,7 @@ pub fn delivers_a_snapshot(step: &Action) -> bool {
 }
 
 #[test]
-fn what_sound_nodes_record_is_accepted() {
+fn what_correct_nodes_record_is_accepted() {
     for scope in ["takeover", "compaction", "rebuild-damage"] {
         let suite = Suite::named(scope).unwrap();
         let has_snapshots = |trace: &Trace| trace.steps.iter().any(delivers_a_snapshot);

@@ -1,4 +1,4 @@
-//! Validation: what sound nodes record is accepted, and a tampered recording is rejected at the tampered
+//! Validation: what correct nodes record is accepted, and a tampered recording is rejected at the tampered
 //! event.
 
 // A test that cannot go on fails.

@@ -6,7 +6,7 @@
 
 pub mod transition;
 
-use katakv_core::{Effect, Sound};
+use katakv_core::{Correct, Effect};
 use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::{Cluster, Scope, State};
 use katakv_model_search::edge_class::EdgeClass;
@@ -58,7 +58,7 @@ impl TransitionCounts {
     pub fn of_scopes(scopes: &[Scope]) -> TransitionCounts {
         let mut counts = TransitionCounts::default();
         for scope in scopes {
-            Graph::walk(&Cluster::new(*scope, &Sound), |state, action, transition| {
+            Graph::walk(&Cluster::new(*scope, &Correct), |state, action, transition| {
                 let status = |state: &State| ReplicaStatus::of(state.replica(action.node()).node());
                 let (mut cause, effects) = match transition.input.as_deref() {
                     Some(input) => (Cause::of_input(input), &transition.effects[..]),
@@ -167,7 +167,7 @@ mod tests {
     fn each_edge_is_counted_once_and_seen_if_production_took_its_kind() {
         let (scope, nothing) = (scopes::find("tiny").unwrap(), TransitionCounts::default());
         let mut edges = 0;
-        Graph::walk(&Cluster::new(scope, &Sound), |_, _, _| edges += 1);
+        Graph::walk(&Cluster::new(scope, &Correct), |_, _, _| edges += 1);
         let counts = TransitionCounts::of_scopes(&[scope]);
         let total = |model, replayed, production| compare(model, replayed, production).pop().unwrap();
 
@@ -213,7 +213,7 @@ mod tests {
 
     #[test]
     fn restarts_are_of_one_kind_if_they_have_lost_the_same() {
-        let state = Cluster::new(scopes::find("tiny").unwrap(), &Sound).empty();
+        let state = Cluster::new(scopes::find("tiny").unwrap(), &Correct).empty();
         let status = ReplicaStatus::of(state.replica(NodeId(0)).node());
         let restarts = [(false, false), (false, true), (true, false), (true, true)];
         let kinds = restarts.map(|(records, store)| {

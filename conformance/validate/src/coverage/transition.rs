@@ -200,7 +200,7 @@ impl TransitionKind {
 mod tests {
     use super::*;
     use katakv_core::{
-        Base, Entries, EpochHistory, HardState, NodeId, Record, Refusal, Reply, RequestId, Sound, Tail,
+        Base, Correct, Entries, EpochHistory, HardState, NodeId, Record, Refusal, Reply, RequestId, Tail,
     };
     use katakv_model_actors::{Cluster, scopes};
     use katakv_model_search::graph::Graph;
@@ -310,7 +310,7 @@ mod tests {
     #[test]
     fn a_leader_is_new_until_its_barrier_is_committed() {
         let (mut new, mut serving) = (0, 0);
-        let cluster = Cluster::new(scopes::find("tiny").unwrap(), &Sound);
+        let cluster = Cluster::new(scopes::find("tiny").unwrap(), &Correct);
         Graph::walk(&cluster, |_, _, transition| {
             for node in katakv_model_actors::MEMBERS {
                 let node = transition.state.replica(node).node();

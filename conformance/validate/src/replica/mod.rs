@@ -14,8 +14,8 @@ pub mod store;
 use crate::error::EventError;
 use expected::ExpectedEffects;
 use katakv_core::{
-    Config, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, Record, Recovery, Rules, Snapshot,
-    SnapshotData, Sound, StartFact, Timer, step,
+    Config, Correct, Effect, EntryId, Input, Log, MemLog, MemStore, Message, Node, Record, Recovery, Rules,
+    Snapshot, SnapshotData, StartFact, Timer, step,
 };
 use katakv_model_actors::DynRules;
 use katakv_model_actors::process::panic_guard::guard_panic;
@@ -56,7 +56,7 @@ pub fn rules_of(version: u32) -> &'static dyn Rules {
         ..=8 => &Former::OF_0_1_0,
         9 => &Former::OF_0_2_0,
         10 => &Former::OF_0_3_0,
-        _ => &Sound,
+        _ => &Correct,
     }
 }
 
@@ -75,7 +75,7 @@ impl ReplayedReplica {
             armed: None,
             expected,
             effects,
-            rules: &Sound,
+            rules: &Correct,
         }
     }
 

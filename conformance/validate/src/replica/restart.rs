@@ -5,8 +5,8 @@ use super::{RecordedNode, ReplayedReplica, ids};
 use crate::coverage::transition::Cause;
 use crate::error::EventError;
 use katakv_core::{
-    Entries, EntryId, HardState, Index, Input, Log, MemLog, MemStore, Membership, Message, Node, NodeId,
-    Record, Recovery, Snapshot, Sound, StoreData, rebuild, step, stored,
+    Correct, Entries, EntryId, HardState, Index, Input, Log, MemLog, MemStore, Membership, Message, Node,
+    NodeId, Record, Recovery, Snapshot, StoreData, rebuild, step, stored,
 };
 use katakv_model_proof::refinement;
 
@@ -295,7 +295,12 @@ fn store_of(recorded: &RecordedNode) -> Result<MemStore, EventError> {
         durable: Index::ZERO,
     };
     node.validate(from, &message)?;
-    step(&Sound, &mut node, Input::Receive { from, message }, &mut effects);
+    step(
+        &Correct,
+        &mut node,
+        Input::Receive { from, message },
+        &mut effects,
+    );
     match node.applied() == applied {
         true => Ok(node.store().clone()),
         false => bad_restart(format!(

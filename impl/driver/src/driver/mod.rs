@@ -88,7 +88,8 @@ pub use output::{OutgoingSnapshot, Output};
 pub use stopped::StoppedNode;
 
 use katakv_core::{
-    Effect, EntryId, Input, Message, Node, NodeId, PARTITIONS, Partition, SnapshotData, Sound, recover, step,
+    Correct, Effect, EntryId, Input, Message, Node, NodeId, PARTITIONS, Partition, SnapshotData, recover,
+    step,
 };
 use katakv_platform::Mechanism;
 use katakv_storage::store::{PartitionStore, Stores};
@@ -134,7 +135,7 @@ impl Driver {
         outputs: &mut Vec<Output>,
     ) -> Result<(), HandleError> {
         self.handle_by(partition, input, outputs, |node, input, effects| {
-            step(&Sound, node, input, effects)
+            step(&Correct, node, input, effects)
         })
     }
 

@@ -108,7 +108,7 @@ impl Health {
         Condition {
             sickness,
             files: self.scrub.files(),
-            ..Condition::SOUND
+            ..Condition::HEALTHY
         }
     }
 

@@ -8,7 +8,7 @@
 
 use super::Worker;
 use crate::error::ServeError;
-use katakv_core::{NodeId, Partition, Sound};
+use katakv_core::{Correct, NodeId, Partition};
 use katakv_platform::Mechanism;
 use katakv_policy::replica::{Reason, ReplicaRules};
 use katakv_policy::takeover::{Obstacle, has_worse_link};
@@ -98,7 +98,7 @@ impl Worker {
                 continue;
             }
             self.note_lags_of_followers(partition);
-            let objection = Sound.objection(
+            let objection = Correct.objection(
                 self.condition(partition),
                 Reason::Balance,
                 &self.peer(partition, to),

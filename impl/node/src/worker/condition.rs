@@ -2,7 +2,7 @@
 
 use super::Worker;
 use crate::error::ServeError;
-use katakv_core::{Fate, Index, Input, NodeId, Partition, Reply, RequestId, Sound, Store};
+use katakv_core::{Correct, Fate, Index, Input, NodeId, Partition, Reply, RequestId, Store};
 use katakv_policy::replica::{Condition, Data, Halt, Peer, Replica, ReplicaRules};
 
 impl Worker {
@@ -39,9 +39,10 @@ impl Worker {
         }
     }
 
-    /// The gate for all `data` that leaves the store. Every request passes it, so a sound replica gathers no facts.
+    /// The gate for all `data` that leaves the store. Every request passes it, so a healthy replica gathers
+    /// no facts.
     pub(super) fn may_serve(&self, partition: Partition, data: Data) -> bool {
-        self.condition(partition) == Condition::SOUND || Sound.may_serve(&self.replica(partition), data)
+        self.condition(partition) == Condition::HEALTHY || Correct.may_serve(&self.replica(partition), data)
     }
 
     /// Whether `reply` says that a truncated write is not in the quarantine, although the replica cannot know that.

@@ -4,7 +4,7 @@
 use super::Worker;
 use crate::driver::Driver;
 use crate::error::ServeError;
-use katakv_core::{Epoch, Input, Joined, Message, NodeId, Partition, Sound, Startup, Timer};
+use katakv_core::{Correct, Epoch, Input, Joined, Message, NodeId, Partition, Startup, Timer};
 use katakv_policy::incarnation::{Envelope, Incarnation, Incarnations};
 use katakv_wire::wire::Starts;
 use rand::RngExt;
@@ -53,7 +53,7 @@ impl Worker {
         envelope: Envelope,
         message: &Message,
     ) -> Result<bool, ServeError> {
-        if !self.lives.incarnations.admits(&Sound, from, envelope, message) {
+        if !self.lives.incarnations.admits(&Correct, from, envelope, message) {
             return Ok(false);
         }
         if message.is_question() && self.lives.incarnations.addressee(from) != envelope.from {

@@ -5,7 +5,7 @@ use super::state::Connection;
 use crate::answer::Answer;
 use crate::failure::Failure;
 use katakv_client::client::{Client, EntryId, Error, HistoryId, Partition, Session};
-use katakv_core::{Bytes, Sound};
+use katakv_core::{Bytes, Correct};
 use katakv_policy::connection::{self as rules, ConnectionRules, Identity, Name, Observation, Positions};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use std::borrow::Cow;
@@ -98,7 +98,7 @@ impl Connection {
             identity: user.0.identity,
             seen: session.token(partition),
         };
-        Sound.observe(&mut positions, &mut observer, observation);
+        Correct.observe(&mut positions, &mut observer, observation);
         *session.token_mut(partition) = observer.seen;
         if let Observation::Committed(..) | Observation::Uncommitted(..) = observation {
             user.0.has_written.store(true, Ordering::Relaxed);
@@ -115,7 +115,7 @@ impl Connection {
 
     /// The oldest state from which `user` may read `key`, or any key of the partition.
     pub(crate) fn floor(&self, user: &User, partition: Partition, key: Option<&Bytes>) -> EntryId {
-        Sound.floor(&self.positions(partition), &user.in_partition(partition), key)
+        Correct.floor(&self.positions(partition), &user.in_partition(partition), key)
     }
 
     /// Take this lock before that of a user's session, never after it.

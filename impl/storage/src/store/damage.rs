@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::Notify;
 
 /// For how many calls of [`Damage::reread`] a table is still reported after it was read again. So a disk that fails
-/// every now and then does not look sound in between.
+/// every now and then does not look healthy in between.
 const PROBATION: u32 = 5;
 
 /// The faults that reads of the store have met, by partition.

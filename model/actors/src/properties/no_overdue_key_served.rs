@@ -4,7 +4,7 @@
 use super::{Cluster, Property, State};
 use crate::world::protocol::{MemNode, NO_REQUESTER, step};
 use katakv_core::{
-    AckLevel, Bytes, Condition, Effect, EntryId, Input, Op, Reply, Request, RequestBody, Role, Scan, Sound,
+    AckLevel, Bytes, Condition, Correct, Effect, EntryId, Input, Op, Reply, Request, RequestBody, Role, Scan,
     Store, Transaction,
 };
 
@@ -87,7 +87,7 @@ fn refuses(node: &MemNode, body: &RequestBody) -> bool {
     };
     let mut effects = Vec::new();
     step(
-        &Sound,
+        &Correct,
         &mut node.clone(),
         Input::Requests(vec![request]),
         &mut effects,

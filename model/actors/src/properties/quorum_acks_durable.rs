@@ -94,7 +94,7 @@ fn follows_promotion(cluster: &Cluster, state: &State, learner: &Replica, ack: &
 mod tests {
     use super::*;
     use crate::scopes;
-    use katakv_core::Sound;
+    use katakv_core::Correct;
 
     /// n1 is a learner until it hears that its promotion is committed.
     const WRITE_AFTER_PROMOTION: &str = "\
@@ -111,7 +111,7 @@ mod tests {
 
     /// The write is on the disks of n0 and n2.
     fn written() -> (Cluster, Vec<State>) {
-        let cluster = Cluster::new(scopes::find("rebuild").expect("it is a scope"), &Sound);
+        let cluster = Cluster::new(scopes::find("rebuild").expect("it is a scope"), &Correct);
         let mut states = vec![cluster.initial()];
         for line in WRITE_AFTER_PROMOTION.lines() {
             let (state, mut enabled) = (&states[states.len() - 1], Vec::new());

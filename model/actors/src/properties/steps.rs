@@ -96,7 +96,7 @@ mod tests {
     use crate::world::losses::Loss;
     use crate::world::network::NetworkKind;
     use crate::world::scope::{Scope, Start};
-    use katakv_core::{AckLevel, Effect, Elected, EntryId, Epoch, Index, Message, NodeId, Sound};
+    use katakv_core::{AckLevel, Correct, Effect, Elected, EntryId, Epoch, Index, Message, NodeId};
 
     const N0: NodeId = NodeId(0);
     const N1: NodeId = NodeId(1);
@@ -141,13 +141,13 @@ mod tests {
     fn no_skipped_delivery_violates_a_step_property() {
         let mut skipped = 0;
         for scope in scopes::all() {
-            let skipping = Cluster::new(scope, &Sound);
+            let skipping = Cluster::new(scope, &Correct);
             let complete = Cluster::new(
                 Scope {
                     skip_no_op_deliveries: false,
                     ..scope
                 },
-                &Sound,
+                &Correct,
             );
             for stride in [3, 5, 7, 11, 13] {
                 let mut state = skipping.initial();
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn a_state_records_more_step_properties_than_the_history_has_bits() {
-        let initial = Cluster::new(Scope::BASE, &Sound).initial();
+        let initial = Cluster::new(Scope::BASE, &Correct).initial();
         let mut digests = vec![initial.property_digest()];
         for (index, bits) in [(3, 8), (16, 0), (17, 0)] {
             let mut state = initial.clone();
@@ -205,7 +205,7 @@ mod tests {
             ("rebuild", Loss::Disk, of_answers, &answers[..]),
             ("restored", Loss::Latest(1), of_all, &all[..]),
         ] {
-            let cluster = Cluster::new(scopes::find(scope).expect("it is a scope"), &Sound);
+            let cluster = Cluster::new(scopes::find(scope).expect("it is a scope"), &Correct);
             let lost = after(&cluster, &cluster.initial(), Action::Lose { node: N1, loss });
             let allows = |message| may_send(property, &cluster, &lost, [N1, N0], message);
             assert!(allows(Message::Restarted { epoch }), "{scope}: it may ask");
@@ -217,7 +217,7 @@ mod tests {
 
     #[test]
     fn an_epoch_is_published_with_one_leader() {
-        let cluster = Cluster::new(Scope::BASE, &Sound);
+        let cluster = Cluster::new(Scope::BASE, &Correct);
         let holds = |epochs: [u64; 2]| {
             let mut state = cluster.initial();
             let [first, second] = epochs.map(Epoch);
@@ -241,7 +241,7 @@ mod tests {
             writes: 1,
             ..Scope::BASE
         };
-        let cluster = Cluster::new(scope, &Sound);
+        let cluster = Cluster::new(scope, &Correct);
         let deliver = |state: &State, from: NodeId, to: NodeId| {
             let mut envelopes = state.network().envelopes();
             let sent = envelopes.find(|envelope| (envelope.from, envelope.to) == (from, to));

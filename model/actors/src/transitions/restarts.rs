@@ -113,7 +113,7 @@ impl Envelope {
 mod tests {
     use super::*;
     use crate::{State, scopes};
-    use katakv_core::Sound;
+    use katakv_core::Correct;
     use std::collections::HashSet;
 
     /// What a delivery may take. Any other action takes `None`.
@@ -162,7 +162,7 @@ mod tests {
     fn delivering_one_of_equal_messages_hides_nothing_from_the_properties() {
         for network in ["Unordered", "Ordered"] {
             let scope = scopes::by_name(&format!("restored-late with network={network}")).unwrap();
-            let cluster = Cluster::new(scope, &Sound);
+            let cluster = Cluster::new(scope, &Correct);
             let (_, reduced) = search(&cluster, one_message);
             let (choices, whole) = search(&cluster, any_equal_message);
             assert!(choices > 100, "{network}: {choices}");

@@ -312,13 +312,13 @@ fn router(router: &Router, published: &[Elected]) -> String {
 mod tests {
     use crate::cluster::Cluster;
     use crate::scopes;
-    use katakv_core::Sound;
+    use katakv_core::Correct;
 
     /// Who adds a field to a node gives it a row in the table, and then a place here. `leadership.rs` takes
     /// the leader's fields apart, so it does not compile without a new one.
     #[test]
     fn every_field_of_a_node_is_shown() {
-        let cluster = Cluster::new(scopes::find("tiny").expect("it is a scope"), &Sound);
+        let cluster = Cluster::new(scopes::find("tiny").expect("it is a scope"), &Correct);
         let state = cluster.initial();
         let node = serde_json::to_value(state.replicas()[0].node()).expect("a node is JSON");
         for (part, shown) in [

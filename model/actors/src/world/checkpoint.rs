@@ -59,11 +59,11 @@ fn compare(checkpoint: &[Record], expected: &Recovery<MemLog>) -> Result<(), Str
 mod tests {
     use super::*;
     use crate::{Cluster, scopes};
-    use katakv_core::Sound;
+    use katakv_core::Correct;
 
     #[test]
     fn a_checkpoint_that_lacks_any_record_is_noticed() {
-        let state = Cluster::new(scopes::find("server").unwrap(), &Sound).initial();
+        let state = Cluster::new(scopes::find("server").unwrap(), &Correct).initial();
         let (node, disk) = (state.replicas()[0].node(), state.replicas()[0].disk());
         assert_eq!(disk.synced().state(), (node.hard(), node.log()));
         assert_eq!(check(node, disk), Ok(()));

@@ -352,14 +352,14 @@ impl Client {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::Sound;
+    use katakv_core::Correct;
 
     /// A duplicating network delivers a reply again and again.
     #[test]
     fn a_reply_counts_once_and_only_for_its_request() {
         let key = Bytes::from("k");
         let workload = Workload {
-            rules: &Sound,
+            rules: &Correct,
             script: Script {
                 writes: &[],
                 reads: 2,

@@ -63,7 +63,7 @@ impl Disk {
         &self.unsynced
     }
 
-    /// Whether recovery would refuse the synced records. Sound rules never write such records.
+    /// Whether recovery would refuse the synced records. Correct rules never write such records.
     pub fn damaged(&self) -> bool {
         self.damage.is_some()
     }

@@ -85,7 +85,7 @@ pub struct History {
     /// Whether it did so between the client's acknowledged write and its first read.
     pub reset_within_session: bool,
 
-    /// Which of the first sixteen step properties were violated, as bits. Sound rules violate none.
+    /// Which of the first sixteen step properties were violated, as bits. Correct rules violate none.
     pub broken: u16,
     /// The replicas that have had a reason to suspect that nobody leads, as bits by id. Only kept with
     /// `Limits::pre_vote`.

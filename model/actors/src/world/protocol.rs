@@ -1,4 +1,4 @@
-//! The protocol as the checker runs it: the sound one, or the one that a mutant breaks.
+//! The protocol as the checker runs it: the correct one, or the one that a mutant breaks.
 //!
 //! A mutant breaks one thing. Either it overrides a decision of the core ([`Rules`]). Or it leaves the core
 //! as it is, and changes what is around it: what a replica is given, what it sends and persists, how its disk
@@ -6,8 +6,9 @@
 
 use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{
-    Absences, AckLevel, Bytes, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog, MemStore,
-    Node, NodeId, Recovery, Refusal, Reply, RequestBody, RequestId, Rules, SessionRead, SnapshotData, Sound,
+    Absences, AckLevel, Bytes, Correct, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog,
+    MemStore, Node, NodeId, Recovery, Refusal, Reply, RequestBody, RequestId, Rules, SessionRead,
+    SnapshotData,
 };
 
 /// The id of a request that must change nothing. Its reply goes to no actor.
@@ -22,12 +23,12 @@ pub(crate) fn step(rules: &dyn Rules, node: &mut MemNode, input: Input, effects:
     katakv_core::step(rules, node, input, effects);
 }
 
-/// The protocol of a run. Each method is sound by default; a mutant overrides one of them, or two that belong
-/// together.
+/// The protocol of a run. Each method is correct by default; a mutant overrides one of them, or two that
+/// belong together.
 pub trait Protocol: Send + Sync {
     /// The core's decisions.
     fn rules(&self) -> &dyn Rules {
-        &Sound
+        &Correct
     }
 
     /// Edits an input, just before the replica takes it.
@@ -63,10 +64,10 @@ pub trait Protocol: Send + Sync {
             // A disk that lies has reported them before.
             *count = (*count).min(node.records_in_flight());
         }
-        step(&Sound, node, input.clone(), effects);
+        step(&Correct, node, input.clone(), effects);
         if self.disk_lies(node) {
             let records = node.records_in_flight();
-            step(&Sound, node, Input::Synced(records), effects);
+            step(&Correct, node, Input::Synced(records), effects);
         }
         if let Input::Requests(requests) = &input
             && let [question] = &requests[..]
@@ -166,7 +167,7 @@ fn answer_as(protocol: &(impl Protocol + ?Sized), node: &MemNode, question: &Req
     match (question, reply) {
         (RequestBody::Read { key, seen }, reply) => {
             let answer = protocol.session_read(node.log(), applied, *seen);
-            if answer != Sound.session_read(node.log(), applied, *seen) {
+            if answer != Correct.session_read(node.log(), applied, *seen) {
                 *reply = match answer {
                     SessionRead::Answer => Reply::value(node.store(), key, applied),
                     SessionRead::NotCaughtUp => Refusal::NotCaughtUp { applied }.into(),
@@ -180,7 +181,7 @@ fn answer_as(protocol: &(impl Protocol + ?Sized), node: &MemNode, question: &Req
     }
 }
 
-/// Rules alone are a protocol in which everything around the core is sound.
+/// Rules alone are a protocol in which everything around the core is correct.
 impl<R: Rules + Send + Sync> Protocol for R {
     fn rules(&self) -> &dyn Rules {
         self

@@ -10,8 +10,8 @@ use crate::world::past::Past;
 use crate::world::protocol::{Protocol, step};
 use crate::world::start::Starts;
 use katakv_core::{
-    Base, Config, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership, Message, Node,
-    NodeId, Promise, Record, Recovery, SnapshotData, Sound, Timer, rebuild, recover,
+    Base, Config, Correct, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership,
+    Message, Node, NodeId, Promise, Record, Recovery, SnapshotData, Timer, rebuild, recover,
 };
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 const CANNOT_RESTART: &str = "cannot restart from its own disk";
 const PANICS: &str = "fails an assertion of the protocol";
 
-/// The decisions of the protocol: the sound ones or a mutant's.
+/// The decisions of the protocol: the correct ones or a mutant's.
 pub type DynRules = dyn Protocol;
 
 /// A node and its machine.
@@ -73,7 +73,12 @@ impl Replica {
             // Nobody has promised anything yet.
             let (epoch, promise, last) = (Epoch::ZERO, Promise::default(), EntryId::ZERO);
             let message = Message::Promised { epoch, promise, last };
-            step(&Sound, &mut node, Input::Receive { from, message }, &mut effects);
+            step(
+                &Correct,
+                &mut node,
+                Input::Receive { from, message },
+                &mut effects,
+            );
         }
         let is_founder = starts.knows_founders() && MEMBERS.contains(&config.id);
         Replica {
@@ -97,7 +102,7 @@ impl Replica {
     /// The same replica after the inputs of its first start, and with their record synced.
     pub(crate) fn started(self) -> Replica {
         let inputs = self.first_inputs(&self.node).into_iter().map(Input::Start);
-        let take = |replica: Replica, input| replica.after(&Sound, &Event::Input(input)).0;
+        let take = |replica: Replica, input| replica.after(&Correct, &Event::Input(input)).0;
         let replica = inputs.fold(self, take);
         let records = replica.disk.unsynced().len() as u32;
         take(replica, Input::Synced(records))

@@ -8,7 +8,7 @@ pub(crate) use args::Args;
 use super::onward::Prefix;
 use super::own_args::client_steps_hint;
 use super::{FAILURE, USAGE, error, interrupt};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::process::terminal::{Progress, note, say};
 use katakv_model_actors::scopes::{Guarantee, Selection};
 use katakv_model_actors::{Scope, scopes};
@@ -93,7 +93,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         report.reached = &own.reached;
         report.is_restricted = !args.own.only.is_empty();
         if !report.is_restricted {
-            report = report.with_scenarios(prefix.mutant.map_or(&Sound, |mutant| mutant.rules));
+            report = report.with_scenarios(prefix.mutant.map_or(&Correct, |mutant| mutant.rules));
         }
         if reports.len() < scopes.len() || katakv_model_actors::process::interrupt::requested() {
             report.caveat = Some("the search was interrupted");

@@ -4,7 +4,7 @@ use super::onward::Prefix;
 use super::output::{Path, Then};
 use super::scope_args::{Limits, With};
 use super::{FAILURE, NOT_EXHAUSTED, USAGE, error, interrupt, own_args};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model::question::{Answer, Question};
 use katakv_model_actors::Cluster;
 use katakv_model_actors::process::memory;
@@ -117,7 +117,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let mut own = own_args::own(&[], &args.only, &[scope])?;
     own.from = prefix.steps();
     let trigger = prefix.mutant.map(Trigger::watch);
-    let cluster = Cluster::new(scope, trigger.map_or(&Sound, |it| it.mutant.rules));
+    let cluster = Cluster::new(scope, trigger.map_or(&Correct, |it| it.mutant.rules));
     let mutant = prefix.mutant.map(|mutant| mutant.name);
     let mut progress = Progress::new();
     let found = question.ask_within(cluster, mutant, &mut own, args.count.into(), |so_far| {

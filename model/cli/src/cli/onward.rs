@@ -2,7 +2,7 @@
 
 use super::scope_args::Limits;
 use super::{USAGE, error};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Action, Scope, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_mutants::Mutant;
@@ -79,7 +79,7 @@ impl Prefix {
         let Some(trace) = &self.trace else {
             return Ok(scope);
         };
-        let rules = self.mutant.map_or(&Sound as _, |mutant| mutant.rules);
+        let rules = self.mutant.map_or(&Correct as _, |mutant| mutant.rules);
         onward::scope_after(trace, scope, rules)
     }
 }

@@ -3,7 +3,7 @@
 use crate::SIDEWAYS;
 use crate::driver::{ARROW_LEFT, Browser, END};
 use crate::explorer::Explorer;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Cluster, scopes};
 use katakv_model_search::check;
 use katakv_model_trace::file;
@@ -261,7 +261,7 @@ impl Page<'_> {
         self.shows("nav", "Counterexample found");
         self.open("#/steps/0?scope=tiny");
         self.browser.click("nav button");
-        let tiny = Cluster::new(scopes::find("tiny").expect("it is a scope"), &Sound);
+        let tiny = Cluster::new(scopes::find("tiny").expect("it is a scope"), &Correct);
         let unique = check::exhaust(tiny, 1, |_| {}).unique;
         self.shows(
             "#said",
@@ -278,7 +278,7 @@ impl Page<'_> {
                 .forEach((row) => row.querySelector('a').textContent === 'tiny' || row.remove()),
             checkGuarantee(element('#guarantee'))",
         );
-        let tiny = Cluster::new(scopes::find("tiny").expect("it is a scope"), &Sound);
+        let tiny = Cluster::new(scopes::find("tiny").expect("it is a scope"), &Correct);
         let unique = check::exhaust(tiny, 1, |_| {}).unique;
         self.shows(
             ".result.holds",

@@ -2,14 +2,14 @@
 
 use crate::phrases::{Run, phrases};
 use crate::sentences::counterexamples;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Action, Cluster, State};
 use katakv_model_mutants as mutants;
 use katakv_model_search::liveness::{BuiltIn, Point, Runs};
 use katakv_model_ui::explain::{Explained, Explainer};
 
 /// Checks what each protocol is said to do, and returns how many phrases are of a known kind.
-fn check_contrast(own: &str, sound: &str, wrong: &Run<'_>, right: &Run<'_>) -> usize {
+fn check_contrast(own: &str, correct: &str, wrong: &Run<'_>, right: &Run<'_>) -> usize {
     let mut claims = Vec::new();
     for phrase in phrases(own) {
         match phrase
@@ -20,14 +20,14 @@ fn check_contrast(own: &str, sound: &str, wrong: &Run<'_>, right: &Run<'_>) -> u
             None => claims.push((phrase, wrong, right)),
         }
     }
-    if sound.starts_with("instead") {
-        claims.extend(phrases(sound).into_iter().map(|phrase| (phrase, right, wrong)));
+    if correct.starts_with("instead") {
+        claims.extend(phrases(correct).into_iter().map(|phrase| (phrase, right, wrong)));
     }
     let known = claims
         .iter()
         .filter_map(|(phrase, one, other)| Some((phrase, one.does(phrase)?, other.does(phrase)?)));
     known
-        .inspect(|(phrase, one, other)| assert!(*one && !other, "{phrase} in: {own} {sound}"))
+        .inspect(|(phrase, one, other)| assert!(*one && !other, "{phrase} in: {own} {correct}"))
         .count()
 }
 
@@ -41,7 +41,7 @@ fn is_enabled(cluster: &Cluster, state: &State, action: &Action) -> bool {
 fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
     let (mut phrases_checked, mut later_checked, mut decisions) = (0, 0, 0);
     for (mutant, found) in counterexamples() {
-        let (sound, steps) = (mutant.alike(mutant.scope, &Sound), &found.claimed.trace.steps);
+        let (correct, steps) = (mutant.alike(mutant.scope, &Correct), &found.claimed.trace.steps);
         for mistake in &found.mistakes {
             let text = mistake.text();
             for internal in [
@@ -60,14 +60,14 @@ fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
                 continue;
             }
             let (before, action) = (&found.states[mistake.step - 1], &steps[mistake.step - 1]);
-            let [wrong, right] = [&mutant, &sound].map(|cluster| Run::new(cluster, before, action));
+            let [wrong, right] = [&mutant, &correct].map(|cluster| Run::new(cluster, before, action));
             let (effect, sequel) = mistake
                 .consequence
                 .split_once(", in step ")
                 .unwrap_or((&mistake.consequence, ""));
             let own = mistake.wrong.split_once(": ").unwrap().1;
             if text.contains(" accepts this ") {
-                assert!(!is_enabled(&sound, before, action), "{text}");
+                assert!(!is_enabled(&correct, before, action), "{text}");
             } else if let Some(effect) = effect
                 .trim_end_matches(" Then")
                 .strip_prefix("With the mistake, ")
@@ -104,7 +104,7 @@ fn what_is_said_of_a_mistake_is_true_of_both_protocols() {
 fn no_consequence_is_a_step_that_ends_alike_without_the_mistake() {
     let (mut compared, mut alike) = (0, Vec::new());
     for (mutant, found) in counterexamples() {
-        let sound = mutant.alike(mutant.scope, &Sound);
+        let correct = mutant.alike(mutant.scope, &Correct);
         let sequels = found
             .mistakes
             .iter()
@@ -112,14 +112,14 @@ fn no_consequence_is_a_step_that_ends_alike_without_the_mistake() {
         for (number, outcome) in sequels {
             let future = Explainer::of(&found.claimed.trace)
                 .unwrap()
-                .sound_future(&found)
+                .correct_future(&found)
                 .unwrap();
             let Ok(numbers) = &future.counterparts[number.parse::<usize>().unwrap() - 1] else {
                 continue;
             };
             let (trace, index) = (&future.claimed.trace, numbers.end() - 1);
-            let states = trace.replay(&sound).unwrap();
-            let run = Run::new(&sound, &states[index], &trace.steps[index]);
+            let states = trace.replay(&correct).unwrap();
+            let run = Run::new(&correct, &states[index], &trace.steps[index]);
             if phrases(outcome).iter().all(|it| run.does(it) == Some(true)) {
                 alike.push(format!("{:?}: {outcome}", found.claimed.trace.mutant));
             }
@@ -135,7 +135,7 @@ fn the_correct_future_says_why_it_lacks_a_message() {
         |(_, found): &(_, Explained)| found.claimed.trace.mutant.as_deref() == Some("stale-answer-counts");
     let (_, found) = counterexamples().find(is_meant).unwrap();
     let explainer = Explainer::of(&found.claimed.trace).unwrap();
-    let counterparts = explainer.sound_future(&found).unwrap().counterparts;
+    let counterparts = explainer.correct_future(&found).unwrap().counterparts;
     let why = "The message was sent, but n2 no longer accepts it.";
     assert_eq!(counterparts[8], Err(why.to_owned()));
 }
@@ -145,7 +145,7 @@ fn the_correct_future_of_a_cycle_is_a_fair_run_to_the_goal() {
     let mut cycles = 0;
     for (_, found) in counterexamples().filter(|(_, it)| it.claimed.claim.run.is_some()) {
         let trace = &found.claimed.trace;
-        let future = Explainer::of(trace).unwrap().sound_future(&found).unwrap();
+        let future = Explainer::of(trace).unwrap().correct_future(&found).unwrap();
         let (name, run) = (
             trace.mutant.as_deref().unwrap(),
             future.claimed.claim.run.unwrap(),

@@ -2,7 +2,7 @@
 
 use crate::explorer::explorer;
 use crate::{in_file, read, run, scope};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model::expression::Expression;
 use katakv_model::question::{Answer, Question};
 use katakv_model_search::own::Condition;
@@ -85,7 +85,7 @@ fn an_expression_sees_nodes_members_messages_and_the_last_step() {
         base ¦ (n0.serves ? n0.role : "none") == "none" && (true ? {1: 2} : {3: 4})[1] == 2         ¦ 0
     "#,
     ) {
-        let answer = Question::new(text).and_then(|question| question.ask(scope(name), &Sound, |_| {}));
+        let answer = Question::new(text).and_then(|question| question.ask(scope(name), &Correct, |_| {}));
         let Answer::Found(path) = answer.expect(text) else {
             panic!("{text}")
         };

@@ -33,7 +33,7 @@ fn epoch(state: &State, node: u8) -> u64 {
 /// the cases would show nothing.
 fn assert_found_in_spite_of(reduction: Reduction, name: &str, cases: &[(&str, Condition)]) {
     let cluster =
-        |condition| Cluster::new(scope(name), &Sound).property(Expectation::Always, "mine", condition);
+        |condition| Cluster::new(scope(name), &Correct).property(Expectation::Always, "mine", condition);
     for (expression, condition) in cases {
         assert!(is_violated(cluster(*condition)), "{expression}");
         run(&["check", name, "--always", expression], 1);
@@ -103,7 +103,7 @@ fn a_reduction_is_on_only_if_the_scope_has_it_and_the_user_asks_in_either_order(
             scope.skip_no_op_deliveries,
         ]
     };
-    let base = || Cluster::new(Scope::BASE, &Sound);
+    let base = || Cluster::new(Scope::BASE, &Correct);
     assert_eq!(switches(base()), [true; 3]);
     assert_eq!(switches(with_property(base())), [false; 3]);
     assert_eq!(switches(base().own_history((), |(), _| {})), [false; 3]);
@@ -115,7 +115,7 @@ fn a_reduction_is_on_only_if_the_scope_has_it_and_the_user_asks_in_either_order(
         switches(with_property(base()).reduce(Reduction::DeadMessages)),
         [false, true, false]
     );
-    let named = Cluster::new(Scope::BASE.without_symmetry(), &Sound);
+    let named = Cluster::new(Scope::BASE.without_symmetry(), &Correct);
     assert_eq!(
         switches(with_property(named).reduce(Reduction::Symmetry)),
         [false; 3]
@@ -153,7 +153,7 @@ fn a_history_tells_apart_paths_that_end_in_the_same_state() {
             order.push(node.0);
         }
     }
-    let checker = Cluster::new(scope("base with disks=immediate,network=ordered"), &Sound)
+    let checker = Cluster::new(scope("base with disks=immediate,network=ordered"), &Correct)
         .own_history(Vec::new(), record)
         .property(Expectation::Sometimes, "n0, n1", |_, it| {
             *it.own_history::<Vec<u8>>() == [0, 1]
@@ -190,7 +190,7 @@ fn symmetry_hides_no_violation_by_rules_that_name_a_node() {
     assert!(violations.concat().contains("election safety"), "{violations:?}");
     let reduced = cluster().reduce(Reduction::Symmetry).checker().spawn_bfs().join();
     reduced.assert_no_discovery("election safety");
-    assert!(model(Scope::BASE, Sound).unwrap().scope.symmetry);
+    assert!(model(Scope::BASE, Correct).unwrap().scope.symmetry);
 }
 
 #[test]
@@ -204,12 +204,12 @@ fn a_new_scope_switches_no_reduction_on_unnoticed() {
 #[test]
 fn a_scope_with_changed_fields_is_checked_and_claims_nothing() {
     let mut tiny = scope("tiny");
-    assert!(!model(tiny, Sound).unwrap().scope.shows.is_empty());
+    assert!(!model(tiny, Correct).unwrap().scope.shows.is_empty());
     tiny.writes = 0;
-    let checker = model(tiny, Sound).unwrap().checker().spawn_bfs().join();
+    let checker = model(tiny, Correct).unwrap().checker().spawn_bfs().join();
     checker.assert_properties();
     tiny.limits.window = 0;
-    assert!(model(tiny, Sound).is_err());
+    assert!(model(tiny, Correct).is_err());
 }
 
 #[test]
@@ -223,13 +223,13 @@ fn rules_must_reach_the_start_of_the_scope() {
     let error = model(scope("base with start=leading"), NeverVotes).err().unwrap();
     assert!(error.contains("none serves"), "{error}");
     for scope in katakv_model::scopes::all() {
-        assert_eq!(model(scope, Sound).err(), None, "{}", scope.name);
+        assert_eq!(model(scope, Correct).err(), None, "{}", scope.name);
     }
 }
 
 #[test]
 fn the_explorer_needs_a_discovery() {
-    let checker = Cluster::new(Scope::BASE, &Sound).checker().spawn_dfs().join();
+    let checker = Cluster::new(Scope::BASE, &Correct).checker().spawn_dfs().join();
     let typo = katakv_model::explore(&checker, "log machting", 0).unwrap_err();
     assert!(
         typo.contains("no property") && typo.contains("log matching"),

@@ -2,7 +2,7 @@
 
 use crate::explorer::explorer;
 use crate::{read, run};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model::expression::Cel;
 use katakv_model_actors::Cluster;
 use katakv_model_trace::Trace;
@@ -142,7 +142,7 @@ fn the_page_is_not_taken_from_a_folder_called_ui() -> io::Result<()> {
 
 #[test]
 fn the_routes_of_stateright_count_as_its_checker_does() -> io::Result<()> {
-    let checker = Cluster::new(crate::scope("tiny"), &Sound)
+    let checker = Cluster::new(crate::scope("tiny"), &Correct)
         .checker()
         .spawn_bfs()
         .join();

@@ -57,7 +57,7 @@ fn a_goal_is_reached_or_missed_for_ever_or_left_open() {
 }
 
 #[test]
-fn each_built_in_property_alone_catches_a_mutant_where_it_holds_for_the_sound_rules() {
+fn each_built_in_property_alone_catches_a_mutant_where_it_holds_for_the_correct_rules() {
     let caught = mutants::ALL
         .iter()
         .filter_map(|mutant| Some((mutant, BuiltIn::catching(mutant)?)));
@@ -67,17 +67,17 @@ fn each_built_in_property_alone_catches_a_mutant_where_it_holds_for_the_sound_ru
             [scope.limits, property.scopes()[0].limits],
             [katakv_core::Limits::of_server(); 2]
         );
-        let (sound, wrong) = (property.check(scope, None, |_| {}), mutant_search::run(mutant));
+        let (correct, wrong) = (property.check(scope, None, |_| {}), mutant_search::run(mutant));
         assert_eq!(
-            (sound.verdict, wrong.killed_by_one()),
+            (correct.verdict, wrong.killed_by_one()),
             (Verdict::Holds, Some(property.name)),
             "{}",
-            sound.text
+            correct.text
         );
         assert!(
             diagram::picture(&TraceSteps::of(&wrong.trace.unwrap()).unwrap()).contains("class=\"cycle\"")
         );
-        scope.stop.states_max = sound.unique / 50;
+        scope.stop.states_max = correct.unique / 50;
         assert_eq!(property.check(scope, None, |_| {}).verdict, Verdict::NotExhausted);
         property.name
     });

@@ -30,7 +30,7 @@ mod phrases;
 mod playing;
 
 use katakv_allocator as _;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model::question::{Answer, Question};
 use katakv_model_actors::{Cluster, Scope, State, scopes};
 use katakv_model_mutants as mutants;
@@ -50,7 +50,7 @@ fn scope(name: &str) -> Scope {
 }
 
 fn checked(scope: Scope) -> ScopeReport {
-    check::exhaust(Cluster::new(scope, &Sound), 1, |_| {})
+    check::exhaust(Cluster::new(scope, &Correct), 1, |_| {})
 }
 
 /// What `read` makes of a file with these bytes.
@@ -116,7 +116,7 @@ fn a_file_and_flags_give_the_same_scope_and_its_name_gives_it_again() {
 
 #[test]
 fn an_answer_is_a_shortest_path_or_unreachable_or_open() {
-    let ask = |scope, text| Question::new(text).and_then(|question| question.ask(scope, &Sound, |_| {}));
+    let ask = |scope, text| Question::new(text).and_then(|question| question.ask(scope, &Correct, |_| {}));
     let steps = |text| match ask(scope("base"), text).unwrap() {
         Answer::Found(steps) => Some(steps.len()),
         Answer::Unreachable(_) => None,

@@ -3,7 +3,7 @@
 //! Both take their steps from `fair.rs`, and share nothing else. The naive one keeps the whole graph: it renames no replica, has
 //! each state once for every step that leads there, and knows no debt. It then evaluates "leads to" as a fixed point.
 
-use katakv_core::{Log, NodeId, Role, Sound};
+use katakv_core::{Correct, Log, NodeId, Role};
 use katakv_model_actors::world::digest::digest;
 use katakv_model_actors::{Action, Cluster, MemNode, Scope, scopes};
 use katakv_model_search::check::Verdict;
@@ -134,7 +134,11 @@ struct Naive {
 
 impl Naive {
     fn new(scope: Scope, one_stays_away: bool) -> Naive {
-        let runs = Runs::new(Cluster::new(scope.without_symmetry(), &Sound), false, Vec::new());
+        let runs = Runs::new(
+            Cluster::new(scope.without_symmetry(), &Correct),
+            false,
+            Vec::new(),
+        );
         let (mut moments, mut next) = (vec![(runs.start().remove(0), None)], Vec::new());
         let mut places = HashMap::new();
         while let Some((point, last)) = moments.get(next.len()).cloned() {
@@ -228,7 +232,7 @@ fn the_search_agrees_with_a_naive_one_and_its_counterexamples_are_fair_cycles() 
             );
             if let Some(path) = outcome.path {
                 let (cluster, run) = (path.trace.cluster().unwrap(), path.claim.run.unwrap());
-                let named = cluster.alike(cluster.scope.without_symmetry(), &Sound);
+                let named = cluster.alike(cluster.scope.without_symmetry(), &Correct);
                 let (faulty, fair) = path.trace.steps.split_at(run.faulty_steps);
                 let points = Point::along(&path.trace.replay(&named).unwrap(), faulty);
                 let runs = Runs::new(named, false, property.conditions());

@@ -2,7 +2,7 @@
 //! random queries. The tests here cover cases that it rarely generates, and the program's output.
 
 use crate::{read, run};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::shortest;
@@ -10,7 +10,7 @@ use katakv_model_search::shortest;
 #[test]
 fn no_reduction_changes_the_first_state() {
     for scope in scopes::all() {
-        let first = |scope| Cluster::new(scope, &Sound).initial();
+        let first = |scope| Cluster::new(scope, &Correct).initial();
         let reduced = first(scope);
         assert!(reduced == first(scope.with_no_op_deliveries()), "{}", scope.name);
         let whole = first(scope.with_no_op_deliveries().with_dead_messages());

@@ -3,7 +3,7 @@
 use crate::claims::explained;
 use crate::expressions::rows;
 use crate::{run, scope};
-use katakv_core::{Log, NodeId, Sound};
+use katakv_core::{Correct, Log, NodeId};
 use katakv_model::question::{Answer, Question};
 use katakv_model_actors::{Action, Cluster, State};
 use std::collections::HashSet;
@@ -17,7 +17,7 @@ fn naive_depth(name: &str, is_it: IsIt) -> Option<usize> {
         .without_symmetry()
         .with_dead_messages()
         .with_no_op_deliveries();
-    let cluster = Cluster::new(whole, &Sound);
+    let cluster = Cluster::new(whole, &Correct);
     let (mut level, mut seen) = (vec![cluster.initial()], HashSet::new());
     for depth in 1.. {
         let mut next = Vec::new();
@@ -98,7 +98,7 @@ fn a_search_with_before_finds_what_one_without_reductions_and_caches_finds() {
         ),
     ];
     for (name, text, is_it, is_reachable) in questions {
-        let answer = Question::new(text).and_then(|question| question.ask(scope(name), &Sound, |_| {}));
+        let answer = Question::new(text).and_then(|question| question.ask(scope(name), &Correct, |_| {}));
         let depth = match answer.expect(text) {
             Answer::Found(steps) => Some(steps.len()),
             Answer::Unreachable(_) => None,

@@ -1,7 +1,7 @@
 //! The first screen of a counterexample in the Explorer: its three sentences, and what it marks.
 
 use crate::guarantee_pages::{answer, view, view_at};
-use katakv_core::{Effect, EntryId, Sound};
+use katakv_core::{Correct, Effect, EntryId};
 use katakv_model_actors::Action;
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_mutants as mutants;
@@ -75,11 +75,11 @@ fn a_message_is_marked_as_wrong_only_if_the_correct_protocol_does_not_send_it() 
     let mut marked = 0;
     for (name, address, explainer, explained) in counterexamples() {
         let (mutant, steps) = (explainer.cluster(), &explained.claimed.trace.steps);
-        let sound = mutant.alike(mutant.scope, &Sound);
+        let correct = mutant.alike(mutant.scope, &Correct);
         let mut expected = Vec::new();
         for mistake in explained.mistakes.iter().filter(|it| it.is_in_step) {
             let (before, action) = (&explained.states[mistake.step - 1], &steps[mistake.step - 1]);
-            let correct = sound
+            let correct = correct
                 .perform(before, action)
                 .map(|it| it.effects)
                 .unwrap_or_default();

@@ -12,7 +12,7 @@ fn each_client_is_an_actor_of_its_own() {
         let small = scope(&format!(
             "two-clients with client={{writes=[Leader],reads=1}},epochs=1,{more}"
         ));
-        assert_eq!(Cluster::new(small, &Sound).initial().clients().count(), 2);
+        assert_eq!(Cluster::new(small, &Correct).initial().clients().count(), 2);
         if small.moves == 0 {
             assert!(checked(small).passes(), "{more}");
         }

@@ -3,7 +3,7 @@
 use crate::claims::explained;
 use crate::expressions::rows;
 use crate::{COUNTEREXAMPLE, run};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{State, properties};
 use katakv_model_mutants as mutants;
 use katakv_model_trace::Trace;
@@ -14,9 +14,16 @@ use std::path::Path;
 /// Whether `trace` still violates a property if only the steps `wrong` are the mutant's. `None` if its steps are not possible then.
 fn is_violated_with(trace: &Trace, wrong: &[usize]) -> Option<bool> {
     let mutant = trace.cluster().expect("it is a golden trace");
-    let sound = mutant.alike(mutant.scope, &Sound);
+    let correct = mutant.alike(mutant.scope, &Correct);
     let take = |state: State, (number, action)| {
-        let (cluster, mut enabled) = (if wrong.contains(&number) { &mutant } else { &sound }, Vec::new());
+        let (cluster, mut enabled) = (
+            if wrong.contains(&number) {
+                &mutant
+            } else {
+                &correct
+            },
+            Vec::new(),
+        );
         cluster.enabled(&state, &mut enabled);
         Some(
             enabled
@@ -28,7 +35,7 @@ fn is_violated_with(trace: &Trace, wrong: &[usize]) -> Option<bool> {
     let last = (1..).zip(&trace.steps).try_fold(mutant.initial(), take)?;
     let killer = mutants::find(trace.mutant.as_deref()?)?.killed_by.name();
     let killer = properties::ALL.iter().find(|property| property.name == killer)?;
-    Some(!killer.holds(&sound, &last))
+    Some(!killer.holds(&correct, &last))
 }
 
 #[test]

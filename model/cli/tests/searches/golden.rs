@@ -1,7 +1,7 @@
 //! The golden files in `specs/traces` and `specs/pictures`: none is missing, none is left over, and all still
 //! replay.
 
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::{Cluster, properties};
 use katakv_model_mutants as mutants;
@@ -136,12 +136,12 @@ fn pictures_are_up_to_date() {
 }
 
 #[test]
-fn the_sound_rules_do_not_take_a_mutants_steps() {
+fn the_correct_rules_do_not_take_a_mutants_steps() {
     let mut trace = trace(&golden::of_mutant(
         mutants::find("early-vote-request").expect("it is a mutant"),
     ));
     trace.mutant = None;
-    let cluster = Cluster::new(trace.cluster().expect("the scope exists").scope, &Sound);
+    let cluster = Cluster::new(trace.cluster().expect("the scope exists").scope, &Correct);
     assert!(trace.replay(&cluster).is_err());
 }
 

@@ -61,14 +61,14 @@ fn watching_a_mutant_changes_no_step_of_its_counterexample_and_notices_the_bug()
 #[test]
 fn stateright_discovers_violations_and_witnesses_by_name() {
     let scope = scopes::find("reordered").unwrap();
-    let sound = Cluster::new(scope, &katakv_core::Sound)
+    let correct = Cluster::new(scope, &katakv_core::Correct)
         .checker()
         .spawn_dfs()
         .join();
-    sound.assert_properties();
-    sound.assert_any_discovery(Guarantee::FAILOVER);
+    correct.assert_properties();
+    correct.assert_any_discovery(Guarantee::FAILOVER);
     for name in GUARANTEES.iter().flat_map(|it| it.properties) {
-        assert!(sound.model().listed().bits_of(name).is_some(), "{name}");
+        assert!(correct.model().listed().bits_of(name).is_some(), "{name}");
     }
     for (mutant, expected) in [
         ("commit-on-one-copy", "quorum acknowledgements durable"),
@@ -261,7 +261,7 @@ fn without_a_violation_a_scope_is_listed_even_if_a_limit_stops_it_at_once() {
     let mut scope = scopes::chosen("window", "").unwrap();
     scope.stop.states_max = 0;
     let reports = [check::exhaust(
-        Cluster::new(scope, &katakv_core::Sound),
+        Cluster::new(scope, &katakv_core::Correct),
         1,
         |_| {},
     )];

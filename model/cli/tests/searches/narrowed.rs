@@ -116,7 +116,7 @@ fn a_stopped_second_search_blames_no_bound_for_a_failover_that_the_scope_never_h
     let reports = [report];
     let mut report = GuaranteeReport::new(&GUARANTEES[1], &reports);
     report.reached = &found.reached;
-    let left_out = report.with_scenarios(&katakv_core::Sound).left_out();
+    let left_out = report.with_scenarios(&katakv_core::Correct).left_out();
     assert!(reports[0].exhausted && left_out.contains(&"every failover".to_owned()));
     assert!(
         !left_out.iter().any(|it| it.starts_with("the failover in")),
@@ -143,7 +143,7 @@ fn a_stopped_second_search_shows_no_guarantee() {
         let reports = [report];
         let mut report = GuaranteeReport::new(Guarantee::named(guarantee).unwrap(), &reports);
         report.reached = &found.reached;
-        let (verdict, why) = report.with_scenarios(&katakv_core::Sound).objection().unwrap();
+        let (verdict, why) = report.with_scenarios(&katakv_core::Correct).objection().unwrap();
         assert_eq!(verdict, Verdict::NotExhausted, "{why}");
         assert_says(
             &why,

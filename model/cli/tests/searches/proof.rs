@@ -1,6 +1,6 @@
 //! The proof, and its tie to the code. Without z3 the tests that need it say so and pass, unless `KATAKV_Z3` is `required`.
 
-use katakv_core::{Rules, Sound};
+use katakv_core::{Correct, Rules};
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_actors::{Cluster, State, scopes};
 use katakv_model_mutants as mutants;
@@ -50,7 +50,7 @@ fn the_code_takes_every_action() {
         "move-joint",
         "restored",
     ] {
-        let cluster = Cluster::new(scopes::find(scope).unwrap(), &Sound).with_refinement();
+        let cluster = Cluster::new(scopes::find(scope).unwrap(), &Correct).with_refinement();
         let has_departed = |state: &State| state.all().any(|replica| replica.departure().is_some());
         assert!(
             shortest::search(&cluster, 50_000, has_departed).found.is_none(),
@@ -89,7 +89,7 @@ fn a_change_that_breaks_no_other_property_fails_the_check_at_its_first_step() {
     struct HoldsNothing;
     impl Rules for HoldsNothing {
         fn waits_for_sync(&self, message: &katakv_core::Message) -> bool {
-            !matches!(message, katakv_core::Message::RequestVote { .. }) && Sound.waits_for_sync(message)
+            !matches!(message, katakv_core::Message::RequestVote { .. }) && Correct.waits_for_sync(message)
         }
     }
     let cluster = || {
@@ -150,7 +150,7 @@ fn a_guarantee_is_violated_only_if_the_search_beyond_the_proof_finds_a_violation
 fn a_wrong_step_of_an_added_node_is_reported_too() {
     let scope = scopes::find("move-joint with disks=Deferred").unwrap();
     let rules = mutants::find("append-acknowledged-before-sync").unwrap().rules;
-    let mut state = Cluster::new(scope, &Sound).initial();
+    let mut state = Cluster::new(scope, &Correct).initial();
     let (cluster, mut actions) = (Cluster::new(scope, rules).with_refinement(), Vec::new());
     let newcomer = katakv_model_actors::NEWCOMER;
     while state.replica(newcomer).departure().is_none() {

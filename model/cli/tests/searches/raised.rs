@@ -2,7 +2,7 @@
 
 use crate::cli::run;
 use crate::guarantees::{assert_says, check_in};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Action, Cluster, Msg, scopes};
 use katakv_model_search::check;
 use katakv_model_trace::Trace;
@@ -34,7 +34,7 @@ fn a_bound_brings_what_it_needs_and_lowers_no_larger_budget() {
 fn a_duplicating_network_repeats_a_write_only_in_a_stored_trace() {
     let mut scope = scopes::chosen("overwrite", "network=duplicating,crashes=0,writes=0").unwrap();
     scope.stop.states_max = 5_000;
-    let cluster = || Cluster::new(scope, &Sound);
+    let cluster = || Cluster::new(scope, &Correct);
     assert!(check::exhaust(cluster(), 1, |_| {}).passes());
 
     let request = Action::ClientRequest {

@@ -1,7 +1,7 @@
 //! A printed bound is a reached bound.
 
 use crate::cli::run;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::scopes::GUARANTEES;
 use katakv_model_actors::{Cluster, Scope, scopes};
 use katakv_model_search::{advice, check};
@@ -24,7 +24,7 @@ fn check_says_what_it_has_reached_and_what_the_start_has_spent() {
 #[test]
 fn each_size_limit_of_replication_binds_in_a_scope_of_that_guarantee() {
     let states =
-        |scope: Scope| check::exhaust(Cluster::new(Scope { epochs: 1, ..scope }, &Sound), 1, |_| {}).unique;
+        |scope: Scope| check::exhaust(Cluster::new(Scope { epochs: 1, ..scope }, &Correct), 1, |_| {}).unique;
     for (name, limit) in [
         ("server-window", "window"),
         ("large-entries", "append_bytes_max"),

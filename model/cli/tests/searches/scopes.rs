@@ -1,7 +1,7 @@
 //! The scopes: where they begin, and what each must show.
 
 use crate::cli::run;
-use katakv_core::{AckLevel, Limits, NodeId, Sound};
+use katakv_core::{AckLevel, Correct, Limits, NodeId};
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::scopes::GUARANTEES;
 use katakv_model_actors::{
@@ -18,7 +18,7 @@ fn find(name: &str) -> Scope {
 
 #[test]
 fn depth_first_and_breadth_first_count_the_same_states() {
-    let cluster = || Cluster::new(find("tiny"), &Sound);
+    let cluster = || Cluster::new(find("tiny"), &Correct);
     let depth_first = check::exhaust(cluster(), 1, |_| {});
     let breadth_first = shortest::search(&cluster(), usize::MAX, |_| false);
     assert!(breadth_first.exhausted);
@@ -37,7 +37,7 @@ fn a_leader_is_elected_before_the_start_on_every_network() {
             network,
             ..Scope::BASE
         };
-        let state = Cluster::new(scope, &Sound).initial();
+        let state = Cluster::new(scope, &Correct).initial();
         assert!(state.replica(NodeId(0)).node().serving());
     }
 }
@@ -46,18 +46,18 @@ fn a_leader_is_elected_before_the_start_on_every_network() {
 fn a_search_that_is_cut_off_reports_what_is_left() {
     let mut scope = find("main");
     scope.stop.states_max = 1000;
-    let report = check::exhaust(Cluster::new(scope, &Sound), 2, |so_far| {
+    let report = check::exhaust(Cluster::new(scope, &Correct), 2, |so_far| {
         assert!(so_far.queue.is_some_and(|queue| queue <= so_far.unique));
     });
     assert!(!report.exhausted && !report.passes() && report.left > 0);
-    let search = shortest::search(&Cluster::new(scope, &Sound), 1000, |_| false);
+    let search = shortest::search(&Cluster::new(scope, &Correct), 1000, |_| false);
     assert!(!search.exhausted);
     assert_eq!(search.unique, 1000);
 }
 
 #[test]
 fn a_scope_with_a_stuck_state_fails() {
-    let mut report = check::exhaust(Cluster::new(Scope::BASE, &Sound), 1, |_| {});
+    let mut report = check::exhaust(Cluster::new(Scope::BASE, &Correct), 1, |_| {});
     assert_eq!(report.verdict(), Verdict::Holds);
     report.recovery = Some(Recoverability {
         states: report.unique,
@@ -107,7 +107,7 @@ fn random_walks_are_reproducible() {
             from,
             ..SearchOptions::with_threads(threads)
         };
-        check::walk(&Cluster::new(scope, &Sound), options, |_| {})
+        check::walk(&Cluster::new(scope, &Correct), options, |_| {})
     };
     let (one, again) = (walk(1, 0), walk(1, 0));
     assert_eq!((one.states, one.unique), (again.states, again.unique));
@@ -179,7 +179,7 @@ fn a_crash_loses_only_what_was_sent_to_the_replica() {
         writes: 1,
         ..Scope::BASE
     };
-    let cluster = Cluster::new(scope, &Sound);
+    let cluster = Cluster::new(scope, &Correct);
     let after =
         |state: &State, action: Action| cluster.perform(state, &action).expect("it is possible").state;
     let (node, level, count) = (NodeId(0), AckLevel::Quorum, 1);
@@ -200,14 +200,14 @@ fn a_crash_loses_only_what_was_sent_to_the_replica() {
 
 #[test]
 fn a_second_disk_may_go_back_when_the_first_replica_has_recovered() {
-    let cluster = Cluster::new(find("restored-twice"), &Sound);
+    let cluster = Cluster::new(find("restored-twice"), &Correct);
     let both = |state: &State| state.history.went_back.count_ones() == 2;
     assert!(shortest::search(&cluster, 500_000, both).found.is_some());
 }
 
 #[test]
 fn a_leader_may_transfer_its_leadership_to_either_follower() {
-    let cluster = Cluster::new(find("transfer"), &Sound);
+    let cluster = Cluster::new(find("transfer"), &Correct);
     let mut actions = Vec::new();
     cluster.enabled(&cluster.initial(), &mut actions);
     for to in [1, 2].map(NodeId) {
@@ -218,7 +218,7 @@ fn a_leader_may_transfer_its_leadership_to_either_follower() {
 
 #[test]
 fn a_restarted_replica_may_ask_again_what_it_had_promised() {
-    let cluster = Cluster::new(find("recall-unanswered"), &Sound);
+    let cluster = Cluster::new(find("recall-unanswered"), &Correct);
     let take = |state: &State, is_it: fn(&Action) -> bool| {
         let mut actions = Vec::new();
         cluster.enabled(state, &mut actions);

@@ -1,6 +1,6 @@
 //! The model against what Stateright says of its actors.
 
-use katakv_core::{Epoch, Message, Rules, Sound};
+use katakv_core::{Correct, Epoch, Message, Rules};
 use katakv_model_actors::actors::ActorAction;
 use katakv_model_actors::world::digest::{Digests, digest};
 use katakv_model_actors::{Action, Cluster, Disks, NetworkKind, Scope, State, properties, scopes};
@@ -58,7 +58,7 @@ fn stateright_has_the_same_states_and_offers_each_step() {
 }
 
 fn compare_with_stateright(scope: Scope) {
-    let cluster = Cluster::new(scope, &Sound);
+    let cluster = Cluster::new(scope, &Correct);
     let identity = |state: &State| (digest(&(&state.actors, &state.history)), state.digest());
     let mut open = cluster.init_states();
     let mut seen = HashSet::from([identity(&open[0])]);

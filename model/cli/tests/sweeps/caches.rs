@@ -1,7 +1,7 @@
 //! The caches of a search change nothing: each step and each verdict is that of a `Cluster` which has seen no
 //! other.
 
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Cluster, DynRules, properties, scopes};
 use katakv_model_mutants as mutants;
 use std::collections::HashSet;
@@ -49,9 +49,9 @@ fn compare(scope: &str, rules: &'static DynRules) -> usize {
 }
 
 #[test]
-fn with_sound_rules() {
+fn with_correct_rules() {
     for scope in ["tiny", "production"] {
-        assert_eq!(compare(scope, &Sound), 0, "{scope}");
+        assert_eq!(compare(scope, &Correct), 0, "{scope}");
     }
 }
 

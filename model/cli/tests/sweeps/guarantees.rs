@@ -1,6 +1,6 @@
 //! Each guarantee catches its mutants, and has its scenarios.
 
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::scopes::Guarantee;
 use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants as mutants;
@@ -57,7 +57,7 @@ fn each_scenario_is_a_path_of_its_guarantee() {
                 .contains(&scenario.scope)
         );
         let steps = find::trace_of(scenario).expect(scenario.name).steps;
-        let cluster = Cluster::new(scopes::find(scenario.scope).unwrap(), &Sound);
+        let cluster = Cluster::new(scopes::find(scenario.scope).unwrap(), &Correct);
         assert!(cluster.scope.has_server_switches(), "{}", scenario.name);
         let passed = scenario.passed_by(&cluster, &steps);
         assert_eq!(

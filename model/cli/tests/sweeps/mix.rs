@@ -1,7 +1,7 @@
 //! Long runs of `mix` find mistakes without being told where, and raise no false alarm.
 
 use crate::mixing::{WALKS, mix, run, violations};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::check;
@@ -19,9 +19,9 @@ fn features_count_only_where_they_have_occurred() {
         let is_possible = |name: &&str| ["crash", "lost disk", "old disk", "init", "client"].contains(name);
         assert!(triple.names().iter().all(is_possible), "{:?}", triple.names());
     }
-    let sound = run(Plan { scopes: 90, ..WALKS });
-    assert!(sound.findings.is_empty(), "{:?}", sound.findings[0].trace);
-    assert!(sound.missing_triples().len() < triples.len() / 4);
+    let correct = run(Plan { scopes: 90, ..WALKS });
+    assert!(correct.findings.is_empty(), "{:?}", correct.findings[0].trace);
+    assert!(correct.missing_triples().len() < triples.len() / 4);
 }
 
 #[test]
@@ -93,6 +93,6 @@ fn a_stale_read_is_found_after_every_kind_of_write() {
         let scope = scopes::chosen("takeover", &bounds).expect("it is accepted");
         let violated = |rules| check::exhaust(Cluster::new(scope, rules), 1, |_| {}).violated;
         assert_eq!(violated(mutant.rules), ["linearizable"], "{writes}");
-        assert!(violated(&Sound).is_empty(), "{writes}");
+        assert!(violated(&Correct).is_empty(), "{writes}");
     }
 }

@@ -21,7 +21,7 @@ struct Removal {
     is_behind: fn(&Marks, &Marks) -> bool,
 }
 
-const SOUND: Removal = Removal {
+const CORRECT: Removal = Removal {
     remove: List::remove,
     admit: Marks::admit,
     is_behind: Marks::is_behind,
@@ -139,14 +139,14 @@ impl Model for Removal {
 
 #[test]
 fn no_removed_node_holds_a_replica() {
-    SOUND.checker().spawn_bfs().join().assert_properties();
+    CORRECT.checker().spawn_bfs().join().assert_properties();
 }
 
 #[test]
 fn each_shortcut_strands_a_replica() {
     let without_marks = Removal {
         remove: List::remove_unmarked,
-        ..SOUND
+        ..CORRECT
     };
     let any_note_counts = Removal {
         remove: |list, node, known| {
@@ -155,15 +155,15 @@ fn each_shortcut_strands_a_replica() {
             let known = Vec::from_iter(known.iter().map(latest));
             list.remove(node, &known)
         },
-        ..SOUND
+        ..CORRECT
     };
     let note_is_not_read = Removal {
         admit: |_, heard, node| !heard.nodes.contains(&node),
-        ..SOUND
+        ..CORRECT
     };
     let note_goes_back = Removal {
         is_behind: |noted, heard| noted != heard,
-        ..SOUND
+        ..CORRECT
     };
     for mutant in [without_marks, any_note_counts, note_is_not_read, note_goes_back] {
         let checker = mutant

@@ -1,6 +1,6 @@
 //! Raising any bound of any guarantee is safe.
 
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::scopes::{GUARANTEES, Selection};
 use katakv_model_actors::world::digest::mix;
 use katakv_model_actors::{Cluster, Scope};
@@ -39,7 +39,7 @@ fn no_key_makes_a_guarantee_fail_or_hang_in_its_first_states() {
             let scopes = selection.with(bounds, |scope| scope).expect(bounds).scopes;
             for mut scope in scopes.into_iter().filter(|it| searched.insert(it.name)) {
                 scope.stop.states_max = 50;
-                let cluster = Cluster::new(scope, &Sound).with_refinement();
+                let cluster = Cluster::new(scope, &Correct).with_refinement();
                 let violated = check::exhaust(cluster, 1, |_| {}).violated;
                 violations.extend(
                     violated
@@ -56,7 +56,7 @@ fn no_key_makes_a_guarantee_fail_or_hang_in_its_first_states() {
 fn a_search_can_continue_after_any_walk_of_a_client() {
     let scopes = GUARANTEES.iter().flat_map(|it| it.all_scopes());
     for scope in scopes.filter(|it| it.client.is_some()) {
-        let cluster = Cluster::new(scope, &Sound);
+        let cluster = Cluster::new(scope, &Correct);
         for walk in 0..60 {
             let mut state = cluster.initial();
             let mut trace = Trace::new(scope.name, None, Vec::new());
@@ -69,7 +69,7 @@ fn a_search_can_continue_after_any_walk_of_a_client() {
                 trace.steps.push(action);
                 state = after;
             }
-            onward::scope_after(&trace, scope, &Sound).unwrap();
+            onward::scope_after(&trace, scope, &Correct).unwrap();
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Every scope reaches the bounds that it prints.
 
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Cluster, ScopeSet, State, scopes};
 use katakv_model_search::reached::bounds;
 use stateright::Model;
@@ -64,7 +64,7 @@ fn reached(cluster: &Cluster, index: usize) -> u8 {
 fn every_built_in_scope_reaches_each_of_its_bounds() {
     let mut missed = Vec::new();
     for scope in scopes::all() {
-        let cluster = Cluster::new(scope, &Sound);
+        let cluster = Cluster::new(scope, &Correct);
         let mut line = scope.name.to_owned();
         let declared = bounds(&scope, &cluster.empty()).into_iter().enumerate();
         for (index, (key, bound, _)) in declared.filter(|(_, (_, bound, _))| *bound > 0) {

@@ -1,6 +1,6 @@
-//! Recoverability: the sound rules have it, and some mutants lose it.
+//! Recoverability: the correct rules have it, and some mutants lose it.
 
-use katakv_core::{Index, Rules, Sound};
+use katakv_core::{Correct, Index, Rules};
 use katakv_model_actors::{Cluster, Scope, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::check::SearchOptions;
@@ -38,7 +38,7 @@ fn of_mutant(name: &str) -> Recoverability {
 fn without_pre_vote_two_timers_are_enough() {
     for scope in ["tiny", "takeover"] {
         let scope = scopes::find(scope).expect("it is a scope");
-        let recovery = analyze(&Cluster::new(scope, &Sound), None);
+        let recovery = analyze(&Cluster::new(scope, &Correct), None);
         assert_eq!((recovery.stuck, recovery.timers), (0, 2), "{}", scope.name);
         assert!(recovery.nearest.is_none());
     }
@@ -49,7 +49,7 @@ fn without_pre_vote_two_timers_are_enough() {
 fn waiting_for_a_silent_peer_is_not_being_stuck() {
     let bounds = "disks=immediate,crashes=2,losses=[1,[Disk]],recall_attempts=3";
     let scope = scopes::chosen("base with start=leading,network=ordered", bounds).expect("it is accepted");
-    assert_eq!(analyze(&Cluster::new(scope, &Sound), None).stuck, 0);
+    assert_eq!(analyze(&Cluster::new(scope, &Correct), None).stuck, 0);
 }
 
 /// The mutant is stuck in this scope: a failover and a lost disk, while the joint group is in one log.
@@ -117,7 +117,7 @@ fn a_replaced_disk_is_a_lost_one_again_if_it_restarts_empty() {
         n2 crashes, with nothing unsynced, and restarts";
     let trace = katakv_model_trace::Trace::from_text(path).unwrap();
     let states = trace.replay(&trace.cluster().unwrap()).unwrap();
-    let today = Cluster::new(scopes::find(&trace.scope).unwrap(), &katakv_core::Sound);
+    let today = Cluster::new(scopes::find(&trace.scope).unwrap(), &katakv_core::Correct);
     let may_crash = |after: usize, node| {
         let crash = katakv_model_actors::Action::Crash {
             node: katakv_core::NodeId(node),

@@ -1,6 +1,6 @@
 //! Each reduction compared with its absence: the verdict stays the same.
 
-use katakv_core::{AckLevel, Sound};
+use katakv_core::{AckLevel, Correct};
 use katakv_model_actors::{Cluster, Scope, properties, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_search::check::ScopeReport;
@@ -8,7 +8,7 @@ use katakv_model_search::{check, shortest};
 use std::sync::LazyLock;
 
 fn exhaust(scope: Scope) -> ScopeReport {
-    let report = check::exhaust(Cluster::new(scope, &Sound).with_all_witnesses(), 2, |_| {});
+    let report = check::exhaust(Cluster::new(scope, &Correct).with_all_witnesses(), 2, |_| {});
     assert!(report.exhausted, "{} is not exhausted", scope.name);
     report
 }

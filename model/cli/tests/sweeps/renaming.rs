@@ -1,7 +1,7 @@
 //! A state and its renamings share a digest. The test walks two clusters side by side, the second one with
 //! every action renamed.
 
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Action, Cluster, Renaming, State, scopes};
 use std::collections::BTreeSet;
 
@@ -44,7 +44,7 @@ fn random_walk(cluster: &Cluster, mut state: State, mut random: u64) -> Vec<(Act
 fn a_state_and_its_renamings_share_a_digest() {
     // A scope that names replicas, in a move or as those that fail, renames nothing.
     for scope in scopes::all().into_iter().filter(|scope| scope.symmetry) {
-        let cluster = Cluster::new(scope, &Sound);
+        let cluster = Cluster::new(scope, &Correct);
         let initial = cluster.initial();
         let walks = Vec::from_iter((0..WALKS).map(|seed| random_walk(&cluster, initial.clone(), seed)));
         for renaming in Renaming::ALL.into_iter().skip(1) {

@@ -1,6 +1,6 @@
 //! `katakv recover` may be run in any state, on any of the disks. The log that it keeps has what it says.
 
-use katakv_core::{AckLevel, Epoch, Log, Salvage, Sound, Survivor, salvage};
+use katakv_core::{AckLevel, Correct, Epoch, Log, Salvage, Survivor, salvage};
 use katakv_model_actors::{Cluster, State, scopes};
 use katakv_model_search::graph::Graph;
 use std::cell::Cell;
@@ -9,7 +9,7 @@ type Choice = fn(&[Survivor]) -> Option<Salvage>;
 
 /// Whether a state of the scope has disks of which `choose` keeps a log without a write that it promises.
 fn loses_a_write((scope, with): (&str, &str), choose: Choice) -> bool {
-    let cluster = Cluster::new(scopes::chosen(scope, with).expect("it is a scope"), &Sound);
+    let cluster = Cluster::new(scopes::chosen(scope, with).expect("it is a scope"), &Correct);
     let compared = Cell::new(0);
     let loses = |state: &State| {
         let disks = state.all().map(|replica| (replica.node().id(), replica.disk()));

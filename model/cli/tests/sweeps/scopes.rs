@@ -1,7 +1,7 @@
 //! Every scope and every bound in turn: pinned counts of states, and no false alarm.
 
 use crate::scope;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::{Cluster, Scope, scopes};
 use katakv_model_search::check;
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ fn small_scopes_have_the_states_that_they_had() {
         (scope("restored"), 26_980),
         (scope("retried-rebuild"), 49_303),
     ] {
-        let report = check::exhaust(Cluster::new(scope, &Sound), 2, |_| {});
+        let report = check::exhaust(Cluster::new(scope, &Correct), 2, |_| {});
         let (violated, missing) = (&report.violated, &report.missing);
         assert!(report.passes(), "{}: {violated:?} {missing:?}", scope.name);
         assert_eq!(report.unique, unique, "{}", scope.name);
@@ -36,7 +36,7 @@ fn small_scopes_have_the_states_that_they_had() {
 fn no_scope_violates_a_property_in_its_first_states() {
     for mut scope in scopes::all() {
         scope.stop.states_max = 5_000;
-        let report = check::exhaust(Cluster::new(scope, &Sound), 2, |_| {});
+        let report = check::exhaust(Cluster::new(scope, &Correct), 2, |_| {});
         assert!(
             report.violated.is_empty(),
             "{}: {:?}",
@@ -65,7 +65,7 @@ fn every_bound_can_be_changed() {
             {
                 scope.stop.states_max = 1_000;
                 let violated = std::panic::catch_unwind(|| {
-                    check::exhaust(Cluster::new(scope, &Sound), 1, |_| {}).violated
+                    check::exhaust(Cluster::new(scope, &Correct), 1, |_| {}).violated
                 });
                 wrong.extend(
                     (!violated.as_ref().is_ok_and(Vec::is_empty))

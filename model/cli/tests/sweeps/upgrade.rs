@@ -24,7 +24,7 @@ struct Upgrade {
     can_run: fn(UpgradeState, WireVersions) -> bool,
 }
 
-const SOUND: Upgrade = Upgrade {
+const CORRECT: Upgrade = Upgrade {
     promise: UpgradeState::promise,
     hear: UpgradeState::hear,
     can_run: |state, program| state.for_peers(program).is_some(),
@@ -149,7 +149,7 @@ impl Model for Upgrade {
 
 #[test]
 fn an_upgrade_leaves_no_node_out() {
-    let checker = SOUND.checker().spawn_bfs().join();
+    let checker = CORRECT.checker().spawn_bfs().join();
     checker.assert_properties();
 }
 
@@ -157,15 +157,15 @@ fn an_upgrade_leaves_no_node_out() {
 fn each_shortcut_leaves_a_node_out() {
     let in_one_step = Upgrade {
         promise: UpgradeState::adopt,
-        ..SOUND
+        ..CORRECT
     };
     let without_the_silent = Upgrade {
         hear: |state, nodes| state.hear(&nodes.iter().copied().filter(Option::is_some).collect::<Vec<_>>()),
-        ..SOUND
+        ..CORRECT
     };
     let back_despite_a_promise = Upgrade {
         can_run: |state, program| state.active <= program.newest,
-        ..SOUND
+        ..CORRECT
     };
     for mutant in [in_one_step, without_the_silent, back_despite_a_promise] {
         mutant

@@ -7,9 +7,9 @@ use crate::life::recall::Recall;
 use crate::moves::dismissal::{empty_log, empty_store};
 use crate::sync_queue::SyncQueue;
 use crate::{
-    Base, Config, Effect, Entry, EntryId, EpochHistory, HardState, Index, Input, Limits, Log, Membership,
-    Node, NodeId, Payload, Record, RecoverError, Role, Snapshot, SnapshotData, Sound, Store, Tail, Timer,
-    step,
+    Base, Config, Correct, Effect, Entry, EntryId, EpochHistory, HardState, Index, Input, Limits, Log,
+    Membership, Node, NodeId, Payload, Record, RecoverError, Role, Snapshot, SnapshotData, Store, Tail,
+    Timer, step,
 };
 use std::collections::BTreeMap;
 
@@ -254,7 +254,7 @@ impl<L: Log> Recovery<L> {
             &mut effects,
         )?;
         node.commit = node.log.last().index;
-        step(&Sound, &mut node, Input::Resume, &mut effects);
+        step(&Correct, &mut node, Input::Resume, &mut effects);
         Ok(node.store)
     }
 }

@@ -164,7 +164,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 mod tests {
     use super::*;
     use crate::{
-        Config, Input, Limits, MemLog, MemStore, NodeId, Record, Sound, Timer, rebuild, recover, step,
+        Config, Correct, Input, Limits, MemLog, MemStore, NodeId, Record, Timer, rebuild, recover, step,
     };
 
     const SERVER: Startup = Startup {
@@ -196,7 +196,7 @@ mod tests {
     fn told(startup: Startup, replica: &mut Node<MemLog, MemStore>) -> Vec<StartFact> {
         let inputs = Vec::from_iter(startup.inputs(replica));
         for input in inputs.clone() {
-            step(&Sound, replica, Input::Start(input), &mut Vec::new());
+            step(&Correct, replica, Input::Start(input), &mut Vec::new());
         }
         assert_eq!(startup.inputs(replica).next(), None, "{startup:?}");
         inputs
@@ -233,7 +233,7 @@ mod tests {
         assert!(told(startup, &mut node).contains(&StartFact::FirstEpoch(Epoch(70))));
         for expected in [70, 71] {
             step(
-                &Sound,
+                &Correct,
                 &mut node,
                 Input::Timeout(Timer::Election),
                 &mut Vec::new(),

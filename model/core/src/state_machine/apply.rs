@@ -227,7 +227,7 @@ fn conflict<R: Rules + ?Sized, S: Store>(rules: &R, store: &S, conditions: &[Con
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{MemStore, Sound};
+    use crate::{Correct, MemStore};
 
     /// One short entry must not make several long values.
     #[test]
@@ -238,7 +238,7 @@ mod tests {
         };
         let store = MemStore::default();
         let half = EXTENDED_BYTES_MAX / 2;
-        let outcome = |ops: &[Op]| execute(&Sound, &store, &[], ops);
+        let outcome = |ops: &[Op]| execute(&Correct, &store, &[], ops);
         let (done, changes) = outcome(&[extend("a", half), extend("b", half)]);
         assert_eq!(
             (done, changes.len()),

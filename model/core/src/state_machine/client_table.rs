@@ -129,7 +129,7 @@ impl ClientTable {
                 self.0.insert(id, client);
             }
             ClientUpdate::Executed { write_id, outcome } => {
-                // No sound leader appends a write of a client that is unknown when it is applied.
+                // No correct leader appends a write of a client that is unknown when it is applied.
                 if let Some(client) = self.0.get_mut(&write_id.client) {
                     client.add_result(id, write_id, *outcome);
                 }

@@ -108,7 +108,7 @@ pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Box<Node<MemLog
 mod tests {
     use super::*;
     use crate::{
-        Entry, EntryId, Epoch, Input, Limits, Payload, Record, Sound, StartFact, Tail, recover, step,
+        Correct, Entry, EntryId, Epoch, Input, Limits, Payload, Record, StartFact, Tail, recover, step,
     };
 
     /// A replica with one entry, whose check for a rollback has timed out once.
@@ -139,7 +139,7 @@ mod tests {
     fn a_replica_is_read_as_it_was_before_its_first_inputs() {
         let mut told = restarted();
         for fact in [StartFact::Allow { start_id: 7 }, StartFact::NameVotes] {
-            step(&Sound, &mut told, Input::Start(fact), &mut Vec::new());
+            step(&Correct, &mut told, Input::Start(fact), &mut Vec::new());
         }
         assert_ne!(told, restarted());
         let written = serialize(&told, serde_json::value::Serializer).unwrap();

@@ -95,7 +95,7 @@ impl Cluster {
             replica.flushed = replica.node.store().intact.clone();
         }
         let mut effects = Vec::new();
-        step(&Sound, &mut replica.node, input, &mut effects);
+        step(&Correct, &mut replica.node, input, &mut effects);
         assert_record_first(&effects);
         for effect in &effects {
             match effect {

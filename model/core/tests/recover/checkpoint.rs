@@ -141,13 +141,13 @@ fn there_is_none_while_a_snapshot_waits_for_the_disk() {
     };
     let from = NodeId(1);
     step(
-        &Sound,
+        &Correct,
         &mut node,
         Input::Receive { from, message },
         &mut Vec::new(),
     );
     assert_eq!(node.checkpoint(1), None);
-    step(&Sound, &mut node, Input::Synced(1), &mut Vec::new());
+    step(&Correct, &mut node, Input::Synced(1), &mut Vec::new());
     let records = node.checkpoint(1).unwrap();
     assert_eq!(records.len(), 2);
     // It begins with an entry of the present epoch.

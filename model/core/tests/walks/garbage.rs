@@ -23,18 +23,18 @@ fn garbage_that_is_validated_does_no_harm() {
                 if node.validate(from, &message).is_ok() {
                     validated += 1;
                     step(
-                        &Sound,
+                        &Correct,
                         &mut node,
                         Input::Receive { from, message },
                         &mut Vec::new(),
                     );
-                    step(&Sound, &mut node, any_local(&mut dice), &mut Vec::new());
+                    step(&Correct, &mut node, any_local(&mut dice), &mut Vec::new());
                 } else {
                     refused += 1;
                 }
             }
             let in_flight = node.records_in_flight();
-            step(&Sound, &mut node, Input::Synced(in_flight), &mut Vec::new());
+            step(&Correct, &mut node, Input::Synced(in_flight), &mut Vec::new());
         }
     }
     assert!(

@@ -2,7 +2,7 @@
 //! failure takes back.
 
 use crate::{Killer, Mutant};
-use katakv_core::{Message, Rules, Sound};
+use katakv_core::{Correct, Message, Rules};
 
 struct AppendAcknowledgedBeforeSync;
 
@@ -17,6 +17,6 @@ pub(crate) const MUTANT: Mutant = Mutant {
 
 impl Rules for AppendAcknowledgedBeforeSync {
     fn waits_for_sync(&self, message: &Message) -> bool {
-        Sound.waits_for_sync(message) && !matches!(message, Message::Appended { .. })
+        Correct.waits_for_sync(message) && !matches!(message, Message::Appended { .. })
     }
 }

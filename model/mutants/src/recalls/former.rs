@@ -2,7 +2,7 @@
 
 use super::restarts::OVERTAKEN_MESSAGE_COUNTS;
 use crate::{Killer, Mutant};
-use katakv_core::{EntryId, Index, Membership, Rules, Sound};
+use katakv_core::{Correct, EntryId, Index, Membership, Rules};
 
 struct LearnerIsAWitness;
 
@@ -99,7 +99,7 @@ impl Former {
 
     /// `former` if this release is older than 0.3.0, which has corrected that rule.
     fn before_0_3_0<'a>(&self, former: &'a dyn Rules) -> &'a dyn Rules {
-        if self.minor < 3 { former } else { &Sound }
+        if self.minor < 3 { former } else { &Correct }
     }
 }
 
@@ -143,7 +143,7 @@ impl Rules for Former {
         match self.minor {
             1 => true,
             2 => !is_new_and_alone,
-            _ => Sound.waits_out(has_quorum, is_new_and_alone),
+            _ => Correct.waits_out(has_quorum, is_new_and_alone),
         }
     }
 
@@ -161,7 +161,7 @@ impl Rules for Former {
     }
 
     fn feeds_newcomer(&self, barrier: Index, commit: Index) -> bool {
-        self.minor < 3 || Sound.feeds_newcomer(barrier, commit)
+        self.minor < 3 || Correct.feeds_newcomer(barrier, commit)
     }
 
     fn remembers_void_promises(&self) -> bool {

@@ -2,7 +2,7 @@
 //! again, and leads it a second time, with another log. A follower then acknowledges an entry of the first leadership.
 
 use crate::{Killer, Mutant};
-use katakv_core::{Message, Rules, Sound};
+use katakv_core::{Correct, Message, Rules};
 
 struct EarlyVoteRequest;
 
@@ -18,6 +18,6 @@ pub(crate) const MUTANT: Mutant = Mutant {
 
 impl Rules for EarlyVoteRequest {
     fn waits_for_sync(&self, message: &Message) -> bool {
-        Sound.waits_for_sync(message) && !matches!(message, Message::RequestVote { .. })
+        Correct.waits_for_sync(message) && !matches!(message, Message::RequestVote { .. })
     }
 }

@@ -1,7 +1,7 @@
 //! The vote counts before it is on disk. After a crash the replica votes again.
 
 use crate::{Killer, Mutant};
-use katakv_core::{Message, Rules, Sound};
+use katakv_core::{Correct, Message, Rules};
 
 struct VoteSentBeforeSync;
 
@@ -16,6 +16,6 @@ pub(crate) const MUTANT: Mutant = Mutant {
 
 impl Rules for VoteSentBeforeSync {
     fn waits_for_sync(&self, message: &Message) -> bool {
-        Sound.waits_for_sync(message) && !matches!(message, Message::Vote { .. } | Message::VoteFor { .. })
+        Correct.waits_for_sync(message) && !matches!(message, Message::Vote { .. } | Message::VoteFor { .. })
     }
 }

@@ -2,7 +2,7 @@
 
 use super::properties::*;
 use crate::Mutant;
-use katakv_core::{Bytes, EntryId, LostRange, Sound};
+use katakv_core::{Bytes, Correct, EntryId, LostRange};
 use katakv_policy::connection::{ConnectionRules, Identity, LogEnd, Observation, Positions, User};
 
 macro_rules! mutant {
@@ -24,7 +24,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             match observation {
                 Observation::Read(at) => user.seen.record_read(at),
-                _ => Sound.observe(positions, user, observation),
+                _ => Correct.observe(positions, user, observation),
             }
         }
     ),
@@ -34,7 +34,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         "a read with a token ignores the floor, so it misses the write before it in a pipeline",
         fn floor(&self, positions: &Positions, user: &User, key: Option<&Bytes>) -> EntryId {
             match user.identity {
-                Identity::Connection => Sound.floor(positions, user, key),
+                Identity::Connection => Correct.floor(positions, user, key),
                 _ => EntryId::ZERO,
             }
         }
@@ -44,7 +44,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         READS_ITS_WRITES,
         "a read with a token ignores that token's uncommitted writes to other keys",
         fn floor(&self, positions: &Positions, _: &User, key: Option<&Bytes>) -> EntryId {
-            Sound.floor(positions, &User::default(), key)
+            Correct.floor(positions, &User::default(), key)
         }
     ),
     mutant!(
@@ -54,7 +54,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             match observation {
                 Observation::Read(at) if user.identity != Identity::Connection => user.seen.record_read(at),
-                _ => Sound.observe(positions, user, observation),
+                _ => Correct.observe(positions, user, observation),
             }
         }
     ),
@@ -63,7 +63,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         OWN_LOSS,
         "a read copies the floor into its session, which then has another user's uncommitted write",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
-            Sound.observe(positions, user, observation);
+            Correct.observe(positions, user, observation);
             if let Observation::Read(_) = observation {
                 user.seen.record_read(positions.floor.highest());
             }
@@ -98,7 +98,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         WAIT_COVERS,
         "WAIT turns the partition's LOST into a count of 0 and forgets that write, so a later count succeeds",
         fn followers(&self, copies: Result<u8, LostRange>) -> Result<u8, LostRange> {
-            Sound.followers(copies).or(Ok(0))
+            Correct.followers(copies).or(Ok(0))
         }
     ),
     mutant!(
@@ -108,7 +108,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         fn awaited(&self, positions: &Positions, user: &User) -> Vec<EntryId> {
             let mut positions = positions.clone();
             positions.written_by_others = Vec::from_iter(positions.written_by_others.pop());
-            Sound.awaited(&positions, user)
+            Correct.awaited(&positions, user)
         }
     ),
     mutant!(
@@ -116,7 +116,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         WAIT_COVERS,
         "WAIT covers only the last write without a token, although a failover may have lost an earlier one",
         fn awaited(&self, positions: &Positions, _: &User) -> Vec<EntryId> {
-            Sound.awaited(positions, &User::default())
+            Correct.awaited(positions, &User::default())
         }
     ),
     mutant!(
@@ -125,8 +125,8 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         "one user's LOST makes WAIT forget the lost write of another user",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             match observation {
-                Observation::Lost(range) => Sound.observe(positions, user, Observation::AwaitedLost(range)),
-                _ => Sound.observe(positions, user, observation),
+                Observation::Lost(range) => Correct.observe(positions, user, Observation::AwaitedLost(range)),
+                _ => Correct.observe(positions, user, observation),
             }
         }
     ),
@@ -135,7 +135,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         WAIT_COVERS,
         "a write that a deposed leader acknowledges makes WAIT forget the newer write before it",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
-            Sound.observe(positions, user, observation);
+            Correct.observe(positions, user, observation);
             match (observation, user.identity) {
                 (Observation::Uncommitted(at, _), Identity::Connection) => positions.written = vec![at],
                 (Observation::Uncommitted(at, _), _) => positions.written_by_others.retain(|it| *it <= at),
@@ -150,7 +150,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             match observation {
                 Observation::Reset => *user = User::default(),
-                _ => Sound.observe(positions, user, observation),
+                _ => Correct.observe(positions, user, observation),
             }
         }
     ),
@@ -159,7 +159,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         WAIT_COVERS,
         "after RESET, WAIT covers only committed entries, and so misses an earlier write at level leader",
         fn log_end(&self, committed: EntryId) -> LogEnd {
-            let mut search = Sound.log_end(committed);
+            let mut search = Correct.log_end(committed);
             search.lacked = Some(committed.index.next());
             search
         }

@@ -4,7 +4,7 @@ use super::application::SCRIPTS;
 use super::properties::ModelState;
 use super::{Choice, Command, MUTANTS, Msg, Process, model};
 use crate::Mutant;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_policy::connection::ConnectionRules;
 use stateright::actor::{ActorModel, ActorModelAction};
 use stateright::{Checker, Model};
@@ -47,10 +47,10 @@ impl Selection {
 
     /// Searches the traces. A mutant without a counterexample has none.
     pub fn traces(self) -> BTreeSet<Trace> {
-        let sound = model(&Sound);
+        let correct = model(&Correct);
         match self {
             Selection::Script(script) => (0..WALKS_OF_SCRIPT)
-                .map(|seed| walk(&sound, &[], script, seed))
+                .map(|seed| walk(&correct, &[], script, seed))
                 .collect(),
             Selection::Mutant(mutant) => {
                 let mut wrong = model(mutant.rules);
@@ -62,7 +62,7 @@ impl Selection {
                 };
                 let guide = path.into_actions();
                 (0..WALKS_OF_MUTANT)
-                    .map(|seed| walk(&sound, &guide, &[], seed))
+                    .map(|seed| walk(&correct, &guide, &[], seed))
                     .collect()
             }
         }

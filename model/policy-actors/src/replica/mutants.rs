@@ -2,7 +2,7 @@
 
 use super::{ABLE_REPLICA_LEADS, HALT_ENDS, NO_SUSPECT_SNAPSHOT, NO_SUSPECT_VALUE};
 use crate::Mutant;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_policy::replica::{Condition, Data, Decision, Files, Leader, Peer, Reason, Replica, ReplicaRules};
 use katakv_policy::takeover::Obstacle;
 use std::time::Duration;
@@ -111,7 +111,7 @@ impl ReplicaRules for Serves {
     fn may_serve(&self, replica: &Replica, data: Data) -> bool {
         let mut replica = replica.clone();
         self.0(&mut replica);
-        Sound.may_serve(&replica, data)
+        Correct.may_serve(&replica, data)
     }
 }
 
@@ -122,7 +122,7 @@ impl ReplicaRules for HandsOver {
     fn hand_over(&self, leader: &Leader) -> Decision {
         let mut leader = leader.clone();
         self.0(&mut leader);
-        Sound.hand_over(&leader)
+        Correct.hand_over(&leader)
     }
 }
 
@@ -130,7 +130,7 @@ struct SendsEverySnapshot;
 
 impl ReplicaRules for SendsEverySnapshot {
     fn may_serve(&self, replica: &Replica, data: Data) -> bool {
-        data == Data::Snapshot || Sound.may_serve(replica, data)
+        data == Data::Snapshot || Correct.may_serve(replica, data)
     }
 }
 
@@ -146,7 +146,7 @@ struct IgnoresFiles;
 
 impl ReplicaRules for IgnoresFiles {
     fn objection(&self, own: Condition, reason: Reason, peer: &Peer) -> Option<Obstacle> {
-        let objection = Sound.objection(own, reason, peer);
+        let objection = Correct.objection(own, reason, peer);
         objection.filter(|obstacle| *obstacle != Obstacle::Damaged)
     }
 }

@@ -6,7 +6,7 @@
 use super::world::{Event, Fault, REPLICAS, World};
 use super::{System, can_serve, has_majority, model, server, world};
 use crate::tour::settle;
-use katakv_core::{NodeId, Sound};
+use katakv_core::{Correct, NodeId};
 use stateright::Model;
 use stateright::actor::ActorModelAction;
 use std::cmp::Reverse;
@@ -96,7 +96,7 @@ fn goals(path: &[Event]) -> BTreeSet<Goal> {
 
 /// What the model shows after each event of `path`.
 pub fn follow(path: &[Event]) -> Vec<Settled> {
-    let model = model(&Sound);
+    let model = model(&Correct);
     let rest = |state| settle(&model, state, &mut Vec::new());
     let take = |state: &System, is_wanted: &dyn Fn(&Event) -> bool| {
         let mut actions = Vec::new();
@@ -122,7 +122,7 @@ pub fn follow(path: &[Event]) -> Vec<Settled> {
         let is_able = |node: &NodeId| has_majority(&state) && can_serve(&state, *node);
         let able = Vec::from_iter(REPLICAS.into_iter().filter(is_able));
         Settled {
-            answers: REPLICAS.map(|node| server(&state, node).would_answer(&Sound)),
+            answers: REPLICAS.map(|node| server(&state, node).would_answer(&Correct)),
             leader: able.iter().copied().find(|node| server(&state, *node).is_free()),
             able,
             faults: world(&state).faults,

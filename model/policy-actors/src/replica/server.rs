@@ -4,8 +4,8 @@
 use super::store::FallibleStore;
 use super::world::{Event, Fault, REPLICAS};
 use katakv_core::{
-    AckLevel, Config, Effect, Epoch, Index, Input, Limits, MemLog, Message, Node, NodeId, Op, Record, Reply,
-    Request, RequestBody, RequestId, Role, Sound, Store, Timer,
+    AckLevel, Config, Correct, Effect, Epoch, Index, Input, Limits, MemLog, Message, Node, NodeId, Op,
+    Record, Reply, Request, RequestBody, RequestId, Role, Store, Timer,
 };
 use katakv_policy::health::Ailment;
 use katakv_policy::replica::{
@@ -102,15 +102,15 @@ impl Server {
     pub(super) fn cluster() -> [Server; 3] {
         let mut servers = REPLICAS.map(|id| Server::start(id, None));
         let mut sent = Vec::new();
-        servers[0].step(&Sound, Input::Timeout(Timer::Election), &mut sent);
+        servers[0].step(&Correct, Input::Timeout(Timer::Election), &mut sent);
         let mut in_flight = Vec::from_iter(sent.drain(..).map(|it| (REPLICAS[0], it)));
         while !in_flight.is_empty() {
             let (from, (to, msg)) = in_flight.remove(0);
-            servers[usize::from(to.0)].receive(&Sound, Some(from), msg, &mut sent);
+            servers[usize::from(to.0)].receive(&Correct, Some(from), msg, &mut sent);
             in_flight.extend(sent.drain(..).map(|it| (to, it)));
         }
         for server in &mut servers {
-            server.step(&Sound, Input::Compact { to: Index(1) }, &mut sent);
+            server.step(&Correct, Input::Compact { to: Index(1) }, &mut sent);
         }
         servers
     }
@@ -231,7 +231,7 @@ impl Server {
     /// Gives the protocol one input, and executes the effects. A log that does not hang syncs at once.
     fn step(&mut self, rules: Rules, input: Input, out: &mut Outbox) {
         let (has_led, mut effects) = (self.leads(), Vec::new());
-        katakv_core::step(&Sound, &mut self.node, input, &mut effects);
+        katakv_core::step(&Correct, &mut self.node, input, &mut effects);
         self.is_new_leader = self.leads() && (self.is_new_leader || !has_led);
         for effect in effects {
             match effect {
@@ -338,7 +338,7 @@ impl Server {
     pub(super) fn would_answer(&self, rules: Rules) -> bool {
         let (mut node, mut effects) = (self.node.clone(), Vec::new());
         let read = request(RequestBody::StaleRead { key: KEY.into() });
-        katakv_core::step(&Sound, &mut node, read, &mut effects);
+        katakv_core::step(&Correct, &mut node, read, &mut effects);
         let is_value = |effect: &Effect| matches!(effect, Effect::Reply { reply, .. } if !matches!(reply, Reply::Refused(_)));
         !self.is_dead() && rules.may_serve(&self.replica(), Data::Values) && effects.iter().any(is_value)
     }

@@ -16,7 +16,7 @@ pub use floor::{Floor, Name};
 pub use log_end::LogEnd;
 
 use katakv_core::session::{Token, may_include};
-use katakv_core::{Bytes, EntryId, LostRange, REPLICAS, Sound};
+use katakv_core::{Bytes, Correct, EntryId, LostRange, REPLICAS};
 
 /// How many followers a partition has.
 pub const FOLLOWERS: u8 = REPLICAS as u8 - 1;
@@ -177,7 +177,7 @@ pub trait ConnectionRules {
     }
 }
 
-impl ConnectionRules for Sound {}
+impl ConnectionRules for Correct {}
 
 impl User {
     /// The name of the user's token, which the floor treats as one more key.
@@ -231,9 +231,9 @@ mod tests {
                     ..User::default()
                 };
                 for observation in [Observation::Committed(old), new] {
-                    Sound.observe(&mut positions, &mut user, observation);
+                    Correct.observe(&mut positions, &mut user, observation);
                 }
-                assert_eq!(Sound.awaited(&positions, &User::default()), [at(1, 5)]);
+                assert_eq!(Correct.awaited(&positions, &User::default()), [at(1, 5)]);
             }
         }
     }
@@ -243,18 +243,18 @@ mod tests {
         let at = |epoch| EntryId::new(Epoch(epoch), Index(5));
         let (mut positions, mut user) = (Positions::default(), User::default());
         for epoch in [1, 2] {
-            Sound.observe(
+            Correct.observe(
                 &mut positions,
                 &mut user,
                 Observation::Uncommitted(at(epoch), &[]),
             );
         }
         assert_eq!(positions.written, [at(2)]);
-        assert_eq!(Sound.awaited(&positions, &user), [at(1), at(2)]);
+        assert_eq!(Correct.awaited(&positions, &user), [at(1), at(2)]);
         // A session that has only read has nothing to wait for.
-        assert_eq!(Sound.awaited(&Positions::default(), &user), []);
+        assert_eq!(Correct.awaited(&Positions::default(), &user), []);
         // A deposed leader acknowledges a write.
-        Sound.observe(&mut positions, &mut user, Observation::Uncommitted(at(1), &[]));
-        assert_eq!(Sound.awaited(&positions, &user), [at(1), at(2)]);
+        Correct.observe(&mut positions, &mut user, Observation::Uncommitted(at(1), &[]));
+        assert_eq!(Correct.awaited(&positions, &user), [at(1), at(2)]);
     }
 }

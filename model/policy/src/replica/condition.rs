@@ -17,7 +17,7 @@ pub struct Condition {
 
 impl Condition {
     /// Nothing is wrong. Such a replica serves everything, and has no reason of its own to hand over.
-    pub const SOUND: Condition = Condition {
+    pub const HEALTHY: Condition = Condition {
         sickness: None,
         files: Files::Intact,
         has_failed_read: false,

@@ -17,7 +17,7 @@ pub use hand_over::{Decision, Reason};
 pub use review::{Duty, Owner, review};
 
 use crate::takeover::Obstacle;
-use katakv_core::Sound;
+use katakv_core::Correct;
 
 /// What a request or a peer wants from a replica's store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,4 +69,4 @@ pub trait ReplicaRules {
     }
 }
 
-impl ReplicaRules for Sound {}
+impl ReplicaRules for Correct {}

@@ -38,7 +38,7 @@ pub enum Duty {
 pub fn review<O: Owner>(rules: &(impl ReplicaRules + ?Sized), owner: &mut O) -> Result<(), O::Error> {
     let condition = owner.condition();
     // This is the usual case, and the facts about a leader take time to gather.
-    if condition == Condition::SOUND && !owner.is_stopping() {
+    if condition == Condition::HEALTHY && !owner.is_stopping() {
         return Ok(());
     }
     if rules.resumes(condition) {

@@ -37,7 +37,7 @@ fn leader(condition: Condition, obstacles: [&[Obstacle]; 2]) -> Leader {
 fn sick(sickness: Sickness) -> Condition {
     Condition {
         sickness: Some(sickness),
-        ..Condition::SOUND
+        ..Condition::HEALTHY
     }
 }
 
@@ -48,10 +48,10 @@ fn a_stopping_leader_takes_a_slow_successor_and_otherwise_lets_the_core_choose()
         ([&[Obstacle::Silent], &[SICK, BEHIND]], Some(NodeId(2))),
         ([&[Obstacle::Silent], &[Obstacle::Learner]], None),
     ] {
-        let mut leader = leader(Condition::SOUND, obstacles);
-        assert_eq!(Sound.hand_over(&leader), Decision::Stay);
+        let mut leader = leader(Condition::HEALTHY, obstacles);
+        assert_eq!(Correct.hand_over(&leader), Decision::Stay);
         leader.is_stopping = true;
-        assert_eq!(Sound.hand_over(&leader), Decision::Transfer(to, Reason::Stop));
+        assert_eq!(Correct.hand_over(&leader), Decision::Transfer(to, Reason::Stop));
     }
 }
 
@@ -66,17 +66,17 @@ fn each_reason_bears_its_own_obstacles() {
         Obstacle::Lossy,
     ];
     for (reason, own, borne) in [
-        (Reason::Halt, Condition::SOUND, &obstacles[1..]),
+        (Reason::Halt, Condition::HEALTHY, &obstacles[1..]),
         (Reason::Sickness, crawling, &obstacles[2..]),
         (Reason::Sickness, slow, &[Obstacle::Lossy]),
         (Reason::Operator, slow, &[SICK, Obstacle::Lossy]),
-        (Reason::Operator, Condition::SOUND, &[Obstacle::Lossy]),
-        (Reason::Damage, Condition::SOUND, &[]),
-        (Reason::Balance, Condition::SOUND, &[]),
+        (Reason::Operator, Condition::HEALTHY, &[Obstacle::Lossy]),
+        (Reason::Damage, Condition::HEALTHY, &[]),
+        (Reason::Balance, Condition::HEALTHY, &[]),
     ] {
         for obstacle in obstacles {
             let replica = leader(own, [&[obstacle], &[]]).replica;
-            let objection = Sound.objection(replica.condition, reason, &replica.peers[0]);
+            let objection = Correct.objection(replica.condition, reason, &replica.peers[0]);
             assert_eq!(
                 objection,
                 (!borne.contains(&obstacle)).then_some(obstacle),
@@ -108,7 +108,7 @@ fn a_leader_waits_a_stall_out_in_silence_once_a_transfer_has_failed_in_it() {
             is_of_this_epoch: true,
             age: Duration::from_millis(age_ms),
         });
-        assert_eq!(Sound.hand_over(&leader), decision, "{leader:?}");
+        assert_eq!(Correct.hand_over(&leader), decision, "{leader:?}");
     }
 }
 
@@ -120,10 +120,10 @@ fn a_leader_whose_silence_ends_begins_a_transfer_before_its_followers_answer() {
         is_of_this_epoch: true,
         age: Duration::from_secs(2),
     });
-    assert_eq!(Sound.hand_over(&leader), Decision::Stay);
+    assert_eq!(Correct.hand_over(&leader), Decision::Stay);
     leader.is_silent = true;
     assert_eq!(
-        Sound.hand_over(&leader),
+        Correct.hand_over(&leader),
         Decision::Transfer(None, Reason::Sickness)
     );
 }
@@ -139,7 +139,7 @@ fn a_sick_leader_does_not_wait_for_a_target_that_has_died() {
             is_of_this_epoch: true,
             age: Duration::ZERO,
         });
-        assert_eq!(Sound.hand_over(&leader), decision);
+        assert_eq!(Correct.hand_over(&leader), decision);
     }
 }
 
@@ -147,7 +147,7 @@ fn a_sick_leader_does_not_wait_for_a_target_that_has_died() {
 fn a_damaged_leader_waits_for_its_review_and_for_four_pauses_after_a_failed_transfer() {
     let damaged = Condition {
         files: Files::Faulty,
-        ..Condition::SOUND
+        ..Condition::HEALTHY
     };
     for (is_review, age_ms, transfers) in [(true, 400, true), (true, 399, false), (false, 400, false)] {
         let mut leader = leader(damaged, [&[], &[SICK]]);
@@ -157,7 +157,7 @@ fn a_damaged_leader_waits_for_its_review_and_for_four_pauses_after_a_failed_tran
             is_of_this_epoch: true,
             age: Duration::from_millis(age_ms),
         });
-        assert_eq!(Sound.hand_over(&leader) != Decision::Stay, transfers);
+        assert_eq!(Correct.hand_over(&leader) != Decision::Stay, transfers);
     }
 }
 
@@ -165,12 +165,12 @@ fn a_damaged_leader_waits_for_its_review_and_for_four_pauses_after_a_failed_tran
 fn a_halted_leader_without_reports_passes_over_a_sick_follower() {
     let halted = Condition {
         halt: Some(Halt::Lasts),
-        ..Condition::SOUND
+        ..Condition::HEALTHY
     };
     let mut leader = leader(halted, [&[SICK], &[]]);
     (leader.replica.peers.iter_mut()).for_each(|peer| peer.files = Files::Faulty);
     assert_eq!(
-        Sound.hand_over(&leader),
+        Correct.hand_over(&leader),
         Decision::Transfer(Some(NodeId(2)), Reason::Halt)
     );
 }

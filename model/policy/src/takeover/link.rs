@@ -1,4 +1,5 @@
-//! Whether the link to a peer is sound, by the round trips of the questions that a node asks five times a second.
+//! Whether the link to a peer is healthy, by the round trips of the questions that a node asks five times a
+//! second.
 //!
 //! TCP hides a lost packet, but the connection *stalls* until the packet is sent again. A busy node sees stalls
 //! on all its links, so a link is lossy only in comparison with the steadiest one.

@@ -2,8 +2,8 @@ mod wrong_steps;
 
 use super::*;
 use katakv_core::{
-    Config, Entry, EntryId, Epoch, Index, Input, Limits, LostRange, MemLog, MemStore, Message, Node, NodeId,
-    Payload, Record, Recovery, Reply, RequestId, Sound, Timer, rebuild, step,
+    Config, Correct, Entry, EntryId, Epoch, Index, Input, Limits, LostRange, MemLog, MemStore, Message, Node,
+    NodeId, Payload, Record, Recovery, Reply, RequestId, Timer, rebuild, step,
 };
 
 fn id(epoch: u64, index: u64) -> EntryId {
@@ -47,7 +47,7 @@ impl Replica {
         synced
             .iter()
             .for_each(|record| self.disk.push(record.clone()).unwrap());
-        step(&Sound, &mut self.node, input.clone(), &mut effects);
+        step(&Correct, &mut self.node, input.clone(), &mut effects);
         for effect in &effects {
             if let Effect::Persist(record) = effect {
                 self.unsynced.push(record.clone());

@@ -101,7 +101,7 @@ impl Section {
 /// What has occurred: sections and places in them.
 pub type Seen = BTreeSet<(Section, usize)>;
 
-/// The sound rules, and marks for everything that occurs. The threads of a search share it.
+/// The correct rules, and marks for everything that occurs. The threads of a search share it.
 pub(crate) struct Coverage {
     marks: [Box<[AtomicBool]>; Section::ALL.len()],
 }

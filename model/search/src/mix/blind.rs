@@ -8,7 +8,8 @@ use katakv_model_proof::threads::side_by_side;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-/// A witness is missing if the sound protocol has shown it in so many of the same scopes, and the mutant in none.
+/// A witness is missing if the correct protocol has shown it in so many of the same scopes, and the mutant in
+/// none.
 const SHOWN_MIN: usize = 12;
 
 /// What became of one mutant.
@@ -46,12 +47,12 @@ pub fn hunt(plan: &Plan, mutants: &[&'static Mutant], progress: &mut dyn FnMut(S
         let mut results = side_by_side(&protocols, plan.threads, |_, &mutant| {
             Some(Plan { mutant, ..*plan }.walk(number, &has_time))
         });
-        let sound = results.pop().expect("the sound protocol is the last one");
-        // What the sound protocol violates too says nothing about a mutant.
-        if sound.verdict() == Verdict::Fails {
+        let correct = results.pop().expect("the correct protocol is the last one");
+        // What the correct protocol violates too says nothing about a mutant.
+        if correct.verdict() == Verdict::Fails {
             continue;
         }
-        for witness in witnesses::names(sound.witnessed) {
+        for witness in witnesses::names(correct.witnessed) {
             *shown.entry(witness).or_default() += 1;
         }
         for (hunt, mixed) in open.into_iter().zip(results) {

@@ -28,7 +28,7 @@ use crate::own::Own;
 use crate::shard::Shard;
 use crate::{recoverability, shortest};
 use dice::Dice;
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::process::interrupt;
 use katakv_model_actors::properties::{self, witnesses};
 use katakv_model_actors::{Action, Cluster, Scope};
@@ -67,7 +67,7 @@ pub struct Plan {
     pub shard: Shard,
     /// Threads to search with.
     pub threads: usize,
-    /// The wrong protocol to search, in place of the sound one.
+    /// The wrong protocol to search, in place of the correct one.
     pub mutant: Option<&'static Mutant>,
     /// A user's own properties.
     pub own: &'static Own,
@@ -184,7 +184,7 @@ impl Plan {
     fn cluster(&self, scope: Scope) -> Cluster {
         let cluster = match self.mutant {
             Some(mutant) => Cluster::new(scope, mutant.rules),
-            None => Cluster::new(scope, &Sound).with_refinement(),
+            None => Cluster::new(scope, &Correct).with_refinement(),
         };
         let watched = self.own.watch(cluster, Some(self.time));
         watched.expect("`mix` begins with no trace")

@@ -266,7 +266,7 @@ impl Watching {
 mod tests {
     use super::*;
     use crate::shrink;
-    use katakv_core::{NodeId, Sound, Timer};
+    use katakv_core::{Correct, NodeId, Timer};
 
     struct NoSync;
 
@@ -286,7 +286,7 @@ mod tests {
             always: vec![Arc::new(NoSync)],
             ..Own::default()
         };
-        let cluster = own.watch(Cluster::new(Scope::BASE, &Sound), None).unwrap();
+        let cluster = own.watch(Cluster::new(Scope::BASE, &Correct), None).unwrap();
         let node = NodeId(0);
         let steps = [
             Action::Timeout {
@@ -305,7 +305,7 @@ mod tests {
             from: vec![Action::Sync { node: NodeId(0) }],
             ..Own::default()
         };
-        let error = own.watch(Cluster::new(Scope::BASE, &Sound), None).err();
+        let error = own.watch(Cluster::new(Scope::BASE, &Correct), None).err();
         assert!(error.unwrap().starts_with("step 1 of the trace"));
     }
 }

@@ -164,7 +164,7 @@ pub fn attempt_text(cluster: &Cluster, state: &State) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{MembershipChange, NodeId, Sound};
+    use katakv_core::{Correct, MembershipChange, NodeId};
     use katakv_model_actors::{Loss, Wish, scopes};
     use std::path::Path;
 
@@ -172,7 +172,7 @@ mod tests {
     fn a_newcomer_that_gets_a_long_log_entry_by_entry_is_not_stuck() {
         let bounds = "start=Leading,disks=Immediate,symmetry=false,nodes=6,moves=4,moved=3,append_entries_max=1,window=4";
         let scope = scopes::chosen("base with recoverability=true", bounds).unwrap();
-        let (cluster, node) = (Cluster::new(scope, &Sound), NodeId(4));
+        let (cluster, node) = (Cluster::new(scope, &Correct), NodeId(4));
         let wish = Wish::ChangeMembers(MembershipChange::Move {
             from: NodeId(5),
             to: NodeId(0),
@@ -185,7 +185,7 @@ mod tests {
     #[test]
     fn a_new_founder_learns_from_the_layout_that_its_partition_has_moved() {
         let scope = scopes::find("moved-away with recoverability=true").unwrap();
-        let cluster = Cluster::new(scope, &Sound);
+        let cluster = Cluster::new(scope, &Correct);
         let lose = |state, (node, loss)| {
             let node = NodeId(node);
             cluster

@@ -125,7 +125,7 @@ pub(super) fn of_recorded(step: &RecordedStep) -> Vec<Change> {
     changes.0
 }
 
-/// Marks a step in which a mutant departs from the sound protocol, and which the violation needs.
+/// Marks a step in which a mutant departs from the correct protocol, and which the violation needs.
 pub(super) fn mistake() -> Change {
     Change {
         kind: Kind::Mistake,

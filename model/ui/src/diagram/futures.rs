@@ -1,9 +1,9 @@
-//! A mutant's run beside that of the sound protocol, a row for each step. What differs is marked.
+//! A mutant's run beside that of the correct protocol, a row for each step. What differs is marked.
 
 use super::changes::{Change, Kind};
 use super::text::escape;
 use super::trace_steps::TraceSteps;
-use crate::explain::SoundFuture;
+use crate::explain::CorrectFuture;
 use katakv_model_actors::words::records::without_ids;
 
 /// The description of a step, and then all that it changes and sends.
@@ -46,8 +46,8 @@ fn cell(phrases: &[String], other: &[String]) -> String {
 /// The rows of the table, and the number of the first one in which the runs differ.
 pub(crate) fn side_by_side(
     wrong: &TraceSteps,
-    sound: &TraceSteps,
-    future: &SoundFuture,
+    correct: &TraceSteps,
+    future: &CorrectFuture,
 ) -> (String, Option<usize>) {
     let mut rows = String::new();
     let mut first = None;
@@ -59,12 +59,12 @@ pub(crate) fn side_by_side(
             Err(why) => vec![why.clone()],
             Ok(numbers) => {
                 let same = *numbers.end();
-                syncs.extend((*numbers.start()..same).map(|sync| cell(&phrases(sound, sync), &[])));
-                let mut right = phrases(sound, same);
+                syncs.extend((*numbers.start()..same).map(|sync| cell(&phrases(correct, sync), &[])));
+                let mut right = phrases(correct, same);
                 // Some differences are in no change and no message, such as what a restart forgets.
                 if left == right && (first.is_none() || is_mistaken) {
                     let has = facts(wrong, number);
-                    let should_have = facts(sound, same);
+                    let should_have = facts(correct, same);
                     left.extend(has.iter().filter(|it| !should_have.contains(it)).cloned());
                     right.extend(should_have.into_iter().filter(|it| !has.contains(it)));
                 }
@@ -82,8 +82,8 @@ pub(crate) fn side_by_side(
         );
     }
     let paired = future.counterparts.iter().flatten().map(|it| *it.end()).max();
-    for number in paired.unwrap_or_default() + 1..sound.steps.len() {
-        let further = phrases(sound, number);
+    for number in paired.unwrap_or_default() + 1..correct.steps.len() {
+        let further = phrases(correct, number);
         rows += &format!("<tr><th></th><td></td><td>{}</td></tr>", cell(&further, &further));
     }
     (rows, first)

@@ -7,7 +7,7 @@ use super::sent_messages::{SentMessage, SentMessages, delivery_text, envelope_te
 use super::text::escape;
 use super::trace_steps::TraceSteps;
 use crate::explain::{Explained, words_of};
-use katakv_core::{EntryId, Log, NodeId, Reply, RequestId, Sound};
+use katakv_core::{Correct, EntryId, Log, NodeId, Reply, RequestId};
 use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::{
@@ -82,8 +82,8 @@ impl<'a> Stage<'a> {
             .iter()
             .find(|it| it.is_in_step && it.step == number)?;
         let (before, action) = self.step(number)?;
-        let sound = self.cluster.alike(self.cluster.scope, &Sound);
-        let Some(transition) = sound.perform(before, action) else {
+        let correct = self.cluster.alike(self.cluster.scope, &Correct);
+        let Some(transition) = correct.perform(before, action) else {
             return Some((before.clone(), Vec::new()));
         };
         let mut sent = SentMessages::new(NetworkKind::Ordered);
@@ -92,7 +92,7 @@ impl<'a> Stage<'a> {
             action,
             transition: &transition,
         };
-        sent.take(number, &sound, &step);
+        sent.take(number, &correct, &step);
         Some((transition.state, sent.all))
     }
 

@@ -15,10 +15,10 @@ struct Answer {
     answer: String,
 }
 
-/// An answer in `state` that differs from the sound one. One about what the `violation` names comes first.
+/// An answer in `state` that differs from the correct one. One about what the `violation` names comes first.
 pub(super) fn wrong_one(
     mutant: &Cluster,
-    sound: &Cluster,
+    correct: &Cluster,
     state: &State,
     violation: &str,
 ) -> Option<[String; 2]> {
@@ -28,7 +28,7 @@ pub(super) fn wrong_one(
         let place = violation.find(&id).unwrap_or(usize::MAX);
         for (wrong, right) in answers(mutant, state, node)
             .into_iter()
-            .zip(answers(sound, state, node))
+            .zip(answers(correct, state, node))
         {
             if wrong != right {
                 let Answer {

@@ -13,7 +13,7 @@ const MINOR: [&str; 9] = [
     "leader", "durable", "applied", "timer", "time", "clients", "promises", "recall", "elected",
 ];
 
-/// A sentence on what `who` does, and one on the sound protocol. `None` if no phrase tells the sides apart.
+/// A sentence on what `who` does, and one on the correct protocol. `None` if no phrase tells the sides apart.
 pub(super) fn sentences(who: &str, difference: &Difference) -> Option<[String; 2]> {
     let topics = Some(telling_topics(difference)).filter(|it| !it.is_empty())?;
     let who = match difference.topics() {

@@ -1,4 +1,4 @@
-//! The other future of a counterexample: its steps under the sound rules.
+//! The other future of a counterexample: its steps under the correct rules.
 
 use super::mistakes::{FAIR_STEPS_MAX, Harm, Taken, Trial, Wrong, attempt, enabled};
 use super::{Explained, Explainer};
@@ -10,24 +10,25 @@ use katakv_model_trace::{Claimed, FairRun, Trace};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-/// What the sound protocol makes of a mutant's path.
-pub struct SoundFuture {
-    /// A path of the sound protocol, with the question of the mutant's path.
+/// What the correct protocol makes of a mutant's path.
+pub struct CorrectFuture {
+    /// A path of the correct protocol, with the question of the mutant's path.
     pub claimed: Claimed,
     /// For each step of the mutant: the numbers of the steps in its place, or why there is none. All but the
-    /// last of them are syncs, for which the sound protocol waits. In place of a cycle, the path goes on beyond them.
+    /// last of them are syncs, for which the correct protocol waits. In place of a cycle, the path goes on
+    /// beyond them.
     pub counterparts: Vec<Result<RangeInclusive<usize>, String>>,
     /// A sentence on the violation that is gone, if it is.
     pub ending: Option<String>,
 }
 
-/// Why the sound protocol, after the steps `so_far`, has no step in the place of `taken`.
+/// Why the correct protocol, after the steps `so_far`, has no step in the place of `taken`.
 fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
-    let sound = &trial.sound.faulty;
-    let first = sound.initial();
+    let correct = &trial.correct.faulty;
+    let first = correct.initial();
     let state = so_far.last().map_or(&first, |last| &last.transition.state);
     let is_ignored =
-        |it: &Action| outline(it) == outline(&taken.action) && attempt(sound, state, it).is_none();
+        |it: &Action| outline(it) == outline(&taken.action) && attempt(correct, state, it).is_none();
     let is_in_flight = |state: &State| {
         let mut envelopes = state.network().envelopes();
         envelopes.any(|it| {
@@ -42,7 +43,7 @@ fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
     };
     match taken.action {
         Action::Sync { node } => format!("{node} has nothing to sync."),
-        Action::Deliver { .. } if enabled(sound, state).iter().any(is_ignored) => {
+        Action::Deliver { .. } if enabled(correct, state).iter().any(is_ignored) => {
             "The message arrives, and changes nothing.".to_owned()
         }
         Action::Deliver { to, .. } if was_dropped() => {
@@ -52,7 +53,7 @@ fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
     }
 }
 
-/// Says how the steps that the sound protocol has `taken` differ from the mutant's `steps`.
+/// Says how the steps that the correct protocol has `taken` differ from the mutant's `steps`.
 fn difference(steps: &[Action], taken: &[Taken]) -> Option<String> {
     let mut missing = Vec::new();
     let mut other_messages = Vec::new();
@@ -82,15 +83,15 @@ fn difference(steps: &[Action], taken: &[Taken]) -> Option<String> {
     (!phrases.is_empty()).then(|| format!("On the initial path, the correct protocol {}.", clauses(phrases)))
 }
 
-/// A fair run of the sound protocol that begins like `taken`: how many of those steps it keeps, and its further steps up to
-/// the goal of `property`.
+/// A fair run of the correct protocol that begins like `taken`: how many of those steps it keeps, and its
+/// further steps up to the goal of `property`.
 fn to_the_goal(
     trial: &Trial<'_>,
     property: &Liveness,
     run: FairRun,
     taken: &[Taken],
 ) -> Option<(usize, Vec<Action>)> {
-    let (runs, (faulty, fair)) = (trial.sound, taken.split_at(run.faulty_steps));
+    let (runs, (faulty, fair)) = (trial.correct, taken.split_at(run.faulty_steps));
     let end = match faulty.last() {
         Some(last) => Point::faulty(last.transition.state.clone(), Some((&last.before, &last.action))),
         None => Point::faulty(runs.faulty.initial(), None),
@@ -116,7 +117,7 @@ fn to_the_goal(
 
 /// The trace of a fair run. The end of the faults loses messages, which an ordered network would have to deliver first.
 fn possible(trial: &Trial<'_>, steps: Vec<Action>) -> Option<Trace> {
-    let scope = trial.sound.faulty.scope;
+    let scope = trial.correct.faulty.scope;
     let scopes = [scope]
         .into_iter()
         .chain(scopes::with(scope, "network=Unordered"));
@@ -129,14 +130,14 @@ fn possible(trial: &Trial<'_>, steps: Vec<Action>) -> Option<Trace> {
 }
 
 impl Explainer {
-    /// The steps of the trace, as nearly as the sound protocol can take them, and a sentence on what differs.
-    /// `states` are those along the trace.
-    pub(crate) fn sound_steps(&self, states: &[State]) -> (Vec<Action>, Option<String>) {
+    /// The steps of the trace, as nearly as the correct protocol can take them, and a sentence on what
+    /// differs. `states` are those along the trace.
+    pub(crate) fn correct_steps(&self, states: &[State]) -> (Vec<Action>, Option<String>) {
         let steps = &self.claimed.trace.steps;
         // This `Trial` only replays the steps, so its `harm` is an unused placeholder.
         let trial = Trial {
             mutant: &self.runs,
-            sound: &self.sound,
+            correct: &self.correct,
             steps,
             states,
             harm: Harm::Stuck,
@@ -147,34 +148,34 @@ impl Explainer {
     }
 
     /// `None` unless `explained` is a counterexample of a mutant.
-    pub fn sound_future(&self, explained: &Explained) -> Option<SoundFuture> {
+    pub fn correct_future(&self, explained: &Explained) -> Option<CorrectFuture> {
         let Claimed { trace, claim } = &explained.claimed;
         let trial = Trial {
             mutant: &self.runs,
-            sound: &self.sound,
+            correct: &self.correct,
             steps: &trace.steps,
             states: &explained.states,
             harm: self.harm(explained)?,
         };
         let nowhere = Wrong::new();
         let everywhere = Wrong::from_iter(0..trial.afterwards());
-        let sound = trial.take_again(trace.steps.len(), &nowhere);
+        let correct = trial.take_again(trace.steps.len(), &nowhere);
         let mut counterparts = Vec::new();
-        // After each step of the mutant, how many the sound protocol has taken.
+        // After each step of the mutant, how many the correct protocol has taken.
         let mut counts = vec![0];
         for taken in trial.take_again(trace.steps.len(), &everywhere) {
             let before = counts[counterparts.len()];
-            let same = sound.iter().position(|other| other.place == taken.place);
+            let same = correct.iter().position(|other| other.place == taken.place);
             counts.push(same.map_or(before, |index| index + 1));
             let numbers = same.map(|index| before + 1..=index + 1);
-            counterparts.push(numbers.ok_or_else(|| why_not(&trial, &taken, &sound[..before])));
+            counterparts.push(numbers.ok_or_else(|| why_not(&trial, &taken, &correct[..before])));
         }
         let mut claim = claim.clone();
         if let Some(run) = &mut claim.run {
             run.faulty_steps = counts[run.faulty_steps];
             run.cycle_from = None;
         }
-        let steps = sound.iter().map(|taken| taken.action.clone());
+        let steps = correct.iter().map(|taken| taken.action.clone());
         let mut path = Trace::new(&trace.scope, None, steps.collect());
         let mut ending = match trial.harm {
             Harm::Violates(property) => format!("“{}” holds in every state of this run.", property.name),
@@ -186,7 +187,7 @@ impl Explainer {
         };
         // The steps of a cycle leave out what the correct protocol sends, so they end where it still looks stuck.
         if let (Harm::Misses(property, _), Some(run)) = (trial.harm, claim.run)
-            && let Some((kept, further)) = to_the_goal(&trial, property, run, &sound)
+            && let Some((kept, further)) = to_the_goal(&trial, property, run, &correct)
             && let Some(whole) = possible(&trial, [&path.steps[..kept], &further].concat())
         {
             // From here on the two runs have nothing in common, and each row has the next step of both.
@@ -205,7 +206,7 @@ impl Explainer {
             );
             path = whole;
         }
-        Some(SoundFuture {
+        Some(CorrectFuture {
             claimed: Claimed { trace: path, claim },
             counterparts,
             ending: (!trial.does_harm(&nowhere)).then_some(ending),

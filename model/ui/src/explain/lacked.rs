@@ -2,7 +2,7 @@
 
 use super::mistakes::{Harm, Trial};
 use super::{Explainer, Mistake};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
@@ -14,7 +14,7 @@ use std::sync::{LazyLock, OnceLock};
 /// What a mutant lacks.
 pub(crate) struct Lacked {
     pub(crate) mutant: &'static Mutant,
-    /// The sound protocol's shortest path to the witness.
+    /// The correct protocol's shortest path to the witness.
     pub(crate) correct: Trace,
     /// The mutant's steps along that path, up to its mistake.
     pub(crate) departure: Trace,
@@ -34,14 +34,14 @@ impl Lacked {
 
     fn search(mutant: &'static Mutant) -> Option<Lacked> {
         let witness = witnesses::all().find(|witness| mutant.killed_by == Killer::Witness(witness.name))?;
-        let sound = Cluster::new(scopes::find(mutant.scope)?, &Sound);
-        let steps = shortest::paths_to_witnesses(&sound, shortest::UNIQUE_MAX, &[witness]).pop()??;
+        let cluster = Cluster::new(scopes::find(mutant.scope)?, &Correct);
+        let steps = shortest::paths_to_witnesses(&cluster, shortest::UNIQUE_MAX, &[witness]).pop()??;
         let correct = Trace::new(mutant.scope, None, steps);
-        let (steps, states) = (&correct.steps, correct.replay(&sound).ok()?);
+        let (steps, states) = (&correct.steps, correct.replay(&cluster).ok()?);
         let explainer = Explainer::of(&Trace::new(mutant.scope, Some(mutant.name), Vec::new())).ok()?;
         let trial = Trial {
             mutant: &explainer.runs,
-            sound: &explainer.sound,
+            correct: &explainer.correct,
             steps,
             states: &states,
             harm: Harm::Stuck,
@@ -65,7 +65,7 @@ impl Lacked {
     }
 }
 
-/// The sound protocol's shortest path to the witness of `mutant`, and where the mutant first leaves it.
+/// The correct protocol's shortest path to the witness of `mutant`, and where the mutant first leaves it.
 pub fn lacked_path(mutant: &Mutant) -> Option<String> {
     let Lacked { correct, mistake, .. } = Lacked::of(mutants::find(mutant.name)?)?;
     Some(format!(

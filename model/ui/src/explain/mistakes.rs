@@ -1,8 +1,9 @@
-//! Which of a mutant's departures from the sound protocol a violation needs.
+//! Which of a mutant's departures from the correct protocol a violation needs.
 //!
-//! The first departure is often harmless. So the sound rule is put back at one departure after the other, and the path is taken
-//! again. Where the violation still happens, the sound rule stays. What is left is *needed*: with the mistake in these places
-//! alone the violation happens, and without any one of them it does not.
+//! The first departure is often harmless. So the correct rule is put back at one departure after the other,
+//! and the path is taken again. Where the violation still happens, the correct rule stays. What is left is
+//! *needed*: with the mistake in these places alone the violation happens, and without any one of them it
+//! does not.
 //!
 //! A *place* is 0 for the way to the scope's first state, the number of a step, or the next number for all that comes after the
 //! path: the answers that replicas would give in its last state, and their attempts to recover.
@@ -24,7 +25,7 @@ const STEPS_MAX: usize = 500;
 /// A fair run that has neither reached its goal nor closed a cycle after so many steps counts as no violation.
 pub(super) const FAIR_STEPS_MAX: usize = 1_000;
 
-/// The places at which the mutant's rules apply. Elsewhere the sound ones do.
+/// The places at which the mutant's rules apply. Elsewhere the correct ones do.
 pub(super) type Wrong = BTreeSet<usize>;
 
 /// What has to happen again.
@@ -49,7 +50,7 @@ pub(super) struct Taken {
 /// A path under a mutant's rules, and what it leads to.
 pub(super) struct Trial<'a> {
     pub(super) mutant: &'a Runs,
-    pub(super) sound: &'a Runs,
+    pub(super) correct: &'a Runs,
     pub(super) steps: &'a [Action],
     pub(super) states: &'a [State],
     pub(super) harm: Harm<'a>,
@@ -63,7 +64,7 @@ impl Explainer {
         };
         let mut trial = Trial {
             mutant: &self.runs,
-            sound: &self.sound,
+            correct: &self.correct,
             steps: &explained.claimed.trace.steps,
             states: &explained.states,
             harm,
@@ -99,7 +100,7 @@ impl Explainer {
         }
     }
 
-    /// Whether the rules are a mutant's or a user's, and so can be compared with the sound ones.
+    /// Whether the rules are a mutant's or a user's, and so can be compared with the correct ones.
     fn has_other_rules(&self) -> bool {
         self.mutant.is_some() || self.cluster().additions.has_own_rules
     }
@@ -191,10 +192,10 @@ impl Trial<'_> {
 
     /// Whether the two protocols take `action` differently, or only one of them does.
     pub(super) fn departs(&self, state: &State, action: &Action) -> bool {
-        let [wrong, right] = [self.mutant, self.sound].map(|runs| runs.faulty.perform(state, action));
+        let [wrong, right] = [self.mutant, self.correct].map(|runs| runs.faulty.perform(state, action));
         let is_allowed = |runs: &Runs| enabled(&runs.faulty, state).contains(action);
         match (wrong, right) {
-            _ if is_allowed(self.mutant) != is_allowed(self.sound) => true,
+            _ if is_allowed(self.mutant) != is_allowed(self.correct) => true,
             (Some(wrong), Some(right)) => {
                 let admits_others = wrong.state.network() != right.state.network();
                 admits_others || wrong.effects != right.effects || !are_alike(&wrong.state, &right.state)
@@ -207,7 +208,7 @@ impl Trial<'_> {
         let steps = (1..).zip(self.states.iter().zip(self.steps));
         let steps = steps.filter(|(_, (before, action))| self.departs(before, action));
         let mut places = Wrong::from_iter(steps.map(|(place, _)| place));
-        places.extend((!are_alike(&self.states[0], &self.sound.faulty.initial())).then_some(0));
+        places.extend((!are_alike(&self.states[0], &self.correct.faulty.initial())).then_some(0));
         places.insert(self.afterwards());
         places
     }
@@ -232,7 +233,7 @@ impl Trial<'_> {
         let runs = if wrong.contains(&place) {
             self.mutant
         } else {
-            self.sound
+            self.correct
         };
         &runs.faulty
     }
@@ -282,7 +283,7 @@ impl Trial<'_> {
                 return Some(path);
             }
             path.push(take(
-                &self.sound.faulty,
+                &self.correct.faulty,
                 None,
                 state,
                 &Action::Sync { node: source },
@@ -341,7 +342,7 @@ impl Trial<'_> {
             .iter()
             .chain(cycle.iter().cycle())
             .peekable();
-        let (mut point, mut seen) = (self.sound.end_faults(followed.end(), run.away), HashSet::new());
+        let (mut point, mut seen) = (self.correct.end_faults(followed.end(), run.away), HashSet::new());
         for _ in 0..FAIR_STEPS_MAX {
             let is_new = seen.insert(point.identity());
             followed.push(point).ok()?;
@@ -363,13 +364,13 @@ impl Trial<'_> {
             let timers = if wrong.contains(&self.afterwards()) {
                 self.mutant
             } else {
-                self.sound
+                self.correct
             };
             let chosen = choose(timers)?;
             let runs = if is_wrong(&chosen) {
                 self.mutant
             } else {
-                self.sound
+                self.correct
             };
             let mut same = runs.steps(followed.end()).into_iter();
             point = same.find(|it| it.step() == chosen.step()).unwrap_or(chosen);

@@ -5,11 +5,11 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `claim` | whether the claim is violated, and by which values |
-//! | `mistakes` | which of a mutant's departures from the sound protocol the violation needs |
+//! | `mistakes` | which of a mutant's departures from the correct protocol the violation needs |
 //! | `telling` | what such a step does, what it should have done, and what follows on the path |
 //! | `answers` | a mistake that is in no step: a wrong answer to a question |
 //! | `lacked` | for a mutant without a counterexample: the path to the witness that it lacks |
-//! | `future` | the steps of a counterexample under the sound rules |
+//! | `future` | the steps of a counterexample under the correct rules |
 //! | `contrast` | two outcomes of a step as sentences |
 
 mod answers;
@@ -20,11 +20,11 @@ mod lacked;
 mod mistakes;
 mod telling;
 
-pub use future::SoundFuture;
+pub use future::CorrectFuture;
 pub(crate) use lacked::Lacked;
 pub use lacked::lacked_path;
 
-use katakv_core::{NodeId, Sound};
+use katakv_core::{Correct, NodeId};
 use katakv_model_actors::properties::Property;
 use katakv_model_actors::{Action, Cluster, State};
 use katakv_model_mutants::{self as mutants, Killer, Mutant};
@@ -46,8 +46,8 @@ pub struct Explainer {
     mutant: Option<&'static Mutant>,
     /// Under the rules of the trace.
     runs: Runs,
-    /// Under the sound rules.
-    sound: Runs,
+    /// Under the correct rules.
+    correct: Runs,
 }
 
 /// How a claim is evaluated.
@@ -73,7 +73,7 @@ pub struct Explained {
     pub failures: Vec<Option<String>>,
     /// What else is known about the end of the path. None of it is a violation.
     pub remarks: Vec<String>,
-    /// The departures from the sound protocol that the violation at the end needs.
+    /// The departures from the correct protocol that the violation at the end needs.
     pub mistakes: Vec<Mistake>,
     /// If the path is a fair run so far, the steps by which it can go on as one.
     pub fair_next: Option<Vec<Action>>,
@@ -81,7 +81,8 @@ pub struct Explained {
     pub values: Vec<Vec<String>>,
 }
 
-/// A step in which a mutant departs from the sound protocol, and without which the violation does not happen.
+/// A step in which a mutant departs from the correct protocol, and without which the violation does not
+/// happen.
 #[derive(Clone, Debug)]
 pub struct Mistake {
     /// Its number. A mistake in an answer, or in what would come next, has that of the step before it.
@@ -90,7 +91,7 @@ pub struct Mistake {
     pub is_in_step: bool,
     /// Where the mistake is, and what the mutant decides or does there.
     pub wrong: String,
-    /// What the sound protocol decides or does in the same state.
+    /// What the correct protocol decides or does in the same state.
     pub correct: String,
     /// What follows on the mutant's path.
     pub consequence: String,
@@ -180,7 +181,7 @@ impl Explainer {
             shown,
             mutant,
             runs: runs(cluster.rules),
-            sound: runs(&Sound),
+            correct: runs(&Correct),
         }
     }
 

@@ -1,7 +1,7 @@
 //! A mistake in three parts: the wrong decision, the correct one, and the consequence.
 //!
 //! Both decisions are made in the same state. The consequence is read off the mutant's own path. A later step is
-//! no consequence if it ends alike under the sound rules.
+//! no consequence if it ends alike under the correct rules.
 
 use super::contrast::{self, pair};
 use super::mistakes::{Harm, Trial, Wrong, enabled};
@@ -95,20 +95,20 @@ impl Trial<'_> {
         crash.into_iter().chain(later.next_back()).find_map(|index| {
             let outcome =
                 Description::of(&self.mutant.faulty, &self.states[index], &self.steps[index]).outcome()?;
-            let sound = self.sound_outcome(index + 1).unwrap_or_default();
+            let correct = self.correct_outcome(index + 1).unwrap_or_default();
             let mut clauses = outcome.trim_end_matches('.').split(", and ");
-            let differs = clauses.any(|clause| !sound.contains(clause));
+            let differs = clauses.any(|clause| !correct.contains(clause));
             differs.then(|| format!("in step {}, {outcome}", index + 1))
         })
     }
 
-    /// The outcome of the step at `place` if the whole path is taken under the sound rules.
-    fn sound_outcome(&self, place: usize) -> Option<String> {
+    /// The outcome of the step at `place` if the whole path is taken under the correct rules.
+    fn correct_outcome(&self, place: usize) -> Option<String> {
         let taken = self
             .take_again(place, &Wrong::new())
             .pop()
             .filter(|it| it.place == Some(place))?;
-        Description::of(&self.sound.faulty, &taken.before, &taken.action).outcome()
+        Description::of(&self.correct.faulty, &taken.before, &taken.action).outcome()
     }
 
     fn ending(&self) -> String {
@@ -124,9 +124,9 @@ impl Trial<'_> {
 
     /// How the two protocols differ in a step. If no rule of the core decides it, their effects are compared.
     fn in_step(&self, before: &State, action: &Action) -> Told {
-        let (mutant, sound) = (&self.mutant.faulty, &self.sound.faulty);
+        let (mutant, correct) = (&self.mutant.faulty, &self.correct.faulty);
         let is_allowed = |cluster: &Cluster| enabled(cluster, before).contains(action);
-        let (decision, (subject, effects)) = if is_allowed(mutant) && !is_allowed(sound) {
+        let (decision, (subject, effects)) = if is_allowed(mutant) && !is_allowed(correct) {
             let subject = subject(action);
             let accepts = match action {
                 Action::Timeout { .. } => "accepts this timeout",
@@ -189,7 +189,7 @@ impl Trial<'_> {
         let Action::Deliver { to, .. } = action else {
             return None;
         };
-        let sides = [self.mutant, self.sound].map(|runs| runs.faulty.perform(before, action));
+        let sides = [self.mutant, self.correct].map(|runs| runs.faulty.perform(before, action));
         let [wrong, right] = sides.each_ref().map(|side| after(before, side.as_ref()).0);
         let [had, has, keeps] =
             [before.find(*to)?, wrong.find(*to)?, right.find(*to)?].map(|it| it.node().log());
@@ -203,10 +203,10 @@ impl Trial<'_> {
         Some(pair(&to.to_string(), &format!("truncates “{entry}”"), "keeps it"))
     }
 
-    /// Whom a step leaves otherwise than under the sound protocol, and how, if that can be said.
+    /// Whom a step leaves otherwise than under the correct protocol, and how, if that can be said.
     fn effect(&self, before: &State, action: &Action) -> (String, Option<[String; 2]>) {
         let (node, subject) = (action.node(), subject(action));
-        let sides = [self.mutant, self.sound].map(|runs| runs.faulty.perform(before, action));
+        let sides = [self.mutant, self.correct].map(|runs| runs.faulty.perform(before, action));
         let [wrong, right] = sides.each_ref().map(|side| after(before, side.as_ref()));
         let in_memory = |(state, effects): After<'_>| Phrases::default().effects(effects).state(state, node);
         let on_disk = |(state, _): After<'_>| Phrases::default().disk(state, node);
@@ -224,9 +224,9 @@ impl Trial<'_> {
                 msg: request @ Msg::Request(_),
                 ..
             }) if matches!(action, Action::ClientRequest { .. }) => {
-                let is_sound = |sent: &&Envelope| wrong.0.network().envelopes().all(|other| other != *sent);
-                let told = right.0.network().envelopes().find(is_sound).map(|sound| {
-                    let right = format!("instead sends “{}”", sound.msg);
+                let is_correct = |sent: &&Envelope| wrong.0.network().envelopes().all(|other| other != *sent);
+                let told = right.0.network().envelopes().find(is_correct).map(|correct| {
+                    let right = format!("instead sends “{}”", correct.msg);
                     pair("the client", &format!("sends “{request}”"), &right)
                 });
                 ("the client".to_owned(), told)
@@ -242,7 +242,7 @@ impl Trial<'_> {
 
     fn before_the_start(&self) -> Option<(String, Told)> {
         // The mutant's own way may end before the step that it gets wrong.
-        let mut ways = [self.mutant, self.sound].into_iter();
+        let mut ways = [self.mutant, self.correct].into_iter();
         ways.find_map(|runs| self.on_the_way(&runs.faulty))
     }
 
@@ -267,9 +267,9 @@ impl Trial<'_> {
             Harm::Misses(_, run) => run.away,
             _ => None,
         };
-        let mut point = self.sound.end_faults(&end, away);
+        let mut point = self.correct.end_faults(&end, away);
         for _ in 0..LATER_STEPS_MAX {
-            let next = self.sound.steps(&point);
+            let next = self.correct.steps(&point);
             let mut actions = next.iter().filter_map(Point::step);
             if let Some(action) = actions.find(|it| self.departs(&point.state, it)) {
                 let told = self.in_step(&point.state, action);
@@ -296,7 +296,12 @@ impl Trial<'_> {
             }),
             _ => None,
         };
-        let told = answers::wrong_one(mutant, &self.sound.faulty, state, &violation.unwrap_or_default())?;
+        let told = answers::wrong_one(
+            mutant,
+            &self.correct.faulty,
+            state,
+            &violation.unwrap_or_default(),
+        )?;
         let location = match steps {
             0 => format!("{IN_AN_ANSWER}, in the first state"),
             _ => format!("{IN_AN_ANSWER}, after step {steps}"),

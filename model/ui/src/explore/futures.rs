@@ -25,20 +25,20 @@ impl Banner {
         let with_mistake = |steps: &[Action]| {
             self.explainers.iter().find_map(|explainer| {
                 let wrong = explainer.along(steps).ok().filter(|it| !it.mistakes.is_empty())?;
-                Some((explainer.sound_future(&wrong)?, wrong))
+                Some((explainer.correct_future(&wrong)?, wrong))
             })
         };
         let found = with_mistake(whole).or_else(|| with_mistake(whole.get(..now)?));
         let (future, wrong) = found.ok_or("no mistake of a mutant leads to a violation on this path")?;
         let explainer = Explainer::new(future.claimed.clone(), language)?;
-        let sound = explainer
+        let correct = explainer
             .explain()
             .map_err(|error| format!("under today's correct protocol, {error}"))?;
         let (wrong_ending, violations) = self.verdict(self.cluster(), &wrong, &[], None);
-        let (sound_ending, remaining) = self.verdict(explainer.cluster(), &sound, &[], None);
+        let (correct_ending, remaining) = self.verdict(explainer.cluster(), &correct, &[], None);
         let (rows, first) = diagram::side_by_side(
             &TraceSteps::drawn(self.cluster(), &wrong, false),
-            &TraceSteps::drawn(explainer.cluster(), &sound, false),
+            &TraceSteps::drawn(explainer.cluster(), &correct, false),
             &future,
         );
         let mistake = &wrong.mistakes[0];
@@ -62,9 +62,9 @@ impl Banner {
             mistakes = told(&wrong.mistakes),
             address = escape(&Setting::default().address_of(&future.claimed, language)?),
             wrong_ending = wrong_ending,
-            sound_ending = paragraphs("holds", future.ending.as_deref()) + &sound_ending,
+            correct_ending = paragraphs("holds", future.ending.as_deref()) + &correct_ending,
             wrong_grid = last_nodes(self.cluster(), &wrong, &violations),
-            sound_grid = last_nodes(explainer.cluster(), &sound, &remaining),
+            correct_grid = last_nodes(explainer.cluster(), &correct, &remaining),
             rows = rows,
         ))
     }

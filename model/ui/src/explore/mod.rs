@@ -102,7 +102,7 @@ enum Ask {
     Taken,
     /// The markup of a state, for so many pixels, or of the guarantee that the address names.
     View { now: usize, width: u16 },
-    /// The markup of the path beside that of the sound protocol.
+    /// The markup of the path beside that of the correct protocol.
     Futures { now: usize },
     /// A search from the end of the path.
     Find(search::Wanted),

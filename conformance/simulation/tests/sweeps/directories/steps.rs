@@ -251,7 +251,7 @@ impl Operator {
         if !is_made {
             assert!(
                 *step != Step::Rebuild && history.is_empty(),
-                "{step:?} fails on a sound disk"
+                "{step:?} fails on a healthy disk"
             );
             return Vec::new();
         }

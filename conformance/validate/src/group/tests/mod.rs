@@ -1,5 +1,5 @@
-//! A partition whose replicas are made by a script. So they can say and do what no sound replica does, and a check must
-//! notice it.
+//! A partition whose replicas are made by a script. So they can say and do what no correct replica does, and
+//! a check must notice it.
 
 mod moves;
 mod recordings;
@@ -10,8 +10,8 @@ mod steps;
 use super::*;
 use crate::replica::ModelNode;
 use katakv_core::{
-    Condition, Config, Entry, Epoch, HardState, IdempotentWrite, Index, Limits, MemLog, MemStore, Membership,
-    Message, Op, Payload, REPLICAS, Record, Recovery, Sound, Timer, Transaction, WriteId, step,
+    Condition, Config, Correct, Entry, Epoch, HardState, IdempotentWrite, Index, Limits, MemLog, MemStore,
+    Membership, Message, Op, Payload, REPLICAS, Record, Recovery, Timer, Transaction, WriteId, step,
 };
 
 const MEMBERS: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
@@ -162,6 +162,6 @@ fn lead(node: &mut ModelNode) {
         },
         Input::Synced(1),
     ] {
-        step(&Sound, node, input, &mut Vec::new());
+        step(&Correct, node, input, &mut Vec::new());
     }
 }

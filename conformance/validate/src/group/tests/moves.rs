@@ -1,4 +1,4 @@
-//! Steps of a move that no sound replica takes.
+//! Steps of a move that no correct replica takes.
 
 use super::steps::broken;
 use super::*;
@@ -114,7 +114,7 @@ fn the_old_group_commits_without_the_new_one() {
         receive(2, Message::Vote { epoch }),
         Input::Synced(1),
     ] {
-        step(&Sound, &mut leader.node, input, &mut Vec::new());
+        step(&Correct, &mut leader.node, input, &mut Vec::new());
     }
     let error = group
         .input(NodeId(0), None, receive(1, Message::Appended { epoch, matched }))

@@ -118,7 +118,7 @@ fn a_vote_that_leaves_before_its_record_is_synced_leaves_the_proved_protocol() {
         let message = Message::RequestVote { epoch, last };
         group.input(NodeId(0), None, Input::Receive { from, message })
     };
-    asked(&Sound).unwrap();
+    asked(&Correct).unwrap();
     let error = asked(&HoldsNothing).unwrap_err().to_string();
     assert!(
         error.starts_with("steps refine the proved protocol does not hold: n0 gives its vote to n1."),

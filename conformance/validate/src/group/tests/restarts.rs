@@ -398,7 +398,7 @@ fn a_dismissed_replica_comes_back_without_its_data() {
     };
     let (dismissal, mut effects) = (Input::Receive { from, message }, Vec::new());
     let mut node = disk.recorded(0);
-    step(&Sound, &mut node, dismissal.clone(), &mut effects);
+    step(&Correct, &mut node, dismissal.clone(), &mut effects);
     let records = effects.into_iter().filter_map(|effect| match effect {
         Effect::Persist(record) => Some(record),
         _ => None,

@@ -1,4 +1,4 @@
-//! Steps that no sound replica takes.
+//! Steps that no correct replica takes.
 
 use super::*;
 use crate::properties::Property::{self, *};
@@ -136,7 +136,7 @@ fn a_learner_campaigns() {
         let mut group = started([before, &voter, &voter]);
         let mut after = voter.replayed(0);
         let timeout = Input::Timeout(Timer::Election);
-        step(&Sound, &mut after, timeout.clone(), &mut Vec::new());
+        step(&Correct, &mut after, timeout.clone(), &mut Vec::new());
         assert_eq!(broken(&mut group, after, &timeout, &[]), expected);
     }
 }
@@ -231,12 +231,12 @@ fn a_leader_leaves_while_a_client_waits_for_it() {
     let matched = leader.log().last().index;
     let message = Message::Appended { epoch, matched };
     let input = Input::Receive { from, message };
-    step(&Sound, &mut leader, input, &mut Vec::new());
+    step(&Correct, &mut leader, input, &mut Vec::new());
     let mut busy = leader.clone();
     let body = RequestBody::Register;
     let id = RequestId(1);
     let request = Input::Requests(vec![Request { id, body }]);
-    step(&Sound, &mut busy, request, &mut Vec::new());
+    step(&Correct, &mut busy, request, &mut Vec::new());
     for (leader, expected) in [(leader, None), (busy, Some(TransferTargetCaughtUp))] {
         let mut group = started([&disk, &later, &disk]);
         let effects = [send(Message::TimeoutNow { epoch })];

@@ -2,7 +2,7 @@
 
 use super::Client;
 use super::keys::any_key_in;
-use katakv_core::{AckLevel, EntryId, Partition, Reply, RequestBody, Sound};
+use katakv_core::{AckLevel, Correct, EntryId, Partition, Reply, RequestBody};
 use katakv_policy::connection::ConnectionRules;
 use katakv_wire::session::Session;
 use katakv_wire::wire::Error;
@@ -24,7 +24,7 @@ impl Client {
                 .await?;
             finder = self.with_timeout(self.time_for_question(QUESTION_TIME));
             let client = finder.waiting_at_most(Duration::ZERO);
-            let mut search = Sound.log_end(committed.at);
+            let mut search = Correct.log_end(committed.at);
             while let Some(at) = search.question() {
                 let level = AckLevel::Leader;
                 let response = client

@@ -8,7 +8,7 @@ use super::read::GetResponse;
 use super::{Client, Route};
 use crate::client::routing::to_replicas::Pins;
 use katakv_core::session::{Read, Token};
-use katakv_core::{Bytes, Partition, Reply, RequestBody, Sound};
+use katakv_core::{Bytes, Correct, Partition, Reply, RequestBody};
 use katakv_policy::connection::ConnectionRules;
 use katakv_wire::session::Session;
 use katakv_wire::wire::{Error, Response};
@@ -74,7 +74,7 @@ impl Client {
             Err(error) => return error.map_or(Ok(None), Err),
         };
         match found.first().map(|first| first.at) {
-            Some(at) if Sound.may_use_early_read(at, newest) => {
+            Some(at) if Correct.may_use_early_read(at, newest) => {
                 session.record_read(partition, at);
                 Ok(Some(found))
             }

@@ -8,7 +8,7 @@ use crate::commands::Access;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use katakv_client::client::{AckLevel, Partition};
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_policy::connection::ConnectionRules;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -171,7 +171,7 @@ impl Connection {
     async fn report_losses(&mut self, calls: &[Call], answers: &mut [Answer]) {
         let mut timeout = None;
         for (read, answer) in calls.iter().zip(answers) {
-            let must_check = |it| Sound.must_check_shared_read(&read.user.in_partition(it));
+            let must_check = |it| Correct.must_check_shared_read(&read.user.in_partition(it));
             if read.command.access == Access::Writes || !read.partition().is_some_and(must_check) {
                 continue;
             }

@@ -38,7 +38,7 @@ use batches::Batches;
 use deadline::Deadline;
 use jobs::Job;
 use katakv_client::client::{Condition, Partition};
-use katakv_core::{Bytes, Sound};
+use katakv_core::{Bytes, Correct};
 use katakv_policy::connection::ConnectionRules;
 use std::collections::BTreeMap;
 use std::mem;
@@ -148,7 +148,7 @@ impl Connection {
 
     /// A lane knows nothing of the session. So it cannot find out that this has lost a write, or is of another cluster.
     fn may_join_lane(&self, user: &User, partition: Partition) -> bool {
-        Sound.may_share_entry(&user.in_partition(partition)) && self.is_known_cluster(user)
+        Correct.may_share_entry(&user.in_partition(partition)) && self.is_known_cluster(user)
     }
 
     /// An attempt under the session of the only job.

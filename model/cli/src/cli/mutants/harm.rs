@@ -53,7 +53,7 @@ fn after(path: &Trace, with_steps: bool) -> Result<Option<String>, String> {
     let start = Futures::new(path, &mut deadline)?;
     let commands = start.search(WALKS_MAX, &mut |_| deadline.check())?;
     let futures = start.after(&commands.unwrap_or_default(), &mut deadline)?;
-    let Futures { wrong, sound, .. } = &futures;
+    let Futures { wrong, correct, .. } = &futures;
     if !with_steps || wrong.cluster.client.harm.is_none() {
         return Ok(wrong.cluster.client.harm.as_ref().map(ToString::to_string));
     }
@@ -61,10 +61,10 @@ fn after(path: &Trace, with_steps: bool) -> Result<Option<String>, String> {
         .zip(&wrong.turns)
         .map(|(number, turn)| format!("Action {number}: {}", turn.title()));
     let mut summary = Vec::from_iter(futures.path_summary().into_iter().chain(actions));
-    summary.push(format!("With the bug:\n  {}", wrong.ending(sound).join("\n  ")));
+    summary.push(format!("With the bug:\n  {}", wrong.ending(correct).join("\n  ")));
     summary.push(format!(
         "Without the bug:\n  {}",
-        sound.ending(wrong).join("\n  ")
+        correct.ending(wrong).join("\n  ")
     ));
     summary.extend(futures.differences());
     wrong.text(&summary).map(Some)

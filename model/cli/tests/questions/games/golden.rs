@@ -78,7 +78,7 @@ impl goldenscript::Runner for Runner {
                 format!(
                     "{}\nWithout the bug:\n  {}",
                     story(&end.wrong)?,
-                    end.sound.ending(&end.wrong).join("\n  ")
+                    end.correct.ending(&end.wrong).join("\n  ")
                 )
             }
             want => {

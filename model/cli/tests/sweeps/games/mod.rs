@@ -9,7 +9,7 @@ use katakv_model_trace::Trace;
 /// Guards against false alarms. If the client reported harm under the correct protocol, its reports about
 /// mutants would mean nothing.
 #[test]
-fn the_sound_protocol_harms_no_client() {
+fn the_correct_protocol_harms_no_client() {
     for scope in [
         "sandbox",
         "sandbox with client={reads=2,writes=[Leader]},network=Unordered,writes=0",

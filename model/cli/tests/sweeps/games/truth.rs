@@ -264,7 +264,7 @@ fn the_summary_of_a_path_names_a_step() {
 #[test]
 fn an_ending_has_the_answer_that_the_last_one_contradicts() {
     let both = continued("vote-without-freshness", "get-n0_get-n1");
-    let ending = both.wrong.ending(&both.sound).join("\n");
+    let ending = both.wrong.ending(&both.correct).join("\n");
     assert!(
         ending.contains("n0: v0, as of e1:2") && ending.contains("LOST"),
         "{ending}"
@@ -348,8 +348,8 @@ fn a_message_that_the_mutant_loses_does_not_reach_the_correct_protocol() {
                 to: lost.to,
                 msg: lost.msg.clone(),
             };
-            let [wrong, sound] = [&both.wrong, &both.sound].map(|it| it.trace.steps.contains(&delivery));
-            assert!(wrong || !sound, "{:?}: {delivery}", trace.mutant);
+            let [wrong, correct] = [&both.wrong, &both.correct].map(|it| it.trace.steps.contains(&delivery));
+            assert!(wrong || !correct, "{:?}: {delivery}", trace.mutant);
         }
     }
 }
@@ -402,7 +402,7 @@ fn the_list_of_steps_calls_no_step_down_a_heartbeat() {
 
 #[test]
 fn every_game_takes_a_put_and_can_be_searched_from() {
-    let continued = counterexamples().map(|trace| futures(trace, "wait_put-quorum_get").sound);
+    let continued = counterexamples().map(|trace| futures(trace, "wait_put-quorum_get").correct);
     let continued = Vec::from_iter(continued);
     for game in continued.iter().filter(|game| game.current.leader().is_some()) {
         assert_eq!(game.turns[1].refusal, None, "{:?}", game.trace);

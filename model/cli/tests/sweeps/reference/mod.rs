@@ -6,7 +6,7 @@ mod naive;
 mod predicates;
 mod queries;
 
-use katakv_core::Sound;
+use katakv_core::Correct;
 use katakv_model_actors::process::terminal::say;
 use katakv_model_actors::{Scope, ScopeSet, scopes};
 use katakv_model_mutants as mutants;
@@ -77,7 +77,7 @@ fn ask(seed: u64, verdicts: &mut BTreeMap<String, usize>) -> Option<()> {
     let dice = &mut Dice::new([seed]);
     let mut from = draw_start(dice)?;
     let mutant = from.mutant.as_deref().and_then(mutants::find);
-    let rules = mutant.map_or(&Sound as _, |mutant| mutant.rules);
+    let rules = mutant.map_or(&Correct as _, |mutant| mutant.rules);
     let mut scope = scopes::find(&from.scope)?;
     if dice.below(4) == 0 {
         scope = onward::scope_after(&from, scope, rules).ok()?;

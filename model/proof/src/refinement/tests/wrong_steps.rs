@@ -1,7 +1,7 @@
 //! For each kind of fact, a step that claims one without grounds fails, and at that step.
 //!
 //! A search would notice most of these later, by a property or in another step. So it does not show that each check is there.
-//! Here a replica takes a sound step, which refines the protocol. One thing about the step is then changed.
+//! Here a replica takes a correct step, which refines the protocol. One thing about the step is then changed.
 
 mod fields;
 
@@ -23,7 +23,7 @@ struct Seen {
 impl Seen {
     fn of(mut replica: Replica, input: Input) -> Seen {
         let (before, mut effects) = (replica.view(), Vec::new());
-        step(&Sound, &mut replica.node, input.clone(), &mut effects);
+        step(&Correct, &mut replica.node, input.clone(), &mut effects);
         let after = replica.view();
         Seen {
             before,
@@ -160,7 +160,7 @@ fn value(at: EntryId) -> Reply {
     Reply::value(&MemStore::default(), &Bytes::from("k"), at)
 }
 
-/// The sound step refines the protocol. After `change` it does not, and the reason has these `words`.
+/// The correct step refines the protocol. After `change` it does not, and the reason has these `words`.
 #[track_caller]
 fn fails(mut step: Seen, change: impl FnOnce(&mut Seen), words: &str) {
     assert_eq!(step.judged().err(), None);

@@ -38,7 +38,7 @@ fn drawn(game: &Game, mistakes: &[Mistake]) -> TraceSteps {
 }
 
 /// The number of the first step at which the two games differ, in the action or in its effects.
-fn first_difference(Futures { wrong, sound, .. }: &Futures) -> usize {
+fn first_difference(Futures { wrong, correct, .. }: &Futures) -> usize {
     let outcome = |game: &Game, place: usize| {
         let step = game.trace.steps.get(place)?;
         let transition = game.cluster.perform(&game.states[place], step)?;
@@ -47,13 +47,13 @@ fn first_difference(Futures { wrong, sound, .. }: &Futures) -> usize {
     };
     let places = 0..wrong.trace.steps.len();
     1 + places
-        .take_while(|place| outcome(wrong, *place) == outcome(sound, *place))
+        .take_while(|place| outcome(wrong, *place) == outcome(correct, *place))
         .count()
 }
 
 /// Renders the mutant's game and the correct game side by side, each `width` pixels wide.
 pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
-    let Futures { wrong, sound, .. } = futures;
+    let Futures { wrong, correct, .. } = futures;
     let mutant = wrong.trace.mutant.as_deref().and_then(mutants::find);
     let bug = match mutant {
         Some(mutant) => mutant.description,
@@ -66,7 +66,7 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
         ));
     }
     let mistakes = mistakes(wrong).unwrap_or_default();
-    let drawings = [drawn(wrong, &mistakes), drawn(sound, &[])];
+    let drawings = [drawn(wrong, &mistakes), drawn(correct, &[])];
     let picture = |side: usize, rows: Range<usize>| {
         if rows.is_empty() {
             return paragraphs("remark", ["No step."]);
@@ -81,14 +81,14 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
 
     let path = (
         "The initial path".to_owned(),
-        [wrong, sound].map(Game::path_steps),
+        [wrong, correct].map(Game::path_steps),
         Default::default(),
     );
-    let turns = wrong.turns.iter().zip(&sound.turns).map(|(wrong, sound)| {
+    let turns = wrong.turns.iter().zip(&correct.turns).map(|(wrong, correct)| {
         (
             wrong.title(),
-            [wrong.steps.clone(), sound.steps.clone()],
-            [wrong.answers(), sound.answers()],
+            [wrong.steps.clone(), correct.steps.clone()],
+            [wrong.answers(), correct.answers()],
         )
     });
     let fork = first_difference(futures);
@@ -133,8 +133,8 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
         alike = alike.get(1..).unwrap_or_default().join(" · "),
         common = picture(0, 0..fork),
         sections = sections,
-        wrong = ending(wrong, sound),
-        sound = ending(sound, wrong),
+        wrong = ending(wrong, correct),
+        correct = ending(correct, wrong),
     ))
 }
 

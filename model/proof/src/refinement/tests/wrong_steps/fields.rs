@@ -1,4 +1,5 @@
-//! Each field that the check compares is changed alone, in each of several sound steps. The check must refuse every result.
+//! Each field that the check compares is changed alone, in each of several correct steps. The check must
+//! refuse every result.
 //!
 //! The lists name all fields of their types, so a new field does not compile until it is listed here.
 
@@ -148,7 +149,7 @@ fn learner() -> Replica {
     replica
 }
 
-fn sound_steps() -> Vec<(&'static str, Seen)> {
+fn correct_steps() -> Vec<(&'static str, Seen)> {
     let op = Op::Delete {
         key: Bytes::from("k"),
     };
@@ -182,7 +183,7 @@ fn sound_steps() -> Vec<(&'static str, Seen)> {
 #[test]
 fn a_step_is_refused_if_one_field_of_its_result_is_wrong() {
     let (mut tried, mut accepted) = (0, Vec::new());
-    for (name, mut step) in sound_steps() {
+    for (name, mut step) in correct_steps() {
         assert_eq!(step.judged().err(), None, "{name}");
         let mut judge = |step: &Seen, field: String| {
             tried += 1;
