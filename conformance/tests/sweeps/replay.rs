@@ -3,7 +3,7 @@
 use katakv_core::Correct;
 use katakv_model_actors::{Action, Cluster, Scope, scopes};
 use katakv_model_mutants as mutants;
-use katakv_model_mutants::Killer;
+use katakv_model_mutants::CaughtBy;
 use katakv_model_trace::Trace;
 use katakv_model_ui::{golden, trace_source};
 use katakv_replay::harness::{Harness, replay};
@@ -183,7 +183,7 @@ fn real_nodes_diverge_from_every_mutant() {
     let mut diverged = 0;
     for mutant in mutants::ALL {
         // Its counterexample ends where the replicas are stuck. That may be before the decision shows.
-        if mutant.killed_by == Killer::Stuck {
+        if mutant.caught_by == CaughtBy::Stuck {
             continue;
         }
         // A mutant may be caught by something that never happens. Then it has no counterexample.

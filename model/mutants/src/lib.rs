@@ -1,7 +1,7 @@
 //! Mutants: wrong protocols. Each breaks one thing, and a property must catch it. So each property is known
 //! to be needed, and each decision of the protocol to be checked.
 //!
-//! - `protocol.rs`: what a mutant can break: a decision of the core, or what is around it
+//! - `mutation.rs`: what a mutant can break: a decision of the core, or what is around it
 //! - `guarantees.rs`: which of the three guarantees must catch each mutant
 //! - one folder for each part of the protocol, and one file for each mutant
 
@@ -12,7 +12,7 @@ pub mod guarantees;
 mod leadership;
 mod liveness;
 mod moves;
-mod protocol;
+mod mutation;
 mod reads;
 mod rebuilds;
 mod recalls;
@@ -37,15 +37,15 @@ pub struct Mutant {
     pub source: &'static str,
     /// The scope in which it is searched.
     pub scope: &'static str,
-    /// The protocol.
+    /// How it changes the protocol.
     pub rules: &'static DynRules,
     /// What must catch it.
-    pub killed_by: Killer,
+    pub caught_by: CaughtBy,
 }
 
 /// What catches a mutant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Killer {
+pub enum CaughtBy {
     /// Properties that it violates in this scope. The last state of the shortest counterexample violates the
     /// first of them. Or one liveness property, whose counterexample ends in a cycle.
     Properties(&'static [&'static str]),
@@ -59,13 +59,13 @@ pub enum Killer {
 /// The name of the check that finds stuck states.
 pub const STUCK: &str = "recoverability";
 
-impl Killer {
+impl CaughtBy {
     /// The name of the first property, of the witness, or of the check that finds stuck states.
     pub fn name(&self) -> &'static str {
         match self {
-            Killer::Properties(names) => names[0],
-            Killer::Witness(name) => name,
-            Killer::Stuck => STUCK,
+            CaughtBy::Properties(names) => names[0],
+            CaughtBy::Witness(name) => name,
+            CaughtBy::Stuck => STUCK,
         }
     }
 }

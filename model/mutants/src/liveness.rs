@@ -1,7 +1,7 @@
 //! Mutants that are safe, and can recover from every state. But in a fair run, something never happens.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, EntryId, Input, Log, MemLog, Message, Rules, SessionRead, Timer};
 
 pub(super) const WAITS_FOR_EVERY_PEER: Mutant = Mutant {
@@ -10,7 +10,7 @@ pub(super) const WAITS_FOR_EVERY_PEER: Mutant = Mutant {
     source: "Raft §2: a majority is enough to be available",
     scope: "production with client=none,disks=Immediate,pre_votes=0",
     rules: &WaitsForEveryPeer,
-    killed_by: Killer::Properties(&["after a leader dies, another serves"]),
+    caught_by: CaughtBy::Properties(&["after a leader dies, another serves"]),
 };
 
 struct WaitsForEveryPeer;
@@ -27,12 +27,12 @@ pub(super) const HEARTBEAT_DELAYS_THE_QUESTION: Mutant = Mutant {
     source: "Raft §5.2: an append restarts the election timer, which here has a second job",
     scope: "production with client=none,disks=Immediate,pre_votes=0",
     rules: &HeartbeatDelaysTheQuestion,
-    killed_by: Killer::Properties(&["a restarted replica counts again"]),
+    caught_by: CaughtBy::Properties(&["a restarted replica counts again"]),
 };
 
 struct HeartbeatDelaysTheQuestion;
 
-impl Protocol for HeartbeatDelaysTheQuestion {
+impl Mutation for HeartbeatDelaysTheQuestion {
     fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         if let Input::Receive {
             from,
@@ -52,7 +52,7 @@ pub(super) const FRESHER_MUST_BE_LONGER: Mutant = Mutant {
     source: "Raft §5.4.1: the length decides only between logs that end in the same term",
     scope: "production with batches=[2],client=none,disks=Immediate,writes=2",
     rules: &FresherMustBeLonger,
-    killed_by: Killer::Properties(&["after a leader dies, another serves"]),
+    caught_by: CaughtBy::Properties(&["after a leader dies, another serves"]),
 };
 
 struct FresherMustBeLonger;
@@ -69,12 +69,12 @@ pub(super) const HEARTBEAT_HIDES_A_GAP: Mutant = Mutant {
     source: "Raft §5.3: the leader retries until every follower has every entry",
     scope: "production with client=none,crashes=0,disks=Immediate,pre_votes=0,writes=1",
     rules: &HeartbeatHidesAGap,
-    killed_by: Killer::Properties(&["a committed write reaches every replica"]),
+    caught_by: CaughtBy::Properties(&["a committed write reaches every replica"]),
 };
 
 struct HeartbeatHidesAGap;
 
-impl Protocol for HeartbeatHidesAGap {
+impl Mutation for HeartbeatHidesAGap {
     fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         for effect in effects
             .iter_mut()
@@ -100,12 +100,12 @@ pub(super) const TOKEN_MUST_BE_PASSED: Mutant = Mutant {
     source: "Terry et al. 1994: a server may answer once it includes the session's writes",
     scope: "production with client=none,crashes=0,disks=Immediate,writes=1",
     rules: &TokenMustBePassed,
-    killed_by: Killer::Properties(&["a session's read is answered"]),
+    caught_by: CaughtBy::Properties(&["a session's read is answered"]),
 };
 
 struct TokenMustBePassed;
 
-impl Protocol for TokenMustBePassed {
+impl Mutation for TokenMustBePassed {
     fn session_read(&self, log: &MemLog, applied: EntryId, seen: EntryId) -> SessionRead {
         match applied == seen {
             true => SessionRead::NotCaughtUp,
@@ -121,12 +121,12 @@ pub(super) const NEWCOMER_ASKED_ONCE: Mutant = Mutant {
     source: "Ongaro's thesis, §4.2.1: the leader replicates to a new server as to any other",
     scope: "move-production with client=none,pre_votes=0,stage=none",
     rules: &NewcomerAskedOnce,
-    killed_by: Killer::Properties(&["a move ends"]),
+    caught_by: CaughtBy::Properties(&["a move ends"]),
 };
 
 struct NewcomerAskedOnce;
 
-impl Protocol for NewcomerAskedOnce {
+impl Mutation for NewcomerAskedOnce {
     fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         if let (Input::Timeout(Timer::Heartbeat), Some(moving)) = (input, node.members().moving)
             && node

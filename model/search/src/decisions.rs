@@ -138,7 +138,7 @@ macro_rules! questions {
 
         impl Rules for Comparison {
             $(fn $method(&self, $($name: $type),*) -> $answer {
-                self.answer(|protocol| protocol.rules().$method($(Clone::clone(&$name)),*))
+                self.answer(|mutation| mutation.rules().$method($(Clone::clone(&$name)),*))
             })*
         }
     };

@@ -8,7 +8,7 @@ use crate::mutant_search::MutantResult;
 use crate::recoverability;
 use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::properties;
-use katakv_model_mutants::{self as mutants, Killer};
+use katakv_model_mutants::{self as mutants, CaughtBy};
 use katakv_model_proof::refinement;
 use serde::{Serialize, Serializer};
 use serde_json::json;
@@ -99,7 +99,7 @@ impl Matrix<'_> {
     pub fn of(results: &[MutantResult]) -> Matrix<'_> {
         let column = |property: &properties::Property| {
             let alone = results.iter();
-            let alone = alone.filter(|result| result.killed_by_one() == Some(property.name));
+            let alone = alone.filter(|result| result.caught_by_one() == Some(property.name));
             let shared = NEVER_ALONE.iter().find(|(name, _)| *name == property.name);
             Column {
                 property: property.name,
@@ -153,7 +153,7 @@ impl Matrix<'_> {
             let mut results = self.results.iter();
             results.any(|result| {
                 result
-                    .killed_by
+                    .caught_by
                     .iter()
                     .chain(&result.also)
                     .any(|name| *name == column.property)
@@ -176,7 +176,7 @@ impl Matrix<'_> {
             let _ = writeln!(text, "{} {}: {need}", letter(place), column.property);
         }
         let stuck = self.results.iter();
-        let stuck = stuck.filter(|result| result.killed_by_one() == Some(recoverability::NAME));
+        let stuck = stuck.filter(|result| result.caught_by_one() == Some(recoverability::NAME));
         let stuck: Vec<&str> = stuck.map(|result| result.mutant.name).collect();
         if !stuck.is_empty() {
             let _ = writeln!(
@@ -191,22 +191,22 @@ impl Matrix<'_> {
 
     fn marks(&self, result: &MutantResult) -> String {
         let mark = |column: &Column| match column.property {
-            name if result.killed_by.contains(&name) => 'K',
+            name if result.caught_by.contains(&name) => 'K',
             name if result.also.contains(&name) => 'o',
             _ => '.',
         };
         let marks: String = self.columns.iter().map(mark).collect();
-        let note = match result.mutant.killed_by {
-            _ if result.killed_by.is_empty() => "  SURVIVED".into(),
-            killer if !result.as_expected() => format!("  NOT AS EXPECTED: {}", killer.name()),
-            killer if BuiltIn::catching(result.mutant).is_some() => match &result.also[..] {
-                [] => format!("  only by liveness: {}", killer.name()),
+        let note = match result.mutant.caught_by {
+            _ if result.caught_by.is_empty() => "  SURVIVED".into(),
+            caught_by if !result.as_expected() => format!("  NOT AS EXPECTED: {}", caught_by.name()),
+            caught_by if BuiltIn::catching(result.mutant).is_some() => match &result.also[..] {
+                [] => format!("  only by liveness: {}", caught_by.name()),
                 others => format!("  by liveness, and by: {}", others.join("; ")),
             },
-            Killer::Stuck if result.also.is_empty() => "  stuck".into(),
-            Killer::Stuck => format!("  stuck, also caught by: {}", result.also.join("; ")),
-            Killer::Witness(name) => format!("  never seen: {name}"),
-            Killer::Properties(_) => String::new(),
+            CaughtBy::Stuck if result.also.is_empty() => "  stuck".into(),
+            CaughtBy::Stuck => format!("  stuck, also caught by: {}", result.also.join("; ")),
+            CaughtBy::Witness(name) => format!("  never seen: {name}"),
+            CaughtBy::Properties(_) => String::new(),
         };
         marks + &note
     }
@@ -221,7 +221,7 @@ impl Serialize for Matrix<'_> {
                 "length": result.trace.as_ref().map(|trace| trace.steps.len()),
                 "unique": result.unique,
                 "seconds": result.seconds,
-                "killed_by": result.killed_by,
+                "killed_by": result.caught_by,
                 "also": result.also,
                 "as_expected": result.as_expected(),
             })

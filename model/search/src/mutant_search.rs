@@ -5,7 +5,7 @@ use crate::{check, recoverability, shortest};
 use katakv_model_actors::process::interrupt;
 use katakv_model_actors::properties::{self, Property};
 use katakv_model_actors::{Cluster, State, scopes};
-use katakv_model_mutants::{Killer, Mutant};
+use katakv_model_mutants::{CaughtBy, Mutant};
 use katakv_model_proof::threads::side_by_side;
 use katakv_model_trace::Trace;
 use std::cell::Cell;
@@ -22,7 +22,7 @@ pub struct MutantResult {
     pub mutant: &'static Mutant,
     /// The properties that the last state of the counterexample violates, or the missing witnesses. Empty if
     /// the mutant survived.
-    pub killed_by: Vec<&'static str>,
+    pub caught_by: Vec<&'static str>,
     /// The properties that are violated only farther away, within the states that were visited.
     pub also: Vec<&'static str>,
     /// The shortest counterexample, if a property caught the mutant.
@@ -36,18 +36,18 @@ pub struct MutantResult {
 impl MutantResult {
     /// Whether everything caught the mutant that should.
     pub fn as_expected(&self) -> bool {
-        let violates = |name: &&str| self.killed_by.contains(name) || self.also.contains(name);
-        let violates_all = match self.mutant.killed_by {
-            Killer::Properties(names) => names.iter().all(violates),
-            Killer::Witness(_) | Killer::Stuck => true,
+        let violates = |name: &&str| self.caught_by.contains(name) || self.also.contains(name);
+        let violates_all = match self.mutant.caught_by {
+            CaughtBy::Properties(names) => names.iter().all(violates),
+            CaughtBy::Witness(_) | CaughtBy::Stuck => true,
         };
-        violates_all && self.killed_by.contains(&self.mutant.killed_by.name())
+        violates_all && self.caught_by.contains(&self.mutant.caught_by.name())
     }
 
     /// The property that catches the mutant, if it is the only one.
-    pub fn killed_by_one(&self) -> Option<&'static str> {
-        match (self.mutant.killed_by, &self.killed_by[..], &self.also[..]) {
-            (Killer::Properties(_) | Killer::Stuck, [property], []) => Some(property),
+    pub fn caught_by_one(&self) -> Option<&'static str> {
+        match (self.mutant.caught_by, &self.caught_by[..], &self.also[..]) {
+            (CaughtBy::Properties(_) | CaughtBy::Stuck, [property], []) => Some(property),
             _ => None,
         }
     }
@@ -56,7 +56,7 @@ impl MutantResult {
 /// The mutant's scope under its rules.
 pub fn cluster(mutant: &Mutant) -> Cluster {
     let mut scope = scopes::find(mutant.scope).expect("a mutant names a scope that exists");
-    if let (Killer::Witness(name), []) = (&mutant.killed_by, scope.shows) {
+    if let (CaughtBy::Witness(name), []) = (&mutant.caught_by, scope.shows) {
         // A scope with other bounds names no witnesses.
         scope.shows = vec![*name].leak();
     }
@@ -65,7 +65,7 @@ pub fn cluster(mutant: &Mutant) -> Cluster {
 
 /// What catches a mutant that has no counterexample.
 pub fn without_counterexample(mutant: &Mutant) -> Option<String> {
-    let Killer::Witness(witness) = mutant.killed_by else {
+    let CaughtBy::Witness(witness) = mutant.caught_by else {
         return None;
     };
     let scope = mutant.scope;
@@ -80,17 +80,17 @@ pub fn run(mutant: &'static Mutant) -> MutantResult {
     let started = Instant::now();
     let mut result = MutantResult {
         mutant,
-        killed_by: Vec::new(),
+        caught_by: Vec::new(),
         also: Vec::new(),
         trace: None,
         unique: 0,
         seconds: 0.0,
     };
-    match mutant.killed_by {
+    match mutant.caught_by {
         _ if let Some(property) = BuiltIn::catching(mutant) => by_liveness(&mut result, property),
-        Killer::Properties(names) => by_properties(&mut result, names),
-        Killer::Witness(_) => by_witness(&mut result),
-        Killer::Stuck => by_recoverability(&mut result),
+        CaughtBy::Properties(names) => by_properties(&mut result, names),
+        CaughtBy::Witness(_) => by_witness(&mut result),
+        CaughtBy::Stuck => by_recoverability(&mut result),
     }
     result.seconds = started.elapsed().as_secs_f64();
     result
@@ -142,7 +142,7 @@ fn by_properties(result: &mut MutantResult, names: &[&str]) {
     result.unique = search.unique;
     if let Some((steps, state)) = search.found {
         let nearest = properties::violated(&cluster, &state);
-        result.killed_by = properties::names(nearest);
+        result.caught_by = properties::names(nearest);
         result.also = properties::names(all.get() & !nearest);
         result.trace = Some(Trace::new(cluster.scope.name, Some(result.mutant.name), steps));
     }
@@ -153,7 +153,7 @@ fn by_liveness(result: &mut MutantResult, property: &'static BuiltIn) {
     let outcome = property.check(cluster.scope, Some(result.mutant), |_| {});
     result.trace = outcome.counterexample().map(|found| found.trace.clone());
     result
-        .killed_by
+        .caught_by
         .extend(result.trace.as_ref().map(|_| property.name));
     result.unique = outcome.unique;
     cluster.scope.recoverability = true;
@@ -169,7 +169,7 @@ fn by_witness(result: &mut MutantResult) {
     let report = check::exhaust(cluster(result.mutant), 1, |_| {});
     result.unique = report.unique;
     // A witness is missing only if every state was seen.
-    result.killed_by = match report.exhausted {
+    result.caught_by = match report.exhausted {
         true => report.missing,
         false => report.violated,
     };
@@ -182,7 +182,7 @@ fn by_recoverability(result: &mut MutantResult) {
     let recovery = recovery.expect("nothing ends the search early");
     let report = check::exhaust(cluster(mutant), 1, |_| {});
     result
-        .killed_by
+        .caught_by
         .extend((recovery.stuck > 0).then_some(recoverability::NAME));
     result.also = report.violated.into_iter().chain(report.missing).collect();
     result.trace = recovery.nearest;

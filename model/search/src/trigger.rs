@@ -10,7 +10,7 @@ use katakv_core::{
     Absences, AckLevel, Bytes, Correct, Directory, Effect, Elected, EntryId, Fate, Input, LostRange, MemLog,
     NodeId, Recovery, Reply, RequestBody, Rules, SessionRead,
 };
-use katakv_model_actors::{DynRules, MemNode, Protocol};
+use katakv_model_actors::{DynRules, MemNode, Mutation};
 use katakv_model_mutants::Mutant;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -95,7 +95,7 @@ impl Comparison {
 struct Compared(Comparison);
 
 /// The hooks that are left out are called only by the mutant's own `step`.
-impl Protocol for Compared {
+impl Mutation for Compared {
     fn rules(&self) -> &dyn Rules {
         &self.0
     }

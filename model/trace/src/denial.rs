@@ -3,7 +3,7 @@
 use katakv_core::{Branch, EntryId, Epoch, Membership, Message, NodeId, Rules};
 use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::process::panic_guard::guard_panic;
-use katakv_model_actors::{Cluster, DynRules, Protocol};
+use katakv_model_actors::{Cluster, DynRules, Mutation};
 use std::sync::{Mutex, OnceLock};
 
 /// `None` if the core returns before it considers the request, as it does for a dismissed sender.
@@ -12,7 +12,7 @@ pub(crate) fn reason(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     let mut input = step.transition.input.as_deref()?.clone();
     cluster.rules.edit_input(&node, &mut input);
     let watched = Watched {
-        protocol: cluster.rules,
+        mutation: cluster.rules,
         objection: Mutex::default(),
         reason: OnceLock::new(),
     };
@@ -20,9 +20,9 @@ pub(crate) fn reason(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     watched.reason.into_inner()?
 }
 
-/// Passes the rules of elections on to `protocol`.
+/// Passes the rules of elections on to `mutation`.
 struct Watched {
-    protocol: &'static DynRules,
+    mutation: &'static DynRules,
     /// What the latest rule has against the request.
     objection: Mutex<Option<String>>,
     /// The objection at the moment when the core has taken a branch that denies.
@@ -31,7 +31,7 @@ struct Watched {
 
 impl Watched {
     fn allows(&self, rule: impl Fn(&dyn Rules) -> bool, objection: &str) -> bool {
-        let is_allowed = rule(self.protocol.rules());
+        let is_allowed = rule(self.mutation.rules());
         if let Ok(mut latest) = self.objection.lock() {
             *latest = (!is_allowed).then(|| objection.to_owned());
         }

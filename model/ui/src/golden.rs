@@ -14,7 +14,7 @@ pub use crate::trace_source::golden_file as of_mutant;
 use katakv_core::Correct;
 use katakv_model_actors::properties::witnesses::{self, Witness};
 use katakv_model_actors::{Cluster, ScopeSet, scopes};
-use katakv_model_mutants::{self as mutants, Killer, Mutant};
+use katakv_model_mutants::{self as mutants, CaughtBy, Mutant};
 use katakv_model_search::shortest;
 use katakv_model_trace::{ReplayError, Trace};
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,7 +129,7 @@ pub fn picture_of(mutant: &str) -> PathBuf {
 }
 
 fn has_trace(mutant: &Mutant) -> bool {
-    !matches!(mutant.killed_by, Killer::Witness(_))
+    !matches!(mutant.caught_by, CaughtBy::Witness(_))
 }
 
 fn about_mutant(mutant: &Mutant, explained: &Explained) -> Result<String, ReplayError> {

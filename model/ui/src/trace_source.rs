@@ -5,7 +5,7 @@ use katakv_core::Correct;
 use katakv_model_actors::process::suggest;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::{Cluster, Scope, scopes};
-use katakv_model_mutants::{self as mutants, Killer, Mutant};
+use katakv_model_mutants::{self as mutants, CaughtBy, Mutant};
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::{mutant_search, random_walks, shortest};
 use katakv_model_trace::file::ReadError;
@@ -120,12 +120,12 @@ pub fn walk(name: &str, seed: u64, number: u64, steps_max: usize) -> Result<Trac
 
 /// The shortest counterexample of a mutant. A mutant that only a missing witness catches has none.
 pub fn of_mutant(mutant: &'static Mutant) -> Option<Trace> {
-    match mutant.killed_by {
-        Killer::Properties(_) if BuiltIn::catching(mutant).is_none() => {
+    match mutant.caught_by {
+        CaughtBy::Properties(_) if BuiltIn::catching(mutant).is_none() => {
             shortest::counterexample(&mutant_search::cluster(mutant), Some(mutant.name), |_| {})
         }
-        Killer::Witness(_) => None,
-        Killer::Properties(_) | Killer::Stuck => mutant_search::run(mutant).trace,
+        CaughtBy::Witness(_) => None,
+        CaughtBy::Properties(_) | CaughtBy::Stuck => mutant_search::run(mutant).trace,
     }
 }
 

@@ -4,7 +4,7 @@ use crate::real::answer_as;
 use anyhow::ensure;
 use katakv_core::{Correct, Log, fate};
 use katakv_model_actors::{Action, Cluster, Msg, State, Transition, scopes};
-use katakv_model_mutants::{Killer, Mutant};
+use katakv_model_mutants::{CaughtBy, Mutant};
 use katakv_model_trace::Trace;
 use katakv_simulation::replay::obstacle_of_step;
 use std::collections::{HashSet, VecDeque};
@@ -31,7 +31,7 @@ pub(super) fn trace(mutant: &Mutant, counterexample: &Trace) -> anyhow::Result<T
     let scope = |bounds: &str| scopes::with(own, bounds).map(|it| it.name);
     let mut bounds = format!("{ALL_DELIVERIES},{QUESTIONS}");
     // A path to a stuck state may have used up the elections in which the bug shows.
-    if matches!(mutant.killed_by, Killer::Stuck) && own.pre_votes > 0 {
+    if matches!(mutant.caught_by, CaughtBy::Stuck) && own.pre_votes > 0 {
         bounds += &format!(",epochs={},pre_votes={}", own.epochs + 1, own.pre_votes + 2);
     }
     let widest = scope(&bounds)?;

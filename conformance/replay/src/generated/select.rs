@@ -8,7 +8,7 @@ use katakv_model_actors::cluster::step::Arrival;
 use katakv_model_actors::process::terminal::Progress;
 use katakv_model_actors::scopes::{self, Guarantee};
 use katakv_model_actors::{Action, Cluster, Scope, State};
-use katakv_model_mutants::{self as mutants, Killer, Mutant, guarantees};
+use katakv_model_mutants::{self as mutants, CaughtBy, Mutant, guarantees};
 use katakv_model_search::find::{self, Answer, Goal};
 use katakv_model_search::{mutant_search, scenarios};
 use katakv_model_trace::Trace;
@@ -140,7 +140,7 @@ pub(super) fn goals(guarantee: &Guarantee) -> anyhow::Result<Vec<(&'static str, 
 pub(super) fn mutants_of(guarantee: &Guarantee) -> impl Iterator<Item = &'static Mutant> {
     let with_trace = mutants::ALL
         .iter()
-        .filter(|mutant| !matches!(mutant.killed_by, Killer::Witness(_)));
+        .filter(|mutant| !matches!(mutant.caught_by, CaughtBy::Witness(_)));
     with_trace.filter(|mutant| guarantees::assignments(mutant).any(|it| it.guarantee == guarantee.name))
 }
 

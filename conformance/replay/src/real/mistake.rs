@@ -1,7 +1,7 @@
 //! A mutant's mistake, built into a real node.
 
 use katakv_core::{Correct, Effect, Input, Refusal, Reply, RequestBody, SessionRead, step};
-use katakv_model_actors::{DynRules, MemNode, Protocol};
+use katakv_model_actors::{DynRules, MemNode, Mutation};
 use katakv_node::driver::Replica;
 
 /// A step with the mutant's decisions, and with its edits of inputs, effects and answers. These look at `copy`, which is the
@@ -53,7 +53,7 @@ pub fn answer_as(rules: &DynRules, node: &MemNode, input: &Input, effects: &mut 
     }
 }
 
-fn answer(rules: &dyn Protocol, node: &MemNode, question: &RequestBody) -> Option<Reply> {
+fn answer(rules: &dyn Mutation, node: &MemNode, question: &RequestBody) -> Option<Reply> {
     let (log, applied) = (node.log(), node.applied());
     Some(match question {
         RequestBody::Read { key, seen } => match rules.session_read(log, applied, *seen) {

@@ -3,7 +3,7 @@
 use super::event_logs::{EventLogs, QUESTIONS};
 use super::tampered::is_message;
 use katakv_core::{Effect, EntryId, Fate, Input, LostRange, Message, Outcome, Refusal, Reply, Role, Timer};
-use katakv_model_actors::{Cluster, DynRules, MemNode, Protocol};
+use katakv_model_actors::{Cluster, DynRules, MemNode, Mutation};
 use katakv_model_mutants as mutants;
 use katakv_model_ui::trace_source;
 use katakv_node::event_log::Event;
@@ -110,7 +110,7 @@ fn is_vote_request(message: &Message) -> bool {
 /// Answers a question wrongly.
 struct Liar(fn(&mut Reply));
 
-impl Protocol for Liar {
+impl Mutation for Liar {
     fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         for effect in effects {
             if let Effect::Reply { request, reply } = effect
@@ -144,7 +144,7 @@ fn rejects_wrong(wrong: &'static DynRules, expected: &str) {
 /// Does more than it should, or says something else.
 struct Wrong(fn(&Input, &MemNode, &mut Vec<Effect>));
 
-impl Protocol for Wrong {
+impl Mutation for Wrong {
     fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         (self.0)(input, node, effects);
     }

@@ -2,7 +2,7 @@
 //! and clock, so this property tries each kind of request at every replica, in every state.
 
 use super::{Cluster, Property, State};
-use crate::world::protocol::{MemNode, NO_REQUESTER, step};
+use crate::world::mutation::{MemNode, NO_REQUESTER, step};
 use katakv_core::{
     AckLevel, Bytes, Condition, Correct, Effect, EntryId, Input, Op, Reply, Request, RequestBody, Role, Scan,
     Store, Transaction,

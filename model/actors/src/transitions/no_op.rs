@@ -4,7 +4,7 @@
 use crate::cluster::Cluster;
 use crate::cluster::state::State;
 use crate::world::history::History;
-use crate::world::protocol::NO_REQUESTER;
+use crate::world::mutation::NO_REQUESTER;
 use crate::world::replica::Replica;
 use crate::world::scope::Start;
 use katakv_core::{

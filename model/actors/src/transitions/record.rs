@@ -6,8 +6,8 @@ use crate::cluster::state::State;
 use crate::transitions::idempotent::FIRST_REGISTRATION;
 use crate::world::client::{CLIENT, Client};
 use crate::world::history::{Expects, History};
+use crate::world::mutation::NO_REQUESTER;
 use crate::world::network::Msg;
-use crate::world::protocol::NO_REQUESTER;
 use crate::world::replica::Replica;
 use crate::world::scope::{Scope, Start};
 use katakv_core::{

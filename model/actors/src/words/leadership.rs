@@ -2,7 +2,7 @@
 //! it is shown here, too.
 
 use crate::process::text::joined;
-use crate::world::protocol::MemNode;
+use crate::world::mutation::MemNode;
 use katakv_core::{
     Expiry, Index, Leadership, NodeId, PendingWrite, Progress, Reads, Transfer, Unapplied, WaitingRead,
 };

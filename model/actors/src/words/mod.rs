@@ -13,7 +13,7 @@ use crate::cluster::action::Action;
 use crate::cluster::state::State;
 use crate::process::text::joined;
 use crate::world::client::CLIENT;
-use crate::world::protocol::MemNode;
+use crate::world::mutation::MemNode;
 use katakv_core::{Input, Role, Timer};
 use records::record_text;
 

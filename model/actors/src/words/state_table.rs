@@ -7,7 +7,7 @@ use crate::cluster::state::State;
 use crate::process::text::joined;
 use crate::world::client::Client;
 use crate::world::history::Ack;
-use crate::world::protocol::MemNode;
+use crate::world::mutation::MemNode;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
 use katakv_core::{

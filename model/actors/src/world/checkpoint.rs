@@ -5,7 +5,7 @@
 //! compares the result with that of all records.
 
 use crate::world::disk::Disk;
-use crate::world::protocol::MemNode;
+use crate::world::mutation::MemNode;
 use katakv_core::{Entry, Log, MemLog, Record, Recovery};
 
 /// Fails, with the reason, if a checkpoint of `node` cannot replace the records on `disk`.

@@ -6,7 +6,7 @@
 //! | `checkpoint` | recovery from a checkpoint, which each crash tries |
 //! | `start` | what a replica is told when it starts |
 //! | `nodes`, `losses` | the ids of the replicas; what a fault takes from one |
-//! | `protocol` | the rules that a replica runs: the correct ones, or a mutant's |
+//! | `mutation` | the rules that a replica runs: the correct ones, or a mutant's |
 //! | `network`, `late` | messages in flight; how many restarts each has outlived |
 //! | `client`, `router` | what a client knows and does, and the router between it and the replicas |
 //! | `history`, `client_history` | what clients were answered, and what is spent of the budgets |
@@ -22,10 +22,10 @@ pub(crate) mod disk;
 pub(crate) mod history;
 pub(crate) mod late;
 pub(crate) mod losses;
+pub(crate) mod mutation;
 pub(crate) mod network;
 pub mod nodes;
 mod past;
-pub(crate) mod protocol;
 pub(crate) mod renaming;
 pub(crate) mod replica;
 pub(crate) mod router;

@@ -5,9 +5,9 @@ use crate::world::checkpoint;
 use crate::world::digest::{digest, mix};
 use crate::world::disk::{DAMAGE_DEPTH, Disk};
 use crate::world::losses::{Loss, StoreAfterCrash};
+use crate::world::mutation::{Mutation, step};
 use crate::world::nodes::MEMBERS;
 use crate::world::past::Past;
-use crate::world::protocol::{Protocol, step};
 use crate::world::start::Starts;
 use katakv_core::{
     Base, Config, Correct, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership,
@@ -20,7 +20,7 @@ const CANNOT_RESTART: &str = "cannot restart from its own disk";
 const PANICS: &str = "fails an assertion of the protocol";
 
 /// The decisions of the protocol: the correct ones or a mutant's.
-pub type DynRules = dyn Protocol;
+pub type DynRules = dyn Mutation;
 
 /// A node and its machine.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! What a replica is told when it starts. The core's [`Startup`] decides that, as it does in the server. The model only supplies
 //! what a node knows, and a number that no replica has used where a node draws a random one.
 
+use crate::world::mutation::MemNode;
 use crate::world::nodes::MEMBERS;
-use crate::world::protocol::MemNode;
 use crate::world::replica::Replica;
 use crate::world::scope::Scope;
 use katakv_core::{Arrival, Epoch, HardState, Joined, NodeId, StartFact, Startup};

@@ -265,9 +265,9 @@ fn target(args: &Args, test: Option<&Test>) -> Result<(Path, String), ExitCode> 
             (args.show.explain(claimed)?, about)
         }
         None => {
-            let (own, killer) = (mutant.scope, mutant.killed_by.name());
+            let (own, caught_by) = (mutant.scope, mutant.caught_by.name());
             let instead = mutant_search::without_counterexample(mutant)
-                .unwrap_or_else(|| format!("In the scope {own} it is caught by: {killer}."));
+                .unwrap_or_else(|| format!("In the scope {own} it is caught by: {caught_by}."));
             let about = format!(
                 "No property catches {name} in the states of {} that were searched, so it opens at the \
                  start. {instead}",

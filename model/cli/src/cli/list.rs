@@ -5,7 +5,7 @@ use katakv_model_actors::process::text::joined;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::{Scope, ScopeSet, properties, scopes};
 use katakv_model_mutants as mutants;
-use katakv_model_mutants::{Killer, guarantees};
+use katakv_model_mutants::{CaughtBy, guarantees};
 use katakv_model_search::scenarios;
 use katakv_model_ui::diagram::wrap;
 use std::process::ExitCode;
@@ -77,10 +77,10 @@ pub(crate) fn properties() -> ExitCode {
     }
     say("Mutants:\n");
     for mutant in mutants::ALL {
-        let (scope, name) = (mutant.scope, mutant.killed_by.name());
-        let caught = match mutant.killed_by {
-            Killer::Stuck | Killer::Properties(_) => format!("caught in {scope} by: {name}"),
-            Killer::Witness(_) => format!("caught in {scope}, because this never happens: {name}"),
+        let (scope, name) = (mutant.scope, mutant.caught_by.name());
+        let caught = match mutant.caught_by {
+            CaughtBy::Stuck | CaughtBy::Properties(_) => format!("caught in {scope} by: {name}"),
+            CaughtBy::Witness(_) => format!("caught in {scope}, because this never happens: {name}"),
         };
         let guarantee = match guarantees::exemption(mutant) {
             Some(reason) => format!("none, because {reason}"),

@@ -226,8 +226,8 @@ fn counterexample(result: &MutantResult, show: &Show) -> Result<String, ExitCode
         reasons.extend(lacked_path(mutant));
     }
     if !result.as_expected() {
-        let killer = mutant.killed_by.name();
-        reasons.push(format!("NOT AS EXPECTED: “{killer}” should catch it."));
+        let caught_by = mutant.caught_by.name();
+        reasons.push(format!("NOT AS EXPECTED: “{caught_by}” should catch it."));
     }
     text.extend(reasons.iter().map(|reason| comment(reason)));
     Ok(text)

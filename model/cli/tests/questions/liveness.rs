@@ -69,7 +69,7 @@ fn each_built_in_property_alone_catches_a_mutant_where_it_holds_for_the_correct_
         );
         let (correct, wrong) = (property.check(scope, None, |_| {}), mutant_search::run(mutant));
         assert_eq!(
-            (correct.verdict, wrong.killed_by_one()),
+            (correct.verdict, wrong.caught_by_one()),
             (Verdict::Holds, Some(property.name)),
             "{}",
             correct.text

@@ -331,7 +331,7 @@ fn a_foreign_itf_file_is_refused_as_such() {
 #[test]
 fn a_mutant_without_a_counterexample_names_its_witness() {
     let error = run(&["diagram", "window-blocks-probe", "-o", "never.svg"], 2);
-    let witness = mutants::find("window-blocks-probe").unwrap().killed_by.name();
+    let witness = mutants::find("window-blocks-probe").unwrap().caught_by.name();
     assert!(
         error.contains("no counterexample") && error.contains(witness),
         "{error}"

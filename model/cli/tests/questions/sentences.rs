@@ -282,7 +282,7 @@ fn the_decision_that_is_named_is_one_that_the_mutant_overrides() {
                     "{name}: {}",
                     mistake.text()
                 ),
-                None => assert!(source.contains("impl Protocol for"), "{name}: {}", mistake.text()),
+                None => assert!(source.contains("impl Mutation for"), "{name}: {}", mistake.text()),
             }
         }
     }

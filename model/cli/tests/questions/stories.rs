@@ -5,7 +5,7 @@ use katakv_core::{Correct, Effect, EntryId};
 use katakv_model_actors::Action;
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_mutants as mutants;
-use katakv_model_mutants::Killer;
+use katakv_model_mutants::CaughtBy;
 use katakv_model_trace::Trace;
 use katakv_model_ui::explain::{Explained, Explainer, lacked_path};
 use serde_json::json;
@@ -32,7 +32,7 @@ fn address(trace: &str) -> String {
 fn counterexamples() -> impl Iterator<Item = (&'static str, String, Explainer, Explained)> {
     let with_path = mutants::ALL
         .iter()
-        .filter(|it| !matches!(it.killed_by, Killer::Witness(_)));
+        .filter(|it| !matches!(it.caught_by, CaughtBy::Witness(_)));
     with_path.map(|mutant| {
         let text = std::fs::read_to_string(format!("../../specs/traces/mutants/{}.trace", mutant.name))
             .expect("the counterexample is valid");
@@ -331,7 +331,7 @@ fn each_client_has_its_own_token_and_lane_and_a_dropped_position_is_shown() {
 fn a_mutant_without_a_counterexample_has_a_story_and_opens_where_it_leaves_the_correct_run() {
     for mutant in mutants::ALL
         .iter()
-        .filter(|it| matches!(it.killed_by, Killer::Witness(_)))
+        .filter(|it| matches!(it.caught_by, CaughtBy::Witness(_)))
     {
         let name = mutant.name;
         let at_start = view(&format!("#/steps/0?scope={}&mutant={name}", mutant.scope));
@@ -339,7 +339,7 @@ fn a_mutant_without_a_counterexample_has_a_story_and_opens_where_it_leaves_the_c
         let sentences = between(&page, "<dd", "</dd>");
         assert_eq!(sentences.len(), 3, "{name}");
         assert!(
-            !words(sentences[0]).starts_with(mutant.killed_by.name()),
+            !words(sentences[0]).starts_with(mutant.caught_by.name()),
             "{name} has no promise"
         );
         let step = between(sentences[1], "data-step=\"", "\"")[0];

@@ -33,9 +33,9 @@ fn is_violated_with(trace: &Trace, wrong: &[usize]) -> Option<bool> {
         )
     };
     let last = (1..).zip(&trace.steps).try_fold(mutant.initial(), take)?;
-    let killer = mutants::find(trace.mutant.as_deref()?)?.killed_by.name();
-    let killer = properties::ALL.iter().find(|property| property.name == killer)?;
-    Some(!killer.holds(&correct, &last))
+    let name = mutants::find(trace.mutant.as_deref()?)?.caught_by.name();
+    let property = properties::ALL.iter().find(|property| property.name == name)?;
+    Some(!property.holds(&correct, &last))
 }
 
 #[test]

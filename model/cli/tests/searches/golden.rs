@@ -5,7 +5,7 @@ use katakv_core::Correct;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::{Cluster, properties};
 use katakv_model_mutants as mutants;
-use katakv_model_mutants::Killer;
+use katakv_model_mutants::CaughtBy;
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::shortest;
 use katakv_model_trace::Trace;
@@ -65,13 +65,13 @@ fn every_mutants_trace_ends_with_the_first_violation() {
             .expect("the trace replays");
         assert_eq!(
             explained.failure().is_some_and(|failure| text.contains(failure)),
-            mutant.killed_by == Killer::Stuck || is_about_liveness,
+            mutant.caught_by == CaughtBy::Stuck || is_about_liveness,
             "{}: {UPDATE}",
             mutant.name
         );
         assert_eq!(
             is_violated(last),
-            mutant.killed_by != Killer::Stuck && !is_about_liveness,
+            mutant.caught_by != CaughtBy::Stuck && !is_about_liveness,
             "{}",
             mutant.name
         );

@@ -51,7 +51,7 @@ fn watching_a_mutant_changes_no_step_of_its_counterexample_and_notices_the_bug()
         assert_eq!(watched, expected, "{}", mutant.name);
         // A stuck state may be an ordinary one, whose mutant errs only in the attempts to recover.
         assert!(
-            trigger.has_fired() || mutant.killed_by == mutants::Killer::Stuck,
+            trigger.has_fired() || mutant.caught_by == mutants::CaughtBy::Stuck,
             "{}",
             mutant.name
         );

@@ -1,9 +1,9 @@
 //! The list of mutants, and single mistakes that a property must catch.
 
 use katakv_core::{Op, RequestBody};
-use katakv_model_actors::{MemNode, Protocol, scopes};
+use katakv_model_actors::{MemNode, Mutation, scopes};
 use katakv_model_mutants as mutants;
-use katakv_model_mutants::{Killer, Mutant};
+use katakv_model_mutants::{CaughtBy, Mutant};
 use katakv_model_search::matrix::Matrix;
 use katakv_model_search::mutant_search;
 use katakv_model_search::mutant_search::MutantResult;
@@ -12,15 +12,15 @@ use katakv_model_trace::Trace;
 #[test]
 fn the_matrix_does_not_hold_if_a_mutant_survives() {
     let mutant = mutants::find("no-owner-check").expect("it is a mutant");
-    let result = |killed_by| MutantResult {
+    let result = |caught_by| MutantResult {
         mutant,
-        killed_by,
+        caught_by,
         also: Vec::new(),
         trace: None,
         unique: 1,
         seconds: 0.0,
     };
-    let caught = || result(vec![mutant.killed_by.name()]);
+    let caught = || result(vec![mutant.caught_by.name()]);
     assert!(Matrix::of(&[caught()]).holds());
     let results = [caught(), result(Vec::new())];
     let matrix = Matrix::of(&results);
@@ -57,9 +57,9 @@ fn a_peer_that_remembers_a_replaceable_entry_causes_a_needless_learner() {
 
 /// Asserts that the property that kills a listed mutant also kills this variation of it.
 fn assert_killed(variation: Mutant) {
-    let property = variation.killed_by.name();
+    let property = variation.caught_by.name();
     let result = mutant_search::run(Box::leak(Box::new(variation)));
-    assert!(result.killed_by.contains(&property), "{:?}", result.killed_by);
+    assert!(result.caught_by.contains(&property), "{:?}", result.caught_by);
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn an_increment_must_be_answered_with_its_result() {
 fn no_operation_may_build_on_an_overdue_key() {
     struct NeverWaits(fn(&Op) -> bool);
 
-    impl Protocol for NeverWaits {
+    impl Mutation for NeverWaits {
         fn awaits_expiry(&self, node: &MemNode, request: &RequestBody, arrived_ms: u64) -> bool {
             !request.ops().iter().any(self.0) && node.awaits_expiry(request, arrived_ms)
         }
@@ -96,7 +96,7 @@ fn no_operation_may_build_on_an_overdue_key() {
 fn a_removal_out_of_turn_must_spare_a_renewed_key() {
     struct Unconditional;
 
-    impl Protocol for Unconditional {
+    impl Mutation for Unconditional {
         fn removal_for(&self, node: &MemNode, waiting: &[RequestBody], now_ms: u64) -> Option<RequestBody> {
             let mut removal = node.removal_for(waiting, now_ms)?;
             if let RequestBody::Transact { transaction, .. } = &mut removal {
@@ -108,7 +108,7 @@ fn a_removal_out_of_turn_must_spare_a_renewed_key() {
 
     assert_killed(Mutant {
         rules: &Unconditional,
-        killed_by: Killer::Properties(&["no key expires early"]),
+        caught_by: CaughtBy::Properties(&["no key expires early"]),
         ..*mutants::find("backlog-is-served").unwrap()
     });
 }

@@ -22,7 +22,7 @@ pub fn searched(name: &str) -> MutantResult {
         .expect("it is a mutant");
     let result = RESULTS[position].get_or_init(|| mutant_search::run(&mutants::ALL[position]));
     MutantResult {
-        killed_by: result.killed_by.clone(),
+        caught_by: result.caught_by.clone(),
         also: result.also.clone(),
         trace: result.trace.clone(),
         ..*result
@@ -44,14 +44,14 @@ fn every_mutant_is_killed_as_expected_and_every_property_is_needed() {
     assert!(matrix.holds(), "{}", matrix.render());
     for MutantResult {
         mutant,
-        killed_by,
+        caught_by,
         trace,
         ..
     } in mutant_results
     {
         assert!(
-            killed_by.contains(&mutant.killed_by.name()),
-            "{}: {killed_by:?}",
+            caught_by.contains(&mutant.caught_by.name()),
+            "{}: {caught_by:?}",
             mutant.name
         );
         // It changes if the protocol changes, or if a search is not breadth first.
@@ -70,7 +70,7 @@ fn every_mutant_is_killed_as_expected_and_every_property_is_needed() {
             assert_eq!(states.len(), trace.steps.len() + 1);
             let last = states.last().expect("there is an initial state");
             for property in properties::ALL {
-                let violated = killed_by.contains(&property.name);
+                let violated = caught_by.contains(&property.name);
                 assert_eq!(property.holds(&cluster, last), !violated, "{}", property.name);
             }
         }

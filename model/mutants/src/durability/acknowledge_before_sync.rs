@@ -1,7 +1,7 @@
 //! The write is in the log, and the client gets its answer. Then the power fails.
 
-use crate::protocol::{MemNode, Protocol, acknowledge};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, acknowledge};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{AckLevel, Effect, Input};
 
 struct AcknowledgeBeforeSync;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Pillai et al., All File Systems Are Not Created Equal, OSDI 2014",
     scope: "failover",
     rules: &AcknowledgeBeforeSync,
-    killed_by: Killer::Properties(&["leader acknowledgements durable"]),
+    caught_by: CaughtBy::Properties(&["leader acknowledgements durable"]),
 };
 
-impl Protocol for AcknowledgeBeforeSync {
+impl Mutation for AcknowledgeBeforeSync {
     fn edit_effects(&self, _: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         acknowledge(node, effects, AckLevel::Leader, |_, _| true);
     }

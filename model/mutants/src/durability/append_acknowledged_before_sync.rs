@@ -1,7 +1,7 @@
 //! The entries are in the follower's log, so it acknowledges them. The leader counts a copy that a power
 //! failure takes back.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Correct, Message, Rules};
 
 struct AppendAcknowledgedBeforeSync;
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5, figure 2: persistent state is updated before responding",
     scope: "failover",
     rules: &AppendAcknowledgedBeforeSync,
-    killed_by: Killer::Properties(&["quorum acknowledgements durable"]),
+    caught_by: CaughtBy::Properties(&["quorum acknowledgements durable"]),
 };
 
 impl Rules for AppendAcknowledgedBeforeSync {

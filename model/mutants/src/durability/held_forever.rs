@@ -1,7 +1,7 @@
 //! It is perfectly safe, and nothing ever happens.
 
-use crate::protocol::{MemNode, NOTHING, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, NOTHING};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Input;
 
 struct HeldForever;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a lost wake-up",
     scope: "tiny",
     rules: &HeldForever,
-    killed_by: Killer::Witness("a leader serves"),
+    caught_by: CaughtBy::Witness("a leader serves"),
 };
 
-impl Protocol for HeldForever {
+impl Mutation for HeldForever {
     fn edit_input(&self, _: &MemNode, input: &mut Input) {
         if let Input::Synced(_) = input {
             *input = NOTHING;

@@ -1,7 +1,7 @@
 //! A leader that is cut off goes on acknowledging writes that a failover will truncate.
 
-use crate::protocol::{MemNode, Protocol, acknowledge};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, acknowledge};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{AckLevel, Effect, Input};
 
 struct LeaderAcksUnbounded;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Redis without `min-replicas-to-write`: a master that is cut off takes writes until it is told",
     scope: "bounded",
     rules: &LeaderAcksUnbounded,
-    killed_by: Killer::Properties(&["leader acknowledgements bounded"]),
+    caught_by: CaughtBy::Properties(&["leader acknowledgements bounded"]),
 };
 
-impl Protocol for LeaderAcksUnbounded {
+impl Mutation for LeaderAcksUnbounded {
     fn edit_effects(&self, _: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         acknowledge(node, effects, AckLevel::Leader, |_, index| {
             index <= node.durable()

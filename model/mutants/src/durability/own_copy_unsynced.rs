@@ -1,8 +1,8 @@
 //! The leader may write to its disk and replicate in parallel only because its own copy counts when it is
 //! synced.
 
-use crate::protocol::{MemNode, Protocol, acknowledge};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, acknowledge};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{AckLevel, Effect, Input};
 
 struct OwnCopyUnsynced;
@@ -13,10 +13,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro, thesis, §10.2.1",
     scope: "failover",
     rules: &OwnCopyUnsynced,
-    killed_by: Killer::Properties(&["quorum acknowledgements durable"]),
+    caught_by: CaughtBy::Properties(&["quorum acknowledgements durable"]),
 };
 
-impl Protocol for OwnCopyUnsynced {
+impl Mutation for OwnCopyUnsynced {
     fn edit_effects(&self, _: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         acknowledge(node, effects, AckLevel::Quorum, |leadership, index| {
             leadership

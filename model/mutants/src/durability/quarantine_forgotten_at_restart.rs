@@ -1,7 +1,7 @@
 //! The store's own disk may be older than the truncation.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Base, Log, MemLog, Record, Recovery};
 
 struct QuarantineForgottenAtRestart;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "the store lags behind the log, here as everywhere",
     scope: "quarantine",
     rules: &QuarantineForgottenAtRestart,
-    killed_by: Killer::Properties(&["lost writes are in quarantine"]),
+    caught_by: CaughtBy::Properties(&["lost writes are in quarantine"]),
 };
 
-impl Protocol for QuarantineForgottenAtRestart {
+impl Mutation for QuarantineForgottenAtRestart {
     fn edit_recovery(&self, found: &mut Recovery<MemLog>) {
         let (_, log) = found.state();
         let epoch_history = log.epoch_history(log.compacted().index);

@@ -1,7 +1,7 @@
 //! A snapshot replaces the log, and nobody keeps what was there.
 
-use crate::protocol::{MemNode, Protocol, with_quarantine};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, with_quarantine};
+use crate::{CaughtBy, Mutant};
 use katakv_core::MemStore;
 
 struct QuarantineSkippedBySnapshot;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "the other way to lose an entry: Raft §7, InstallSnapshot step 7, \"discard the entire log\"",
     scope: "quarantine-snapshot",
     rules: &QuarantineSkippedBySnapshot,
-    killed_by: Killer::Properties(&["lost writes are in quarantine"]),
+    caught_by: CaughtBy::Properties(&["lost writes are in quarantine"]),
 };
 
-impl Protocol for QuarantineSkippedBySnapshot {
+impl Mutation for QuarantineSkippedBySnapshot {
     fn edit_store(&self, before: &MemNode, after: &MemNode) -> Option<MemStore> {
         let takes_snapshot = before.staged().is_none() && after.staged().is_some();
         takes_snapshot.then(|| with_quarantine(after.store(), before.store().in_quarantine().to_vec()))

@@ -1,7 +1,7 @@
 //! A delete has no value that could be kept.
 
-use crate::protocol::{MemNode, Protocol, with_quarantine};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, with_quarantine};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Entry, MemStore, Op};
 
 struct QuarantineWithoutDeletes;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "MongoDB's rollback files, which hold documents",
     scope: "quarantine",
     rules: &QuarantineWithoutDeletes,
-    killed_by: Killer::Properties(&["lost writes are in quarantine"]),
+    caught_by: CaughtBy::Properties(&["lost writes are in quarantine"]),
 };
 
-impl Protocol for QuarantineWithoutDeletes {
+impl Mutation for QuarantineWithoutDeletes {
     fn edit_store(&self, _: &MemNode, after: &MemNode) -> Option<MemStore> {
         let is_put = |entry: &&Entry| entry.payload.ops().iter().any(|op| matches!(op, Op::Put { .. }));
         let kept = after.store().in_quarantine().iter().filter(is_put).cloned();

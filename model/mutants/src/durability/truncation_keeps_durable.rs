@@ -1,7 +1,7 @@
 //! The log was durable up to there, but the entries are others now. They are applied before they are synced,
 //! and after a crash the store is ahead of its log.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};
 
 struct TruncationKeepsDurable;
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a watermark that only ever rises",
     scope: "restart",
     rules: &TruncationKeepsDurable,
-    killed_by: Killer::Properties(&["the durable index is synced"]),
+    caught_by: CaughtBy::Properties(&["the durable index is synced"]),
 };
 
 impl Rules for TruncationKeepsDurable {

@@ -1,7 +1,7 @@
 //! A leader serves keys that wait for their expiry.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{RequestBody, Store};
 
 struct BacklogIsServed;
@@ -12,10 +12,10 @@ pub(crate) const BACKLOG_IS_SERVED: Mutant = Mutant {
     source: "background expiry in bounded batches",
     scope: "expiry-backlog",
     rules: &BacklogIsServed,
-    killed_by: Killer::Properties(&["no overdue key is served"]),
+    caught_by: CaughtBy::Properties(&["no overdue key is served"]),
 };
 
-impl Protocol for BacklogIsServed {
+impl Mutation for BacklogIsServed {
     fn awaits_expiry(&self, node: &MemNode, request: &RequestBody, arrived_ms: u64) -> bool {
         node.store().clock_ms() < arrived_ms && node.awaits_expiry(request, arrived_ms)
     }

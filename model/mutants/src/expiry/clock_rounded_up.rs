@@ -1,7 +1,7 @@
 //! A key was written again. The rounded time is already past its new deadline, so the key expires early.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Input;
 
 struct ClockRoundedUp;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a conversion between units that rounds up",
     scope: "expiry",
     rules: &ClockRoundedUp,
-    killed_by: Killer::Properties(&["no key expires early"]),
+    caught_by: CaughtBy::Properties(&["no key expires early"]),
 };
 
-impl Protocol for ClockRoundedUp {
+impl Mutation for ClockRoundedUp {
     fn edit_input(&self, _: &MemNode, input: &mut Input) {
         if let Input::Clock { now_ms } = input {
             *now_ms += 1;

@@ -1,7 +1,7 @@
 //! An off-by-one at the end of the interval.
 
-use crate::protocol::{MemNode, Protocol, with_data};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, with_data};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Log, MemStore, Payload};
 
 struct ExpiresEarly;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a comparison of the deadline with the wrong end of the interval",
     scope: "expiry",
     rules: &ExpiresEarly,
-    killed_by: Killer::Properties(&["applied as specified"]),
+    caught_by: CaughtBy::Properties(&["applied as specified"]),
 };
 
-impl Protocol for ExpiresEarly {
+impl Mutation for ExpiresEarly {
     fn edit_store(&self, before: &MemNode, after: &MemNode) -> Option<MemStore> {
         let applied = before.applied().index.next().0..=after.applied().index.0;
         let mut entries = applied.filter_map(|index| after.log().entry(Index(index)));

@@ -1,6 +1,6 @@
 //! Each tick of the clock appends an entry.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct ExpiriesPileUp;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a timer that does not wait for its last task",
     scope: "expiry",
     rules: &ExpiriesPileUp,
-    killed_by: Killer::Properties(&["one expiry at a time"]),
+    caught_by: CaughtBy::Properties(&["one expiry at a time"]),
 };
 
 impl Rules for ExpiriesPileUp {

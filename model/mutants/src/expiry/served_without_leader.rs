@@ -1,7 +1,7 @@
 //! A replica that knows no leader serves keys that wait for their expiry.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::RequestBody;
 
 struct ServedWithoutLeader;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "KataKV 0.9.0",
     scope: "expiry-backlog",
     rules: &ServedWithoutLeader,
-    killed_by: Killer::Properties(&["no overdue key is served"]),
+    caught_by: CaughtBy::Properties(&["no overdue key is served"]),
 };
 
-impl Protocol for ServedWithoutLeader {
+impl Mutation for ServedWithoutLeader {
     fn awaits_expiry(&self, node: &MemNode, request: &RequestBody, arrived_ms: u64) -> bool {
         node.leader().is_some() && node.awaits_expiry(request, arrived_ms)
     }

@@ -1,6 +1,6 @@
 //! A new leader does not know yet what time its log has reached.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};
 
 struct TimeBeforeBarrier;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §6.4, step 1, applied to time",
     scope: "clocks",
     rules: &TimeBeforeBarrier,
-    killed_by: Killer::Properties(&["log time is monotonic"]),
+    caught_by: CaughtBy::Properties(&["log time is monotonic"]),
 };
 
 impl Rules for TimeBeforeBarrier {

@@ -1,6 +1,6 @@
 //! The log's time only moves when something is written.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct TtlFromLogTime;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a replicated clock that moves only when something is written",
     scope: "expiry",
     rules: &TtlFromLogTime,
-    killed_by: Killer::Properties(&["no key expires early"]),
+    caught_by: CaughtBy::Properties(&["no key expires early"]),
 };
 
 impl Rules for TtlFromLogTime {

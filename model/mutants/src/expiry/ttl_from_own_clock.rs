@@ -1,6 +1,6 @@
 //! The clock of the next leader is slow, and the log has passed the deadline already.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct TtlFromOwnClock;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a deadline that is computed as now plus TTL",
     scope: "expiry",
     rules: &TtlFromOwnClock,
-    killed_by: Killer::Properties(&["log time is monotonic", "no key expires early"]),
+    caught_by: CaughtBy::Properties(&["log time is monotonic", "no key expires early"]),
 };
 
 impl Rules for TtlFromOwnClock {

@@ -1,7 +1,7 @@
 //! The write is in the log, and may still be truncated. No client asks about a barrier, so the mutant leaves those alone.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, Fate, Log, MemLog};
 
 struct FateCommittedFromLog;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "reading uncommitted state, Raft §8; the dirty reads of Jepsen: etcd and Consul, 2014",
     scope: "fate",
     rules: &FateCommittedFromLog,
-    killed_by: Killer::Properties(&["reported fates are correct"]),
+    caught_by: CaughtBy::Properties(&["reported fates are correct"]),
 };
 
-impl Protocol for FateCommittedFromLog {
+impl Mutation for FateCommittedFromLog {
     fn fate(&self, log: &MemLog, applied: EntryId, at: EntryId) -> Fate {
         let entry = log.entry(at.index);
         if entry.is_some_and(|entry| entry.id == at && !entry.payload.ops().is_empty()) {

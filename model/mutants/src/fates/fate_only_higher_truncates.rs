@@ -1,7 +1,7 @@
 //! A leader can skip epochs whose entries got no quorum. Their fates stay unknown for ever.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, Fate, Log, MemLog};
 
 struct FateOnlyHigherTruncates;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.3, figure 7",
     scope: "fate",
     rules: &FateOnlyHigherTruncates,
-    killed_by: Killer::Properties(&["reported fates are correct"]),
+    caught_by: CaughtBy::Properties(&["reported fates are correct"]),
 };
 
-impl Protocol for FateOnlyHigherTruncates {
+impl Mutation for FateOnlyHigherTruncates {
     fn fate(&self, log: &MemLog, applied: EntryId, at: EntryId) -> Fate {
         match katakv_core::fate(log, applied, at) {
             Fate::Truncated if log.epoch_at(at.index).is_some_and(|epoch| epoch < at.epoch) => Fate::Unknown,

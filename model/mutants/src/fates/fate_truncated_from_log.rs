@@ -1,7 +1,7 @@
 //! Another entry is in its place, and may itself be truncated.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, Fate, Log, MemLog};
 
 struct FateTruncatedFromLog;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.4.2, figure 8",
     scope: "fate",
     rules: &FateTruncatedFromLog,
-    killed_by: Killer::Properties(&["reported fates are correct"]),
+    caught_by: CaughtBy::Properties(&["reported fates are correct"]),
 };
 
-impl Protocol for FateTruncatedFromLog {
+impl Mutation for FateTruncatedFromLog {
     fn fate(&self, log: &MemLog, applied: EntryId, at: EntryId) -> Fate {
         match katakv_core::fate(log, log.last(), at) {
             Fate::Truncated => Fate::Truncated,

@@ -1,7 +1,7 @@
 //! After a failover, another entry has this index. Its copies are reported as copies of a write that is lost.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{AckLevel, EntryId, Log, Reply};
 
 struct LevelStatusByIndex;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Redis's WAIT, which compares offsets alone, and these survive a failover",
     scope: "fate",
     rules: &LevelStatusByIndex,
-    killed_by: Killer::Properties(&["level status is correct"]),
+    caught_by: CaughtBy::Properties(&["level status is correct"]),
 };
 
-impl Protocol for LevelStatusByIndex {
+impl Mutation for LevelStatusByIndex {
     fn level_status(&self, node: &MemNode, at: EntryId, level: AckLevel) -> Reply {
         let epoch = node.log().epoch_at(at.index).unwrap_or(at.epoch);
         katakv_core::level_status(node, EntryId::new(epoch, at.index), level)

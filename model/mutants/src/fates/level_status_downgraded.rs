@@ -1,7 +1,7 @@
 //! A silent downgrade.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{AckLevel, EntryId, Reply};
 
 struct LevelStatusDowngraded;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Kafka's acks=all with min.insync.replicas=1: all replicas that are in sync, however few",
     scope: "fate",
     rules: &LevelStatusDowngraded,
-    killed_by: Killer::Properties(&["level status is correct"]),
+    caught_by: CaughtBy::Properties(&["level status is correct"]),
 };
 
-impl Protocol for LevelStatusDowngraded {
+impl Mutation for LevelStatusDowngraded {
     fn level_status(&self, node: &MemNode, at: EntryId, level: AckLevel) -> Reply {
         katakv_core::level_status(node, at, level.min(AckLevel::Quorum))
     }

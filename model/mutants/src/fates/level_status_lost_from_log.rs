@@ -1,8 +1,8 @@
 //! A new leader has another entry in its place, which is not committed. A later leader can bring the write
 //! back.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{AckLevel, EntryId, Fate, Log, LostRange, Reply};
 
 struct LevelStatusLostFromLog;
@@ -13,10 +13,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.4.2, figure 8",
     scope: "fate",
     rules: &LevelStatusLostFromLog,
-    killed_by: Killer::Properties(&["level status is correct"]),
+    caught_by: CaughtBy::Properties(&["level status is correct"]),
 };
 
-impl Protocol for LevelStatusLostFromLog {
+impl Mutation for LevelStatusLostFromLog {
     fn level_status(&self, node: &MemNode, at: EntryId, level: AckLevel) -> Reply {
         match katakv_core::fate(node.log(), node.log().last(), at) {
             Fate::Truncated => Reply::Lost(LostRange {

@@ -1,7 +1,7 @@
 //! Followers acknowledge an entry after their sync. While their disks are busy, a healthy leader steps down.
 
-use crate::protocol::{MemNode, NOTHING, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, NOTHING};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Input, Message, Role};
 
 struct BusyDisksNotHeard;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "an earlier version of this protocol, under large writes",
     scope: "quorum-disks",
     rules: &BusyDisksNotHeard,
-    killed_by: Killer::Witness("a leader hears a follower whose disk is busy"),
+    caught_by: CaughtBy::Witness("a leader hears a follower whose disk is busy"),
 };
 
-impl Protocol for BusyDisksNotHeard {
+impl Mutation for BusyDisksNotHeard {
     fn edit_input(&self, node: &MemNode, input: &mut Input) {
         if let Input::Receive {
             message: Message::Confirmed { .. },

@@ -1,7 +1,7 @@
 //! While nobody writes, followers acknowledge nothing new, and a healthy leader steps down.
 
-use crate::protocol::{MemNode, NOTHING, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, NOTHING};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Input, Message, Role};
 
 struct IdleHeartbeatsNotCounted;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §6.2: a round of heartbeats is what counts",
     scope: "quorum",
     rules: &IdleHeartbeatsNotCounted,
-    killed_by: Killer::Witness("an idle leader with connected followers keeps leading"),
+    caught_by: CaughtBy::Witness("an idle leader with connected followers keeps leading"),
 };
 
-impl Protocol for IdleHeartbeatsNotCounted {
+impl Mutation for IdleHeartbeatsNotCounted {
     fn edit_input(&self, node: &MemNode, input: &mut Input) {
         if let Input::Receive { from, message } = input
             && let Role::Leader(leadership) = node.role()

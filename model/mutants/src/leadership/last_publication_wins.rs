@@ -1,7 +1,7 @@
 //! An old result arrives late, and the router goes back to the old leader.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Directory, Elected};
 
 struct LastPublicationWins;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Burrows 2006, The Chubby lock service, §2.4: a delayed request must be distinguishable from its successor's",
     scope: "router",
     rules: &LastPublicationWins,
-    killed_by: Killer::Properties(&["publication is monotonic"]),
+    caught_by: CaughtBy::Properties(&["publication is monotonic"]),
 };
 
-impl Protocol for LastPublicationWins {
+impl Mutation for LastPublicationWins {
     fn hear(&self, directory: &mut Directory, result: Elected) {
         *directory = Directory::default();
         directory.hear(result);

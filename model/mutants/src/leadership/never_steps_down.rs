@@ -1,6 +1,6 @@
 //! A leader that is cut off leads for ever, and its clients wait for ever.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Counter, Rules};
 
 struct NeverStepsDown;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §6.2",
     scope: "quorum",
     rules: &NeverStepsDown,
-    killed_by: Killer::Witness("a leader that hears nobody steps down"),
+    caught_by: CaughtBy::Witness("a leader that hears nobody steps down"),
 };
 
 impl Rules for NeverStepsDown {

@@ -1,7 +1,7 @@
 //! A replica that was cut off comes back, and the others grant its pre-vote. It campaigns, and deposes a
 //! healthy leader.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{NodeId, Rules};
 
 struct PreVoteAgainstALeader;
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §9.6; the disruption that pre-vote is there to prevent",
     scope: "pre-vote",
     rules: &PreVoteAgainstALeader,
-    killed_by: Killer::Properties(&["a connected leader stays"]),
+    caught_by: CaughtBy::Properties(&["a connected leader stays"]),
 };
 
 impl Rules for PreVoteAgainstALeader {

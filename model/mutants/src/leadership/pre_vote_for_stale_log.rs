@@ -1,7 +1,7 @@
 //! A replica with a stale log campaigns. It cannot win, but it ends the current leadership.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Message};
 
 struct PreVoteForStaleLog;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §9.6: the log must be up-to-date enough",
     scope: "pre-vote",
     rules: &PreVoteForStaleLog,
-    killed_by: Killer::Properties(&["a pre-vote predicts the vote"]),
+    caught_by: CaughtBy::Properties(&["a pre-vote predicts the vote"]),
 };
 
-impl Protocol for PreVoteForStaleLog {
+impl Mutation for PreVoteForStaleLog {
     fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         if let Input::Receive {
             from,

@@ -1,8 +1,8 @@
 //! A replica is ahead of its group in epochs, and ignores its leader. The others do not follow it to its
 //! epoch, so it stays locked out.
 
-use crate::protocol::{MemNode, NOTHING, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, NOTHING};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Input, Message};
 
 struct PreVoteKeepsEpoch;
@@ -13,10 +13,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "etcd exempts pre-votes from the rule of epochs, so it has to answer lower ones with its own epoch (remarks on CheckQuorum and PreVote in its `Step`)",
     scope: "pre-vote",
     rules: &PreVoteKeepsEpoch,
-    killed_by: Killer::Stuck,
+    caught_by: CaughtBy::Stuck,
 };
 
-impl Protocol for PreVoteKeepsEpoch {
+impl Mutation for PreVoteKeepsEpoch {
     fn edit_input(&self, node: &MemNode, input: &mut Input) {
         if let Input::Receive {
             message: Message::PreVote { epoch, .. },

@@ -1,8 +1,8 @@
 //! Replicas with equal logs never grant each other a pre-vote. No property is violated, and nobody is
 //! elected.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Log, Message};
 
 struct PreVoteNeedsNewerLog;
@@ -13,10 +13,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "an off-by-one that violates no property",
     scope: "pre-vote",
     rules: &PreVoteNeedsNewerLog,
-    killed_by: Killer::Witness("a pre-vote leads to a campaign"),
+    caught_by: CaughtBy::Witness("a pre-vote leads to a campaign"),
 };
 
-impl Protocol for PreVoteNeedsNewerLog {
+impl Mutation for PreVoteNeedsNewerLog {
     fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         if let Input::Receive {
             message: Message::PreVote { last, .. },

@@ -1,7 +1,7 @@
 //! The others still hear their leader, and deny the pre-vote.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Input, Message, Timer};
 
 struct PreVoteOnTransfer;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §4.2.3: a transfer may disrupt a leader that is heard",
     scope: "transfer",
     rules: &PreVoteOnTransfer,
-    killed_by: Killer::Witness("a later epoch's leader serves"),
+    caught_by: CaughtBy::Witness("a later epoch's leader serves"),
 };
 
-impl Protocol for PreVoteOnTransfer {
+impl Mutation for PreVoteOnTransfer {
     fn edit_input(&self, node: &MemNode, input: &mut Input) {
         if let Input::Receive {
             message: Message::TimeoutNow { epoch },

@@ -1,7 +1,7 @@
 //! A published result may be lost, and then the router never finds the leader.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Directory, NodeId};
 
 struct RouterNeverCorrected;
@@ -12,9 +12,9 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §8: a server that does not lead names the leader it knows",
     scope: "router",
     rules: &RouterNeverCorrected,
-    killed_by: Killer::Witness("the router learns the leader from a reply"),
+    caught_by: CaughtBy::Witness("the router learns the leader from a reply"),
 };
 
-impl Protocol for RouterNeverCorrected {
+impl Mutation for RouterNeverCorrected {
     fn correct(&self, _: &mut Directory, _: Option<NodeId>) {}
 }

@@ -1,7 +1,7 @@
 //! Two ways to step down that leave clients with nothing, or with a wrong answer.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Refusal, Reply};
 
 struct WaitsForItsDisk;
@@ -12,10 +12,10 @@ pub(crate) const WAITS_FOR_ITS_DISK: Mutant = Mutant {
     source: "Huang et al. 2017, Gray Failure",
     scope: "sick-leader",
     rules: &WaitsForItsDisk,
-    killed_by: Killer::Properties(&["a sick leader steps down"]),
+    caught_by: CaughtBy::Properties(&["a sick leader steps down"]),
 };
 
-impl Protocol for WaitsForItsDisk {
+impl Mutation for WaitsForItsDisk {
     fn edit_input(&self, _: &MemNode, input: &mut Input) {
         if *input == Input::StepDown {
             *input = Input::Transfer { to: None };
@@ -32,10 +32,10 @@ pub(crate) const REFUSES_ITS_WRITES: Mutant = Mutant {
     source: "Ongaro's thesis, §6.3",
     scope: "sick-leader",
     rules: &RefusesItsWrites,
-    killed_by: Killer::Properties(&["a sick leader steps down"]),
+    caught_by: CaughtBy::Properties(&["a sick leader steps down"]),
 };
 
-impl Protocol for RefusesItsWrites {
+impl Mutation for RefusesItsWrites {
     fn edit_effects(&self, input: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         for effect in effects.iter_mut().filter(|_| *input == Input::StepDown) {
             if let Effect::Reply { reply, .. } = effect {

@@ -1,6 +1,6 @@
 //! The message comes from a leader that was replaced.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Message, Rules};
 
 struct StaleTimeoutNowObeyed;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.1",
     scope: "transfers-and-elections",
     rules: &StaleTimeoutNowObeyed,
-    killed_by: Killer::Properties(&["only the leader transfers leadership"]),
+    caught_by: CaughtBy::Properties(&["only the leader transfers leadership"]),
 };
 
 impl Rules for StaleTimeoutNowObeyed {

@@ -1,7 +1,7 @@
 //! The target may lack entries, and then it cannot win.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Message};
 
 struct TransferBeforeCaughtUp;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §3.10, step 2",
     scope: "transfer",
     rules: &TransferBeforeCaughtUp,
-    killed_by: Killer::Properties(&["a transfer target is caught up"]),
+    caught_by: CaughtBy::Properties(&["a transfer target is caught up"]),
 };
 
-impl Protocol for TransferBeforeCaughtUp {
+impl Mutation for TransferBeforeCaughtUp {
     fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         if let Input::Transfer { to: Some(to) } = input
             && node.transfer_target() == Some(*to)

@@ -1,6 +1,6 @@
 //! The target is down. The leader waits for it for ever, and accepts no writes.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Counter, Rules};
 
 struct TransferNeverAborted;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §3.10: the prior leader resumes after an election timeout",
     scope: "transfer",
     rules: &TransferNeverAborted,
-    killed_by: Killer::Witness("a leader appends after an aborted transfer"),
+    caught_by: CaughtBy::Witness("a leader appends after an aborted transfer"),
 };
 
 impl Rules for TransferNeverAborted {

@@ -1,6 +1,6 @@
 //! The target never reaches the end of the log.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct WritesDuringTransfer;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §3.10, step 1",
     scope: "transfer",
     rules: &WritesDuringTransfer,
-    killed_by: Killer::Properties(&["no write during a transfer"]),
+    caught_by: CaughtBy::Properties(&["no write during a transfer"]),
 };
 
 impl Rules for WritesDuringTransfer {

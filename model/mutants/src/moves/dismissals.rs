@@ -1,6 +1,6 @@
 //! How the replica that has left is dealt with.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, Index, Rules};
 
 struct DismissedEarly;
@@ -11,7 +11,7 @@ pub(crate) const DISMISSED_EARLY: Mutant = Mutant {
     source: "Ongaro's thesis, §4.1: the removed server can be shut down once the change is committed",
     scope: "move-failover",
     rules: &DismissedEarly,
-    killed_by: Killer::Properties(&["a dismissed replica neither wins nor disturbs"]),
+    caught_by: CaughtBy::Properties(&["a dismissed replica neither wins nor disturbs"]),
 };
 
 impl Rules for DismissedEarly {
@@ -28,7 +28,7 @@ pub(crate) const DISMISSED_IS_HEARD: Mutant = Mutant {
     source: "Ongaro's thesis, §4.2.3: disruptive servers",
     scope: "move-failover",
     rules: &DismissedIsHeard,
-    killed_by: Killer::Properties(&["a dismissed replica neither wins nor disturbs"]),
+    caught_by: CaughtBy::Properties(&["a dismissed replica neither wins nor disturbs"]),
 };
 
 impl Rules for DismissedIsHeard {
@@ -45,7 +45,7 @@ pub(crate) const LATE_DISMISSAL_OBEYED: Mutant = Mutant {
     source: "a message may be late for any time",
     scope: "move-back",
     rules: &LateDismissalObeyed,
-    killed_by: Killer::Properties(&["a dismissed replica neither wins nor disturbs"]),
+    caught_by: CaughtBy::Properties(&["a dismissed replica neither wins nor disturbs"]),
 };
 
 impl Rules for LateDismissalObeyed {

@@ -1,6 +1,6 @@
 //! Whose votes and copies count, while two groups decide together.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Members, Rules};
 
 /// Only the new group, where both should decide.
@@ -20,7 +20,7 @@ pub(crate) const OLD_GROUP_ELECTS: Mutant = Mutant {
     source: "Raft §6: agreement needs separate majorities of both",
     scope: "move-failover",
     rules: &OldGroupElects,
-    killed_by: Killer::Properties(&["two groups never decide apart"]),
+    caught_by: CaughtBy::Properties(&["two groups never decide apart"]),
 };
 
 impl Rules for OldGroupElects {
@@ -37,7 +37,7 @@ pub(crate) const NEW_GROUP_ELECTS: Mutant = Mutant {
     source: "Raft §6: agreement needs separate majorities of both",
     scope: "move-undone",
     rules: &NewGroupElects,
-    killed_by: Killer::Properties(&["two groups never decide apart"]),
+    caught_by: CaughtBy::Properties(&["two groups never decide apart"]),
 };
 
 impl Rules for NewGroupElects {
@@ -54,7 +54,7 @@ pub(crate) const NEW_GROUP_COMMITS: Mutant = Mutant {
     source: "Raft §6: agreement needs separate majorities of both",
     scope: "move-joint",
     rules: &NewGroupCommits,
-    killed_by: Killer::Properties(&["two groups never decide apart"]),
+    caught_by: CaughtBy::Properties(&["two groups never decide apart"]),
 };
 
 impl Rules for NewGroupCommits {
@@ -71,7 +71,7 @@ pub(crate) const IN_FORCE_WHEN_COMMITTED: Mutant = Mutant {
     source: "Raft §6: a server always uses the latest configuration in its log",
     scope: "move-failover",
     rules: &InForceWhenCommitted,
-    killed_by: Killer::Properties(&["two groups never decide apart"]),
+    caught_by: CaughtBy::Properties(&["two groups never decide apart"]),
 };
 
 impl Rules for InForceWhenCommitted {

@@ -1,7 +1,7 @@
 //! When a move goes on, and to which stage.
 
-use crate::protocol::{MemNode, Protocol, messages, records};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, messages, records};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Base, Effect, Index, Input, Members, Message, Rules};
 
 struct RegroupsBeforeBarrier;
@@ -12,7 +12,7 @@ pub(crate) const REGROUPS_BEFORE_BARRIER: Mutant = Mutant {
     source: "Ongaro 2015, bug in single-server membership changes: the hole in the first algorithm that was published",
     scope: "move-rivals",
     rules: &RegroupsBeforeBarrier,
-    killed_by: Killer::Properties(&["two groups never decide apart"]),
+    caught_by: CaughtBy::Properties(&["two groups never decide apart"]),
 };
 
 impl Rules for RegroupsBeforeBarrier {
@@ -30,7 +30,7 @@ pub(crate) const NEWCOMER_FED_EARLY: Mutant = Mutant {
     source: "KataKV 0.2.0",
     scope: "move-rebuild with epochs=2,heartbeats=0,recall_attempts=1,unsteady=[1]",
     rules: &NewcomerFedEarly,
-    killed_by: Killer::Stuck,
+    caught_by: CaughtBy::Stuck,
 };
 
 impl Rules for NewcomerFedEarly {
@@ -47,7 +47,7 @@ pub(crate) const TWO_STAGES_AT_ONCE: Mutant = Mutant {
     source: "Ongaro's thesis, §4.1: one change at a time",
     scope: "move-failover",
     rules: &TwoStagesAtOnce,
-    killed_by: Killer::Properties(&["two groups never decide apart"]),
+    caught_by: CaughtBy::Properties(&["two groups never decide apart"]),
 };
 
 impl Rules for TwoStagesAtOnce {
@@ -64,7 +64,7 @@ pub(crate) const NO_JOINT_STAGE: Mutant = Mutant {
     source: "Raft §6, figure 10: two disjoint majorities",
     scope: "move",
     rules: &NoJointStage,
-    killed_by: Killer::Properties(&["two groups never decide apart"]),
+    caught_by: CaughtBy::Properties(&["two groups never decide apart"]),
 };
 
 impl Rules for NoJointStage {
@@ -81,7 +81,7 @@ pub(crate) const NEWCOMER_NOT_AWAITED: Mutant = Mutant {
     source: "Ongaro's thesis, §4.2.1: catching up new servers",
     scope: "move with levels=[All],writes=1",
     rules: &NewcomerNotAwaited,
-    killed_by: Killer::Properties(&["moving loses nothing"]),
+    caught_by: CaughtBy::Properties(&["moving loses nothing"]),
 };
 
 impl Rules for NewcomerNotAwaited {
@@ -98,7 +98,7 @@ pub(crate) const MOVE_ABANDONED: Mutant = Mutant {
     source: "a change that nobody finishes needs three of four nodes for ever",
     scope: "move-failover",
     rules: &MoveAbandoned,
-    killed_by: Killer::Stuck,
+    caught_by: CaughtBy::Stuck,
 };
 
 impl Rules for MoveAbandoned {
@@ -115,10 +115,10 @@ pub(crate) const SNAPSHOT_WITHOUT_MEMBERS: Mutant = Mutant {
     source: "Raft §7: the snapshot includes the latest configuration",
     scope: "move-snapshot",
     rules: &SnapshotWithoutMembers,
-    killed_by: Killer::Properties(&["two groups never decide apart"]),
+    caught_by: CaughtBy::Properties(&["two groups never decide apart"]),
 };
 
-impl Protocol for SnapshotWithoutMembers {
+impl Mutation for SnapshotWithoutMembers {
     fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         for message in messages(effects) {
             if let Message::Snapshot { snapshot, .. } = message {
@@ -136,10 +136,10 @@ pub(crate) const COMPACTION_FORGETS_MEMBERS: Mutant = Mutant {
     source: "Raft §7: the snapshot includes the latest configuration",
     scope: "move-snapshot",
     rules: &CompactionForgetsMembers,
-    killed_by: Killer::Properties(&["two groups never decide apart"]),
+    caught_by: CaughtBy::Properties(&["two groups never decide apart"]),
 };
 
-impl Protocol for CompactionForgetsMembers {
+impl Mutation for CompactionForgetsMembers {
     fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         for record in records(effects) {
             if let Some(Base::Compacted(history)) = &mut record.base {

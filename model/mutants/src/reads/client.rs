@@ -1,7 +1,7 @@
 //! Mistakes in the client's half of a session. Every replica behaves correctly.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{EntryId, LostRange, Reply, RequestBody};
 
@@ -13,10 +13,10 @@ pub(crate) const FALLBACK_DROPS_TOKEN: Mutant = Mutant {
     source: "retry paths that build their request again",
     scope: "session-server",
     rules: &FallbackDropsToken,
-    killed_by: Killer::Properties(&["client reads its writes"]),
+    caught_by: CaughtBy::Properties(&["client reads its writes"]),
 };
 
-impl Protocol for FallbackDropsToken {
+impl Mutation for FallbackDropsToken {
     fn fall_back(&self, mut request: RequestBody) -> RequestBody {
         if let RequestBody::Read { seen, .. } = &mut request {
             *seen = EntryId::ZERO;
@@ -33,10 +33,10 @@ pub(crate) const LOST_RESETS_SESSION: Mutant = Mutant {
     source: "error handlers that open a new session",
     scope: "client-writes",
     rules: &LostResetsSession,
-    killed_by: Killer::Properties(&["monotonic reads", "client reads its writes"]),
+    caught_by: CaughtBy::Properties(&["monotonic reads", "client reads its writes"]),
 };
 
-impl Protocol for LostResetsSession {
+impl Mutation for LostResetsSession {
     fn forget(&self, token: &mut Token, _: &LostRange) {
         *token = Token::default();
     }
@@ -51,10 +51,10 @@ pub(crate) const LATER_LEADER_IS_TRUSTED: Mutant = Mutant {
     source: "in Raft it does, because only committed writes are acknowledged",
     scope: "client-newest with client={reads=1,writes=[Leader]}",
     rules: &LaterLeaderIsTrusted,
-    killed_by: Killer::Properties(&["client reads its writes"]),
+    caught_by: CaughtBy::Properties(&["client reads its writes"]),
 };
 
-impl Protocol for LaterLeaderIsTrusted {
+impl Mutation for LaterLeaderIsTrusted {
     fn receive(&self, read: &mut Read, token: &mut Token, reply: &Reply) -> Next {
         if let Reply::Value { at, .. } = reply
             && *read == Read::leader_first()
@@ -74,10 +74,10 @@ pub(crate) const DEPOSED_WRITE_UNTRACKED: Mutant = Mutant {
     source: "tokens that only ever move forward",
     scope: "client-writes",
     rules: &DeposedWriteUntracked,
-    killed_by: Killer::Properties(&["client reads its writes"]),
+    caught_by: CaughtBy::Properties(&["client reads its writes"]),
 };
 
-impl Protocol for DeposedWriteUntracked {
+impl Mutation for DeposedWriteUntracked {
     fn record_write(&self, token: &mut Token, at: EntryId) {
         if at.epoch >= token.newest.epoch {
             token.record_write(at);
@@ -94,10 +94,10 @@ pub(crate) const MERGE_REFUSED: Mutant = Mutant {
     source: "release 0.6.0",
     scope: "merge",
     rules: &MergeRefused,
-    killed_by: Killer::Properties(&["tokens always merge"]),
+    caught_by: CaughtBy::Properties(&["tokens always merge"]),
 };
 
-impl Protocol for MergeRefused {
+impl Mutation for MergeRefused {
     fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {
         one.merge(other).map(|_| Merge::new(one, other))
     }
@@ -114,7 +114,7 @@ pub(crate) const MERGE_DROPS_DOUBT: Mutant = Mutant {
     ..MERGE_REFUSED
 };
 
-impl Protocol for MergeDropsDoubt {
+impl Mutation for MergeDropsDoubt {
     fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {
         let kept = one.merge(other).unwrap_or(Token::new(one.newest, None));
         Some(Merge::new(&kept, other))

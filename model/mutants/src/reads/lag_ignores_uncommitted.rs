@@ -1,7 +1,7 @@
 //! A replica that is cut off has entries that it does not know to be committed, and claims to be up to date.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Bytes, Reply};
 
 struct LagIgnoresUncommitted;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "MySQL's Seconds_Behind_Master, which is zero on a replica that is cut off",
     scope: "failover",
     rules: &LagIgnoresUncommitted,
-    killed_by: Killer::Properties(&["stale reads report their lag"]),
+    caught_by: CaughtBy::Properties(&["stale reads report their lag"]),
 };
 
-impl Protocol for LagIgnoresUncommitted {
+impl Mutation for LagIgnoresUncommitted {
     fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
         let mut reply = katakv_core::stale_read(node, key);
         if let Reply::StaleValue { at, lag, .. } = &mut reply {

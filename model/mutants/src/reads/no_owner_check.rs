@@ -1,7 +1,7 @@
 //! The replica has applied that many entries, but not the one that the session has seen.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, MemLog, SessionRead};
 
 struct NoOwnerCheck;
@@ -13,10 +13,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "sequence numbers as tokens, which survive a failover",
     scope: "failover",
     rules: &NoOwnerCheck,
-    killed_by: Killer::Properties(&["no silent loss"]),
+    caught_by: CaughtBy::Properties(&["no silent loss"]),
 };
 
-impl Protocol for NoOwnerCheck {
+impl Mutation for NoOwnerCheck {
     fn session_read(&self, log: &MemLog, applied: EntryId, seen: EntryId) -> SessionRead {
         match katakv_core::session_read(log, applied, seen) {
             SessionRead::Lost(_) => SessionRead::Answer,

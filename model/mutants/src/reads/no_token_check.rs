@@ -1,7 +1,7 @@
 //! Reads from replicas are fast, and old.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, Input, MemLog, RequestBody, SessionRead};
 
 struct NoTokenCheck;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "asynchronous read replicas everywhere",
     scope: "client",
     rules: &NoTokenCheck,
-    killed_by: Killer::Properties(&["read your writes", "client reads its writes"]),
+    caught_by: CaughtBy::Properties(&["read your writes", "client reads its writes"]),
 };
 
-impl Protocol for NoTokenCheck {
+impl Mutation for NoTokenCheck {
     fn edit_input(&self, _: &MemNode, input: &mut Input) {
         if let Input::Requests(requests) = input {
             for request in requests {

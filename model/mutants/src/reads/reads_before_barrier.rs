@@ -1,6 +1,6 @@
 //! A new leader does not know yet what earlier leaders have committed.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};
 
 struct ReadsBeforeBarrier;
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro, thesis §6.4, step 1",
     scope: "reads",
     rules: &ReadsBeforeBarrier,
-    killed_by: Killer::Properties(&["linearizable"]),
+    caught_by: CaughtBy::Properties(&["linearizable"]),
 };
 
 impl Rules for ReadsBeforeBarrier {

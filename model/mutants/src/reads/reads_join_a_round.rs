@@ -1,6 +1,6 @@
 //! A follower may have confirmed that round before the read arrived.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct ReadsJoinARound;
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro, thesis §6.4, step 3",
     scope: "read-rounds",
     rules: &ReadsJoinARound,
-    killed_by: Killer::Properties(&["linearizable"]),
+    caught_by: CaughtBy::Properties(&["linearizable"]),
 };
 
 impl Rules for ReadsJoinARound {

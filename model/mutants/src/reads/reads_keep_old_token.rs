@@ -1,7 +1,7 @@
 //! The session does not learn how new the state was. The next replica may answer from an older one.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Reply, RequestBody};
 
 struct ReadsKeepOldToken;
@@ -13,10 +13,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Terry et al. 1994: monotonic reads need the read set, not the write set",
     scope: "reader",
     rules: &ReadsKeepOldToken,
-    killed_by: Killer::Properties(&["monotonic reads"]),
+    caught_by: CaughtBy::Properties(&["monotonic reads"]),
 };
 
-impl Protocol for ReadsKeepOldToken {
+impl Mutation for ReadsKeepOldToken {
     fn edit_effects(&self, input: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         let Input::Requests(requests) = input else { return };
         for request in requests {

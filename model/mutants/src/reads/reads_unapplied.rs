@@ -1,6 +1,6 @@
 //! The store lacks entries that were committed when the read arrived.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};
 
 struct ReadsUnapplied;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro, thesis §6.4, step 4",
     scope: "reads",
     rules: &ReadsUnapplied,
-    killed_by: Killer::Properties(&["linearizable"]),
+    caught_by: CaughtBy::Properties(&["linearizable"]),
 };
 
 impl Rules for ReadsUnapplied {

@@ -1,6 +1,6 @@
 //! The leader may have been replaced.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct ReadsWithoutRound;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "stale reads of Consul and etcd, Jepsen 2014",
     scope: "reads",
     rules: &ReadsWithoutRound,
-    killed_by: Killer::Properties(&["linearizable"]),
+    caught_by: CaughtBy::Properties(&["linearizable"]),
 };
 
 impl Rules for ReadsWithoutRound {

@@ -1,7 +1,7 @@
 //! A client that compares positions takes the answer for newer than it is.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Bytes, Log, Reply};
 
 struct StaleReadOfTheLog;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Terry 2013: a consistent prefix has committed entries only, in order",
     scope: "failover",
     rules: &StaleReadOfTheLog,
-    killed_by: Killer::Properties(&["stale reads report their lag"]),
+    caught_by: CaughtBy::Properties(&["stale reads report their lag"]),
 };
 
-impl Protocol for StaleReadOfTheLog {
+impl Mutation for StaleReadOfTheLog {
     fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
         let mut reply = katakv_core::stale_read(node, key);
         if let Reply::StaleValue { at, .. } = &mut reply {

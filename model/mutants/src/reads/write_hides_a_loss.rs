@@ -1,7 +1,7 @@
 //! The newest position looks like all that a session needs.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::EntryId;
 
 struct WriteHidesALoss;
@@ -13,10 +13,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a token that is the maximum of all that was seen",
     scope: "client-writes",
     rules: &WriteHidesALoss,
-    killed_by: Killer::Properties(&["client reads its writes"]),
+    caught_by: CaughtBy::Properties(&["client reads its writes"]),
 };
 
-impl Protocol for WriteHidesALoss {
+impl Mutation for WriteHidesALoss {
     fn leaves_in_doubt(&self, _: EntryId, _: EntryId) -> bool {
         false
     }

@@ -1,7 +1,7 @@
 //! After any crash, the log ends where it cannot be read. But these records were synced.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 
 struct DamageIsATornTail;
 
@@ -11,10 +11,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Alagappan et al. 2018, Protocol-Aware Recovery for Consensus-Based Storage, §3.3: LogCabin and ZooKeeper truncate",
     scope: "rebuild-damage with writes=1",
     rules: &DamageIsATornTail,
-    killed_by: Killer::Properties(&["a learner never campaigns", "leader completeness"]),
+    caught_by: CaughtBy::Properties(&["a learner never campaigns", "leader completeness"]),
 };
 
-impl Protocol for DamageIsATornTail {
+impl Mutation for DamageIsATornTail {
     fn cuts_damage(&self) -> bool {
         true
     }

@@ -1,7 +1,7 @@
 //! The operator mounts a new disk, and starts the server as always.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::{HardState, MemLog, Membership, Record, Recovery};
 
 struct EmptyDiskIsAVoter;
@@ -12,14 +12,14 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Chandra et al. 2007, Paxos Made Live, §5.1: a replica whose disk is empty must not be taken for a new one",
     scope: "rebuild-crash",
     rules: &EmptyDiskIsAVoter,
-    killed_by: Killer::Properties(&[
+    caught_by: CaughtBy::Properties(&[
         "a learner never campaigns",
         "a learner never votes",
         "leader completeness",
     ]),
 };
 
-impl Protocol for EmptyDiskIsAVoter {
+impl Mutation for EmptyDiskIsAVoter {
     fn edit_recovery(&self, found: &mut Recovery<MemLog>) {
         let (hard, _) = found.state();
         let hard = Some(HardState {

@@ -1,7 +1,7 @@
 //! The entries are on its new disk. Before the loss, it may have promised a later leader not to take them.
 
-use crate::protocol::{MemNode, Protocol, messages};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, messages};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Message};
 
 struct LearnerAcknowledges;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Michael et al. 2017, §2: a recovering replica forgets the promises of its old self",
     scope: "rebuild-crash",
     rules: &LearnerAcknowledges,
-    killed_by: Killer::Properties(&["a learner is never counted"]),
+    caught_by: CaughtBy::Properties(&["a learner is never counted"]),
 };
 
-impl Protocol for LearnerAcknowledges {
+impl Mutation for LearnerAcknowledges {
     fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         for message in messages(effects) {
             if let Message::LearnerAppended {

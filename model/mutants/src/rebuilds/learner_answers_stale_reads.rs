@@ -1,7 +1,7 @@
 //! It knows of no entry that it lacks, so it claims to be up to date.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Bytes, Log, Reply, Store};
 
 struct LearnerAnswersStaleReads;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §4.2.1: a new server is caught up before it counts",
     scope: "rebuild",
     rules: &LearnerAnswersStaleReads,
-    killed_by: Killer::Properties(&["stale reads report their lag"]),
+    caught_by: CaughtBy::Properties(&["stale reads report their lag"]),
 };
 
-impl Protocol for LearnerAnswersStaleReads {
+impl Mutation for LearnerAnswersStaleReads {
     fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
         let found = node.store().get(key);
         let (value, version) = found.map(|found| (found.value, found.version)).unzip();

@@ -1,6 +1,6 @@
 //! It hears no leader, so it campaigns, with a log that has lost entries.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Membership, Rules};
 
 struct LearnerCampaigns;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §4.2.1: non-voting members do not start elections",
     scope: "rebuild-crash",
     rules: &LearnerCampaigns,
-    killed_by: Killer::Properties(&["a learner never campaigns"]),
+    caught_by: CaughtBy::Properties(&["a learner never campaigns"]),
 };
 
 impl Rules for LearnerCampaigns {

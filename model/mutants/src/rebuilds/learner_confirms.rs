@@ -1,7 +1,7 @@
 //! Before the loss, it may have elected another leader.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Message};
 
 struct LearnerConfirms;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §6.4 and §4.2.1: only members confirm",
     scope: "rebuild-reads",
     rules: &LearnerConfirms,
-    killed_by: Killer::Properties(&["a learner is never counted", "linearizable"]),
+    caught_by: CaughtBy::Properties(&["a learner is never counted", "linearizable"]),
 };
 
-impl Protocol for LearnerConfirms {
+impl Mutation for LearnerConfirms {
     fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         if let Input::Receive {
             from,

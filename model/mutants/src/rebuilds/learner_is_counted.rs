@@ -1,7 +1,7 @@
 //! The learner reports that it has the entries, and the leader commits them with its copy.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Input, Message};
 
 struct LearnerIsCounted;
@@ -13,10 +13,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §4.2.1: the leader does not count non-voting members for commitment",
     scope: "rebuild-crash",
     rules: &LearnerIsCounted,
-    killed_by: Killer::Properties(&["leader completeness"]),
+    caught_by: CaughtBy::Properties(&["leader completeness"]),
 };
 
-impl Protocol for LearnerIsCounted {
+impl Mutation for LearnerIsCounted {
     fn edit_input(&self, _: &MemNode, input: &mut Input) {
         if let Input::Receive { message, .. } = input
             && let Message::LearnerAppended {

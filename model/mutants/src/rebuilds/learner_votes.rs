@@ -1,7 +1,7 @@
 //! It has no vote in this epoch on its new disk. It may have had one on the old disk.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Log, Message};
 
 struct LearnerVotes;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Michael et al. 2017, §2: a recovering replica forgets the promises of its old self",
     scope: "rebuild-crash",
     rules: &LearnerVotes,
-    killed_by: Killer::Properties(&["a learner never votes", "election safety"]),
+    caught_by: CaughtBy::Properties(&["a learner never votes", "election safety"]),
 };
 
-impl Protocol for LearnerVotes {
+impl Mutation for LearnerVotes {
     fn edit_effects(&self, input: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         if let Input::Receive {
             from,

@@ -1,6 +1,6 @@
 //! The other two replicas have promised nothing about the entry yet.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};
 
 struct PromotedWhenAppended;
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §4.1: there a server uses a configuration that is merely appended, because the others bear with it",
     scope: "rebuild-crash",
     rules: &PromotedWhenAppended,
-    killed_by: Killer::Properties(&["a learner is never counted"]),
+    caught_by: CaughtBy::Properties(&["a learner is never counted"]),
 };
 
 impl Rules for PromotedWhenAppended {

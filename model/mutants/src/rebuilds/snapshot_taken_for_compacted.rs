@@ -1,8 +1,8 @@
 //! A learner that has skipped its promotion needs another one. The leader thinks that only dropped entries
 //! can be skipped. But a snapshot has everything that it has applied.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Input, Log, Message};
 
 struct SnapshotTakenForCompacted;
@@ -14,10 +14,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "found on real nodes: in an idle cluster, a rebuilt node stayed a learner",
     scope: "rebuild-snapshot",
     rules: &SnapshotTakenForCompacted,
-    killed_by: Killer::Properties(&["a learner is promoted"]),
+    caught_by: CaughtBy::Properties(&["a learner is promoted"]),
 };
 
-impl Protocol for SnapshotTakenForCompacted {
+impl Mutation for SnapshotTakenForCompacted {
     fn edit_input(&self, node: &MemNode, input: &mut Input) {
         if let Input::Receive {
             message: Message::LearnerAppended { reached, .. },

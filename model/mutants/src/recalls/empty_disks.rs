@@ -1,4 +1,4 @@
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{NodeId, Rules};
 
 struct InitIsBelieved;
@@ -9,7 +9,7 @@ pub(crate) const INIT_IS_BELIEVED: Mutant = Mutant {
     source: "a peer that has restarted remembers no promise, and a new volume looks like a new node",
     scope: "init",
     rules: &InitIsBelieved,
-    killed_by: Killer::Properties(&["quorum acknowledgements durable", "leader completeness"]),
+    caught_by: CaughtBy::Properties(&["quorum acknowledgements durable", "leader completeness"]),
 };
 
 impl Rules for InitIsBelieved {
@@ -27,7 +27,7 @@ pub(crate) const EMPTY_DISK_VOTES_AGAIN: Mutant = Mutant {
     source: "Raft §5.2: one vote in an epoch. Empty logs do not show that nobody has voted",
     scope: "init-early",
     rules: &EmptyDiskVotesAgain,
-    killed_by: Killer::Properties(&["forgotten promises never count"]),
+    caught_by: CaughtBy::Properties(&["forgotten promises never count"]),
 };
 
 impl Rules for EmptyDiskVotesAgain {

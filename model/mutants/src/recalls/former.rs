@@ -1,7 +1,7 @@
 //! The rules by which 0.2.0 lost acknowledged writes, each alone, and the whole protocol of each earlier release.
 
 use super::restarts::OVERTAKEN_MESSAGE_COUNTS;
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Correct, EntryId, Index, Membership, Rules};
 
 struct LearnerIsAWitness;
@@ -13,7 +13,7 @@ pub(crate) const LEARNER_IS_A_WITNESS: Mutant = Mutant {
     source: "KataKV 0.2.0",
     scope: "moved-init",
     rules: &LearnerIsAWitness,
-    killed_by: Killer::Properties(&["a partition is founded once"]),
+    caught_by: CaughtBy::Properties(&["a partition is founded once"]),
 };
 
 pub(crate) const FOUNDERS_BEGIN_AGAIN: Mutant = Mutant {
@@ -21,7 +21,7 @@ pub(crate) const FOUNDERS_BEGIN_AGAIN: Mutant = Mutant {
     description: "former members that have all lost their disks tell each other that they remember nothing, and take \
                   that for proof that the cluster is new",
     scope: "moved-away",
-    killed_by: Killer::Properties(&["a partition is founded once"]),
+    caught_by: CaughtBy::Properties(&["a partition is founded once"]),
     ..LEARNER_IS_A_WITNESS
 };
 
@@ -39,7 +39,7 @@ pub(crate) const LATER_EPOCH_EXCUSES: Mutant = Mutant {
     source: "KataKV 0.2.0",
     scope: "restored-crash",
     rules: &LaterEpochExcuses,
-    killed_by: Killer::Properties(&["quorum acknowledgements durable"]),
+    caught_by: CaughtBy::Properties(&["quorum acknowledgements durable"]),
 };
 
 impl Rules for LaterEpochExcuses {
@@ -57,7 +57,7 @@ pub(crate) const LIFE_ID_FROM_LOGS: Mutant = Mutant {
     source: "KataKV 0.2.0",
     scope: "move-back",
     rules: &LifeIdFromLogs,
-    killed_by: Killer::Properties(&["no id of a life is used twice"]),
+    caught_by: CaughtBy::Properties(&["no id of a life is used twice"]),
 };
 
 impl Rules for LifeIdFromLogs {
@@ -74,7 +74,7 @@ pub(crate) const OLD_VOTE_COUNTS: Mutant = Mutant {
     source: "KataKV 0.2.0",
     scope: "move-rebuild with append_entries_max=9,epochs=2,network=Unordered,push_commit=true,unsteady=[2]",
     rules: &OldVoteCounts,
-    killed_by: Killer::Properties(&["forgotten promises never count"]),
+    caught_by: CaughtBy::Properties(&["forgotten promises never count"]),
 };
 
 impl Rules for OldVoteCounts {
@@ -108,7 +108,7 @@ pub(crate) const RULES_OF_0_2_0: Mutant = Mutant {
     description: "as in KataKV 0.2.0, a replica that has lost data computes the id of its rebuild from the logs, so a \
                   second rebuild can get the same id",
     rules: &Former::OF_0_2_0,
-    killed_by: Killer::Properties(&["no id of a life is used twice", "quorum acknowledgements durable"]),
+    caught_by: CaughtBy::Properties(&["no id of a life is used twice", "quorum acknowledgements durable"]),
     ..LATER_EPOCH_EXCUSES
 };
 

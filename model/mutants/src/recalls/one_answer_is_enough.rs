@@ -1,4 +1,4 @@
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct OneAnswerIsEnough;
@@ -9,7 +9,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a quorum of two would be enough to commit, but the promise may be known to the other one alone",
     scope: "restored-later",
     rules: &OneAnswerIsEnough,
-    killed_by: Killer::Properties(&[
+    caught_by: CaughtBy::Properties(&[
         "forgotten promises never count",
         "quorum acknowledgements durable",
     ]),

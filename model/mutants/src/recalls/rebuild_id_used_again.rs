@@ -1,4 +1,4 @@
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct RebuildIdUsedAgain;
@@ -9,7 +9,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "one replica is rebuilt at a time, so one id seems enough",
     scope: "restored-twice",
     rules: &RebuildIdUsedAgain,
-    killed_by: Killer::Properties(&["no id of a life is used twice", "quorum acknowledgements durable"]),
+    caught_by: CaughtBy::Properties(&["no id of a life is used twice", "quorum acknowledgements durable"]),
 };
 
 impl Rules for RebuildIdUsedAgain {

@@ -1,6 +1,6 @@
 //! The rules by which 0.3.0 lost acknowledged writes, or could not go on.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct OvertakenMessageCounts;
@@ -12,7 +12,7 @@ pub(crate) const OVERTAKEN_MESSAGE_COUNTS: Mutant = Mutant {
     source: "KataKV 0.3.0",
     scope: "restored",
     rules: &OvertakenMessageCounts,
-    killed_by: Killer::Properties(&["forgotten promises never count"]),
+    caught_by: CaughtBy::Properties(&["forgotten promises never count"]),
 };
 
 impl Rules for OvertakenMessageCounts {
@@ -30,7 +30,7 @@ pub(crate) const STALE_ANSWER_COUNTS: Mutant = Mutant {
     source: "KataKV 0.3.0",
     scope: "restored-late",
     rules: &StaleAnswerCounts,
-    killed_by: Killer::Properties(&["quorum acknowledgements durable"]),
+    caught_by: CaughtBy::Properties(&["quorum acknowledgements durable"]),
 };
 
 impl Rules for StaleAnswerCounts {
@@ -48,7 +48,7 @@ pub(crate) const FOUNDER_IS_DOUBTED: Mutant = Mutant {
     source: "KataKV 0.3.0",
     scope: "first-start-rebuild",
     rules: &FounderIsDoubted,
-    killed_by: Killer::Stuck,
+    caught_by: CaughtBy::Stuck,
 };
 
 impl Rules for FounderIsDoubted {

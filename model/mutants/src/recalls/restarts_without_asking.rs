@@ -1,4 +1,4 @@
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct RestartsWithoutAsking;
@@ -9,7 +9,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5, figure 2: a server trusts its persistent state",
     scope: "restored-later",
     rules: &RestartsWithoutAsking,
-    killed_by: Killer::Properties(&[
+    caught_by: CaughtBy::Properties(&[
         "forgotten promises never count",
         "quorum acknowledgements durable",
     ]),

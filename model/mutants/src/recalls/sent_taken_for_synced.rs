@@ -1,5 +1,5 @@
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Input, Message};
 
 struct SentTakenForSynced;
@@ -11,10 +11,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §10.2.1: a leader sends entries while its own disk still writes them",
     scope: "recall",
     rules: &SentTakenForSynced,
-    killed_by: Killer::Properties(&["a whole disk needs no rebuild"]),
+    caught_by: CaughtBy::Properties(&["a whole disk needs no rebuild"]),
 };
 
-impl Protocol for SentTakenForSynced {
+impl Mutation for SentTakenForSynced {
     fn edit_input(&self, _: &MemNode, input: &mut Input) {
         if let Input::Receive {
             message:

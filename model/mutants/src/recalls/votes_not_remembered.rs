@@ -1,5 +1,5 @@
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Input, Message, Promise};
 
 struct VotesNotRemembered;
@@ -10,10 +10,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a leader knows what its followers have acknowledged; a vote is in no log",
     scope: "restored-later",
     rules: &VotesNotRemembered,
-    killed_by: Killer::Properties(&["forgotten promises never count"]),
+    caught_by: CaughtBy::Properties(&["forgotten promises never count"]),
 };
 
-impl Protocol for VotesNotRemembered {
+impl Mutation for VotesNotRemembered {
     fn edit_input(&self, _: &MemNode, input: &mut Input) {
         if let Input::Receive {
             message: Message::Promised { promise, .. },

@@ -1,7 +1,7 @@
 //! The follower's last entry may be that of an older leader.
 
-use crate::protocol::{MemNode, Protocol, messages};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, messages};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Log, Message};
 
 struct AcknowledgesItsLastIndex;
@@ -13,10 +13,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft, figure 2: matchIndex is what is known to be replicated",
     scope: "heartbeats",
     rules: &AcknowledgesItsLastIndex,
-    killed_by: Killer::Properties(&["reported fates are correct", "leader completeness"]),
+    caught_by: CaughtBy::Properties(&["reported fates are correct", "leader completeness"]),
 };
 
-impl Protocol for AcknowledgesItsLastIndex {
+impl Mutation for AcknowledgesItsLastIndex {
     fn edit_effects(&self, _: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         for message in messages(effects) {
             if let Message::Appended { matched, .. } = message {

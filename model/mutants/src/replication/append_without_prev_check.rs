@@ -1,6 +1,6 @@
 //! The lengths of the logs agree, their entries do not.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Rules};
 
 struct AppendWithoutPrevCheck;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.3",
     scope: "epochs",
     rules: &AppendWithoutPrevCheck,
-    killed_by: Killer::Properties(&["log matching"]),
+    caught_by: CaughtBy::Properties(&["log matching"]),
 };
 
 impl Rules for AppendWithoutPrevCheck {

@@ -1,6 +1,6 @@
 //! The leader has committed that far, but the follower's entries there are not the leader's.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};
 
 struct CommitBeyondMatch;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft, figure 2, step 5 of AppendEntries; Gjengset, Students' Guide to Raft, 2016",
     scope: "heartbeats",
     rules: &CommitBeyondMatch,
-    killed_by: Killer::Properties(&["no valid message is refused", "leader completeness"]),
+    caught_by: CaughtBy::Properties(&["no valid message is refused", "leader completeness"]),
 };
 
 impl Rules for CommitBeyondMatch {

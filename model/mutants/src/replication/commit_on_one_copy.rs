@@ -1,6 +1,6 @@
 //! One replica is not a quorum.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct CommitOnOneCopy;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.3",
     scope: "failover",
     rules: &CommitOnOneCopy,
-    killed_by: Killer::Properties(&["quorum acknowledgements durable", "state machine safety"]),
+    caught_by: CaughtBy::Properties(&["quorum acknowledgements durable", "state machine safety"]),
 };
 
 impl Rules for CommitOnOneCopy {

@@ -1,6 +1,6 @@
 //! The entry is on a quorum, and a later leader may still not have it.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Rules};
 
 struct CountOlderEpochs;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.4.2, figure 8",
     scope: "epochs",
     rules: &CountOlderEpochs,
-    killed_by: Killer::Properties(&["reported fates are correct", "leader completeness"]),
+    caught_by: CaughtBy::Properties(&["reported fates are correct", "leader completeness"]),
 };
 
 impl Rules for CountOlderEpochs {

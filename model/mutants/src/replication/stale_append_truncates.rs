@@ -1,6 +1,6 @@
 //! The append was overtaken, and the follower truncates the entries of its successors.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Rules};
 
 struct StaleAppendTruncates;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft, figure 2, step 3 of AppendEntries; Gjengset, Students' Guide to Raft, 2016",
     scope: "overtaken",
     rules: &StaleAppendTruncates,
-    killed_by: Killer::Properties(&["quorum acknowledgements durable"]),
+    caught_by: CaughtBy::Properties(&["quorum acknowledgements durable"]),
 };
 
 impl Rules for StaleAppendTruncates {

@@ -1,6 +1,6 @@
 //! A window of one is always full, so nothing is ever sent. No property is violated, and nothing happens.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Counter, Rules};
 
 struct WindowBlocksProbe;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "an off-by-one that violates no property",
     scope: "tiny",
     rules: &WindowBlocksProbe,
-    killed_by: Killer::Witness("a leader serves"),
+    caught_by: CaughtBy::Witness("a leader serves"),
 };
 
 impl Rules for WindowBlocksProbe {

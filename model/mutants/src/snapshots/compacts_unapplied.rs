@@ -1,6 +1,6 @@
 //! The log drops committed entries before the store has them.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};
 
 struct CompactsUnapplied;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §7: a snapshot covers what the state machine has applied",
     scope: "compaction",
     rules: &CompactsUnapplied,
-    killed_by: Killer::Properties(&["no valid message is refused"]),
+    caught_by: CaughtBy::Properties(&["no valid message is refused"]),
 };
 
 impl Rules for CompactsUnapplied {

@@ -1,8 +1,8 @@
 //! Elections and appends need no more than that. But a session that has seen an entry of an earlier epoch
 //! learns that it is lost.
 
-use crate::protocol::{MemNode, Protocol, records};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, records};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Base, Effect, EntryId, EpochHistory, Index, Input};
 
 struct EpochHistoryForgotten;
@@ -14,14 +14,14 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §7 keeps the last included index and term; a session token may be of any",
     scope: "compaction-crash",
     rules: &EpochHistoryForgotten,
-    killed_by: Killer::Properties(&[
+    caught_by: CaughtBy::Properties(&[
         "state machine safety",
         "compaction keeps the epoch history",
         "leader completeness",
     ]),
 };
 
-impl Protocol for EpochHistoryForgotten {
+impl Mutation for EpochHistoryForgotten {
     fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         for record in records(effects) {
             if let Some(Base::Compacted(epoch_history)) = &mut record.base {

@@ -1,8 +1,8 @@
 //! A server's log only refers to a snapshot, whose data is in the store. So the log can be intact while the
 //! data is gone.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::{MemLog, Recovery, SnapshotData};
 
 struct LostSnapshotIsEmpty;
@@ -15,10 +15,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
         served no keys",
     scope: "rebuild-snapshot with heartbeats=1,losses=[1,[Record]],writes=1",
     rules: &LostSnapshotIsEmpty,
-    killed_by: Killer::Properties(&["applied as specified"]),
+    caught_by: CaughtBy::Properties(&["applied as specified"]),
 };
 
-impl Protocol for LostSnapshotIsEmpty {
+impl Mutation for LostSnapshotIsEmpty {
     fn edit_recovery(&self, found: &mut Recovery<MemLog>) {
         if let Some(data @ SnapshotData::Stored(_)) = found.staged_data_mut() {
             *data = SnapshotData::Inline(Box::default());

@@ -1,6 +1,6 @@
 //! A snapshot arrives late, and the store would go back.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Rules};
 
 struct SnapshotAlwaysInstalled;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft figure 13, step 6; etcd's raft ignores such snapshots in `restore`",
     scope: "snapshot",
     rules: &SnapshotAlwaysInstalled,
-    killed_by: Killer::Properties(&["no valid message is refused"]),
+    caught_by: CaughtBy::Properties(&["no valid message is refused"]),
 };
 
 impl Rules for SnapshotAlwaysInstalled {

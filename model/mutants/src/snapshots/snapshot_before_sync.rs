@@ -1,7 +1,7 @@
 //! The power fails, and takes the record. The store is ahead of the log that is left.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 
 struct SnapshotBeforeSync;
 
@@ -11,10 +11,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft figure 2: persistent state is updated first; etcd saves a snapshot before it applies it",
     scope: "snapshot-crash with levels=[Quorum]",
     rules: &SnapshotBeforeSync,
-    killed_by: Killer::Properties(&["no valid message is refused"]),
+    caught_by: CaughtBy::Properties(&["no valid message is refused"]),
 };
 
-impl Protocol for SnapshotBeforeSync {
+impl Mutation for SnapshotBeforeSync {
     fn disk_lies(&self, node: &MemNode) -> bool {
         node.staged().is_some()
     }

@@ -1,6 +1,6 @@
 //! The follower has entries of an older leader there, and commits them.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Rules};
 
 struct SnapshotEpochUnchecked;
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft figure 13, step 6: same index and term",
     scope: "snapshot",
     rules: &SnapshotEpochUnchecked,
-    killed_by: Killer::Properties(&["leader completeness", "state machine safety", "no silent loss"]),
+    caught_by: CaughtBy::Properties(&["leader completeness", "state machine safety", "no silent loss"]),
 };
 
 impl Rules for SnapshotEpochUnchecked {

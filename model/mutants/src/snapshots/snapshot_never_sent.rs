@@ -1,7 +1,7 @@
 //! No property is violated, but the follower never catches up.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Message};
 
 struct SnapshotNeverSent;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §7, InstallSnapshot",
     scope: "compaction",
     rules: &SnapshotNeverSent,
-    killed_by: Killer::Witness("a follower installs a snapshot"),
+    caught_by: CaughtBy::Witness("a follower installs a snapshot"),
 };
 
-impl Protocol for SnapshotNeverSent {
+impl Mutation for SnapshotNeverSent {
     fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         effects.retain(|effect| {
             !matches!(

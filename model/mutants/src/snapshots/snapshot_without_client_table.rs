@@ -1,7 +1,7 @@
 //! The snapshot has the data, and nothing else.
 
-use crate::protocol::{MemNode, Protocol, snapshots};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, snapshots};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{ClientTable, Effect, Input};
 
 struct SnapshotWithoutClientTable;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §6.3: sessions are part of the state machine, hence of its snapshots",
     scope: "retried-snapshot",
     rules: &SnapshotWithoutClientTable,
-    killed_by: Killer::Properties(&["applied as specified"]),
+    caught_by: CaughtBy::Properties(&["applied as specified"]),
 };
 
-impl Protocol for SnapshotWithoutClientTable {
+impl Mutation for SnapshotWithoutClientTable {
     fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         for data in snapshots(effects) {
             data.clients = ClientTable::default();

@@ -1,7 +1,7 @@
 //! The keys of the snapshot never expire.
 
-use crate::protocol::{MemNode, Protocol, snapshots};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, snapshots};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Deadlines, Effect, Input};
 
 struct SnapshotWithoutDeadlines;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a field that was added later, and that the snapshot's format does not know",
     scope: "expiry-snapshot",
     rules: &SnapshotWithoutDeadlines,
-    killed_by: Killer::Properties(&["applied as specified"]),
+    caught_by: CaughtBy::Properties(&["applied as specified"]),
 };
 
-impl Protocol for SnapshotWithoutDeadlines {
+impl Mutation for SnapshotWithoutDeadlines {
     fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         for data in snapshots(effects) {
             data.deadlines = Deadlines::default();

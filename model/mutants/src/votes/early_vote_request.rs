@@ -1,7 +1,7 @@
 //! The candidate is elected by its two peers before its new epoch is on its disk. It crashes, campaigns in the same epoch
 //! again, and leads it a second time, with another log. A follower then acknowledges an entry of the first leadership.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Correct, Message, Rules};
 
 struct EarlyVoteRequest;
@@ -13,7 +13,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "found by this model",
     scope: "main",
     rules: &EarlyVoteRequest,
-    killed_by: Killer::Properties(&["no valid message is refused"]),
+    caught_by: CaughtBy::Properties(&["no valid message is refused"]),
 };
 
 impl Rules for EarlyVoteRequest {

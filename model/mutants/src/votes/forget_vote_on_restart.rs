@@ -1,7 +1,7 @@
 //! The vote is on disk, and nobody reads it.
 
-use crate::protocol::Protocol;
-use crate::{Killer, Mutant};
+use crate::mutation::Mutation;
+use crate::{CaughtBy, Mutant};
 use katakv_core::{HardState, MemLog, Record, Recovery};
 
 struct ForgetVoteOnRestart;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.2",
     scope: "votes",
     rules: &ForgetVoteOnRestart,
-    killed_by: Killer::Properties(&["election safety"]),
+    caught_by: CaughtBy::Properties(&["election safety"]),
 };
 
-impl Protocol for ForgetVoteOnRestart {
+impl Mutation for ForgetVoteOnRestart {
     fn edit_recovery(&self, found: &mut Recovery<MemLog>) {
         let (hard, _) = found.state();
         let hard = Some(HardState { vote: None, ..hard });

@@ -1,7 +1,7 @@
 //! The append comes from a leader that was replaced. The follower now follows two leaders, and the old one
 //! counts its answer as a copy.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Message, Rules};
 
 struct StaleEpochHeard;
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.1; figure 2, step 1 of AppendEntries",
     scope: "takeover",
     rules: &StaleEpochHeard,
-    killed_by: Killer::Properties(&[
+    caught_by: CaughtBy::Properties(&[
         "no valid message is refused",
         "leader completeness",
         "quorum acknowledgements durable",

@@ -1,6 +1,6 @@
 //! The second candidate gets the vote, too.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{NodeId, Rules};
 
 struct TwoVotesAnEpoch;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.2",
     scope: "votes",
     rules: &TwoVotesAnEpoch,
-    killed_by: Killer::Properties(&["election safety"]),
+    caught_by: CaughtBy::Properties(&["election safety"]),
 };
 
 impl Rules for TwoVotesAnEpoch {

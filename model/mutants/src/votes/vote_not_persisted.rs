@@ -1,7 +1,7 @@
 //! The epoch is on disk, the vote is not. After a restart the replica votes again.
 
-use crate::protocol::{MemNode, Protocol, records};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, records};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input};
 
 struct VoteNotPersisted;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.2, figure 2: votedFor is persistent state",
     scope: "votes",
     rules: &VoteNotPersisted,
-    killed_by: Killer::Properties(&["election safety", "no valid message is refused"]),
+    caught_by: CaughtBy::Properties(&["election safety", "no valid message is refused"]),
 };
 
-impl Protocol for VoteNotPersisted {
+impl Mutation for VoteNotPersisted {
     fn edit_effects(&self, _: &Input, _: &MemNode, effects: &mut Vec<Effect>) {
         for hard in records(effects).filter_map(|record| record.hard.as_mut()) {
             hard.vote = None;

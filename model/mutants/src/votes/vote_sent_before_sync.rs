@@ -1,6 +1,6 @@
 //! The vote counts before it is on disk. After a crash the replica votes again.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Correct, Message, Rules};
 
 struct VoteSentBeforeSync;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5, figure 2: persistent state is updated before responding",
     scope: "votes",
     rules: &VoteSentBeforeSync,
-    killed_by: Killer::Properties(&["election safety"]),
+    caught_by: CaughtBy::Properties(&["election safety"]),
 };
 
 impl Rules for VoteSentBeforeSync {

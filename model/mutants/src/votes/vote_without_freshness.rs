@@ -1,6 +1,6 @@
 //! A quorum elects a leader that lacks what a quorum has.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, Rules};
 
 struct VoteWithoutFreshness;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Raft §5.4.1",
     scope: "failover",
     rules: &VoteWithoutFreshness,
-    killed_by: Killer::Properties(&["leader completeness"]),
+    caught_by: CaughtBy::Properties(&["leader completeness"]),
 };
 
 impl Rules for VoteWithoutFreshness {

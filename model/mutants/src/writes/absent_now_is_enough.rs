@@ -1,7 +1,7 @@
 //! A replica takes a key that is absent now to have been absent all the time.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Absences, Store};
 
 struct AbsentNowIsEnough;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "the ABA problem",
     scope: "small-transactions",
     rules: &AbsentNowIsEnough,
-    killed_by: Killer::Properties(&["no absence hides a value"]),
+    caught_by: CaughtBy::Properties(&["no absence hides a value"]),
 };
 
-impl Protocol for AbsentNowIsEnough {
+impl Mutation for AbsentNowIsEnough {
     fn confirms(&self, node: &MemNode, absences: &Absences) -> bool {
         absences.keys().all(|key| node.store().version(key).is_none())
     }

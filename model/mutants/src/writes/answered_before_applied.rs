@@ -1,6 +1,6 @@
 //! Nobody knows yet whether the conditions hold.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Payload, Rules};
 
 struct AnsweredBeforeApplied;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Redis: the master alone decides WATCH, and a failover takes back what EXEC has answered",
     scope: "transactions",
     rules: &AnsweredBeforeApplied,
-    killed_by: Killer::Properties(&["transaction outcomes are final"]),
+    caught_by: CaughtBy::Properties(&["transaction outcomes are final"]),
 };
 
 impl Rules for AnsweredBeforeApplied {

@@ -1,7 +1,7 @@
 //! A write in conflict has changed nothing, so why keep its result? Its retry may succeed.
 
-use crate::protocol::{MemNode, Protocol, without_results};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, without_results};
+use crate::{CaughtBy, Mutant};
 use katakv_core::MemStore;
 
 struct ConflictsNotRemembered;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "RIFL, Lee et al. 2015: every result has a completion record",
     scope: "retried-conflict",
     rules: &ConflictsNotRemembered,
-    killed_by: Killer::Properties(&["applied as specified", "exactly once"]),
+    caught_by: CaughtBy::Properties(&["applied as specified", "exactly once"]),
 };
 
-impl Protocol for ConflictsNotRemembered {
+impl Mutation for ConflictsNotRemembered {
     fn edit_store(&self, _: &MemNode, after: &MemNode) -> Option<MemStore> {
         Some(without_results(after.store(), |_, _, result| {
             !result.outcome.is_done()

@@ -1,6 +1,6 @@
 //! The new value does not depend on the old one.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Bytes, Rules};
 
 struct IncrementForgetsValue;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "the lost update: P4 in Berenson et al., A Critique of ANSI SQL Isolation Levels, 1995",
     scope: "increments",
     rules: &IncrementForgetsValue,
-    killed_by: Killer::Properties(&["applied as specified", "transaction outcomes are final"]),
+    caught_by: CaughtBy::Properties(&["applied as specified", "transaction outcomes are final"]),
 };
 
 impl Rules for IncrementForgetsValue {

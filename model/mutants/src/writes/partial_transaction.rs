@@ -1,6 +1,6 @@
 //! The change before the failed condition is made.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct PartialTransaction;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a condition that guards only the change beside it, as in pipelined commands of Redis",
     scope: "transactions",
     rules: &PartialTransaction,
-    killed_by: Killer::Properties(&["applied as specified"]),
+    caught_by: CaughtBy::Properties(&["applied as specified"]),
 };
 
 impl Rules for PartialTransaction {

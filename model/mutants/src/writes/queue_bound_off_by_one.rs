@@ -1,6 +1,6 @@
 //! Each queue is longer than its limit by one.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Counter, Rules};
 
 struct QueueBoundOffByOne;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "an off-by-one; the limits bound memory and the time of a recovery",
     scope: "refusals",
     rules: &QueueBoundOffByOne,
-    killed_by: Killer::Properties(&["refusals change nothing"]),
+    caught_by: CaughtBy::Properties(&["refusals change nothing"]),
 };
 
 impl Rules for QueueBoundOffByOne {

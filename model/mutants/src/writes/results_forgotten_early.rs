@@ -1,7 +1,7 @@
 //! An off-by-one: the client may still ask about this write.
 
-use crate::protocol::{MemNode, Protocol, without_results};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation, without_results};
+use crate::{CaughtBy, Mutant};
 use katakv_core::MemStore;
 
 struct ResultsForgottenEarly;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "RIFL, Lee et al. 2015: the first number that is *not* acknowledged stays",
     scope: "retries",
     rules: &ResultsForgottenEarly,
-    killed_by: Killer::Properties(&["applied as specified", "exactly once"]),
+    caught_by: CaughtBy::Properties(&["applied as specified", "exactly once"]),
 };
 
-impl Protocol for ResultsForgottenEarly {
+impl Mutation for ResultsForgottenEarly {
     fn edit_store(&self, _: &MemNode, after: &MemNode) -> Option<MemStore> {
         Some(without_results(after.store(), |client, seq, _| {
             seq == client.done + 1

@@ -1,6 +1,6 @@
 //! A new leader has entries that it has not applied, so their results are not in the client table yet.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};
 
 struct RetriesBeforeBarrier;
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §6.3 and §6.4: who has not committed an entry of its own epoch does not know what is committed",
     scope: "retries",
     rules: &RetriesBeforeBarrier,
-    killed_by: Killer::Properties(&["exactly once"]),
+    caught_by: CaughtBy::Properties(&["exactly once"]),
 };
 
 impl Rules for RetriesBeforeBarrier {

@@ -1,7 +1,7 @@
 //! The entry of an earlier leader gets an id that no entry has.
 
-use crate::protocol::{MemNode, Protocol};
-use crate::{Killer, Mutant};
+use crate::mutation::{MemNode, Mutation};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{Effect, Input, Reply};
 
 struct RetryReportsOwnEpoch;
@@ -12,10 +12,10 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "an entry id that is made up from the index, as if the current leader had written every entry",
     scope: "retries",
     rules: &RetryReportsOwnEpoch,
-    killed_by: Killer::Properties(&["no false duplicate"]),
+    caught_by: CaughtBy::Properties(&["no false duplicate"]),
 };
 
-impl Protocol for RetryReportsOwnEpoch {
+impl Mutation for RetryReportsOwnEpoch {
     fn edit_effects(&self, _: &Input, node: &MemNode, effects: &mut Vec<Effect>) {
         for effect in effects {
             if let Effect::Reply {

@@ -1,6 +1,6 @@
 //! The first entry is still on its way.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct UnappliedRetriesMissed;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "a table of results that is only written when entries are applied; RIFL tracks writes in progress for this reason",
     scope: "retries",
     rules: &UnappliedRetriesMissed,
-    killed_by: Killer::Properties(&["exactly once"]),
+    caught_by: CaughtBy::Properties(&["exactly once"]),
 };
 
 impl Rules for UnappliedRetriesMissed {

@@ -1,6 +1,6 @@
 //! The client was forgotten after its write was applied. Its retry is applied again.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;
 
 struct UnknownClientServed;
@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "Ongaro's thesis, §6.3: to give a client a new session would apply its old writes again",
     scope: "client-evicted",
     rules: &UnknownClientServed,
-    killed_by: Killer::Properties(&["exactly once"]),
+    caught_by: CaughtBy::Properties(&["exactly once"]),
 };
 
 impl Rules for UnknownClientServed {

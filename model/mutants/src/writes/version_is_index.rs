@@ -1,6 +1,6 @@
 //! After a failover, another entry has this index.
 
-use crate::{Killer, Mutant};
+use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, Rules};
 
 struct VersionIsIndex;
@@ -12,7 +12,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     source: "etcd's revisions, which are sound there: clients never see one that is not committed",
     scope: "versions",
     rules: &VersionIsIndex,
-    killed_by: Killer::Properties(&["applied as specified"]),
+    caught_by: CaughtBy::Properties(&["applied as specified"]),
 };
 
 impl Rules for VersionIsIndex {

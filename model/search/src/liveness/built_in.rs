@@ -173,7 +173,7 @@ impl BuiltIn {
 
     /// The one that must catch `mutant`, if it is one of these.
     pub fn catching(mutant: &Mutant) -> Option<&'static BuiltIn> {
-        BuiltIn::find(mutant.killed_by.name())
+        BuiltIn::find(mutant.caught_by.name())
     }
 
     /// The scopes in which the main job checks the property.

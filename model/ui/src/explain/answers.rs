@@ -7,7 +7,7 @@ use katakv_model_search::decisions;
 /// What a replica would say if it were asked.
 #[derive(PartialEq)]
 struct Answer {
-    /// The method of `Protocol` that gives it.
+    /// The method of `Mutation` that gives it.
     method: &'static str,
     /// Words that follow “were asked”.
     question: String,

@@ -5,7 +5,7 @@ use super::{Explainer, Mistake};
 use katakv_core::Correct;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::{Cluster, scopes};
-use katakv_model_mutants::{self as mutants, Killer, Mutant};
+use katakv_model_mutants::{self as mutants, CaughtBy, Mutant};
 use katakv_model_search::shortest;
 use katakv_model_trace::Trace;
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ impl Lacked {
     }
 
     fn search(mutant: &'static Mutant) -> Option<Lacked> {
-        let witness = witnesses::all().find(|witness| mutant.killed_by == Killer::Witness(witness.name))?;
+        let witness = witnesses::all().find(|witness| mutant.caught_by == CaughtBy::Witness(witness.name))?;
         let cluster = Cluster::new(scopes::find(mutant.scope)?, &Correct);
         let steps = shortest::paths_to_witnesses(&cluster, shortest::UNIQUE_MAX, &[witness]).pop()??;
         let correct = Trace::new(mutant.scope, None, steps);

@@ -129,7 +129,7 @@ impl Explainer {
     pub(crate) fn violated(&self, explained: &Explained) -> Option<&'static Property> {
         let expected = match self.test {
             Test::Violates(property) => Some(property.name),
-            _ => self.mutant.map(|it| it.killed_by.name()),
+            _ => self.mutant.map(|it| it.caught_by.name()),
         };
         let end = explained.states.last().filter(|_| self.has_other_rules())?;
         let violated = properties::ALL

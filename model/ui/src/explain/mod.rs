@@ -27,7 +27,7 @@ pub use lacked::lacked_path;
 use katakv_core::{Correct, NodeId};
 use katakv_model_actors::properties::Property;
 use katakv_model_actors::{Action, Cluster, State};
-use katakv_model_mutants::{self as mutants, Killer, Mutant};
+use katakv_model_mutants::{self as mutants, CaughtBy, Mutant};
 use katakv_model_search::find::Goal;
 use katakv_model_search::liveness::{BuiltIn, Liveness, Runs};
 use katakv_model_search::own::{Condition, Language, Moment, Shown, Trouble};
@@ -257,7 +257,7 @@ impl Explainer {
 
 /// The claim of a mutant's counterexample, unless a safety property catches the mutant.
 fn what_catches(mutant: &Mutant) -> Option<(Question, Test)> {
-    if mutant.killed_by == Killer::Stuck {
+    if mutant.caught_by == CaughtBy::Stuck {
         return Some((Question::Always(recoverability::NAME.to_owned()), Test::Recovers));
     }
     let property = BuiltIn::catching(mutant)?;

@@ -76,7 +76,7 @@ impl Banner {
                 let background = format!(
                     "Source of the right way: {}. The mutant should be caught by: {}. The scope is {}.",
                     mutant.source,
-                    mutant.killed_by.name(),
+                    mutant.caught_by.name(),
                     scope.name
                 );
                 (
@@ -118,7 +118,7 @@ impl Banner {
         let lacked = lacked.and_then(|it| {
             let correct = Claimed::new(
                 it.correct.clone(),
-                Question::Find(it.mutant.killed_by.name().to_owned()),
+                Question::Find(it.mutant.caught_by.name().to_owned()),
             );
             Some((it, Setting::default().address_of(&correct, world.language).ok()?))
         });

@@ -58,7 +58,7 @@ fn of_test(test: &Test, world: &World<'_>, path: &[usize]) -> String {
     let bug = mutants::ALL.iter().find(|mutant| test.is_against(mutant.name));
     let guarantee = GUARANTEES.iter().find(|it| test.belongs_to(it));
     let promise = test.witness().and_then(|it| story::promise(it.of));
-    let promise = promise.or(bug.and_then(|it| story::promise(it.killed_by.name())));
+    let promise = promise.or(bug.and_then(|it| story::promise(it.caught_by.name())));
     let promise = promise.or(guarantee.and_then(|it| it.says.split_inclusive('.').next()));
     format!(
         "<b>The test {}</b><span><i>It protects:</i> {}<br /><i>How:</i> {}</span>{}{} To run it on the server's code: <code>{}</code>",

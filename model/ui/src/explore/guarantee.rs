@@ -8,7 +8,7 @@ use crate::{guarantee::bounds, reached};
 use katakv_model_actors::Scope;
 use katakv_model_actors::process::text::listed;
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
-use katakv_model_mutants::{self as mutants, Killer, Mutant, guarantees::assignments};
+use katakv_model_mutants::{self as mutants, CaughtBy, Mutant, guarantees::assignments};
 use katakv_model_search::scenarios::{self, Scenario};
 use std::collections::BTreeMap;
 
@@ -85,19 +85,19 @@ fn scenario_tile(lesson: usize, scenario: &Scenario) -> String {
 }
 
 fn bug_row(guarantee: &Guarantee, mutant: &Mutant) -> String {
-    let caught = match mutant.killed_by {
-        Killer::Witness(witness) => format!(
+    let caught = match mutant.caught_by {
+        CaughtBy::Witness(witness) => format!(
             "It has no counterexample: “{}” never happens in its scope.",
             link_by_name(witness, witness)
         ),
-        _ => format!("It violates “{}”.", escape(mutant.killed_by.name())),
+        _ => format!("It violates “{}”.", escape(mutant.caught_by.name())),
     };
     let test = Test::against(mutant.name, guarantee).map(|test| link_by_name(test.name, "its test"));
     format!(
         "<tr><th>{}</th><td><p>{}. {} <small>{caught}</small></p></td><td>{}</td></tr>",
         link_by_name(mutant.name, mutant.name),
         escape(mutant.description),
-        escape(story::notice(mutant.killed_by.name(), Some(mutant)).unwrap_or_default()),
+        escape(story::notice(mutant.caught_by.name(), Some(mutant)).unwrap_or_default()),
         test.unwrap_or_default()
     )
 }

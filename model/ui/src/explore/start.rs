@@ -9,7 +9,7 @@ use katakv_model_actors::process::{suggest, text::joined};
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::scopes::GUARANTEES;
 use katakv_model_actors::{ScopeSet, scopes};
-use katakv_model_mutants::{self as mutants, Killer};
+use katakv_model_mutants::{self as mutants, CaughtBy};
 use katakv_model_trace::{Claimed, Question, Trace};
 use std::path::PathBuf;
 
@@ -64,8 +64,8 @@ pub(super) fn trace(name: &str, saved: fn(&str) -> Option<String>) -> Result<Cla
     let search =
         |name, witness| trace_source::with_claim(name, witness, 0).map_err(|error| error.to_string());
     if let Some(mutant) = mutants::find(name) {
-        return match mutant.killed_by {
-            Killer::Witness(_) => {
+        return match mutant.caught_by {
+            CaughtBy::Witness(_) => {
                 let departure = Lacked::of(mutant).map(|it| it.departure.clone());
                 Ok(departure
                     .unwrap_or(Trace::new(mutant.scope, Some(mutant.name), Vec::new()))

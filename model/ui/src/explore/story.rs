@@ -56,7 +56,7 @@ pub(super) fn promise(name: &str) -> Option<&'static str> {
 fn own_words(property: &str, mutant: Option<&Mutant>) -> Option<&'static OfMutant> {
     WORDS
         .mutants
-        .get(mutant.filter(|it| it.killed_by.name() == property)?.name)
+        .get(mutant.filter(|it| it.caught_by.name() == property)?.name)
 }
 
 /// What a client would notice if the property is violated, by the mistake of `mutant` if there is one.
@@ -173,7 +173,7 @@ impl Story {
 /// the correct protocol's path to that witness.
 pub(super) fn of_lacked(lacked: &Lacked, path: &Explained, correct: &str) -> String {
     let Lacked { mutant, mistake, .. } = lacked;
-    let witness = mutant.killed_by.name();
+    let witness = mutant.caught_by.name();
     let promise = own_words(witness, Some(mutant)).and_then(|it| it.promise.as_deref());
     let promised = format!(
         "{} (<a href=\"{}\">see the correct run</a>).",
@@ -300,7 +300,7 @@ mod tests {
         assert_eq!(names, WORDS.properties.keys().map(String::as_str).collect());
         for mutant in mutants::ALL {
             assert!(
-                notice(mutant.killed_by.name(), Some(mutant)).is_some(),
+                notice(mutant.caught_by.name(), Some(mutant)).is_some(),
                 "{}",
                 mutant.name
             );

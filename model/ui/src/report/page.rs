@@ -5,7 +5,7 @@ use super::{PartResult, Report, chart, seeded_bugs};
 use crate::diagram::escape;
 use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::properties;
-use katakv_model_mutants::Killer;
+use katakv_model_mutants::CaughtBy;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::matrix::Matrix;
 use katakv_model_search::mutant_search::MutantResult;
@@ -126,9 +126,9 @@ fn mutants(results: &[MutantResult]) -> String {
     let rows = results.iter().map(|result| {
         let mutant = result.mutant;
         let steps = result.trace.as_ref().map(|trace| trace.steps.len());
-        let caught_by = match (&result.killed_by[..], mutant.killed_by) {
+        let caught_by = match (&result.caught_by[..], mutant.caught_by) {
             ([], _) => "SURVIVED".into(),
-            (_, Killer::Witness(witness)) => format!("never seen: {witness}"),
+            (_, CaughtBy::Witness(witness)) => format!("never seen: {witness}"),
             (properties, _) => properties.join(", "),
         };
         let class = if result.as_expected() { "good" } else { "bad" };

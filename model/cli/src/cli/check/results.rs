@@ -114,14 +114,14 @@ impl Results<'_> {
         if let Some(Mutant {
             name,
             scope,
-            killed_by,
+            caught_by,
             ..
         }) = self.mutant
             && self.verdict() == Verdict::Holds
         {
-            let killer = killed_by.name();
+            let check = caught_by.name();
             blocks.push(format!(
-                "The mutant {name} survives this search. “{killer}” catches it in `{scope}`.\n"
+                "The mutant {name} survives this search. “{check}” catches it in `{scope}`.\n"
             ));
         }
         let count = if is_brief {

@@ -289,7 +289,7 @@ fn the_manual_leads_from_each_lesson_to_its_mutant_and_what_catches_that() {
         assert!(row.starts_with(&format!("| {number} |")), "{row}");
         assert_eq!(query(scenes(number).last().unwrap())["mutant"], mutant);
         assert_eq!(
-            katakv_model_mutants::find(mutant).unwrap().killed_by.name(),
+            katakv_model_mutants::find(mutant).unwrap().caught_by.name(),
             catcher
         );
         let is_named_after = |name: &str| test.ends_with(&name.replace(['-', ' '], "_"));

@@ -42,7 +42,7 @@ fn draw_start(dice: &mut Dice) -> Option<Trace> {
     let mut mutants = Vec::from_iter(mutants::ALL);
     if dice.below(4) == 0 {
         // Favour the few mutants that make a replica fail an assertion.
-        mutants.retain(|mutant| mutant.killed_by.name() == "no valid message is refused");
+        mutants.retain(|mutant| mutant.caught_by.name() == "no valid message is refused");
     }
     let mutant = dice.one_of(&mutants);
     let (scope, steps) = match dice.below(4) {

@@ -79,8 +79,8 @@ impl Case<'_> {
 
     /// A goal that the reference can decide: an expression, or the property that catches the mutant.
     fn goal(&self, dice: &mut Dice) -> Option<Predicate> {
-        let killer = self.mutant.map(|mutant| mutant.killed_by.name());
-        let goal = match properties::ALL.iter().find(|it| Some(it.name) == killer) {
+        let caught_by = self.mutant.map(|mutant| mutant.caught_by.name());
+        let goal = match properties::ALL.iter().find(|it| Some(it.name) == caught_by) {
             Some(property) if dice.below(4) == 0 => self.violation(property.name),
             _ => self.predicate(dice),
         };

@@ -4,7 +4,7 @@ use katakv_core::{
     AckLevel, ClientRecord, ClientTable, Effect, Entry, EntryId, Index, Input, Leadership, MemStore, Message,
     Outcome, Record, Reply, Role, SnapshotData, Store, StoreData, WriteResult,
 };
-pub(crate) use katakv_model_actors::{MemNode, Protocol};
+pub(crate) use katakv_model_actors::{MemNode, Mutation};
 
 /// An input that changes nothing: a mutant puts it in the place of one that it suppresses.
 pub(super) const NOTHING: Input = Input::Resume;

@@ -23,9 +23,9 @@ pub(crate) fn step(rules: &dyn Rules, node: &mut MemNode, input: Input, effects:
     katakv_core::step(rules, node, input, effects);
 }
 
-/// The protocol of a run. Each method is correct by default; a mutant overrides one of them, or two that
-/// belong together.
-pub trait Protocol: Send + Sync {
+/// How a run changes the protocol. By default a method changes nothing; a mutant overrides one of them, or
+/// two that belong together.
+pub trait Mutation: Send + Sync {
     /// The core's decisions.
     fn rules(&self) -> &dyn Rules {
         &Correct
@@ -159,14 +159,14 @@ pub trait Protocol: Send + Sync {
     }
 }
 
-/// Replaces the `reply` of `step` to a read-only request by the answer of `protocol`, which may be a mutant.
-/// `step` knows no mutants, so without this only the properties, which call `protocol` directly, would see a
+/// Replaces the `reply` of `step` to a read-only request by the answer of `mutation`.
+/// `step` knows no mutants, so without this only the properties, which call `mutation` directly, would see a
 /// mutant's wrong answer, and no client would.
-fn answer_as(protocol: &(impl Protocol + ?Sized), node: &MemNode, question: &RequestBody, reply: &mut Reply) {
+fn answer_as(mutation: &(impl Mutation + ?Sized), node: &MemNode, question: &RequestBody, reply: &mut Reply) {
     let applied = node.applied();
     match (question, reply) {
         (RequestBody::Read { key, seen }, reply) => {
-            let answer = protocol.session_read(node.log(), applied, *seen);
+            let answer = mutation.session_read(node.log(), applied, *seen);
             if answer != Correct.session_read(node.log(), applied, *seen) {
                 *reply = match answer {
                     SessionRead::Answer => Reply::value(node.store(), key, applied),
@@ -175,14 +175,14 @@ fn answer_as(protocol: &(impl Protocol + ?Sized), node: &MemNode, question: &Req
                 };
             }
         }
-        (_, Reply::Fate { at, fate, .. }) => *fate = protocol.fate(node.log(), applied, *at),
-        (RequestBody::AwaitLevel { at, level }, reply) => *reply = protocol.level_status(node, *at, *level),
+        (_, Reply::Fate { at, fate, .. }) => *fate = mutation.fate(node.log(), applied, *at),
+        (RequestBody::AwaitLevel { at, level }, reply) => *reply = mutation.level_status(node, *at, *level),
         _ => {}
     }
 }
 
-/// Rules alone are a protocol in which everything around the core is correct.
-impl<R: Rules + Send + Sync> Protocol for R {
+/// Rules alone are a mutation that changes nothing around the core.
+impl<R: Rules + Send + Sync> Mutation for R {
     fn rules(&self) -> &dyn Rules {
         self
     }
