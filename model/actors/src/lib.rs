@@ -34,7 +34,7 @@ pub mod words;
 pub mod world;
 
 pub use cluster::Cluster;
-pub use cluster::action::{Action, Wish};
+pub use cluster::action::{Action, ControlInput};
 pub use cluster::additions::Reduction;
 pub use cluster::state::State;
 pub use cluster::step::{Step, Transition};

@@ -256,7 +256,7 @@ questions! {
           “{committed}”");
     committers(latest: Members) -> Members = majority,
         ("whose copies commit an entry, when the members are “{latest}”");
-    may_regroup(barrier: Index, group: Index, commit: Index) -> bool = yes,
+    may_change_members(barrier: Index, group: Index, commit: Index) -> bool = yes,
         ("whether it may append new members, when its commit index is {commit}, the last members are at \
           index {group}, and the first entry of its epoch is at index {barrier}");
     feeds_newcomer(barrier: Index, commit: Index) -> bool = yes,

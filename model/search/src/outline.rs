@@ -2,7 +2,7 @@
 
 use katakv_core::{MembershipChange, Message, NodeId, StartFact};
 use katakv_model_actors::world::digest::digest;
-use katakv_model_actors::{Action, Msg, Wish};
+use katakv_model_actors::{Action, ControlInput, Msg};
 use std::mem::discriminant;
 
 /// An action's kind, its sender and its receiver. A local action has its node as both.
@@ -18,27 +18,27 @@ pub(crate) fn kind(action: &Action) -> u64 {
     match action {
         Action::Deliver { msg, .. } => kind_of_message(msg),
         Action::Timeout { timer, .. } => digest(&(discriminant(action), timer)),
-        Action::Ask { wish, .. } => digest(&(discriminant(action), number(wish))),
+        Action::Ask { input, .. } => digest(&(discriminant(action), number(input))),
         Action::Lose { loss, .. } => digest(&(discriminant(action), loss)),
         _ => digest(&discriminant(action)),
     }
 }
 
 /// The weights of a random walk depend on these numbers, so a seed stands for the same walk only as long as they stay.
-fn number(wish: &Wish) -> isize {
-    match wish {
-        Wish::ChangeMembers(MembershipChange::Move { .. }) => 0,
-        Wish::ChangeMembers(MembershipChange::Undo) => 1,
-        Wish::ChangeMembers(MembershipChange::Note(_)) => 2,
-        Wish::Start(StartFact::Allow { .. }) => 3,
-        Wish::Start(StartFact::Join { .. }) => 4,
-        Wish::Start(StartFact::Seed(_)) => 5,
-        Wish::Start(StartFact::NameVotes) => 6,
-        Wish::Start(StartFact::Begun) => 7,
-        Wish::AskIfDismissed(_) => 8,
-        Wish::Start(StartFact::Founder) => 10,
-        Wish::Start(StartFact::Successor) => 11,
-        Wish::Start(StartFact::FirstEpoch(_)) => 12,
+fn number(input: &ControlInput) -> isize {
+    match input {
+        ControlInput::ChangeMembers(MembershipChange::Move { .. }) => 0,
+        ControlInput::ChangeMembers(MembershipChange::Undo) => 1,
+        ControlInput::ChangeMembers(MembershipChange::Note(_)) => 2,
+        ControlInput::Start(StartFact::Allow { .. }) => 3,
+        ControlInput::Start(StartFact::Join { .. }) => 4,
+        ControlInput::Start(StartFact::Seed(_)) => 5,
+        ControlInput::Start(StartFact::NameVotes) => 6,
+        ControlInput::Start(StartFact::Begun) => 7,
+        ControlInput::AskIfDismissed(_) => 8,
+        ControlInput::Start(StartFact::Founder) => 10,
+        ControlInput::Start(StartFact::Successor) => 11,
+        ControlInput::Start(StartFact::FirstEpoch(_)) => 12,
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::node::place;
 use katakv_core::{AckLevel, Correct, Epoch, Message, NodeId, REPLICAS, Timer};
-use katakv_model_actors::{Action, DynRules, MemNode, Scope, Start, Wish};
+use katakv_model_actors::{Action, ControlInput, DynRules, MemNode, Scope, Start};
 
 #[derive(Clone)]
 pub struct Budget {
@@ -57,7 +57,7 @@ impl Budget {
             },
             Action::Transfer { .. } | Action::StepDown { .. } => (&mut left.transfers, 1),
             Action::Ask {
-                wish: Wish::AskIfDismissed(_),
+                input: ControlInput::AskIfDismissed(_),
                 ..
             } => (&mut left.pre_votes, 1),
             Action::Compact { .. } => (&mut left.compactions, 1),

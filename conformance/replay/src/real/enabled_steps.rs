@@ -26,7 +26,7 @@ use katakv_core::{
     Correct, Effect, EntryId, Log, Message, NodeId, Partition, Reply, Snapshot, SnapshotData, StartFact,
     Store, Timer,
 };
-use katakv_model_actors::{Action, Cluster, Loss, MemNode, Msg, Scope, State, StoreAfterCrash, Wish};
+use katakv_model_actors::{Action, Cluster, ControlInput, Loss, MemNode, Msg, Scope, State, StoreAfterCrash};
 
 #[derive(Clone)]
 pub struct EnabledSteps {
@@ -138,11 +138,11 @@ impl EnabledSteps {
                 | Action::NoOp { .. } => true,
                 Action::Ask {
                     node,
-                    wish: Wish::Start(StartFact::Begun) | Wish::Start(StartFact::Successor),
+                    input: ControlInput::Start(StartFact::Begun) | ControlInput::Start(StartFact::Successor),
                 } => nodes[place(*node)].replica().is_new(),
                 Action::Ask {
                     node,
-                    wish: Wish::AskIfDismissed(_),
+                    input: ControlInput::AskIfDismissed(_),
                 } => nodes[place(*node)].replica().leader().is_none(),
                 Action::Ask { node, .. } => nodes[place(*node)].replica().leader() == Some(*node),
                 action => real_steps.contains(action),

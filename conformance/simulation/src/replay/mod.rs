@@ -48,7 +48,7 @@ use anyhow::{Context, ensure};
 use disk::Disk;
 use gate::{Gate, Sent};
 use katakv_core::{Limits, MembershipChange, Message, NodeId, Partition, REPLICAS};
-use katakv_model_actors::{Action, Cluster as ModelCluster, MEMBERS, Wish};
+use katakv_model_actors::{Action, Cluster as ModelCluster, ControlInput, MEMBERS};
 use katakv_model_ui::diagram::TraceSteps;
 use katakv_server::server::ServerConfig;
 use katakv_validate::excerpt::{Selection, excerpt};
@@ -242,7 +242,7 @@ impl<'a> Servers<'a> {
         };
         let named = actions.iter().map(|action| match action {
             Action::Ask {
-                wish: Wish::ChangeMembers(MembershipChange::Move { to, .. }),
+                input: ControlInput::ChangeMembers(MembershipChange::Move { to, .. }),
                 ..
             } => usize::from(to.0) + 1,
             _ => REPLICAS,

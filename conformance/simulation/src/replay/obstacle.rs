@@ -6,7 +6,7 @@ use katakv_core::{
     recover,
 };
 use katakv_model_actors::{
-    Action, Cluster as ModelCluster, Loss, MEMBERS, Msg, State, StoreAfterCrash, Wish,
+    Action, Cluster as ModelCluster, ControlInput, Loss, MEMBERS, Msg, State, StoreAfterCrash,
 };
 
 /// Why whole servers cannot follow a trace.
@@ -117,9 +117,10 @@ pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> O
         Action::Transfer { to, .. } => {
             (replica.node().transfer_target() == Some(*to)).then_some(Obstacle::OwnDecision)
         }
-        Action::Ask { wish, .. } => (!matches!(
-            wish,
-            Wish::ChangeMembers(MembershipChange::Move { .. }) | Wish::ChangeMembers(MembershipChange::Undo)
+        Action::Ask { input, .. } => (!matches!(
+            input,
+            ControlInput::ChangeMembers(MembershipChange::Move { .. })
+                | ControlInput::ChangeMembers(MembershipChange::Undo)
         ))
         .then_some(Obstacle::OwnDecision),
         Action::Lose { loss, .. } => matches!(loss, Loss::Latest(_)).then_some(Obstacle::OldDisk),

@@ -5,8 +5,8 @@ use crate::cluster::process::address;
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{Client, ClientOptions};
 use katakv_core::{MembershipChange, NodeId, Refusal, Reply};
+use katakv_model_actors::ControlInput;
 use katakv_model_actors::MemNode;
-use katakv_model_actors::Wish;
 use katakv_node::driver::Driver;
 use katakv_wire::placement::{KnownLayout, WholeLayout};
 use katakv_wire::wire::greeting::UPGRADES;
@@ -50,15 +50,15 @@ impl Servers<'_> {
     }
 
     /// Has a real client ask `node` once to begin or to undo a move.
-    pub(super) fn change_layout(&mut self, node: NodeId, wish: &Wish) -> anyhow::Result<()> {
-        let change = match *wish {
-            Wish::ChangeMembers(MembershipChange::Move { from, to }) => LayoutChange::Move {
+    pub(super) fn change_layout(&mut self, node: NodeId, input: &ControlInput) -> anyhow::Result<()> {
+        let change = match *input {
+            ControlInput::ChangeMembers(MembershipChange::Move { from, to }) => LayoutChange::Move {
                 partition: partition(),
                 from,
                 to,
                 bytes_per_second: None,
             },
-            Wish::ChangeMembers(MembershipChange::Undo) => LayoutChange::Undo(partition()),
+            ControlInput::ChangeMembers(MembershipChange::Undo) => LayoutChange::Undo(partition()),
             _ => bail!(Obstacle::OwnDecision),
         };
         let server = address(&self.cluster.hosts[usize::from(node.0)].machine);

@@ -63,7 +63,7 @@ impl Servers<'_> {
             (Action::Crash { keep, store, .. }, _) => self.crash(node, *keep, *store)?,
             (Action::Lose { .. }, _) => self.rebuild(node, next.state.history.losses.into()),
             (Action::Transfer { to, .. }, _) => self.transfer_leadership(node, *to)?,
-            (Action::Ask { wish, .. }, _) => self.change_layout(node, wish)?,
+            (Action::Ask { input, .. }, _) => self.change_layout(node, input)?,
             (Action::Compact { .. }, _) => {
                 let replica = before.replica(node).node();
                 self.compact(node, replica.log().compacted().index, replica.applied().index)?;

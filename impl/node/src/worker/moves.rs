@@ -1,5 +1,5 @@
-//! Moves at a worker: it takes up partitions that come to this node, gives operators' wishes to the leader, and tells the rest of
-//! the node what its replicas have committed about their members.
+//! Moves at a worker: it takes up partitions that come to this node, gives operators' changes of members to
+//! the leader, and tells the rest of the node what its replicas have committed about their members.
 
 use super::Worker;
 use super::held_appends::HeldAppends;
@@ -91,7 +91,7 @@ impl Worker {
             return Ok(Err(UpgradeReply::Refused(Refusal::NotLeader { leader })));
         };
         let layout = self.moves.layout.now().clone();
-        let wish = match change {
+        let membership_change = match change {
             LayoutChange::Move {
                 from,
                 to,
@@ -121,8 +121,8 @@ impl Worker {
                 next.and_then(|next| next.as_ref().map(notes::keep_list).transpose())
             }
         };
-        match wish {
-            Ok(Some(wish)) => self.handle(partition, Input::ChangeMembers(wish)).map(Ok),
+        match membership_change {
+            Ok(Some(change)) => self.handle(partition, Input::ChangeMembers(change)).map(Ok),
             Ok(None) => Ok(Ok(())),
             Err(why) => Ok(Err(UpgradeReply::Failed(Error::Invalid(why)))),
         }

@@ -316,9 +316,9 @@ mod tests {
     fn marks_travel_with_a_whole_layout_and_older_programs_read_the_rest() {
         use katakv_codec::{decode, encode};
         let (known, node, other) = (founded(), NodeId(3), Partition(4));
-        let commit = |partition, wish| {
-            let katakv_core::MembershipChange::Note(note) = wish else {
-                panic!("{wish}")
+        let commit = |partition, change| {
+            let katakv_core::MembershipChange::Note(note) = change else {
+                panic!("{change}")
             };
             known.committed(
                 partition,

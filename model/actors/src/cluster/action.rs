@@ -78,12 +78,16 @@ pub enum Action {
     StepDown { node: NodeId },
     /// A replica is asked for something by an operator, or by its own node.
     #[serde(rename = "Regroup")]
-    Ask { node: NodeId, wish: Wish },
+    Ask {
+        node: NodeId,
+        #[serde(rename = "wish")]
+        input: ControlInput,
+    },
 }
 
-/// What [`Action::Ask`] asks of a replica. Each wish is one [`Input`].
+/// What [`Action::Ask`] asks of a replica. Each variant is one [`Input`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Wish {
+pub enum ControlInput {
     /// [`Input::AskIfDismissed`].
     AskIfDismissed(NodeId),
     /// [`Input::ChangeMembers`].
@@ -94,22 +98,22 @@ pub enum Wish {
     Start(StartFact),
 }
 
-impl From<Wish> for Input {
-    fn from(wish: Wish) -> Input {
-        match wish {
-            Wish::AskIfDismissed(member) => Input::AskIfDismissed(member),
-            Wish::ChangeMembers(change) => Input::ChangeMembers(change),
-            Wish::Start(fact) => Input::Start(fact),
+impl From<ControlInput> for Input {
+    fn from(input: ControlInput) -> Input {
+        match input {
+            ControlInput::AskIfDismissed(member) => Input::AskIfDismissed(member),
+            ControlInput::ChangeMembers(change) => Input::ChangeMembers(change),
+            ControlInput::Start(fact) => Input::Start(fact),
         }
     }
 }
 
-impl fmt::Display for Wish {
+impl fmt::Display for ControlInput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Wish::AskIfDismissed(member) => write!(f, "ask {member} if it is dismissed"),
-            Wish::ChangeMembers(change) => change.fmt(f),
-            Wish::Start(fact) => fact.fmt(f),
+            ControlInput::AskIfDismissed(member) => write!(f, "ask {member} if it is dismissed"),
+            ControlInput::ChangeMembers(change) => change.fmt(f),
+            ControlInput::Start(fact) => fact.fmt(f),
         }
     }
 }
@@ -281,7 +285,7 @@ impl fmt::Display for Action {
             }
             Action::ResetRouter => write!(f, "the router forgets everything"),
             Action::Transfer { to, .. } => write!(f, "{node} is asked to transfer leadership to {to}"),
-            Action::Ask { wish, .. } => write!(f, "{node} is asked to {wish}"),
+            Action::Ask { input, .. } => write!(f, "{node} is asked to {input}"),
             Action::StepDown { .. } => write!(f, "{node} is sick, and steps down"),
             Action::NoOp { input, .. } => match input {
                 Input::Requests(requests) if let [first, ..] = &requests[..] => {

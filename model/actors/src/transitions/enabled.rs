@@ -2,7 +2,7 @@
 
 use crate::actors::Wakeup;
 use crate::cluster::Cluster;
-use crate::cluster::action::{Action, Wish};
+use crate::cluster::action::{Action, ControlInput};
 use crate::cluster::state::State;
 use crate::world::client::{CLIENT, Client, RequestKind, SECOND_CLIENT};
 use crate::world::client_history::READERS;
@@ -34,8 +34,8 @@ impl Cluster {
                 actions.extend(
                     replica
                         .learns_founding()
-                        .map(Wish::Start)
-                        .map(|wish| Action::Ask { node, wish }),
+                        .map(ControlInput::Start)
+                        .map(|input| Action::Ask { node, input }),
                 );
             }
             self.enabled_losses(replica, &state.history, actions);

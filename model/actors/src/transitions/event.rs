@@ -23,7 +23,7 @@ impl Cluster {
             }
             Action::Tick { .. } => return Event::Tick,
             Action::Transfer { to, .. } => Input::Transfer { to: Some(*to) },
-            Action::Ask { wish, .. } => wish.clone().into(),
+            Action::Ask { input, .. } => input.clone().into(),
             Action::StepDown { .. } => Input::StepDown,
             Action::NoOp { input, .. } => input.clone(),
             // The core drops only what is applied.

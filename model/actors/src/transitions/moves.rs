@@ -1,7 +1,7 @@
 //! Moves in the model: further nodes, and an operator who wants one to replace a replica, or changes their mind.
 
 use crate::cluster::Cluster;
-use crate::cluster::action::{Action, Wish};
+use crate::cluster::action::{Action, ControlInput};
 use crate::cluster::state::State;
 use crate::world::nodes::{MEMBERS, NEWCOMER};
 use crate::world::replica::Replica;
@@ -16,10 +16,13 @@ impl Cluster {
             return;
         }
         let (node, members, history) = (replica.node().id(), replica.node().members(), &state.history);
-        let mut ask = |wish| actions.push(Action::Ask { node, wish });
+        let mut ask = |input| actions.push(Action::Ask { node, input });
         // A node may hear from any other one that the layout has changed, or never.
         if replica.node().is_new() && state.all().any(|other| other.node().committed_group().is_some()) {
-            replica.learns_of_change().map(Wish::Start).for_each(&mut ask);
+            replica
+                .learns_of_change()
+                .map(ControlInput::Start)
+                .for_each(&mut ask);
         }
         // With four nodes, one of its own peers is always still a member.
         let is_adrift =
@@ -32,7 +35,7 @@ impl Cluster {
             let strangers = others
                 .map(|other| other.id())
                 .filter(|id| *id != node && !members.contains(*id));
-            strangers.map(Wish::AskIfDismissed).for_each(&mut ask);
+            strangers.map(ControlInput::AskIfDismissed).for_each(&mut ask);
         }
         match members.moving {
             _ if !matches!(replica.node().role(), Role::Leader(_)) => {}
@@ -40,12 +43,14 @@ impl Cluster {
                 let nodes = MEMBERS.into_iter().chain(self.scope.newcomers());
                 for to in nodes.filter(|other| !members.contains(*other)) {
                     let leaving = self.scope.leaving.iter().copied().map(NodeId);
-                    leaving
-                        .filter(|from| members.contains(*from))
-                        .for_each(|from| ask(Wish::ChangeMembers(MembershipChange::Move { from, to })));
+                    leaving.filter(|from| members.contains(*from)).for_each(|from| {
+                        ask(ControlInput::ChangeMembers(MembershipChange::Move { from, to }))
+                    });
                 }
             }
-            Some(_) if history.undos < self.scope.undos => ask(Wish::ChangeMembers(MembershipChange::Undo)),
+            Some(_) if history.undos < self.scope.undos => {
+                ask(ControlInput::ChangeMembers(MembershipChange::Undo))
+            }
             _ => {}
         }
     }
@@ -70,12 +75,12 @@ impl Cluster {
     pub(super) fn towards_stage(&self, state: &State) -> Option<Action> {
         self.scope.stage?;
         let (node, from, to) = (MEMBERS[0], NodeId(self.scope.leaving[0]), NEWCOMER);
-        let (wish, timer) = (
-            Wish::ChangeMembers(MembershipChange::Move { from, to }),
+        let (input, timer) = (
+            ControlInput::ChangeMembers(MembershipChange::Move { from, to }),
             Timer::Heartbeat,
         );
         match state.history.moves {
-            0 => Some(Action::Ask { node, wish }),
+            0 => Some(Action::Ask { node, input }),
             // The newcomer has to hear that its promotion is committed.
             _ => (state.replica(node).node().members().moving).map(|_| Action::Timeout { node, timer }),
         }
@@ -101,7 +106,7 @@ impl Cluster {
         Some(match members.moving {
             None if members.contains(from) => Action::Ask {
                 node,
-                wish: Wish::ChangeMembers(MembershipChange::Move { from, to }),
+                input: ControlInput::ChangeMembers(MembershipChange::Move { from, to }),
             },
             None if state.all().all(knows) => timeout(from, Timer::Election),
             _ => timeout(node, Timer::Heartbeat),

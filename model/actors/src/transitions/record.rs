@@ -1,7 +1,7 @@
 //! What a transition adds to the history.
 
 use crate::cluster::Cluster;
-use crate::cluster::action::{Action, Wish};
+use crate::cluster::action::{Action, ControlInput};
 use crate::cluster::state::State;
 use crate::transitions::idempotent::FIRST_REGISTRATION;
 use crate::world::client::{CLIENT, Client};
@@ -65,7 +65,7 @@ impl Cluster {
             record_clock(&self.scope, before, next, action);
         }
         let group = |state: &State| Some(state.find(node)?.node().group()?.at);
-        let regroups = group(next) > group(before);
+        let changes_members = group(next) > group(before);
         let sent_writes = next.client().map_or(0, Client::sent_writes);
         let history = next.history_mut();
         if suspects_leader {
@@ -99,14 +99,14 @@ impl Cluster {
                 history.levels.push(script.writes[sent_writes - 1]);
             }
             Action::Ask {
-                wish: Wish::ChangeMembers(MembershipChange::Undo),
+                input: ControlInput::ChangeMembers(MembershipChange::Undo),
                 ..
-            } => history.undos += u8::from(regroups),
+            } => history.undos += u8::from(changes_members),
             Action::Ask {
-                wish: Wish::AskIfDismissed(_),
+                input: ControlInput::AskIfDismissed(_),
                 ..
             } => history.pre_votes += 1,
-            Action::Ask { .. } => history.moves += u8::from(regroups),
+            Action::Ask { .. } => history.moves += u8::from(changes_members),
             Action::Crash { .. } => history.crashes += 1,
             Action::Lose { loss, .. } => history.lose_disk(node, *loss),
             Action::Compact { .. } => history.compactions += 1,

@@ -43,7 +43,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn change_group(&mut self, change: MembershipChange) {
         let now = self.node.members();
         match change {
-            _ if !self.may_regroup() => {}
+            _ if !self.may_change_members() => {}
             MembershipChange::Move { from, to } => {
                 let is_joint = false;
                 let next = now.with_move(Some(Move { from, to, is_joint }));
@@ -63,18 +63,19 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn continue_move(&mut self) {
         let members = self.node.group().map(|group| group.members);
         if let Some((members, Some(moving))) = members.map(|members| (members, members.moving))
-            && self.may_regroup()
+            && self.may_change_members()
             && self.has_caught_up(moving.to)
         {
             self.append_group(self.rules.next_stage(members), None);
         }
     }
 
-    fn may_regroup(&self) -> bool {
+    fn may_change_members(&self) -> bool {
         let (group, commit) = (self.node.group_index(), self.node.commit);
         self.node.allows_moves()
             && self.node.leadership().is_some_and(|leadership| {
-                leadership.transfer.is_none() && self.rules.may_regroup(leadership.barrier, group, commit)
+                leadership.transfer.is_none()
+                    && self.rules.may_change_members(leadership.barrier, group, commit)
             })
     }
 

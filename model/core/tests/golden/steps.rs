@@ -162,14 +162,14 @@ impl Runner {
     }
 
     pub(super) fn tell(&mut self, at: NodeId, input: Input) {
-        let wish = match &input {
+        let text = match &input {
             Input::ChangeMembers(change) => change.to_string(),
             Input::Start(fact) => fact.to_string(),
             Input::AskIfDismissed(member) => format!("ask {member} if it is dismissed"),
             Input::UncountedHeartbeat => "send heartbeats, and not count them".to_owned(),
             other => unreachable!("{other:?} has a command of its own"),
         };
-        self.print(&format!("{at}: {wish}"));
+        self.print(&format!("{at}: {text}"));
         self.act(at, input);
     }
 

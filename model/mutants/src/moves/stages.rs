@@ -16,7 +16,7 @@ pub(crate) const REGROUPS_BEFORE_BARRIER: Mutant = Mutant {
 };
 
 impl Rules for RegroupsBeforeBarrier {
-    fn may_regroup(&self, _: Index, group: Index, commit: Index) -> bool {
+    fn may_change_members(&self, _: Index, group: Index, commit: Index) -> bool {
         group <= commit
     }
 }
@@ -51,7 +51,7 @@ pub(crate) const TWO_STAGES_AT_ONCE: Mutant = Mutant {
 };
 
 impl Rules for TwoStagesAtOnce {
-    fn may_regroup(&self, barrier: Index, _: Index, commit: Index) -> bool {
+    fn may_change_members(&self, barrier: Index, _: Index, commit: Index) -> bool {
         barrier <= commit
     }
 }
@@ -102,7 +102,7 @@ pub(crate) const MOVE_ABANDONED: Mutant = Mutant {
 };
 
 impl Rules for MoveAbandoned {
-    fn may_regroup(&self, barrier: Index, group: Index, commit: Index) -> bool {
+    fn may_change_members(&self, barrier: Index, group: Index, commit: Index) -> bool {
         barrier == Index(1) && barrier.max(group) <= commit
     }
 }

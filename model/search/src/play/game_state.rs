@@ -7,7 +7,7 @@
 use super::client::Client;
 use super::command::Verb;
 use katakv_core::{EntryId, Index, Log, MembershipChange, Message, NodeId, Role};
-use katakv_model_actors::{Action, Cluster, Expects, MemNode, Msg, State, Wish};
+use katakv_model_actors::{Action, Cluster, ControlInput, Expects, MemNode, Msg, State};
 use std::collections::BTreeSet;
 
 /// The complete state of a game between two commands: the model's state, the client, and the ongoing faults.
@@ -134,9 +134,9 @@ impl GameState {
             Action::Expire { .. } => Verb::Expire,
             Action::Transfer { .. } | Action::StepDown { .. } => Verb::Transfer,
             Action::Ask {
-                wish:
-                    Wish::ChangeMembers(MembershipChange::Move { .. })
-                    | Wish::ChangeMembers(MembershipChange::Undo),
+                input:
+                    ControlInput::ChangeMembers(MembershipChange::Move { .. })
+                    | ControlInput::ChangeMembers(MembershipChange::Undo),
                 ..
             } => Verb::Move,
             _ => return None,

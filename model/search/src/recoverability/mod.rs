@@ -165,7 +165,7 @@ pub fn attempt_text(cluster: &Cluster, state: &State) -> Option<String> {
 mod tests {
     use super::*;
     use katakv_core::{Correct, MembershipChange, NodeId};
-    use katakv_model_actors::{Loss, Wish, scopes};
+    use katakv_model_actors::{ControlInput, Loss, scopes};
     use std::path::Path;
 
     #[test]
@@ -173,11 +173,11 @@ mod tests {
         let bounds = "start=Leading,disks=Immediate,symmetry=false,nodes=6,moves=4,moved=3,append_entries_max=1,window=4";
         let scope = scopes::chosen("base with recoverability=true", bounds).unwrap();
         let (cluster, node) = (Cluster::new(scope, &Correct), NodeId(4));
-        let wish = Wish::ChangeMembers(MembershipChange::Move {
+        let input = ControlInput::ChangeMembers(MembershipChange::Move {
             from: NodeId(5),
             to: NodeId(0),
         });
-        let asked = cluster.perform(&cluster.initial(), &Action::Ask { node, wish });
+        let asked = cluster.perform(&cluster.initial(), &Action::Ask { node, input });
         assert_eq!(steps_until_stuck(&cluster, &asked.unwrap().state), None);
     }
 

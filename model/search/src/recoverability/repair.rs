@@ -3,7 +3,7 @@
 use super::TIMERS_MAX;
 use katakv_core::{AckLevel, Index, Log, Message, StartFact, Timer};
 use katakv_model_actors::world::digest::mix;
-use katakv_model_actors::{Action, Cluster, History, Msg, NetworkKind, State, Wish, properties};
+use katakv_model_actors::{Action, Cluster, ControlInput, History, Msg, NetworkKind, State, properties};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -210,12 +210,12 @@ fn timers(state: &State) -> Vec<Action> {
     for replica in state.all() {
         let (node, timer) = (replica.node().id(), replica.timer());
         timers.push(Action::Timeout { node, timer });
-        let wish = leader.and_then(|leader| match replica.node() {
-            own if own.is_new() => Some(Wish::Start(StartFact::Begun)),
+        let input = leader.and_then(|leader| match replica.node() {
+            own if own.is_new() => Some(ControlInput::Start(StartFact::Begun)),
             own if own.is_vacant() || own.members().contains(leader.id()) => None,
-            _ => Some(Wish::AskIfDismissed(leader.id())),
+            _ => Some(ControlInput::AskIfDismissed(leader.id())),
         });
-        timers.extend(wish.map(|wish| Action::Ask { node, wish }));
+        timers.extend(input.map(|input| Action::Ask { node, input }));
         let has_left = leader.is_some_and(|leader| !leader.members().contains(node));
         timers.extend((has_left && timer == Timer::Heartbeat).then_some(Action::StepDown { node }));
     }

@@ -8,7 +8,7 @@ use katakv_core::{Effect, Input, NodeId, REPLICAS};
 use katakv_model_actors::process::text::joined;
 use katakv_model_actors::words::records::record_text;
 use katakv_model_actors::words::state_table::{NODE_ROWS, StateTable};
-use katakv_model_actors::{Action, CLIENT, MemNode, Msg, Wish};
+use katakv_model_actors::{Action, CLIENT, ControlInput, MemNode, Msg};
 
 /// A real value may have a megabyte.
 const LETTERS_MAX: usize = 160;
@@ -31,7 +31,7 @@ impl RecordedStep {
     /// The step as a sentence.
     pub fn description(&self) -> String {
         let node = self.after.id();
-        let asked = |wish| Action::Ask { node, wish }.to_string();
+        let asked = |input| Action::Ask { node, input }.to_string();
         let sentence = match self.input.clone() {
             None => format!("{node} starts"),
             Some(Input::Receive { from, message }) => format!("{from} → {node}: {}", Msg::Peer(message)),
@@ -47,9 +47,9 @@ impl RecordedStep {
             Some(Input::Transfer { to: None }) => format!("{node} is asked to transfer leadership"),
             Some(Input::Connected { peer }) => format!("{node} has a new connection with {peer}"),
             Some(Input::Clock { .. }) => format!("{node} is given the time"),
-            Some(Input::ChangeMembers(change)) => asked(Wish::ChangeMembers(change)),
-            Some(Input::Start(fact)) => asked(Wish::Start(fact)),
-            Some(Input::AskIfDismissed(member)) => asked(Wish::AskIfDismissed(member)),
+            Some(Input::ChangeMembers(change)) => asked(ControlInput::ChangeMembers(change)),
+            Some(Input::Start(fact)) => asked(ControlInput::Start(fact)),
+            Some(Input::AskIfDismissed(member)) => asked(ControlInput::AskIfDismissed(member)),
             Some(Input::UncountedHeartbeat) => {
                 format!("{node} is asked to send heartbeats, and not count them")
             }

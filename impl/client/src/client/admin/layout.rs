@@ -16,7 +16,7 @@ impl Cluster {
         let (mut backoff, mut attempts) = (Backoff::new(self.options.timeout), Attempts::default());
         let mut search = LeaderSearch::new(self.known.now().holders(partition), self.leaders.get(partition));
         while backoff.remaining().is_some() {
-            search.regroup(self.known.now().holders(partition));
+            search.update_replicas(self.known.now().holders(partition));
             let Some(node) = search.next() else {
                 self.look_elsewhere(partition).await;
                 backoff.wait().await;

@@ -78,7 +78,7 @@ impl Cluster {
             };
             backoff.note_failure(node, attempt);
             self.follow_refusal(node, partition, &error).await;
-            search.regroup(self.known.now().holders(partition));
+            search.update_replicas(self.known.now().holders(partition));
             attempts.record(node, error);
         }
         Err(attempts.error(false))

@@ -125,7 +125,7 @@ impl LeaderSearch {
 
     /// If the partition has other replicas by now, the round goes on among these. No replica is asked twice in it: a silent one
     /// would hold up the operation again.
-    pub(crate) fn regroup(&mut self, replicas: Vec<NodeId>) {
+    pub(crate) fn update_replicas(&mut self, replicas: Vec<NodeId>) {
         if replicas.len() != self.replicas.len() || !replicas.iter().all(|node| self.replicas.contains(node))
         {
             let before = std::mem::replace(&mut self.replicas, replicas);
@@ -166,7 +166,7 @@ mod tests {
     fn a_replica_that_stays_after_a_move_is_not_asked_again_in_that_round() {
         let mut search = search(Some(NodeId(1)));
         assert_eq!([search.next(), search.next()], [1, 0].map(|id| Some(NodeId(id))));
-        search.regroup([1, 2, 3].map(NodeId).into());
+        search.update_replicas([1, 2, 3].map(NodeId).into());
         let asked = Vec::from_iter(std::iter::from_fn(|| search.next()));
         assert_eq!(asked, [2, 3].map(NodeId));
     }

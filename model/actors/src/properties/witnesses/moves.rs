@@ -1,7 +1,7 @@
 //! Replicas that are replaced by others.
 
 use super::{Step, Witness};
-use crate::cluster::action::{Action, Wish};
+use crate::cluster::action::{Action, ControlInput};
 use crate::properties::dismissed_stays_out::has_dismissed;
 use crate::properties::queries::{holds_write, last_committed_members, leaders, quorum_acks};
 use crate::world::nodes::NEWCOMER;
@@ -31,7 +31,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         matches!(
             step.action,
             Action::Ask {
-                wish: Wish::ChangeMembers(MembershipChange::Undo),
+                input: ControlInput::ChangeMembers(MembershipChange::Undo),
                 ..
             }
         ) && members(step).is_some_and(|(before, after)| before.is_joint() && after.moving.is_none())
