@@ -311,7 +311,7 @@ fn follower(partition: Partition) -> PartitionStatus {
         commit: Index::ZERO,
         applied: EntryId::ZERO,
         membership: Membership::Original,
-        recalling: false,
+        checks_rollback: false,
         unreplicated: 0,
         followers: Vec::new(),
     }

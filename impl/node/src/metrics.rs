@@ -370,7 +370,7 @@ mod tests {
         metrics.answered(Kind::Write, Duration::from_millis(2));
         metrics.bounds.reached(Bound::Connections);
         let mut status = PartitionStatus::example(Partition(3), Epoch(2));
-        (status.serving, status.recalling) = (true, true);
+        (status.serving, status.checks_rollback) = (true, true);
         status.last = EntryId::new(Epoch(2), Index(13));
         let text = metrics.text(&[status]);
         for line in [

@@ -61,7 +61,7 @@ branches! {
     NoRoomForClient, RetryOfAppliedWrite, TooManyRetries, RetryOfUnappliedWrite,
     // state_machine/expiry.rs
     ClockWithoutLeadership, ClockDuringTransfer, ExpiryInProgress, NothingDue,
-    // life/recall.rs
+    // life/rollback_check.rs
     AskedAgain, RecalledAlready, PromiseForgotten,
     // reads/linearizable.rs
     TooManyReads, LearnerDoesNotConfirm, ConfirmationLate,

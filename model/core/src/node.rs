@@ -15,7 +15,7 @@
 //! both. By the same rule, a snapshot is installed once its record is synced.
 
 use crate::life::Lives;
-use crate::life::recall::Recall;
+use crate::life::rollback_check::RollbackCheck;
 use crate::moves::peers::Moves;
 use crate::sync_queue::SyncQueue;
 use crate::{
@@ -36,9 +36,9 @@ pub struct Node<L, S> {
     pub(crate) role: Role,
     /// A leader's snapshot that is not durable yet. The log begins after it already.
     pub(crate) staged: Option<Snapshot>,
-    /// The check for a disk rollback: present from a restart until the replica knows what it had promised its
-    /// peers.
-    pub(crate) recall: Option<Recall>,
+    /// Present from a restart until the replica knows what it had promised its peers.
+    #[serde(rename = "recall")]
+    pub(crate) rollback_check: Option<RollbackCheck>,
     /// What each of the two initial peers has promised to this replica, in the order of `Config::peers`.
     pub(crate) promises: [Promise; REPLICAS - 1],
     /// The state of membership changes.
@@ -163,8 +163,8 @@ impl<L, S> Node<L, S> {
         if exchanged {
             self.promises.reverse();
         }
-        if let Some(recall) = &mut self.recall {
-            recall.rename_nodes(&name, exchanged);
+        if let Some(check) = &mut self.rollback_check {
+            check.rename_nodes(&name, exchanged);
         }
         match &mut self.role {
             Role::Follower { leader } => *leader = leader.map(&name),
@@ -196,7 +196,7 @@ impl<L, S> Node<L, S> {
             sync_queue: self.sync_queue.clone(),
             role: self.role.clone(),
             staged,
-            recall: self.recall.clone(),
+            rollback_check: self.rollback_check.clone(),
             promises: self.promises,
             moves: self.moves.clone(),
             lives: self.lives,

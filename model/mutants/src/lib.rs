@@ -15,15 +15,15 @@ mod moves;
 mod mutation;
 mod reads;
 mod rebuilds;
-mod recalls;
 mod replication;
+mod rollback_checks;
 mod snapshots;
 mod votes;
 mod writes;
 
-pub use recalls::former::Former;
-pub use recalls::former::RELEASED;
-use recalls::former::{RULES_OF_0_2_0, RULES_OF_0_3_0};
+pub use rollback_checks::former::Former;
+pub use rollback_checks::former::RELEASED;
+use rollback_checks::former::{RULES_OF_0_2_0, RULES_OF_0_3_0};
 
 use katakv_model_actors::DynRules;
 
@@ -131,22 +131,22 @@ pub const ALL: &[Mutant] = &[
     rebuilds::empty_disk_is_a_voter::MUTANT,
     rebuilds::damage_is_a_torn_tail::MUTANT,
     rebuilds::learner_answers_stale_reads::MUTANT,
-    recalls::restarts_without_asking::MUTANT,
-    recalls::one_answer_is_enough::MUTANT,
-    recalls::votes_not_remembered::MUTANT,
-    recalls::sent_taken_for_synced::MUTANT,
-    recalls::rebuild_id_used_again::MUTANT,
-    recalls::empty_disks::INIT_IS_BELIEVED,
-    recalls::empty_disks::EMPTY_DISK_VOTES_AGAIN,
-    recalls::former::LEARNER_IS_A_WITNESS,
-    recalls::former::FOUNDERS_BEGIN_AGAIN,
-    recalls::former::LATER_EPOCH_EXCUSES,
-    recalls::former::LIFE_ID_FROM_LOGS,
-    recalls::former::OLD_VOTE_COUNTS,
+    rollback_checks::restarts_without_asking::MUTANT,
+    rollback_checks::one_answer_is_enough::MUTANT,
+    rollback_checks::votes_not_remembered::MUTANT,
+    rollback_checks::sent_taken_for_synced::MUTANT,
+    rollback_checks::rebuild_id_used_again::MUTANT,
+    rollback_checks::empty_disks::INIT_IS_BELIEVED,
+    rollback_checks::empty_disks::EMPTY_DISK_VOTES_AGAIN,
+    rollback_checks::former::LEARNER_IS_A_WITNESS,
+    rollback_checks::former::FOUNDERS_BEGIN_AGAIN,
+    rollback_checks::former::LATER_EPOCH_EXCUSES,
+    rollback_checks::former::LIFE_ID_FROM_LOGS,
+    rollback_checks::former::OLD_VOTE_COUNTS,
     RULES_OF_0_2_0,
-    recalls::restarts::OVERTAKEN_MESSAGE_COUNTS,
-    recalls::restarts::STALE_ANSWER_COUNTS,
-    recalls::restarts::FOUNDER_IS_DOUBTED,
+    rollback_checks::restarts::OVERTAKEN_MESSAGE_COUNTS,
+    rollback_checks::restarts::STALE_ANSWER_COUNTS,
+    rollback_checks::restarts::FOUNDER_IS_DOUBTED,
     RULES_OF_0_3_0,
     moves::quorums::OLD_GROUP_ELECTS,
     moves::quorums::NEW_GROUP_ELECTS,

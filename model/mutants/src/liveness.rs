@@ -38,7 +38,7 @@ impl Mutation for HeartbeatDelaysTheQuestion {
             from,
             message: Message::Append { .. },
         } = input
-            && node.is_recalling()
+            && node.checks_rollback()
             && node.leader() == Some(*from)
         {
             effects.push(Effect::Arm(Timer::Election));

@@ -1,4 +1,4 @@
-//! Keeps the traffic of a node's earlier starts away from the rollback check of `recall.rs`.
+//! Keeps the traffic of a node's earlier starts away from the core's rollback check.
 //!
 //! A restarted replica asks each peer what it had promised. The answer is only right if it covers every promise that the peer
 //! will ever get from the earlier starts. A late message can break that in two ways:

@@ -156,10 +156,10 @@ questions! {
         ("whether it ignores “{message}”, being in epoch {}", own.0);
     is_voter(membership: Membership) -> bool = yes,
         ("whether it may vote, campaign and acknowledge entries as a {}", kind(membership));
-    has_recalled(unanswered: usize) -> bool = yes,
+    has_checked_rollback(unanswered: usize) -> bool = yes,
         ("whether it may vote and acknowledge again after its restart, without having heard from \
           {unanswered} of its peers what it had promised");
-    is_witness(membership: Membership) -> bool = yes,
+    answers_rollback_check(membership: Membership) -> bool = yes,
         ("whether, as a {}, it may tell a restarted peer what that peer had promised", kind(membership));
     waits_out(has_quorum: bool, is_new_and_alone: bool) -> bool = yes,
         ("whether this timeout brings it nearer to going on without its silent peers, when {} has answered \

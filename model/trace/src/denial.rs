@@ -49,9 +49,9 @@ impl Rules for Watched {
         self.allows(|it| it.is_voter(membership), "a learner has no vote")
     }
 
-    fn has_recalled(&self, unanswered: usize) -> bool {
+    fn has_checked_rollback(&self, unanswered: usize) -> bool {
         let objection = "it still waits to hear what it had promised before its restart";
-        self.allows(|it| it.has_recalled(unanswered), objection)
+        self.allows(|it| it.has_checked_rollback(unanswered), objection)
     }
 
     fn may_vote(&self, vote: Option<NodeId>, candidate: NodeId) -> bool {

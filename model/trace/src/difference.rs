@@ -134,8 +134,11 @@ impl Phrases {
         }
         let life = membership_text(node.membership()).unwrap_or_else(|| "voter".to_owned());
         self.add("life", format!("counts as a {life}"));
-        if node.is_recalling() {
-            self.add("recall", "waits for its peers to say what it had promised");
+        if node.checks_rollback() {
+            self.add(
+                "rollback check",
+                "waits for its peers to say what it had promised",
+            );
         }
         if let Some(group) = node.group() {
             self.add("members", format!("takes “{}” for the members", group.members));

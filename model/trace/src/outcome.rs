@@ -111,7 +111,7 @@ fn restart(action: &Action, before: &Replica, after: &Replica) -> Vec<String> {
     if !new.membership().is_voter() {
         phrases.push("is a learner".to_owned());
     }
-    if new.is_recalling() {
+    if new.checks_rollback() {
         phrases.push("asks its peers what it had promised".to_owned());
     }
     phrases
@@ -191,18 +191,18 @@ fn promised(promise: &Promise) -> Option<String> {
 }
 
 fn membership(old: &MemNode, new: &MemNode) -> Option<String> {
-    let has_recalled = old.is_recalling() && !new.is_recalling();
+    let has_checked_rollback = old.checks_rollback() && !new.checks_rollback();
     let words = match (old.membership().is_voter(), new.membership().is_voter()) {
         _ if new.is_vacant() && old.log().last() != EntryId::ZERO => "removes its data",
         (true, false) => "becomes a learner",
         (false, true) => "becomes a voter",
-        (false, false) if old.membership() != new.membership() || has_recalled => {
+        (false, false) if old.membership() != new.membership() || has_checked_rollback => {
             "begins another rebuild as a learner"
         }
-        (true, true) if has_recalled && new.hard().vote.is_none() && new.epoch().0 > 0 => {
+        (true, true) if has_checked_rollback && new.hard().vote.is_none() && new.epoch().0 > 0 => {
             "stops waiting for its peers and goes on as a voter that is free to vote in this epoch"
         }
-        (true, true) if has_recalled => "stops waiting for its peers and goes on as a voter",
+        (true, true) if has_checked_rollback => "stops waiting for its peers and goes on as a voter",
         _ => return None,
     };
     Some(words.to_owned())

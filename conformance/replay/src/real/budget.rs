@@ -21,7 +21,7 @@ pub struct Budget {
 fn asks_as_learner(replica: &MemNode) -> bool {
     let has_campaigned = replica.hard().vote == Some(replica.id());
     let may_be_dismissed = replica.start_id().is_some() && !replica.is_vacant();
-    (has_campaigned || may_be_dismissed) && !replica.membership().is_voter() && !replica.is_recalling()
+    (has_campaigned || may_be_dismissed) && !replica.membership().is_voter() && !replica.checks_rollback()
 }
 
 impl Budget {

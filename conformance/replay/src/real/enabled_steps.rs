@@ -177,7 +177,7 @@ impl EnabledSteps {
             }
             if let Some(timer) = real.timer(partition)
                 && budget.may_fire(timer, replica)
-                && (!replica.is_recalling()
+                && (!replica.checks_rollback()
                     || (left.unanswered && (left.limits.pre_vote || replica.waits_out(&Correct))))
             {
                 steps.push(Action::Timeout { node, timer });

@@ -277,7 +277,7 @@ pub fn invalid_message((address, to): (SocketAddr, NodeId), peer: NodeId, partit
 pub fn standing(node: NodeId, replica: &PartitionStatus) -> String {
     let role = match replica.leader {
         _ if replica.serving => "serves".to_owned(),
-        _ if replica.recalling => "waits for its peers' answers".to_owned(),
+        _ if replica.checks_rollback => "waits for its peers' answers".to_owned(),
         Some(leader) if leader == node => "leads without serving".to_owned(),
         Some(leader) => format!("follows {leader}"),
         None => "knows no leader".to_owned(),

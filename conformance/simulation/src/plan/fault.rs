@@ -107,7 +107,7 @@ pub struct Fault {
 
 /// For how long a restarted node may need all others to find out what it has forgotten: three of the longest election
 /// timeouts, and some time to connect.
-const RECALL: Duration = Duration::from_secs(5);
+const ROLLBACK_CHECK: Duration = Duration::from_secs(5);
 /// Stands for any node other than the one whose disk goes back.
 const ANYBODY: NodeId = NodeId(u8::MAX);
 /// So much later than it could, one of them answers.
@@ -242,7 +242,9 @@ impl Fault {
 
     /// When its peers must keep running, because the peers alone know what the node has forgotten.
     pub(super) fn needs_peers(&self) -> Option<(Duration, Duration)> {
-        self.kind.goes_back().then(|| (self.begins, self.ends + RECALL))
+        self.kind
+            .goes_back()
+            .then(|| (self.begins, self.ends + ROLLBACK_CHECK))
     }
 
     /// What it may do to each node, and from when until when. Nobody knows beforehand when a rebuild is over.

@@ -284,7 +284,7 @@ fn counts_everywhere(status: &ClusterStatus, node: NodeId) -> bool {
     let own = status.nodes.get(usize::from(node.0)).and_then(Option::as_ref);
     own.is_some_and(|own| {
         own.partitions.iter().all(|replica| {
-            replica.membership.is_voter() && !replica.recalling && replica.applied.index > Index::ZERO
+            replica.membership.is_voter() && !replica.checks_rollback && replica.applied.index > Index::ZERO
         })
     })
 }

@@ -308,7 +308,7 @@ impl Driver {
             commit: node.commit(),
             applied: node.applied(),
             membership: node.membership(),
-            recalling: node.is_recalling(),
+            checks_rollback: node.checks_rollback(),
             unreplicated: follower_lag::unreplicated(node),
             followers: follower_lag::followers(node),
         };

@@ -36,7 +36,7 @@ pub struct Standing {
     is_stopped: AtomicBool,
     /// Set once the founding is decided. Each request asks.
     bootstrap: OnceLock<Option<BootstrapId>>,
-    /// For each recalling replica: who has not answered.
+    /// For each replica in its rollback check: the peers that have not answered.
     pub(crate) awaited: Mutex<BTreeMap<Partition, Vec<NodeId>>>,
 }
 

@@ -39,7 +39,7 @@ impl Worker {
         let grants = |output: &Output| matches!(output, Output::Send { frame, .. } if matches!(frame.message, Message::PreVoted { .. }));
         let node = self.driver.node(partition);
         // The timeouts of these two bound another wait: for the answers of its peers, and for votes.
-        let is_busy = node.is_recalling() || matches!(node.role(), Role::Candidate { .. });
+        let is_busy = node.checks_rollback() || matches!(node.role(), Role::Candidate { .. });
         if !is_busy && !self.outputs[first..].iter().any(grants) {
             self.timers.hurry(partition, node);
         }

@@ -76,7 +76,7 @@ impl Worker {
         lags.own.note(commit, applied, now_ms, CURRENT_FOR_MS);
         if !lags.own.is_late(applied, now_ms) {
             // A deposed leader, or one whose barrier is not committed, may know far less than is committed.
-            let is_current = !node.is_recalling() && [node.epoch(), node.applied().epoch] == [epoch; 2];
+            let is_current = !node.checks_rollback() && [node.epoch(), node.applied().epoch] == [epoch; 2];
             lags.has_caught_up |= is_current && now_ms >= lags.stale_until_ms;
         } else if self.health.ailment().is_some() || self.health.of(from) == PeerHealth::Silent {
             // An outage: the replica hears its leader, but lags because its disk is unhealthy or its

@@ -11,8 +11,8 @@ use rand::RngExt;
 
 #[derive(Debug)]
 pub(super) struct Lives {
-    /// The partitions whose replicas still recall, and whether each had an empty disk.
-    recalling: Vec<(Partition, bool)>,
+    /// The partitions whose replicas are still in their rollback check, and whether each had an empty disk.
+    checking: Vec<(Partition, bool)>,
     /// See [`Startup::start_id`].
     start_id: u64,
     /// As the node has said last. It changes only once.
@@ -27,7 +27,7 @@ impl Lives {
     pub(super) fn new(driver: &Driver, incarnation: Incarnation) -> Lives {
         let with_disk = |partition| (partition, driver.node(partition).is_new());
         Lives {
-            recalling: driver.partitions().map(with_disk).collect(),
+            checking: driver.partitions().map(with_disk).collect(),
             start_id: katakv_platform::rng().random(),
             joined: Joined::NotYet,
             first_epoch: Epoch::ZERO,
@@ -115,17 +115,17 @@ impl Worker {
         (missing.into_iter()).try_for_each(|peer| self.handle(partition, Input::Connected { peer }))
     }
 
-    /// Says whom the recalling replicas wait for, and once if the cluster had begun without this directory.
-    pub(super) fn report_recalls(&mut self) {
+    /// Reports whom the rollback checks wait for. Warns once if the cluster had begun without this directory.
+    pub(super) fn report_rollback_checks(&mut self) {
         let mut is_late = false;
-        self.lives.recalling.retain(|(partition, was_new)| {
+        self.lives.checking.retain(|(partition, was_new)| {
             let (replica, mut awaited) = (self.driver.node(*partition), self.health.standing.awaited.lock());
             is_late |= *was_new && !replica.membership().is_voter();
-            match replica.is_recalling() && self.moves.layout.now().holds(replica.id(), *partition) {
+            match replica.checks_rollback() && self.moves.layout.now().holds(replica.id(), *partition) {
                 true => awaited.insert(*partition, replica.unanswered().collect()),
                 false => awaited.remove(partition),
             };
-            replica.is_recalling() || replica.is_new()
+            replica.checks_rollback() || replica.is_new()
         });
         if is_late && !std::mem::replace(&mut self.lives.has_said_that_it_is_late, true) {
             tracing::warn!(

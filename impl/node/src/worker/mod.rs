@@ -286,7 +286,7 @@ impl Worker {
             self.bound_pause(partition)?;
             has_fired = true;
         }
-        self.report_recalls();
+        self.report_rollback_checks();
         Ok(has_fired)
     }
 

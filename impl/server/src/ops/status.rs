@@ -157,7 +157,7 @@ mod tests {
     fn each_number_is_under_its_own_name() {
         let mut leader = PartitionStatus::example(Partition(3), Epoch(2));
         leader.last = EntryId::new(Epoch(2), Index(13));
-        (leader.serving, leader.recalling) = (true, true);
+        (leader.serving, leader.checks_rollback) = (true, true);
         (leader.leader_for_ms, leader.unreplicated) = (700, 5);
         leader.followers = vec![FollowerLag {
             node: NodeId(2),

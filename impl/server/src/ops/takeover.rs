@@ -163,7 +163,7 @@ fn own_obstacle(of: &PartitionView<'_>, node: NodeId) -> Option<Obstacle> {
     match of.replicas.get(usize::from(node.0)).copied().flatten() {
         None => Some(Obstacle::Silent),
         Some(replica) if !replica.membership.is_voter() => Some(Obstacle::Learner),
-        Some(replica) => replica.recalling.then_some(Obstacle::Recalling),
+        Some(replica) => replica.checks_rollback.then_some(Obstacle::ChecksRollback),
     }
 }
 
@@ -280,7 +280,12 @@ mod tests {
             0,
             "n1 has a damaged or unreadable file",
         );
-        check(|it| it.p3(1).recalling = true, &[0, 2], 0, "n1 has restarted");
+        check(
+            |it| it.p3(1).checks_rollback = true,
+            &[0, 2],
+            0,
+            "n1 has restarted",
+        );
         check(
             |it| it.p3(1).membership = LEARNER,
             &[0, 2],

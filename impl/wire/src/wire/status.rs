@@ -72,7 +72,8 @@ pub struct PartitionStatus {
     pub membership: Membership,
     /// Whether it has restarted, and waits to hear from its peers what it had promised. It does not vote or
     /// acknowledge until then.
-    pub recalling: bool,
+    #[serde(rename = "recalling")]
+    pub checks_rollback: bool,
     /// If it leads: how many entries are acknowledged at level `leader` and not committed. A failover may
     /// truncate them.
     pub unreplicated: u64,
@@ -83,7 +84,7 @@ pub struct PartitionStatus {
 impl PartitionStatus {
     /// Whether the replica votes and acknowledges entries. Not while it is rebuilt, or has just restarted.
     pub fn counts(&self) -> bool {
-        self.membership.is_voter() && !self.recalling
+        self.membership.is_voter() && !self.checks_rollback
     }
 
     /// A follower that knows no leader.
@@ -101,7 +102,7 @@ impl PartitionStatus {
             commit: Index(11),
             applied: EntryId::new(epoch, Index(10)),
             membership: Membership::Original,
-            recalling: false,
+            checks_rollback: false,
             unreplicated: 0,
             followers: Vec::new(),
         }

@@ -279,7 +279,7 @@ mod tests {
         let all = [
             NoMember,
             Learner,
-            Recalling,
+            ChecksRollback,
             sick,
             MissesHeartbeats,
             Silent,

@@ -16,7 +16,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     let is_empty = |node: &&MemNode| {
         node.membership() == Membership::Original
             && node.log().last() == EntryId::ZERO
-            && !node.is_recalling()
+            && !node.checks_rollback()
     };
     // One founder may lag with an empty log, because the other two are a quorum. In a scope that begins with a leader, that
     // founder must still have its first directory, and every promise that a peer remembers. A rollback can leave the first

@@ -56,7 +56,7 @@ pub(super) fn passed_over(before: &State, action: &Action) -> Option<NodeId> {
         && progress.rebuild_id == rebuild_id;
     // A learner that has restarted takes another id at the first answer, and then gets another entry. Until then it reports
     // nothing, so this report is from its earlier start.
-    let keeps_its_id = !learner.is_recalling();
+    let keeps_its_id = !learner.checks_rollback();
     (is_current && keeps_its_id && progress.promoted_at <= learner.commit().min(*reached)).then_some(*from)
 }
 

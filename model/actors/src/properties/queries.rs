@@ -27,11 +27,11 @@ pub(super) fn is_learner(state: &State, node: NodeId) -> bool {
 /// Whether a replica has lost synced records, and is not yet a voter again in a way that survives a crash.
 pub(crate) fn is_recovering(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node);
-    let is_recalling = state.history.has_gone_back(node) && replica.node().is_recalling();
+    let checks_rollback = state.history.has_gone_back(node) && replica.node().checks_rollback();
     state.history.has_lost_disk(node)
         && (is_learner(state, node)
             || replica.disk().hard().membership != replica.node().membership()
-            || is_recalling)
+            || checks_rollback)
 }
 
 /// Each two of them, once.

@@ -105,7 +105,7 @@ impl Cluster {
         let node = replica.node();
         let has_campaigned = node.hard().vote == Some(node.id());
         let may_be_dismissed = node.start_id().is_some() && !node.is_vacant();
-        let is_learner = !node.membership().is_voter() && !node.is_recalling();
+        let is_learner = !node.membership().is_voter() && !node.checks_rollback();
         is_learner && (has_campaigned || may_be_dismissed) && !self.release.has_former_nodes
     }
 
@@ -139,9 +139,9 @@ impl Cluster {
             }
             Timer::Heartbeat => history.heartbeats < self.scope.heartbeats,
         };
-        // A recalling replica asks again. That is bounded by the pre-votes, or by the time that it waits.
+        // A rollback check asks again. That is bounded by the pre-votes, or by the time that it waits.
         let is_bounded = || self.scope.limits.pre_vote || replica.node().waits_out(self.rules.rules());
-        has_budget && (!replica.node().is_recalling() || (self.scope.unanswered && is_bounded()))
+        has_budget && (!replica.node().checks_rollback() || (self.scope.unanswered && is_bounded()))
     }
 
     /// What clients ask for where it is accepted. Elsewhere it is refused, and nothing changes.

@@ -77,7 +77,7 @@ impl Cluster {
                 if replica.is_new() && state.history.has_lost_disk(node) {
                     return Some(NO_FOUNDER);
                 }
-                let mut silent = replica.unanswered().filter(|_| replica.is_recalling());
+                let mut silent = replica.unanswered().filter(|_| replica.checks_rollback());
                 silent
                     .any(|peer| {
                         overlaps(peer, Mishap::Silence) || may_get_forgotten_promise(state, node, peer)
@@ -174,7 +174,7 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
         let looks_whole = hard != HardState::default() || replica.past().is_founder;
         if looks_whole && lacks_promise(state, id, hard, log) {
             return Some(Mishap::OldDisk);
-        } else if node.is_recalling() {
+        } else if node.checks_rollback() {
             return Some(Mishap::LostDisk);
         }
     }

@@ -32,7 +32,7 @@ pub fn standing(node: &MemNode) -> String {
     if !node.membership().is_voter() {
         words += ", as a learner that may not vote";
     }
-    if node.is_recalling() {
+    if node.checks_rollback() {
         let silent = joined(node.unanswered(), " and ");
         let peers = if silent.is_empty() { "its peers" } else { &silent };
         words += &format!(", and waits to hear from {peers} what it had promised");
@@ -61,7 +61,7 @@ impl Action {
             Action::Timeout {
                 node,
                 timer: Timer::Election,
-            } if before.replica(*node).node().is_recalling() => {
+            } if before.replica(*node).node().checks_rollback() => {
                 format!("{self} and asks again what it had promised")
             }
             Action::Timeout {

@@ -79,7 +79,7 @@ pub const ROWS: [Row; 20] = [
             (replica.disk().damaged(), "the disk is damaged"),
             (replica.refused(), "has refused an input"),
             (
-                replica.node().is_recalling(),
+                replica.node().checks_rollback(),
                 "asks its peers what it had promised",
             ),
         ]);

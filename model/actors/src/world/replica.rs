@@ -268,7 +268,7 @@ impl Replica {
                     if snapshot.last() == EntryId::ZERO)
             };
             if before.membership() != self.node.membership()
-                || (before.is_recalling() && !self.node.is_recalling())
+                || (before.checks_rollback() && !self.node.checks_rollback())
                 || effects.iter().any(empties)
             {
                 self.past.lives.push(rebuild_id);

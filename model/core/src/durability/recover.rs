@@ -3,7 +3,7 @@
 use crate::durability::checkpoint::Beginning;
 use crate::durability::quarantine::{missing_in, quarantine, truncated_after};
 use crate::life::promotion::promotion;
-use crate::life::recall::Recall;
+use crate::life::rollback_check::RollbackCheck;
 use crate::moves::dismissal::{empty_log, empty_store};
 use crate::sync_queue::SyncQueue;
 use crate::{
@@ -227,7 +227,7 @@ impl<L: Log> Recovery<L> {
         let mut node = Node {
             config,
             hard,
-            recall: Recall::begin(&config, hard, &self.log),
+            rollback_check: RollbackCheck::begin(&config, hard, &self.log),
             promises: Default::default(),
             // Applied entries are committed. The next leader knows whether more are.
             commit: applied,

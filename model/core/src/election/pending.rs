@@ -9,7 +9,7 @@ impl<L, S> Node<L, S> {
         match self.role {
             Role::Candidate { .. } => true,
             // A follower that has voted for itself is a former leader or candidate, so its election is over.
-            Role::Follower { leader: None } => !self.is_recalling() && self.hard.vote != Some(self.id()),
+            Role::Follower { leader: None } => !self.checks_rollback() && self.hard.vote != Some(self.id()),
             _ => false,
         }
     }

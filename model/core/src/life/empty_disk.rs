@@ -1,8 +1,8 @@
 //! A replica whose disk is empty, and whose node has not said that the directory is a founder's. The disk may be a lost one.
 //!
 //! After a committed founding the node knows, and tells the replica before any message arrives (`startup.rs`). In a cluster that an
-//! older program has founded, the replica has to ask. Peers that have restarted do not remember its promises (`recall.rs`), but
-//! they have their logs.
+//! older program has founded, the replica has to ask. Peers that have restarted do not remember its promises
+//! (`rollback_check.rs`), but they have their logs.
 //!
 //! - A new replica takes only questions and answers while it waits, and afterwards nothing else from a peer that has not
 //!   answered. So its disk stays empty, and after a crash it is new again.
@@ -12,14 +12,14 @@
 //! - To go on without an answer is wrong if two disks are lost. So the replica gets no election timeouts unless its node
 //!   allows that (`Founding::lets_new_replicas_go_on` in `katakv_policy`).
 
-use crate::life::recall::Phase;
+use crate::life::rollback_check::Phase;
 use crate::step::Step;
 use crate::{EntryId, Epoch, Log, Message, Node, NodeId, Rules, Store};
 
 impl<L, S> Node<L, S> {
     /// Whether its disk is empty, and a peer has yet to say that the cluster has not begun.
     pub fn is_new(&self) -> bool {
-        match self.recall_phase() {
+        match self.rollback_check_phase() {
             Phase::Waits { is_new, .. } | Phase::GoesOn { is_new } => is_new,
             Phase::Over => false,
         }
@@ -39,7 +39,7 @@ impl<L: Log, S> Node<L, S> {
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Whether a message of `from` is for [`Step::receive_as_new`].
     pub(crate) fn is_new_to(&self, from: NodeId) -> bool {
-        let is_new_to_it = match self.node.recall_phase() {
+        let is_new_to_it = match self.node.rollback_check_phase() {
             Phase::Waits { is_new, .. } => is_new,
             Phase::GoesOn { is_new } => is_new && self.node.asks(from),
             Phase::Over => false,
@@ -61,18 +61,18 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                 self.has_forgotten(last);
             }
             // The replica has gone on without this peer, and its timer does not repeat the question any more.
-            _ if !self.node.is_recalling() => self.on_connected(from),
+            _ if !self.node.checks_rollback() => self.on_connected(from),
             _ => {}
         }
     }
 
     fn on_empty_log(&mut self, from: NodeId, epoch: Epoch) {
-        if let Some(recall) = &mut self.node.recall {
-            recall.hard.epoch = recall.hard.epoch.max(epoch);
+        if let Some(check) = &mut self.node.rollback_check {
+            check.hard.epoch = check.hard.epoch.max(epoch);
         }
         self.answered(from, EntryId::ZERO, None);
         self.begin_if_new();
-        self.end_recall();
+        self.end_rollback_check();
     }
 
     /// The node knows that its cluster had begun without this disk.
@@ -84,19 +84,19 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// A new replica that waits no longer enters the latest epoch that a peer has reported.
     pub(crate) fn begin_if_new(&mut self) {
-        let begins = match self.node.recall_phase() {
+        let begins = match self.node.rollback_check_phase() {
             Phase::Waits { missing: 0, is_new } | Phase::GoesOn { is_new } => {
                 is_new && self.rules.doubts_empty_disk()
             }
             Phase::Waits { .. } | Phase::Over => false,
         };
         let vote = self.rules.vote_of_empty_disk(self.node.id());
-        if let Some(recall) = &mut self.node.recall
+        if let Some(check) = &mut self.node.rollback_check
             && begins
-            && recall.hard.epoch > Epoch::ZERO
+            && check.hard.epoch > Epoch::ZERO
         {
-            recall.hard.vote = vote;
-            self.node.hard = recall.hard;
+            check.hard.vote = vote;
+            self.node.hard = check.hard;
             self.persist_hard();
         }
     }

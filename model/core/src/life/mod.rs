@@ -7,7 +7,7 @@
 //!
 //! ```text
 //!                        the members say that it lacks nothing
-//!   start --> recalling -----------------------------------------> voter
+//!   start --> rollback check ------------------------------------> voter
 //!                |                                                 |   ^
 //!                | it lacks something                    dismissed |   | an entry with its id is committed
 //!                v                                                 |   |
@@ -16,7 +16,8 @@
 //! ```
 //!
 //! - this file: the rule ([`Step::may_promise`]), and the one way into the next life ([`Step::begin_life`])
-//! - `recall.rs`: a replica that starts asks the members what it had promised, and so notices a disk rollback
+//! - `rollback_check.rs`: a replica that starts asks the members what it had promised, and so notices a disk
+//!   rollback
 //! - `promotion.rs`: how a learner becomes a voter
 //! - `startup.rs`: what a node tells a replica that starts
 //! - `empty_disk.rs`: how empty replicas begin in a cluster that a program before wire version 15 has founded
@@ -25,7 +26,7 @@
 
 mod empty_disk;
 pub(crate) mod promotion;
-pub(crate) mod recall;
+pub(crate) mod rollback_check;
 pub(crate) mod startup;
 
 use crate::step::Step;
@@ -48,7 +49,7 @@ pub(crate) struct Lives {
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Whether this replica votes, campaigns, acknowledges entries and confirms leaders.
     pub(crate) fn may_promise(&self) -> bool {
-        self.rules.is_voter(self.node.membership()) && self.has_recalled()
+        self.rules.is_voter(self.node.membership()) && self.has_checked_rollback()
     }
 
     /// Ends the replica's life, and begins the next one as a learner. The log stays: leaders wrote its entries, and a learner
@@ -65,6 +66,6 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             rebuild_id: id.max(1),
         };
         self.persist_hard();
-        self.node.recall = None;
+        self.node.rollback_check = None;
     }
 }

@@ -42,7 +42,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// Tells the leader that this log is equal to its own up to `matched`.
     pub(crate) fn acknowledge(&mut self, leader: NodeId, epoch: Epoch, matched: Index) {
-        if !self.has_recalled() {
+        if !self.has_checked_rollback() {
             // This replica still checks for a disk rollback. The leader's next heartbeat gives it another
             // chance to acknowledge.
             return self.rules.reached(Branch::AcknowledgedLater);

@@ -2,7 +2,7 @@
 //!
 //! The layout lacks what the replica's first inputs tell it: see [`Startup`](crate::Startup).
 
-use crate::life::recall::Recall;
+use crate::life::rollback_check::RollbackCheck;
 use crate::sync_queue::SyncQueue;
 use crate::{
     Config, EpochHistory, HardState, Index, MemLog, MemStore, Node, NodeId, Promise, Role, Snapshot,
@@ -39,7 +39,7 @@ struct StoredRecall {
 
 impl<'a, L, S> Stored<&'a L, &'a S> {
     fn of(node: &'a Node<L, S>) -> Self {
-        let recall = node.recall.as_ref().map(|recall| StoredRecall {
+        let recall = node.rollback_check.as_ref().map(|recall| StoredRecall {
             hard: recall.hard,
             log: recall.log.clone(),
             unanswered: recall.unanswered,
@@ -65,12 +65,12 @@ impl<'a, L, S> Stored<&'a L, &'a S> {
 impl<L, S> Stored<L, S> {
     fn into_node(self) -> Node<L, S> {
         let StoredRole::Follower { leader } = self.role;
-        let recall = self.recall.map(|recall| Recall {
+        let rollback_check = self.recall.map(|recall| RollbackCheck {
             hard: recall.hard,
             log: recall.log,
             unanswered: recall.unanswered,
             attempts: recall.attempts,
-            ..Recall::default()
+            ..RollbackCheck::default()
         });
         Node {
             config: self.config,
@@ -81,7 +81,7 @@ impl<L, S> Stored<L, S> {
             sync_queue: self.sync_queue,
             role: Role::Follower { leader },
             staged: self.staged,
-            recall,
+            rollback_check,
             promises: self.promises,
             moves: Default::default(),
             lives: Default::default(),
@@ -111,7 +111,7 @@ mod tests {
         Correct, Entry, EntryId, Epoch, Input, Limits, Payload, Record, StartFact, Tail, recover, step,
     };
 
-    /// A replica with one entry, whose check for a rollback has timed out once.
+    /// A replica with one entry, whose rollback check has timed out once.
     fn restarted() -> Node<MemLog, MemStore> {
         let entry = Entry {
             id: EntryId::new(Epoch(2), Index(1)),
@@ -131,7 +131,7 @@ mod tests {
         let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId), Limits::of_server());
         let (log, store) = (MemLog::default(), MemStore::default());
         let mut node = recover(config, [record], log, store, &mut Vec::new()).unwrap();
-        node.recall.as_mut().unwrap().attempts = 1;
+        node.rollback_check.as_mut().unwrap().attempts = 1;
         node
     }
 

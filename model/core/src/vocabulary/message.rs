@@ -110,7 +110,7 @@ pub enum Message {
         /// As in `Rejected`.
         hint: EntryId,
     },
-    /// The sender has restarted, and asks what it had promised to the receiver (see `life/recall.rs`).
+    /// The sender has restarted, and asks what it had promised to the receiver (see `rollback_check.rs`).
     Restarted {
         /// The sender's epoch.
         epoch: Epoch,

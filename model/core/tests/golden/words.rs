@@ -138,12 +138,12 @@ fn role(node: &Node<MemLog, FallibleStore>) -> String {
         },
         Role::PreCandidate { .. } => format!("pre-candidate in {epoch}"),
     };
-    let recall = if node.is_recalling() {
+    let check = if node.checks_rollback() {
         ", asks what it had promised"
     } else {
         ""
     };
-    format!("{role}{}{recall}", membership(node.membership()))
+    format!("{role}{}{check}", membership(node.membership()))
 }
 
 /// The state of a replica, in a few lines.

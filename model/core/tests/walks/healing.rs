@@ -51,7 +51,7 @@ fn heal(cluster: &mut Cluster, dice: &mut Dice) -> NodeId {
         settle(cluster);
         let follows = |id: &NodeId| {
             let node = &cluster.replica(*id).node;
-            node.leader() == leader && !node.is_recalling()
+            node.leader() == leader && !node.checks_rollback()
         };
         if let Some(leader) = serving
             && MEMBERS.iter().all(follows)

@@ -38,7 +38,8 @@ pub enum Obstacle {
     /// The replica waits for its promotion.
     Learner,
     /// The replica has restarted, and waits to hear what it had promised.
-    Recalling,
+    #[serde(rename = "Recalling")]
+    ChecksRollback,
     /// The node is sick.
     Sick(Ailment),
     /// The replica does not answer its leader.
@@ -63,7 +64,10 @@ impl Obstacle {
     /// Whether the replica is of no use to a quorum. Every other obstacle only makes it slow.
     pub fn rules_out(self) -> bool {
         use Obstacle::*;
-        matches!(self, NoMember | Learner | Recalling | MissesHeartbeats | Silent)
+        matches!(
+            self,
+            NoMember | Learner | ChecksRollback | MissesHeartbeats | Silent
+        )
     }
 }
 
@@ -73,7 +77,7 @@ impl fmt::Display for Obstacle {
         match self {
             Obstacle::NoMember => f.write_str("does not hold it"),
             Obstacle::Learner => f.write_str("is being rebuilt, and is not a voter yet"),
-            Obstacle::Recalling => f.write_str("has restarted, and does not count yet"),
+            Obstacle::ChecksRollback => f.write_str("has restarted, and does not count yet"),
             Obstacle::Sick(ailment) => write!(f, "is sick: {ailment}"),
             Obstacle::MissesHeartbeats => f.write_str("has missed several heartbeats"),
             Obstacle::Silent => f.write_str("does not answer"),

@@ -26,7 +26,7 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
             "repeated messages",
             "leadership transfer",
             "leader that steps down",
-            "recall",
+            "rollback check",
         ],
         "a delete is a put without a value: only the store and the quarantine tell them apart",
     ),
@@ -49,7 +49,7 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
             "leadership transfer",
             "leader that steps down",
             "quarantine",
-            "recall",
+            "rollback check",
         ],
         "it can only push the first client out of the client table, and that is replicated like all data",
     ),
@@ -95,7 +95,7 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
             "leadership transfer",
             "leader that steps down",
             "quarantine",
-            "recall",
+            "rollback check",
         ],
         "a replica that finds one is rebuilt, as after a lost disk",
     ),
@@ -119,7 +119,7 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
             "leadership transfer",
             "leader that steps down",
             "quarantine",
-            "recall",
+            "rollback check",
         ],
         "the core's random walks repeat messages among all of these; a search would take hours",
     ),
@@ -164,7 +164,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         disks: _,
         epochs: _,
         heartbeats: _,
-        // An answer that comes late is part of recall, and so is a start without founders.
+        // An answer that comes late is part of the rollback check, and so is a start without founders.
         unanswered: _,
         older_cluster: _,
         pre_votes: _,
@@ -245,7 +245,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         ("leadership transfer", *transfers > 0 && !sick),
         ("leader that steps down", *quorum_heartbeats > 0 || *sick),
         ("quarantine", *quarantine),
-        ("recall", *recall_attempts > 0),
+        ("rollback check", *recall_attempts > 0),
         ("move", *moves > 0),
     ]
 }

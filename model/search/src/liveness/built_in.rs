@@ -81,9 +81,9 @@ pub static BUILT_IN: [BuiltIn; 5] = [
         scopes: &["production with client=none,disks=Immediate,pre_votes=0"],
         one_stays_away: true,
         is_about_writes: false,
-        goal: |at| !running(at).any(MemNode::is_recalling),
+        goal: |at| !running(at).any(MemNode::checks_rollback),
         missing: |at| {
-            let node = running(at).find(|node| node.is_recalling())?;
+            let node = running(at).find(|node| node.checks_rollback())?;
             let peers = joined(node.unanswered(), " and ");
             Some(format!("{} still waits for an answer from {peers}", node.id()))
         },

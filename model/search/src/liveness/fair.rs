@@ -46,7 +46,7 @@ pub enum Part {
     Fair {
         away: Option<NodeId>,
         fired: u8,
-        /// Whether a question or an answer of a recall is in flight, and no timer has fired yet.
+        /// Whether a question or an answer of a rollback check is in flight, and no timer has fired yet.
         may_lose: bool,
     },
 }
@@ -107,7 +107,7 @@ impl Point {
         (self.is_fair() && state.history.lost != 0).then_some(())?;
         let cannot_vote = |id: NodeId| {
             let node = state.replica(id).node();
-            state.history.lost & bit(id) != 0 && (!node.membership().is_voter() || node.is_recalling())
+            state.history.lost & bit(id) != 0 && (!node.membership().is_voter() || node.checks_rollback())
         };
         let nodes = state.all().map(|replica| replica.node());
         let latest = nodes.max_by_key(|node| (node.log().last().epoch, node.log().last().index))?;
@@ -242,7 +242,7 @@ impl Runs {
                 let mut steps = self.fair_steps(state, away, fired, may_lose);
                 if may_lose {
                     let mut unanswered = state.clone();
-                    unanswered.keep_messages_once(|envelope| !is_of_recall(envelope));
+                    unanswered.keep_messages_once(|envelope| !is_of_rollback_check(envelope));
                     unanswered.update_digest(self.fair.scope.symmetry);
                     for next in self.fair_steps(&unanswered, away, fired, false) {
                         if let Some(timeout @ Action::Timeout { .. }) = next.last {
@@ -376,7 +376,7 @@ impl Runs {
         }
         state.update_digest(self.fair.scope.symmetry);
         if let Part::Fair { may_lose, .. } = &mut point.part {
-            *may_lose &= point.state.network().envelopes().any(is_of_recall);
+            *may_lose &= point.state.network().envelopes().any(is_of_rollback_check);
         }
         point
     }
@@ -384,10 +384,10 @@ impl Runs {
 
 /// Whether a message is not lost with its connection. Clients retry, and a restarted replica asks again on each new connection.
 pub fn is_repeated(envelope: &Envelope) -> bool {
-    matches!(envelope.msg, Msg::Request(_) | Msg::Reply(..)) || is_of_recall(envelope)
+    matches!(envelope.msg, Msg::Request(_) | Msg::Reply(..)) || is_of_rollback_check(envelope)
 }
 
-fn is_of_recall(envelope: &Envelope) -> bool {
+fn is_of_rollback_check(envelope: &Envelope) -> bool {
     use Message::{Promised, PromisedAmong, Restarted};
     matches!(
         envelope.msg,

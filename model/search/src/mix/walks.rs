@@ -158,7 +158,7 @@ fn situation(state: &State, replica: &Replica) -> u64 {
     let (node, last) = (replica.node(), replica.node().log().last());
     let others = || state.all().map(|other| other.node());
     let own = (
-        (discriminant(node.role()), node.serving(), node.is_recalling()),
+        (discriminant(node.role()), node.serving(), node.checks_rollback()),
         (discriminant(&node.membership()), node.is_vacant()),
         node.members().moving.map(|moving| moving.is_joint),
         node.members() == node.committed_members(),
@@ -196,7 +196,7 @@ fn shape(state: &State) -> u64 {
     let each = nodes().map(|node| {
         digest(&(
             (node.serving(), Some(node.epoch()) < latest),
-            (discriminant(&node.membership()), node.is_recalling()),
+            (discriminant(&node.membership()), node.checks_rollback()),
             (node.is_vacant(), node.log().last() == EntryId::ZERO),
         ))
     });

@@ -172,11 +172,11 @@ impl GameState {
         // A vote counts only once it is synced.
         let can_vote = |id| self.connects(node.id(), id) && !self.stalled.contains(&id);
         let can_win = can_vote(node.id()) && node.members().quorum(can_vote);
-        let waits_for_disk = !self.stalled.is_empty() && !can_win && !node.is_recalling();
+        let waits_for_disk = !self.stalled.is_empty() && !can_win && !node.checks_rollback();
         // A node that reaches nobody, or too few working disks, times out once. Further timeouts would only
         // spend the budgets.
         let has_given_up = (peers.is_empty() || waits_for_disk) && node.leader().is_none();
-        !leads(node) && !node.is_vacant() && !has_given_up && (!hears_leader || node.is_recalling())
+        !leads(node) && !node.is_vacant() && !has_given_up && (!hears_leader || node.checks_rollback())
     }
 
     /// Whether `leader` has a quorum, and all members that it reaches follow it and have applied its log.

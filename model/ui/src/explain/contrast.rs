@@ -10,7 +10,15 @@ const TOPICS_MAX: usize = 2;
 /// These topics are a replica's own bookkeeping, or follow from others. They are told only if nothing else
 /// differs.
 const MINOR: [&str; 9] = [
-    "leader", "durable", "applied", "timer", "time", "clients", "promises", "recall", "elected",
+    "leader",
+    "durable",
+    "applied",
+    "timer",
+    "time",
+    "clients",
+    "promises",
+    "rollback check",
+    "elected",
 ];
 
 /// A sentence on what `who` does, and one on the correct protocol. `None` if no phrase tells the sides apart.

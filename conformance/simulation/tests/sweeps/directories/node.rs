@@ -271,7 +271,7 @@ impl Node {
     /// The epoch of the replica's last entry, if it votes.
     pub fn votes_with(&self) -> Option<Epoch> {
         let replica = self.is_admitted().then(|| self.driver.node(PARTITION))?;
-        let votes = replica.membership().is_voter() && !replica.is_recalling();
+        let votes = replica.membership().is_voter() && !replica.checks_rollback();
         votes.then(|| replica.log().last().epoch)
     }
 

@@ -133,10 +133,10 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
                 "rebuilding: {node} is a learner in {learners} of {all} partitions"
             ));
         }
-        if let recalling @ 1.. = partitions.iter().filter(|of| of.recalling).count() {
+        if let checking @ 1.. = partitions.iter().filter(|of| of.checks_rollback).count() {
             let all = partitions.len();
             warnings.push(format!(
-                "restarted: {node} asks its peers what it had promised in {recalling} of {all} partitions"
+                "restarted: {node} asks its peers what it had promised in {checking} of {all} partitions"
             ));
         }
     }
@@ -185,7 +185,7 @@ mod tests {
         let partitions = &mut rebuilt_node.partitions;
         partitions[3].membership = Membership::Learner { rebuild_id: 7 };
         partitions[4].membership = Membership::Rebuilt { rebuild_id: 7 };
-        partitions[5].recalling = true;
+        partitions[5].checks_rollback = true;
         // A node can report fewer partitions than there are.
         partitions.remove(0);
         let text = of(

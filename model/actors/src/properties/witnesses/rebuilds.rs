@@ -63,10 +63,10 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a restarted replica has kept its promises",
         "a whole disk needs no rebuild",
         |step| {
-            let recalls = step
+            let checks = step
                 .replica()
-                .map(|(before, after)| [before, after].map(|at| at.node().is_recalling()));
-            recalls == Some([true, false]) && !step.becomes_learner()
+                .map(|(before, after)| [before, after].map(|at| at.node().checks_rollback()));
+            checks == Some([true, false]) && !step.becomes_learner()
         },
     ),
     Witness::in_step(

@@ -100,7 +100,7 @@ impl Run<'_> {
         let reasons = [
             ("earlier epoch", *epoch < old.epoch()),
             ("learner", !old.membership().is_voter()),
-            ("restart", old.is_recalling()),
+            ("restart", old.checks_rollback()),
             ("already voted", names(old.hard().vote)),
             ("for the leader", names(old.leader())),
             ("its log counts as fresher", old.log().last() <= *last),

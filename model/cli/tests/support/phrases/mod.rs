@@ -181,18 +181,19 @@ impl<'a> Run<'a> {
                 "begins another rebuild",
                 // A mutant may use the same id again.
                 !new.membership().is_voter()
-                    && (old.membership() != new.membership() || old.is_recalling() && !new.is_recalling()),
+                    && (old.membership() != new.membership()
+                        || old.checks_rollback() && !new.checks_rollback()),
             ),
             ("is a learner", !new.membership().is_voter()),
             (
                 "becomes a voter",
                 new.membership().is_voter() && !old.membership().is_voter(),
             ),
-            ("asks its peers", new.is_recalling()),
+            ("asks its peers", new.checks_rollback()),
             (
                 "stops waiting",
-                old.is_recalling()
-                    && !new.is_recalling()
+                old.checks_rollback()
+                    && !new.checks_rollback()
                     && new.membership().is_voter()
                     && (new.hard().vote.is_none() || !phrase.contains("free to vote")),
             ),

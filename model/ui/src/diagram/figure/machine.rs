@@ -244,12 +244,12 @@ pub(crate) fn role(node: &MemNode) -> String {
     } else {
         ", learner"
     };
-    let recalls = if node.is_recalling() {
+    let checks = if node.checks_rollback() {
         ", asks its peers"
     } else {
         ""
     };
-    [role, learner, recalls].concat()
+    [role, learner, checks].concat()
 }
 
 /// The id of the rebuild that a learner is in.

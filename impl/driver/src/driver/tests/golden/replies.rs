@@ -226,7 +226,7 @@ fn replies_of_a_node() {
             commit: Index(5),
             applied: at,
             membership: Membership::Rebuilt { rebuild_id: 7 },
-            recalling: false,
+            checks_rollback: false,
             unreplicated: 2,
             followers: vec![FollowerLag {
                 node: NodeId(2),

@@ -18,7 +18,7 @@ const MOVE: PlannedMove = PlannedMove {
 fn work(dry_run: bool, states: &str) -> Work<'static> {
     let status = |(node, state)| {
         let replica = |partition| PartitionStatus {
-            recalling: state == 'r' && partition == MOVE.partition,
+            checks_rollback: state == 'r' && partition == MOVE.partition,
             ..PartitionStatus::example(partition, Epoch(1))
         };
         (state != '-').then(|| Status {

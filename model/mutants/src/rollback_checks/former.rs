@@ -26,7 +26,7 @@ pub(crate) const FOUNDERS_BEGIN_AGAIN: Mutant = Mutant {
 };
 
 impl Rules for LearnerIsAWitness {
-    fn is_witness(&self, _: Membership) -> bool {
+    fn answers_rollback_check(&self, _: Membership) -> bool {
         true
     }
 }
@@ -135,8 +135,9 @@ impl Rules for Former {
         self.minor > 1
     }
 
-    fn is_witness(&self, membership: Membership) -> bool {
-        self.before_0_3_0(&LearnerIsAWitness).is_witness(membership)
+    fn answers_rollback_check(&self, membership: Membership) -> bool {
+        self.before_0_3_0(&LearnerIsAWitness)
+            .answers_rollback_check(membership)
     }
 
     fn waits_out(&self, has_quorum: bool, is_new_and_alone: bool) -> bool {

@@ -16,7 +16,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
 };
 
 impl Rules for RestartsWithoutAsking {
-    fn has_recalled(&self, _unanswered: usize) -> bool {
+    fn has_checked_rollback(&self, _unanswered: usize) -> bool {
         true
     }
 }

@@ -1,4 +1,4 @@
-//! A replica that starts *recalls*: it asks the members what it had promised to them.
+//! The *rollback check*: a replica that starts asks the members what it had promised to them.
 //!
 //! A disk can go back to an earlier state: somebody restores yesterday's copy of a volume, or a disk loses writes that it
 //! had reported as synced. An earlier state looks like any other, but the peers remember.
@@ -12,10 +12,10 @@
 //! ```
 //!
 //! - While it waits, the replica follows its leader and promises nothing.
-//! - **A restart does not end the recall.** Each start asks again, and a later epoch that the replica has stored in between is no
-//!   excuse: see [`keeps`].
-//! - **Only members end the recall.** The replica asks the members in its log, those that an answer names, and whoever sends it
-//!   a message. A learner may have forgotten who the members are, so it does not answer.
+//! - **A restart does not end the check.** Each start asks again, and a later epoch that the replica has
+//!   stored in between is no excuse: see [`keeps`].
+//! - **Only members end the check.** The replica asks the members in its log, those that an answer names, and
+//!   whoever sends it a message. A learner may have forgotten who the members are, so it does not answer.
 //! - A member may be down. Once a quorum has answered, the replica waits for
 //!   [`Limits::recall_attempts`](crate::Limits::recall_attempts) election timeouts, and then goes on. It asks again when
 //!   the peer connects, and may begin another life then.
@@ -36,14 +36,14 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-/// How far a replica's recall is.
+/// How far a replica's rollback check is.
 ///
 /// ```text
 ///   start --> Waits -- a quorum has answered, and the wait is over --> GoesOn
 ///               |                                                        |
 ///               +------> Over <-- all have answered, or a life begins ---+
 /// ```
-/// A replica *is new* if its disk is empty and may be a lost one: see `founding/former/empty_disk.rs`.
+/// A replica *is new* if its disk is empty and may be a lost one: see `empty_disk.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     /// The replica promises nothing, because so many answers are `missing`.
@@ -56,7 +56,7 @@ pub(super) enum Phase {
 
 /// What a replica has found on its disk, until the members have said what it had promised to them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Recall {
+pub(crate) struct RollbackCheck {
     /// Epoch and vote at startup. With an empty disk, the highest epoch that a peer has reported.
     pub(crate) hard: HardState,
     /// The log at startup, with what the replica has acknowledged since in the same epoch.
@@ -67,20 +67,21 @@ pub(crate) struct Recall {
     pub(crate) attempts: u32,
     /// Where members change: for everybody else whom it asks, whether the answer is missing.
     pub(crate) others: BTreeMap<NodeId, bool>,
-    /// Who has answered as a member, in order.
-    pub(crate) witnesses: Vec<NodeId>,
+    /// The peers that have answered as members, in order.
+    #[serde(rename = "witnesses")]
+    pub(crate) responders: Vec<NodeId>,
     /// The end of the freshest log that an answer has named, with the members of that log.
     pub(crate) freshest: Option<(EntryId, Members)>,
 }
 
-impl Recall {
+impl RollbackCheck {
     /// `None` if the limits switch the questions off.
-    pub(crate) fn begin(config: &Config, hard: HardState, log: &impl Log) -> Option<Recall> {
-        (config.limits.recall_attempts > 0).then(|| Recall {
+    pub(crate) fn begin(config: &Config, hard: HardState, log: &impl Log) -> Option<RollbackCheck> {
+        (config.limits.recall_attempts > 0).then(|| RollbackCheck {
             hard,
             log: log.epoch_history(log.last().index),
             unanswered: [true; REPLICAS - 1],
-            ..Recall::default()
+            ..RollbackCheck::default()
         })
     }
 
@@ -99,8 +100,8 @@ impl Recall {
     /// Renames the members. `exchanged`: the peers change places.
     pub(crate) fn rename_nodes(&mut self, name: impl Fn(NodeId) -> NodeId, exchanged: bool) {
         self.hard.vote = self.hard.vote.map(&name);
-        self.witnesses.iter_mut().for_each(|peer| *peer = name(*peer));
-        self.witnesses.sort();
+        self.responders.iter_mut().for_each(|peer| *peer = name(*peer));
+        self.responders.sort();
         self.others = (self
             .others
             .iter()
@@ -128,22 +129,22 @@ fn keeps<R: Rules + ?Sized>(rules: &R, promise: &Promise, hard: &HardState, log:
 }
 
 impl<L, S> Node<L, S> {
-    pub(super) fn recall_phase(&self) -> Phase {
-        let Some(recall) = &self.recall else {
+    pub(super) fn rollback_check_phase(&self) -> Phase {
+        let Some(check) = &self.rollback_check else {
             return Phase::Over;
         };
         let is_new = self.hard == HardState::default() && !self.lives.is_founder;
         // A learner waits for as long as it takes: without a peer, nobody could promote it.
-        if recall.attempts >= self.config.limits.recall_attempts && self.membership().is_voter() {
+        if check.attempts >= self.config.limits.recall_attempts && self.membership().is_voter() {
             return Phase::GoesOn { is_new };
         }
-        let missing = recall.missing();
+        let missing = check.missing();
         Phase::Waits { missing, is_new }
     }
 
     /// Whether the replica has restarted, and waits to hear what it had promised. Until then it promises nothing.
-    pub fn is_recalling(&self) -> bool {
-        matches!(self.recall_phase(), Phase::Waits { .. })
+    pub fn checks_rollback(&self) -> bool {
+        matches!(self.rollback_check_phase(), Phase::Waits { .. })
     }
 
     /// Whether it still has to ask `peer` what it had promised to it.
@@ -153,10 +154,10 @@ impl<L, S> Node<L, S> {
 
     /// The peers that it still has to ask.
     pub fn unanswered(&self) -> impl Iterator<Item = NodeId> {
-        self.recall.iter().flat_map(|recall| {
-            let initial = self.config.peers.iter().zip(&recall.unanswered);
+        self.rollback_check.iter().flat_map(|check| {
+            let initial = self.config.peers.iter().zip(&check.unanswered);
             initial
-                .chain(&recall.others)
+                .chain(&check.others)
                 .filter_map(|(peer, is_missing)| is_missing.then_some(*peer))
         })
     }
@@ -183,11 +184,11 @@ impl<L: Log, S> Node<L, S> {
     /// Whether the next election timeout counts as time spent waiting for a silent peer. Timeouts count once a quorum has
     /// answered, among the members of the freshest log that the replica knows of.
     pub fn waits_out<R: Rules + ?Sized>(&self, rules: &R) -> bool {
-        self.recall.as_ref().is_some_and(|recall| {
-            let fresher = recall.freshest.filter(|(last, _)| *last >= self.log.last());
+        self.rollback_check.as_ref().is_some_and(|check| {
+            let fresher = check.freshest.filter(|(last, _)| *last >= self.log.last());
             let members = fresher.map_or(self.members(), |(_, members)| members);
             let has_quorum =
-                members.quorum(|member| member == self.id() || recall.witnesses.contains(&member));
+                members.quorum(|member| member == self.id() || check.responders.contains(&member));
             let is_alone = self.config.peers.iter().all(|peer| self.asks(*peer));
             rules.waits_out(has_quorum, self.is_new() && is_alone)
         })
@@ -195,12 +196,13 @@ impl<L: Log, S> Node<L, S> {
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// Whether it knows what it had promised before it restarted, or has waited long enough.
-    pub(crate) fn has_recalled(&self) -> bool {
-        self.rules.has_recalled(match self.node.recall_phase() {
-            Phase::Waits { missing, .. } => missing,
-            Phase::GoesOn { .. } | Phase::Over => 0,
-        })
+    /// Whether the replica knows what it had promised before it restarted, or has waited long enough.
+    pub(crate) fn has_checked_rollback(&self) -> bool {
+        self.rules
+            .has_checked_rollback(match self.node.rollback_check_phase() {
+                Phase::Waits { missing, .. } => missing,
+                Phase::GoesOn { .. } | Phase::Over => 0,
+            })
     }
 
     /// A connection to or from `peer` is new: a question may get through now.
@@ -220,11 +222,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         };
         for peer in named.into_iter().flatten().chain([from]) {
             let is_other = self.node.allows_moves() && peer != self.node.id() && !self.node.asks(peer);
-            if let Some(recall) = &mut self.node.recall
+            if let Some(check) = &mut self.node.rollback_check
                 && is_other
-                && !recall.others.contains_key(&peer)
+                && !check.others.contains_key(&peer)
             {
-                recall.others.insert(peer, true);
+                check.others.insert(peer, true);
                 self.on_connected(peer);
             }
         }
@@ -234,8 +236,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn ask_again(&mut self) {
         self.rules.reached(Branch::AskedAgain);
         let counts = self.node.waits_out(self.rules);
-        if let Some(recall) = &mut self.node.recall {
-            recall.attempts = recall.attempts.saturating_add(counts.into());
+        if let Some(check) = &mut self.node.rollback_check {
+            check.attempts = check.attempts.saturating_add(counts.into());
         }
         self.begin_if_new();
         for peer in Vec::from_iter(self.node.unanswered()) {
@@ -290,18 +292,22 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Adds a new vote or acknowledgement to `Recall`, so that a late `Promised` does not look like a lost promise.
+    /// Adds a new vote or acknowledgement to `RollbackCheck`, so that a late `Promised` does not look like a
+    /// lost promise.
     pub(crate) fn promise_anew(&mut self, durable: Index) {
         let Node {
-            recall, hard, log, ..
+            rollback_check,
+            hard,
+            log,
+            ..
         } = &mut *self.node;
-        if let Some(recall) = recall
-            && recall.hard.epoch == hard.epoch
+        if let Some(check) = rollback_check
+            && check.hard.epoch == hard.epoch
         {
-            recall.hard.vote = hard.vote;
+            check.hard.vote = hard.vote;
             // The log at startup lacked the entry, or had another one there, which a leader has replaced since.
-            if recall.log.epoch_at(durable) != log.epoch_at(durable) {
-                recall.log = log.epoch_history(durable);
+            if check.log.epoch_at(durable) != log.epoch_at(durable) {
+                check.log = log.epoch_history(durable);
             }
         }
     }
@@ -320,7 +326,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             },
             None => Message::Promised { epoch, promise, last },
         };
-        if is_dismissed || self.rules.is_witness(self.node.membership()) {
+        if is_dismissed || self.rules.answers_rollback_check(self.node.membership()) {
             self.send(from, answer);
         }
     }
@@ -334,43 +340,43 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         members: Option<Members>,
     ) {
         let node = &*self.node;
-        let Some(recall) = &node.recall else {
+        let Some(check) = &node.rollback_check else {
             return self.rules.reached(Branch::RecalledAlready);
         };
-        let has_kept = match node.recall_phase() {
+        let has_kept = match node.rollback_check_phase() {
             // The replica may have made this promise since it started.
-            Phase::GoesOn { .. } if promise.epoch > recall.hard.epoch => {
+            Phase::GoesOn { .. } if promise.epoch > check.hard.epoch => {
                 let log = node.log.epoch_history(node.log.last().index);
                 keeps(self.rules, &promise, &node.hard, &log)
             }
-            _ => keeps(self.rules, &promise, &recall.hard, &recall.log),
+            _ => keeps(self.rules, &promise, &check.hard, &check.log),
         };
         // A learner may lack promises that this peer does not know of.
         if !node.membership().is_voter() || !has_kept {
             return self.has_forgotten(last);
         }
         self.answered(from, last, members);
-        self.end_recall();
+        self.end_rollback_check();
     }
 
     pub(super) fn answered(&mut self, peer: NodeId, last: EntryId, members: Option<Members>) {
-        if let Some(recall) = &mut self.node.recall {
+        if let Some(check) = &mut self.node.rollback_check {
             if let Some(place) = self.node.config.place_of(peer) {
-                recall.unanswered[place] = false;
+                check.unanswered[place] = false;
             }
-            if self.node.moves.start_id.is_some() || recall.others.contains_key(&peer) {
-                recall.others.insert(peer, false);
+            if self.node.moves.start_id.is_some() || check.others.contains_key(&peer) {
+                check.others.insert(peer, false);
             }
             if members.is_none_or(|members| members.contains(peer)) {
-                insert(&mut recall.witnesses, peer);
-                recall.freshest = recall.freshest.max(members.map(|members| (last, members)));
+                insert(&mut check.responders, peer);
+                check.freshest = check.freshest.max(members.map(|members| (last, members)));
             }
         }
     }
 
     /// Forgets the questions, if all are answered.
-    pub(super) fn end_recall(&mut self) {
-        self.node.recall.take_if(|recall| recall.missing() == 0);
+    pub(super) fn end_rollback_check(&mut self) {
+        self.node.rollback_check.take_if(|check| check.missing() == 0);
     }
 
     /// The replica lacks a promise, or may lack one.

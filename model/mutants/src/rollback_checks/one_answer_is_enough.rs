@@ -16,7 +16,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
 };
 
 impl Rules for OneAnswerIsEnough {
-    fn has_recalled(&self, unanswered: usize) -> bool {
+    fn has_checked_rollback(&self, unanswered: usize) -> bool {
         unanswered <= 1
     }
 }

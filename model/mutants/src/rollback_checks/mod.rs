@@ -1,4 +1,4 @@
-//! Replicas that restart, and ask what they had promised.
+//! Mistakes in the rollback check, in which a restarted replica asks what it had promised.
 
 pub(super) mod empty_disks;
 pub(super) mod former;
