@@ -189,11 +189,11 @@ fn step_replica(
             Effect::Persist(_) => records += 1,
             Effect::Send { to, message } => {
                 // A crash before the sync would make the replica forget its vote or its acknowledgement.
-                let is_promise = matches!(
+                let is_claim = matches!(
                     message,
                     Message::RequestVote { .. } | Message::Vote { .. } | Message::Appended { .. }
                 );
-                assert!(!is_promise || records == 0, "{message} is sent before the sync");
+                assert!(!is_claim || records == 0, "{message} is sent before the sync");
                 out.send(Id::from(usize::from(to.0)), Msg::Peer(message));
             }
             Effect::Reply { reply, .. } => out.send(Id::from(CLIENT), Msg::Reply(reply)),

@@ -20,7 +20,7 @@ use crate::moves::peers::Moves;
 use crate::sync_queue::SyncQueue;
 use crate::{
     Config, EntryId, Epoch, HardState, Index, Leadership, Log, MemLog, MemStore, Membership, Message, NodeId,
-    Promise, REPLICAS, Role, Snapshot, SnapshotData, Store,
+    PeerClaim, REPLICAS, Role, Snapshot, SnapshotData, Store,
 };
 use serde::{Deserialize, Serialize};
 
@@ -39,8 +39,9 @@ pub struct Node<L, S> {
     /// Present from a restart until the replica knows what it had promised its peers.
     #[serde(rename = "recall")]
     pub(crate) rollback_check: Option<RollbackCheck>,
-    /// What each of the two initial peers has promised to this replica, in the order of `Config::peers`.
-    pub(crate) promises: [Promise; REPLICAS - 1],
+    /// What each of the two initial peers has claimed to this replica, in the order of `Config::peers`.
+    #[serde(rename = "promises")]
+    pub(crate) claims: [PeerClaim; REPLICAS - 1],
     /// The state of membership changes.
     pub(crate) moves: Moves,
     /// The next rebuild id, and whether votes name their log. The caller sets both after each start.
@@ -161,7 +162,7 @@ impl<L, S> Node<L, S> {
         self.sync_queue.rename_nodes(&name);
         let exchanged = self.config.peers[0] > self.config.peers[1];
         if exchanged {
-            self.promises.reverse();
+            self.claims.reverse();
         }
         if let Some(check) = &mut self.rollback_check {
             check.rename_nodes(&name, exchanged);
@@ -197,7 +198,7 @@ impl<L, S> Node<L, S> {
             role: self.role.clone(),
             staged,
             rollback_check: self.rollback_check.clone(),
-            promises: self.promises,
+            claims: self.claims,
             moves: self.moves.clone(),
             lives: self.lives,
         }

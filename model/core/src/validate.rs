@@ -58,7 +58,7 @@ impl<L: Log, S: Store> Node<L, S> {
         }
         let epoch = message.epoch();
         let ahead = epoch.0.saturating_sub(self.epoch().0);
-        // Before the first election, replicas exchange pre-votes, and questions about promises.
+        // Before the first election, replicas exchange pre-votes, and the messages of rollback checks.
         let may_be_zero = matches!(
             message,
             Message::PreVote { .. }
@@ -90,13 +90,13 @@ impl<L: Log, S: Store> Node<L, S> {
                 Err(Violation::ContradictsCommitted(at.index))
             }
             Message::Dismissed { at, .. } => in_range(at.index),
-            Message::Promised { promise, last, .. } | Message::PromisedAmong { promise, last, .. }
-                if promise.epoch.max(last.epoch) > epoch =>
+            Message::Promised { claim, last, .. } | Message::PromisedAmong { claim, last, .. }
+                if claim.epoch.max(last.epoch) > epoch =>
             {
-                Err(Violation::EpochOutOfRange(promise.epoch.max(last.epoch)))
+                Err(Violation::EpochOutOfRange(claim.epoch.max(last.epoch)))
             }
-            Message::Promised { promise, last, .. } | Message::PromisedAmong { promise, last, .. } => {
-                in_range(promise.durable.index.max(last.index))
+            Message::Promised { claim, last, .. } | Message::PromisedAmong { claim, last, .. } => {
+                in_range(claim.durable.index.max(last.index))
             }
             // A candidate has entered a later epoch than that of any of its entries. A pre-vote enters none.
             Message::RequestVote { last, .. } if last.epoch >= epoch => {

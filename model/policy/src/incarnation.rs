@@ -1,7 +1,7 @@
 //! Keeps the traffic of a node's earlier starts away from the core's rollback check.
 //!
-//! A restarted replica asks each peer what it had promised. The answer is only right if it covers every promise that the peer
-//! will ever get from the earlier starts. A late message can break that in two ways:
+//! A restarted replica asks each peer what it had promised. The answer is only right if it covers every claim
+//! that the peer will ever get from the earlier starts. A late message can break that in two ways:
 //!
 //! ```text
 //!   n2, start 1   Appended e1:9 ..................... (late) ...> n0    n0 counts a copy that no longer exists
@@ -95,7 +95,7 @@ impl Incarnations {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_core::{Correct, EntryId, Epoch, Promise};
+    use katakv_core::{Correct, EntryId, Epoch, PeerClaim};
 
     const PEER: NodeId = NodeId(1);
     const OWN: Incarnation = Incarnation(70);
@@ -132,7 +132,7 @@ mod tests {
         let node = Incarnations::new(OWN);
         let answer = Message::Promised {
             epoch: Epoch(1),
-            promise: Promise::default(),
+            claim: PeerClaim::default(),
             last: EntryId::ZERO,
         };
         for (to, takes_answer) in [(Some(OWN), true), (Some(Incarnation(69)), false), (None, true)] {

@@ -167,13 +167,13 @@ questions! {
          if has_quorum { "a quorum" } else { "no quorum" });
     acknowledgements_outlast_epoch() -> bool = yes,
         ("whether an entry that was acknowledged in an earlier epoch must still be on the disk");
-    remembers_void_promises() -> bool = yes,
-        ("whether it holds a peer to a promise on which nothing rests");
+    records_void_claims() -> bool = yes,
+        ("whether it holds a peer to a claim on which nothing rests");
     admits_overtaken_message() -> bool = yes,
         ("whether it will go on accepting what a peer sent before restarting, now that this peer has asked \
           what it had promised");
     admits_stale_answer() -> bool = yes,
-        ("whether it accepts a peer's report of its promises that was meant for an earlier start");
+        ("whether it accepts a peer's report of its claims that was meant for an earlier start");
     trusts_founder() -> bool = yes,
         ("whether, as one of the nodes that have founded the cluster, it may stay a voter with a disk that \
           is still empty");

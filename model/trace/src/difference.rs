@@ -2,7 +2,7 @@
 //! protocol, or those of the model and of a real node.
 
 use katakv_core::{
-    Base, Effect, Elected, EpochHistory, Index, Log, Message, NodeId, Promise, Record, Role, SnapshotData,
+    Base, Effect, Elected, EpochHistory, Index, Log, Message, NodeId, PeerClaim, Record, Role, SnapshotData,
     StoreData, Timer,
 };
 use katakv_model_actors::process::text::{joined, listed};
@@ -155,11 +155,11 @@ impl Phrases {
         }
         for peer in node
             .peers()
-            .filter(|peer| node.promise_of(*peer) != Promise::default())
+            .filter(|peer| node.claim_of(*peer) != PeerClaim::default())
         {
             self.add(
-                "promises",
-                format!("notes that {peer} has promised “{}”", node.promise_of(peer)),
+                "claims",
+                format!("notes that {peer} has claimed “{}”", node.claim_of(peer)),
             );
         }
         self

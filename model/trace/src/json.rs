@@ -37,7 +37,7 @@ pub(crate) fn under_their_rules(mut traces: Vec<Claimed>) -> Vec<Claimed> {
     let paths = traces.iter_mut().map(|claimed| &mut claimed.trace);
     for trace in paths.filter(|trace| trace.mutant.is_none()) {
         let both = clusters.entry(trace.scope.clone()).or_insert_with(|| {
-            // Elsewhere no replica asks about its promises, or chooses an id.
+            // Elsewhere no replica checks for a rollback, or chooses an id.
             let scope =
                 scopes::find(&trace.scope).filter(|it| it.limits.recall_attempts > 0 || it.moves > 0)?;
             let clusters = |rules, has_mutant| {

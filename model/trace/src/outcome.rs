@@ -3,7 +3,7 @@
 use crate::decision;
 use crate::earlier::is_restart;
 use katakv_core::{
-    Effect, Entry, EntryId, Index, Input, Log, Message, Promise, Reply, RequestBody, RequestId, Role,
+    Effect, Entry, EntryId, Index, Input, Log, Message, PeerClaim, Reply, RequestBody, RequestId, Role,
     SessionRead, Store,
 };
 use katakv_model_actors::cluster::step::Step;
@@ -162,8 +162,8 @@ fn notable_message(step: &Step<'_>, after: &Replica) -> Option<String> {
         Message::RequestVote { .. } if !is_vote_synced(after) => {
             Some("asks for votes with no synced vote for itself".to_owned())
         }
-        Message::Promised { promise, .. } | Message::PromisedAmong { promise, .. } => {
-            Some(match promised(promise) {
+        Message::Promised { claim, .. } | Message::PromisedAmong { claim, .. } => {
+            Some(match claimed(claim) {
                 Some(facts) => format!("tells {to} that {to} {facts}"),
                 None => format!("remembers no vote and no entry of {to}"),
             })
@@ -172,21 +172,20 @@ fn notable_message(step: &Step<'_>, after: &Replica) -> Option<String> {
     })
 }
 
-/// What a restarted replica hears of its own promises.
+/// What a restarted replica hears of its own claims.
 fn report(step: &Step<'_>) -> Option<String> {
-    let (.., Message::Promised { promise, .. } | Message::PromisedAmong { promise, .. }) =
-        step.delivered()?
+    let (.., Message::Promised { claim, .. } | Message::PromisedAmong { claim, .. }) = step.delivered()?
     else {
         return None;
     };
-    Some(format!("is told that it {}", promised(promise)?))
+    Some(format!("is told that it {}", claimed(claim)?))
 }
 
-fn promised(promise: &Promise) -> Option<String> {
-    let vote = promise
+fn claimed(claim: &PeerClaim) -> Option<String> {
+    let vote = claim
         .voted
-        .then(|| format!("has voted in epoch {}", promise.epoch.0));
-    let entry = (promise.durable != EntryId::ZERO).then(|| format!("had {} on its disk", promise.durable));
+        .then(|| format!("has voted in epoch {}", claim.epoch.0));
+    let entry = (claim.durable != EntryId::ZERO).then(|| format!("had {} on its disk", claim.durable));
     Some(listed(vote.into_iter().chain(entry))).filter(|facts| !facts.is_empty())
 }
 

@@ -4,8 +4,7 @@ use super::nodes::Exchange;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What a node promises, whatever its design. Flags and verdicts call it a promise; in the core, a `Promise`
-/// is what a replica must remember.
+/// What a node promises, whatever its design. Flags and verdicts call it a promise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Guarantee {

@@ -7,7 +7,7 @@ use super::program::{Host, Program};
 use super::records::Records;
 use katakv_codec as codec;
 use katakv_core::{
-    Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, Promise, SnapshotData,
+    Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, PeerClaim, SnapshotData,
     Store, StoreData, Timer,
 };
 use katakv_model_actors::{DynRules, MemNode, NEWCOMER, Replica, StoreAfterCrash};
@@ -322,8 +322,8 @@ impl RealNode {
     /// Nobody has promised anything yet in `partition`: its replica need not ask.
     fn answer_questions(&mut self, partition: Partition) -> Result<(), NodeError> {
         for from in Vec::from_iter(self.read(partition)?.unanswered()) {
-            let (epoch, promise, last) = (Epoch::ZERO, Promise::default(), EntryId::ZERO);
-            let message = Message::Promised { epoch, promise, last };
+            let (epoch, claim, last) = (Epoch::ZERO, PeerClaim::default(), EntryId::ZERO);
+            let message = Message::Promised { epoch, claim, last };
             self.handle(partition, Input::Receive { from, message })?;
             self.read(partition)?;
         }

@@ -73,7 +73,7 @@ impl Rebuilding {
         if before.dismissal.is_none() && log.last().epoch < before.last.epoch {
             self.replaced[id] = self.replaced[id].max(Some(before.last.epoch));
         }
-        let is_former = |replica: &ReplayedReplica| replica.rules.remembers_void_promises();
+        let is_former = |replica: &ReplayedReplica| replica.rules.records_void_claims();
         let is_known_fault = self.seems_to_have_lost[id] && step.replicas.get(id).is_some_and(is_former);
         let has_reason = before.is_new || before.joins || before.dismissal.is_some() || is_known_fault;
         if step.before.membership.is_voter() && !has_reason && !step.replicas.restored[step.node.id()] {

@@ -4,7 +4,7 @@ use crate::cluster::Cluster;
 use crate::cluster::state::State;
 use crate::cluster::step::Step;
 use crate::world::replica::Replica;
-use katakv_core::{EntryId, Epoch, HardState, Log, MemLog, Message, MessageClass, NodeId, Promise, Role};
+use katakv_core::{EntryId, Epoch, HardState, Log, MemLog, Message, MessageClass, NodeId, PeerClaim, Role};
 use std::sync::Arc;
 
 pub(super) const PROPERTY: StepProperty = StepProperty {
@@ -24,9 +24,9 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         let counts_old_vote =
             is_vote_for_another_log(step) && step.roles().is_some_and(|(before, after)| before != after);
         let votes_again = grants_vote(step) && had_forgotten();
-        let promises_again =
-            step.sends(is_promise) && (has_forgotten(&step.transition.state, node) || had_forgotten());
-        !(counts_old_vote || votes_again || promises_again)
+        let claims_again =
+            step.sends(is_claim) && (has_forgotten(&step.transition.state, node) || had_forgotten());
+        !(counts_old_vote || votes_again || claims_again)
     },
 };
 
@@ -42,14 +42,14 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
             before.node().log().last()
         ));
     }
-    let act = match step.sent(is_promise) {
+    let act = match step.sent(is_claim) {
         Some((to, message)) => format!("sends “{message}” to {to}"),
         None => format!("votes for {}", after.node().hard().vote?),
     };
     let states = [step.before, &step.transition.state];
     let (peer, lacked) = states.into_iter().find_map(|state| {
         let node = state.replica(id).node();
-        lacked_promise(state, id, node.hard(), node.log())
+        lacked_claim(state, id, node.hard(), node.log())
     })?;
     let lacked = match lacked {
         Lacked::Entry(at) => format!("that it had {at} on its disk"),
@@ -61,7 +61,7 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     ))
 }
 
-fn is_promise(message: &Message) -> bool {
+fn is_claim(message: &Message) -> bool {
     matches!(
         message.class(),
         MessageClass::VoteRequest | MessageClass::Vote | MessageClass::Acknowledgement
@@ -91,27 +91,27 @@ pub(super) fn has_forgotten(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node).node();
     // A dismissed replica gives up what it had acknowledged.
     (!replica.is_vacant() || !state.has_newcomers())
-        && lacks_promise(state, node, replica.hard(), replica.log())
+        && lacks_claim(state, node, replica.hard(), replica.log())
 }
 
 /// The same for a disk with this state and log. It may lack an entry that a later leader has replaced.
-pub(crate) fn lacks_promise(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> bool {
-    lacked_promise(state, node, hard, log).is_some()
+pub(crate) fn lacks_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> bool {
+    lacked_claim(state, node, hard, log).is_some()
 }
 
-/// What a replica has promised, and its disk lacks.
+/// What a replica has claimed, and its disk lacks.
 enum Lacked {
     Entry(EntryId),
     Vote(Epoch),
     Epoch(Epoch),
 }
 
-/// A peer that remembers such a promise, and the promise.
-fn lacked_promise(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> Option<(NodeId, Lacked)> {
+/// A peer that remembers such a claim, and the claim.
+fn lacked_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> Option<(NodeId, Lacked)> {
     // Without questions there are no answers, and nothing is remembered.
     let is_asked = |peer: &&Arc<Replica>| peer.node().config().limits.recall_attempts > 0;
     state.all().filter(is_asked).find_map(|peer| {
-        let Promise {
+        let PeerClaim {
             epoch,
             voted,
             durable,

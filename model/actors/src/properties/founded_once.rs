@@ -19,8 +19,8 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
             && !node.checks_rollback()
     };
     // One founder may lag with an empty log, because the other two are a quorum. In a scope that begins with a leader, that
-    // founder must still have its first directory, and every promise that a peer remembers. A rollback can leave the first
-    // leader so, as a crash before its barrier is synced does.
+    // founder must still have its first directory, and every claim that a peer remembers. A rollback can
+    // leave the first leader so, as a crash before its barrier is synced does.
     let may_lag = |id| {
         cluster.scope.start == Start::Fresh
             || (state.replica(id).past().is_founder && !has_forgotten(state, id))

@@ -72,7 +72,7 @@ mod wrong_value;
 
 use crate::cluster::Cluster;
 use crate::cluster::state::State;
-pub(crate) use forgotten_promises_never_count::lacks_promise;
+pub(crate) use forgotten_promises_never_count::lacks_claim;
 pub use no_overdue_key_served::requests_on_overdue_keys;
 pub use queries::entry_at;
 pub(crate) use queries::is_recovering;

@@ -1,6 +1,6 @@
 //! Evaluated at every replica for every entry that is or was in some log, and for every acknowledged one.
 
-use super::forgotten_promises_never_count::{has_forgotten, lacks_promise};
+use super::forgotten_promises_never_count::{has_forgotten, lacks_claim};
 use super::queries::{MemNode, nodes, quorum_acks};
 use super::{Cluster, Property, State};
 use crate::process::text::{joined, listed};
@@ -123,19 +123,19 @@ fn would_vote(state: &State, id: NodeId, candidate: NodeId, last: EntryId) -> bo
     is_voter(state, id) && (id == candidate || state.replica(id).disk().log().last() <= last)
 }
 
-/// A disk that has forgotten a promise is as good as lost.
+/// A disk that has forgotten a claim is as good as lost.
 fn is_voter(state: &State, id: NodeId) -> bool {
     let (node, disk) = (state.replica(id).node(), state.replica(id).disk());
     // Its disk stands for it here, and may still lack what its memory has got again.
     if state.history.has_lost_disk(id)
-        && (!disk.hard().membership.is_voter() || lacks_promise(state, id, disk.hard(), disk.log()))
+        && (!disk.hard().membership.is_voter() || lacks_claim(state, id, disk.hard(), disk.log()))
     {
         return false;
     }
     let may_start_over = state.history.has_gone_back(id) || state.has_newcomers();
     let starts_over = may_start_over
         && ((node.is_new() && state.history.has_gone_back(id)) || !node.membership().is_voter());
-    // A replica that lacks a promise for no such reason has made a false one, and that is no excuse.
+    // A replica that lacks a claim for no such reason has made a false one, and that is no excuse.
     let may_forget = state.history.has_lost_disk(id) || state.has_newcomers();
     !(state.history.is_rebuilding(id) || (may_forget && has_forgotten(state, id)) || starts_over)
 }

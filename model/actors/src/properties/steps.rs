@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_that_has_lost_records_makes_no_promise_of_any_kind() {
+    fn a_replica_that_has_lost_records_makes_no_claim_of_any_kind() {
         let (epoch, last) = (Epoch(1), EntryId::ZERO);
         let (matched, round) = (Index(1), 1);
         let votes = [Message::Vote { epoch }, Message::PreVoted { epoch }];
@@ -200,7 +200,7 @@ mod tests {
         let all = [&votes[..], &answers[..], &[Message::RequestVote { epoch, last }]].concat();
         let (of_votes, of_answers) = (&learner_never_votes::PROPERTY, &learner_never_counted::PROPERTY);
         let of_all = &forgotten_promises_never_count::PROPERTY;
-        for (scope, loss, property, promises) in [
+        for (scope, loss, property, claims) in [
             ("rebuild", Loss::Disk, of_votes, &votes[..]),
             ("rebuild", Loss::Disk, of_answers, &answers[..]),
             ("restored", Loss::Latest(1), of_all, &all[..]),
@@ -209,8 +209,8 @@ mod tests {
             let lost = after(&cluster, &cluster.initial(), Action::Lose { node: N1, loss });
             let allows = |message| may_send(property, &cluster, &lost, [N1, N0], message);
             assert!(allows(Message::Restarted { epoch }), "{scope}: it may ask");
-            for promise in promises {
-                assert!(!allows(promise.clone()), "{scope}: {promise}");
+            for claim in claims {
+                assert!(!allows(claim.clone()), "{scope}: {claim}");
             }
         }
     }

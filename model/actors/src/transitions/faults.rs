@@ -3,7 +3,7 @@
 use crate::cluster::Cluster;
 use crate::cluster::action::Action;
 use crate::cluster::state::State;
-use crate::properties::{is_member, is_recovering, lacks_promise};
+use crate::properties::{is_member, is_recovering, lacks_claim};
 use crate::world::losses::Loss;
 use crate::world::mutation::MemNode;
 use crate::world::network::Msg;
@@ -79,9 +79,7 @@ impl Cluster {
                 }
                 let mut silent = replica.unanswered().filter(|_| replica.checks_rollback());
                 silent
-                    .any(|peer| {
-                        overlaps(peer, Mishap::Silence) || may_get_forgotten_promise(state, node, peer)
-                    })
+                    .any(|peer| overlaps(peer, Mishap::Silence) || may_get_forgotten_claim(state, node, peer))
                     .then_some(PEERS_ANSWER)
             }
             _ => None,
@@ -113,8 +111,8 @@ fn may_find_out(state: &State, replica: &Replica, failing: NodeId) -> bool {
 }
 
 /// Whether the disk of `node` has gone back, and a message from before that is still on its way to `peer`. The peer does not
-/// remember that promise yet, so [`mishap`] does not see the rollback.
-fn may_get_forgotten_promise(state: &State, node: NodeId, peer: NodeId) -> bool {
+/// remember that claim yet, so [`mishap`] does not see the rollback.
+fn may_get_forgotten_claim(state: &State, node: NodeId, peer: NodeId) -> bool {
     state.history.has_gone_back(node)
         && state.replica(node).node().membership().is_voter()
         && state.network().has(|envelope| {
@@ -172,7 +170,7 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
     if state.history.has_gone_back(id) && hard.membership.is_voter() {
         // An empty disk that nobody vouches for is found out by any peer's log.
         let looks_whole = hard != HardState::default() || replica.past().is_founder;
-        if looks_whole && lacks_promise(state, id, hard, log) {
+        if looks_whole && lacks_claim(state, id, hard, log) {
             return Some(Mishap::OldDisk);
         } else if node.checks_rollback() {
             return Some(Mishap::LostDisk);
@@ -194,6 +192,6 @@ fn had_its_peers(state: &State, node: NodeId, records: u8) -> bool {
                 true => hard.vote.filter(|_| hard.epoch == disk.hard().epoch),
                 false => disk.hard().vote,
             };
-            lacks_promise(state, node, HardState { vote, ..disk.hard() }, log)
+            lacks_claim(state, node, HardState { vote, ..disk.hard() }, log)
         })
 }

@@ -11,7 +11,7 @@ use crate::world::mutation::MemNode;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
 use katakv_core::{
-    ClientRecord, Elected, EntryId, HardState, Log, Membership, Promise, Role, Store, Timer, WriteResult,
+    ClientRecord, Elected, EntryId, HardState, Log, Membership, PeerClaim, Role, Store, Timer, WriteResult,
 };
 use serde::Serialize;
 use std::fmt;
@@ -47,11 +47,11 @@ pub const ROWS: [Row; 20] = [
             count => format!("effects: {count}"),
         }
     }),
-    ("promises to it", |replica| {
+    ("claims of peers", |replica| {
         let node = replica.node();
-        let known = (node.peers().map(|peer| (peer, node.promise_of(peer))))
-            .filter(|(_, promise)| *promise != Promise::default());
-        joined(known.map(|(peer, promise)| format!("{peer}: {promise}")), "\n")
+        let known = (node.peers().map(|peer| (peer, node.claim_of(peer))))
+            .filter(|(_, claim)| *claim != PeerClaim::default());
+        joined(known.map(|(peer, claim)| format!("{peer}: {claim}")), "\n")
     }),
     ("timer", |replica| match replica.timer() {
         Timer::Election => "election".into(),

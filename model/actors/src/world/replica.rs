@@ -11,7 +11,7 @@ use crate::world::past::Past;
 use crate::world::start::Starts;
 use katakv_core::{
     Base, Config, Correct, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership,
-    Message, Node, NodeId, Promise, Record, Recovery, SnapshotData, Timer, rebuild, recover,
+    Message, Node, NodeId, PeerClaim, Record, Recovery, SnapshotData, Timer, rebuild, recover,
 };
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
@@ -71,8 +71,8 @@ impl Replica {
         let mut node = recover(config, [], log, store, &mut effects).expect("an empty disk can be recovered");
         for from in config.peers {
             // Nobody has promised anything yet.
-            let (epoch, promise, last) = (Epoch::ZERO, Promise::default(), EntryId::ZERO);
-            let message = Message::Promised { epoch, promise, last };
+            let (epoch, claim, last) = (Epoch::ZERO, PeerClaim::default(), EntryId::ZERO);
+            let message = Message::Promised { epoch, claim, last };
             step(
                 &Correct,
                 &mut node,

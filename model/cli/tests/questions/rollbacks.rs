@@ -70,7 +70,7 @@ fn a_founder_that_lacks_an_acknowledged_entry_may_not_lag() {
 }
 
 #[test]
-fn two_founders_may_not_lag_although_no_peer_remembers_a_promise() {
+fn two_founders_may_not_lag_although_no_peer_remembers_a_claim() {
     let steps = "
         n0 hears no leader and campaigns
         n0 → n2: RequestVote e1 last e0:0

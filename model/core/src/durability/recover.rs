@@ -228,7 +228,7 @@ impl<L: Log> Recovery<L> {
             config,
             hard,
             rollback_check: RollbackCheck::begin(&config, hard, &self.log),
-            promises: Default::default(),
+            claims: Default::default(),
             // Applied entries are committed. The next leader knows whether more are.
             commit: applied,
             sync_queue: SyncQueue::new(self.log.last().index),

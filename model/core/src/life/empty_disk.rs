@@ -1,7 +1,7 @@
 //! A replica whose disk is empty, and whose node has not said that the directory is a founder's. The disk may be a lost one.
 //!
 //! After a committed founding the node knows, and tells the replica before any message arrives (`startup.rs`). In a cluster that an
-//! older program has founded, the replica has to ask. Peers that have restarted do not remember its promises
+//! older program has founded, the replica has to ask. Peers that have restarted do not remember its claims
 //! (`rollback_check.rs`), but they have their logs.
 //!
 //! - A new replica takes only questions and answers while it waits, and afterwards nothing else from a peer that has not

@@ -15,7 +15,7 @@
 //!       (also: rebuilt, or a newcomer) --------------------------------+
 //! ```
 //!
-//! - this file: the rule ([`Step::may_promise`]), and the one way into the next life ([`Step::begin_life`])
+//! - this file: the rule ([`Step::is_voting`]), and the one way into the next life ([`Step::begin_life`])
 //! - `rollback_check.rs`: a replica that starts asks the members what it had promised, and so notices a disk
 //!   rollback
 //! - `promotion.rs`: how a learner becomes a voter
@@ -48,7 +48,7 @@ pub(crate) struct Lives {
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Whether this replica votes, campaigns, acknowledges entries and confirms leaders.
-    pub(crate) fn may_promise(&self) -> bool {
+    pub(crate) fn is_voting(&self) -> bool {
         self.rules.is_voter(self.node.membership()) && self.has_checked_rollback()
     }
 
@@ -56,7 +56,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// may begin with any such log. `last_of_peer` is the latest entry that a peer has named.
     pub(crate) fn begin_life(&mut self, last_of_peer: EntryId) {
         self.follow(None);
-        // Held votes and acknowledgements are promises of the life that ends.
+        // Held votes and acknowledgements are claims of the life that ends.
         self.node.sync_queue.forget_held();
         let unused = self.node.lives.next_id;
         let id = self.rules.life_id(unused, self.node.id_by_logs(last_of_peer));

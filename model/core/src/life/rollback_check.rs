@@ -11,7 +11,7 @@
 //!   n2        does not have e1:9. Its next life begins.
 //! ```
 //!
-//! - While it waits, the replica follows its leader and promises nothing.
+//! - While it waits, the replica follows its leader, and neither votes nor acknowledges.
 //! - **A restart does not end the check.** Each start asks again, and a later epoch that the replica has
 //!   stored in between is no excuse: see [`keeps`].
 //! - **Only members end the check.** The replica asks the members in its log, those that an answer names, and
@@ -20,16 +20,16 @@
 //!   [`Limits::recall_attempts`](crate::Limits::recall_attempts) election timeouts, and then goes on. It asks again when
 //!   the peer connects, and may begin another life then.
 //! - A learner's disk may have gone back to before its promotion. So the first answer begins another life, whatever it says.
-//! - A peer remembers only entries that no leader can replace, and a candidate's own vote only if it has voted for that
-//!   candidate, too. So a replica whose disk is whole lacks none of them.
+//! - A peer records only entries that no leader can replace, and a candidate's own vote only if it has voted
+//!   for that candidate, too. So a replica whose disk is whole lacks none of them.
 //!
-//! An answer must include every promise that the peer will get from the earlier starts. The caller ensures that with
-//! `incarnation.rs`.
+//! An answer must include every claim that the peer will get from the earlier starts. The caller ensures that
+//! with `incarnation.rs`.
 
 use crate::election::campaign::insert;
 use crate::step::Step;
 use crate::{
-    Branch, Config, EntryId, EpochHistory, HardState, Index, Log, Members, Message, Node, NodeId, Promise,
+    Branch, Config, EntryId, EpochHistory, HardState, Index, Log, Members, Message, Node, NodeId, PeerClaim,
     REPLICAS, Rules, Store, Timer,
 };
 use serde::{Deserialize, Serialize};
@@ -46,7 +46,7 @@ use std::collections::BTreeMap;
 /// A replica *is new* if its disk is empty and may be a lost one: see `empty_disk.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// The replica promises nothing, because so many answers are `missing`.
+    /// The replica neither votes nor acknowledges, because so many answers are `missing`.
     Waits { missing: usize, is_new: bool },
     /// The replica counts again, and asks the silent members when they connect.
     GoesOn { is_new: bool },
@@ -113,17 +113,17 @@ impl RollbackCheck {
     }
 }
 
-/// Whether a replica with this state and this log keeps a promise.
+/// Whether a replica with this state and this log has what it has claimed.
 ///
 /// A vote binds only in its epoch. An acknowledged entry may be committed, so no later epoch excuses its loss. Only an
 /// entry of a later epoch does: its leader had all that was committed.
-fn keeps<R: Rules + ?Sized>(rules: &R, promise: &Promise, hard: &HardState, log: &EpochHistory) -> bool {
-    let durable = promise.durable;
+fn keeps<R: Rules + ?Sized>(rules: &R, claim: &PeerClaim, hard: &HardState, log: &EpochHistory) -> bool {
+    let durable = claim.durable;
     let has_entries = log.epoch_at(durable.index) == Some(durable.epoch) || log.last().epoch > durable.epoch;
-    match promise.epoch.cmp(&hard.epoch) {
+    match claim.epoch.cmp(&hard.epoch) {
         Ordering::Less => has_entries || !rules.acknowledgements_outlast_epoch(),
         // With any vote on its disk it cannot vote again.
-        Ordering::Equal => has_entries && (!promise.voted || hard.vote.is_some()),
+        Ordering::Equal => has_entries && (!claim.voted || hard.vote.is_some()),
         Ordering::Greater => false,
     }
 }
@@ -142,7 +142,8 @@ impl<L, S> Node<L, S> {
         Phase::Waits { missing, is_new }
     }
 
-    /// Whether the replica has restarted, and waits to hear what it had promised. Until then it promises nothing.
+    /// Whether the replica has restarted, and waits to hear what it had promised. Until then it does not vote
+    /// or acknowledge.
     pub fn checks_rollback(&self) -> bool {
         matches!(self.rollback_check_phase(), Phase::Waits { .. })
     }
@@ -173,12 +174,12 @@ impl<L: Log, S> Node<L, S> {
 
     /// What this replica answers if `peer` asks now. A leader adds the copies that it counts, committed or not. Only a later
     /// leader could have replaced those, and then the epoch of the question would have deposed this one.
-    pub fn answer_to(&self, peer: NodeId) -> Promise {
-        let mut promise = self.promise_of(peer);
+    pub fn answer_to(&self, peer: NodeId) -> PeerClaim {
+        let mut claim = self.claim_of(peer);
         if let Some(durable) = self.counted_copy(peer) {
-            promise.durable = promise.durable.max(durable);
+            claim.durable = claim.durable.max(durable);
         }
-        promise
+        claim
     }
 
     /// Whether the next election timeout counts as time spent waiting for a silent peer. Timeouts count once a quorum has
@@ -214,7 +215,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     }
 
     /// Also asks the sender of a message, and the members that an answer names. The disk may have gone back to before a move,
-    /// and then the replica has made promises to members that its log does not name.
+    /// and then the replica has made claims to members that its log does not name.
     pub(crate) fn ask_whom_it_hears_of(&mut self, from: NodeId, message: &Message) {
         let named = match message {
             Message::PromisedAmong { members, .. } => Some(members.all()),
@@ -255,7 +256,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             node.members()
                 .quorum(|member| member == peer || member == node.id())
         };
-        if (is_of_this_epoch && are_quorum()) || self.rules.remembers_void_promises() {
+        if (is_of_this_epoch && are_quorum()) || self.rules.records_void_claims() {
             durable
         } else {
             durable.min(node.commit)
@@ -263,28 +264,28 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     }
 
     /// A leader has committed more entries, so more of what its followers have acknowledged is irreplaceable.
-    pub(crate) fn remember_committed_copies(&mut self) {
+    pub(crate) fn record_committed_copies(&mut self) {
         for peer in self.node.peers() {
             if let Some(matched) = self.node.counted_copy(peer) {
-                self.remember(peer, false, matched.index);
+                self.record_claim(peer, false, matched.index);
             }
         }
     }
 
-    /// Remembers what a peer promises to this replica in the present epoch: a vote, or that its disk has what
-    /// is in this log up to `durable`.
-    pub(crate) fn remember(&mut self, peer: NodeId, voted: bool, durable: Index) {
+    /// Records what a peer claims in the present epoch: a vote, or that its disk has what is in this log up
+    /// to `durable`.
+    pub(crate) fn record_claim(&mut self, peer: NodeId, voted: bool, durable: Index) {
         let durable = self.irreplaceable(peer, durable);
         if let Some(of) = self.node.log.epoch_at(durable)
             && self.node.config.limits.recall_attempts > 0
         {
             let epoch = self.node.epoch();
             let durable = EntryId::new(of, durable);
-            let known = self.node.promise_mut(peer);
+            let known = self.node.claim_mut(peer);
             if known.epoch < epoch && !self.rules.acknowledgements_outlast_epoch() {
-                *known = Promise::default();
+                *known = PeerClaim::default();
             }
-            known.add(Promise {
+            known.add(PeerClaim {
                 epoch,
                 voted,
                 durable,
@@ -292,9 +293,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Adds a new vote or acknowledgement to `RollbackCheck`, so that a late `Promised` does not look like a
-    /// lost promise.
-    pub(crate) fn promise_anew(&mut self, durable: Index) {
+    /// Adds the replica's new vote or acknowledgement to its rollback check. A late `Promised` will include
+    /// that claim, which must not look lost.
+    pub(crate) fn record_own_claim(&mut self, durable: Index) {
         let Node {
             rollback_check,
             hard,
@@ -314,17 +315,17 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// A peer has restarted. A dismissed replica names its successors, although it is a learner.
     pub(crate) fn on_restarted(&mut self, from: NodeId) {
-        let (epoch, promise) = (self.node.epoch(), self.node.answer_to(from));
+        let (epoch, claim) = (self.node.epoch(), self.node.answer_to(from));
         let (last, members) = (self.node.log.last(), self.node.group().map(|group| group.members));
         let is_dismissed = self.node.is_vacant() && members.is_some();
         let answer = match members {
             Some(members) => Message::PromisedAmong {
                 epoch,
-                promise,
+                claim,
                 last,
                 members,
             },
-            None => Message::Promised { epoch, promise, last },
+            None => Message::Promised { epoch, claim, last },
         };
         if is_dismissed || self.rules.answers_rollback_check(self.node.membership()) {
             self.send(from, answer);
@@ -335,7 +336,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn on_promised(
         &mut self,
         from: NodeId,
-        promise: Promise,
+        claim: PeerClaim,
         last: EntryId,
         members: Option<Members>,
     ) {
@@ -344,14 +345,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             return self.rules.reached(Branch::RecalledAlready);
         };
         let has_kept = match node.rollback_check_phase() {
-            // The replica may have made this promise since it started.
-            Phase::GoesOn { .. } if promise.epoch > check.hard.epoch => {
+            // The replica may have made this claim since it started.
+            Phase::GoesOn { .. } if claim.epoch > check.hard.epoch => {
                 let log = node.log.epoch_history(node.log.last().index);
-                keeps(self.rules, &promise, &node.hard, &log)
+                keeps(self.rules, &claim, &node.hard, &log)
             }
-            _ => keeps(self.rules, &promise, &check.hard, &check.log),
+            _ => keeps(self.rules, &claim, &check.hard, &check.log),
         };
-        // A learner may lack promises that this peer does not know of.
+        // A learner may lack claims that this peer does not know of.
         if !node.membership().is_voter() || !has_kept {
             return self.has_forgotten(last);
         }
@@ -379,7 +380,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.node.rollback_check.take_if(|check| check.missing() == 0);
     }
 
-    /// The replica lacks a promise, or may lack one.
+    /// The replica's disk lacks something that it has claimed, or may lack it.
     pub(super) fn has_forgotten(&mut self, last_of_peer: EntryId) {
         self.rules.reached(Branch::PromiseForgotten);
         self.begin_life(last_of_peer);

@@ -108,7 +108,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.hear_leader(from);
         // A replica that may have lost records must not confirm: it may have voted for a later leader, and
         // forgotten that.
-        if !self.may_promise() {
+        if !self.is_voting() {
             return self.rules.reached(Branch::LearnerDoesNotConfirm);
         }
         let epoch = self.node.epoch();

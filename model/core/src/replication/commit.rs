@@ -109,7 +109,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             self.rules.reached(Branch::Committed);
             let waiting = self.waiting_newcomer();
             self.node.commit = reached;
-            self.remember_committed_copies();
+            self.record_committed_copies();
             if let Some(newcomer) = waiting {
                 self.replicate(newcomer);
             }

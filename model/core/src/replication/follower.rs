@@ -36,7 +36,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         // Beyond this append, the log may still be that of an older leader.
         let matched = prev.index.plus(entries.len());
         self.commit_to(self.rules.follower_commit(commit, matched));
-        self.remember(from, true, durable.min(matched));
+        self.record_claim(from, true, durable.min(matched));
         self.acknowledge(from, epoch, matched);
     }
 
@@ -56,7 +56,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                 }
             }
             _ => {
-                self.promise_anew(matched);
+                self.record_own_claim(matched);
                 Message::Appended { epoch, matched }
             }
         };

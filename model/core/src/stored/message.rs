@@ -1,6 +1,6 @@
 //! A message, as the wire, event logs and traces have it.
 
-use crate::{Entries, EntryId, Epoch, Index, Members, Message, Promise, Snapshot};
+use crate::{Entries, EntryId, Epoch, Index, Members, Message, PeerClaim, Snapshot};
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
@@ -67,12 +67,12 @@ enum Stored {
     },
     Promised {
         epoch: Epoch,
-        promise: Promise,
+        promise: PeerClaim,
         last: EntryId,
     },
     PromisedAmong {
         epoch: Epoch,
-        promise: Promise,
+        promise: PeerClaim,
         last: EntryId,
         members: Members,
     },
@@ -106,9 +106,9 @@ stored_as! {
     [Message::LearnerRejected { epoch, rebuild_id, prev, hint }]
         [Stored::LearnerRejected { epoch, rebuild_id, prev, hint }]
     [Message::Restarted { epoch }] [Stored::Restarted { epoch }]
-    [Message::Promised { epoch, promise, last }] [Stored::Promised { epoch, promise, last }]
-    [Message::PromisedAmong { epoch, promise, last, members }]
-        [Stored::PromisedAmong { epoch, promise, last, members }]
+    [Message::Promised { epoch, claim, last }] [Stored::Promised { epoch, promise: claim, last }]
+    [Message::PromisedAmong { epoch, claim, last, members }]
+        [Stored::PromisedAmong { epoch, promise: claim, last, members }]
     [Message::Dismissed { epoch, at, members }] [Stored::Dismissed { epoch, at, members }]
     [Message::VoteFor { epoch, last }] [Stored::VoteFor { epoch, last }]
 }

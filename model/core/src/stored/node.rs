@@ -5,7 +5,7 @@
 use crate::life::rollback_check::RollbackCheck;
 use crate::sync_queue::SyncQueue;
 use crate::{
-    Config, EpochHistory, HardState, Index, MemLog, MemStore, Node, NodeId, Promise, Role, Snapshot,
+    Config, EpochHistory, HardState, Index, MemLog, MemStore, Node, NodeId, PeerClaim, Role, Snapshot,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -20,7 +20,7 @@ struct Stored<L, S> {
     role: StoredRole,
     staged: Option<Snapshot>,
     recall: Option<StoredRecall>,
-    promises: [Promise; 2],
+    promises: [PeerClaim; 2],
 }
 
 /// Every replica starts as a follower.
@@ -57,7 +57,7 @@ impl<'a, L, S> Stored<&'a L, &'a S> {
             },
             staged: node.staged.clone(),
             recall,
-            promises: node.promises,
+            promises: node.claims,
         }
     }
 }
@@ -82,7 +82,7 @@ impl<L, S> Stored<L, S> {
             role: Role::Follower { leader },
             staged: self.staged,
             rollback_check,
-            promises: self.promises,
+            claims: self.promises,
             moves: Default::default(),
             lives: Default::default(),
         }

@@ -1,6 +1,6 @@
 //! The messages between the replicas of one partition.
 
-use crate::{Entries, EntryId, Epoch, Index, Members, Promise, Snapshot};
+use crate::{Entries, EntryId, Epoch, Index, Members, PeerClaim, Snapshot};
 use std::fmt;
 
 /// A message between two replicas of a partition. A receiver in a later epoch ignores it. The sender learns
@@ -30,7 +30,7 @@ pub enum Message {
         commit: Index,
         /// The entries that follow `prev`.
         entries: Entries,
-        /// How far the leader's own disk has its log. The receiver remembers it as the leader's promise. Only
+        /// How far the leader's own disk has its log. The receiver records it as the leader's claim. Only
         /// sent with `Limits::recall_attempts`.
         durable: Index,
     },
@@ -119,8 +119,8 @@ pub enum Message {
     Promised {
         /// The sender's epoch.
         epoch: Epoch,
-        /// The promises.
-        promise: Promise,
+        /// The receiver's claim, as the sender has recorded it.
+        claim: PeerClaim,
         /// The last entry of the sender's log.
         last: EntryId,
     },
@@ -129,8 +129,8 @@ pub enum Message {
     PromisedAmong {
         /// The sender's epoch.
         epoch: Epoch,
-        /// The promises.
-        promise: Promise,
+        /// The receiver's claim, as the sender has recorded it.
+        claim: PeerClaim,
         /// The last entry of the sender's log.
         last: EntryId,
         /// The members, by that log.
@@ -310,16 +310,13 @@ impl fmt::Display for Message {
                 )
             }
             Message::PromisedAmong {
-                promise,
-                last,
-                members,
-                ..
-            } => write!(f, "Promised {epoch}: {promise}, last {last}, members {members}"),
+                claim, last, members, ..
+            } => write!(f, "Promised {epoch}: {claim}, last {last}, members {members}"),
             Message::Dismissed { at, members, .. } => {
                 write!(f, "Dismissed {epoch} as of {at}, members {members}")
             }
             Message::Restarted { .. } => write!(f, "Restarted {epoch}"),
-            Message::Promised { promise, last, .. } => write!(f, "Promised {epoch}: {promise}, last {last}"),
+            Message::Promised { claim, last, .. } => write!(f, "Promised {epoch}: {claim}, last {last}"),
         }
     }
 }
@@ -333,7 +330,7 @@ mod tests {
         let epoch = Epoch(1);
         let answer = Message::Promised {
             epoch,
-            promise: Promise::default(),
+            claim: PeerClaim::default(),
             last: EntryId::ZERO,
         };
         for (message, expected) in [

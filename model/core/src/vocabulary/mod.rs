@@ -2,7 +2,7 @@
 //!
 //! - `ids.rs`: nodes, partitions, epochs, indexes, entry ids
 //! - `entry.rs`, `transaction.rs`: what a log holds, and the changes of an entry
-//! - `message.rs`, `snapshot.rs`, `promise.rs`: what replicas send to each other
+//! - `message.rs`, `snapshot.rs`, `peer_claim.rs`: what replicas send to each other
 //! - `record.rs`: what a replica makes durable
 //! - `request.rs`, `reply.rs`: what clients ask, and the replies
 //! - `effect.rs`: what goes into a step, and what comes out
@@ -21,7 +21,7 @@ pub(crate) mod list;
 pub(crate) mod members;
 pub(crate) mod message;
 pub(crate) mod pairs;
-pub(crate) mod promise;
+pub(crate) mod peer_claim;
 pub(crate) mod record;
 pub(crate) mod reply;
 pub(crate) mod request;

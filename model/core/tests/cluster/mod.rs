@@ -73,8 +73,8 @@ impl Cluster {
         // Nobody has promised anything yet.
         for at in MEMBERS.into_iter().filter(|_| limits.recall_attempts > 0) {
             for from in cluster.replica(at).node.config().peers {
-                let (epoch, promise, last) = (Epoch::ZERO, Promise::default(), EntryId::ZERO);
-                let message = Message::Promised { epoch, promise, last };
+                let (epoch, claim, last) = (Epoch::ZERO, PeerClaim::default(), EntryId::ZERO);
+                let message = Message::Promised { epoch, claim, last };
                 cluster.step(at, Input::Receive { from, message });
             }
         }
@@ -130,7 +130,7 @@ impl Cluster {
     }
 
     /// `at` has restarted, and connects to its peers. Nothing more arrives on its old connections: the protocol
-    /// needs that if replicas ask for their promises.
+    /// needs that for the rollback check.
     pub fn connect(&mut self, at: NodeId) {
         if self.replica(at).node.config().limits.recall_attempts > 0 {
             self.network.retain(|envelope| envelope.from != at);

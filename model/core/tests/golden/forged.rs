@@ -59,7 +59,7 @@ impl FromStr for Forged {
                 "Promised",
                 of,
                 "in",
-                promised,
+                claimed,
                 "a",
                 "vote,",
                 "durable",
@@ -70,8 +70,8 @@ impl FromStr for Forged {
                 last,
             ] => Message::Promised {
                 epoch: epoch(of.trim_end_matches(':'))?,
-                promise: Promise {
-                    epoch: epoch(promised)?,
+                claim: PeerClaim {
+                    epoch: epoch(claimed)?,
                     voted: true,
                     durable: durable.trim_end_matches(',').parse::<Id>()?.0,
                 },
@@ -84,7 +84,7 @@ impl FromStr for Forged {
             },
             ["Promised", of, "last", last, "members", ref ids @ ..] => Message::PromisedAmong {
                 epoch: epoch(of)?,
-                promise: Promise::default(),
+                claim: PeerClaim::default(),
                 last: last.trim_end_matches(',').parse::<Id>()?.0,
                 members: members(ids)?,
             },

@@ -52,7 +52,7 @@ fn any_message(dice: &mut Dice, near: Epoch) -> Message {
         11 => Message::Restarted { epoch },
         12 => Message::Promised {
             epoch,
-            promise: Promise {
+            claim: PeerClaim {
                 epoch: Epoch(epoch.0.saturating_sub(dice.roll(2))),
                 voted: dice.roll(2) == 0,
                 durable: any_id(dice),

@@ -6,7 +6,7 @@ struct InitIsBelieved;
 pub(crate) const INIT_IS_BELIEVED: Mutant = Mutant {
     name: "init-is-believed",
     description: "a replica that has lost its disk stays a voter if no peer remembers a vote or an acknowledgement of it",
-    source: "a peer that has restarted remembers no promise, and a new volume looks like a new node",
+    source: "a peer that has restarted remembers no claim, and a new volume looks like a new node",
     scope: "init",
     rules: &InitIsBelieved,
     caught_by: CaughtBy::Properties(&["quorum acknowledgements durable", "leader completeness"]),

@@ -165,7 +165,7 @@ impl Rules for Former {
         self.minor < 3 || Correct.feeds_newcomer(barrier, commit)
     }
 
-    fn remembers_void_promises(&self) -> bool {
+    fn records_void_claims(&self) -> bool {
         true
     }
 

@@ -6,7 +6,7 @@ struct OneAnswerIsEnough;
 pub(crate) const MUTANT: Mutant = Mutant {
     name: "one-answer-is-enough",
     description: "a restarted replica asks its peers whether its disk has lost anything, but votes again after only one answer",
-    source: "a quorum of two would be enough to commit, but the promise may be known to the other one alone",
+    source: "a quorum of two would be enough to commit, but the claim may be known to the other one alone",
     scope: "restored-later",
     rules: &OneAnswerIsEnough,
     caught_by: CaughtBy::Properties(&[

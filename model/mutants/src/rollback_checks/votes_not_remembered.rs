@@ -1,6 +1,6 @@
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};
-use katakv_core::{Input, Message, Promise};
+use katakv_core::{Input, Message, PeerClaim};
 
 struct VotesNotRemembered;
 
@@ -16,12 +16,12 @@ pub(crate) const MUTANT: Mutant = Mutant {
 impl Mutation for VotesNotRemembered {
     fn edit_input(&self, _: &MemNode, input: &mut Input) {
         if let Input::Receive {
-            message: Message::Promised { promise, .. },
+            message: Message::Promised { claim, .. },
             ..
         } = input
-            && promise.durable.epoch < promise.epoch
+            && claim.durable.epoch < claim.epoch
         {
-            *promise = Promise::default();
+            *claim = PeerClaim::default();
         }
     }
 }

@@ -16,7 +16,7 @@ const MINOR: [&str; 9] = [
     "timer",
     "time",
     "clients",
-    "promises",
+    "claims",
     "rollback check",
     "elected",
 ];

@@ -3,7 +3,7 @@
 
 use katakv_core::{
     Bytes, Entry, EntryId, Epoch, Index, Input, Log, Membership, Message, NodeId, Op, Partition, Payload,
-    Promise, Startup,
+    PeerClaim, Startup,
 };
 use katakv_machines::DATA;
 use katakv_node::driver::{Driver, DriverConfig, Output, founding_file, version_file};
@@ -207,7 +207,7 @@ impl Node {
         }
         let answer = Message::Promised {
             epoch: promised.max(self.driver.node(PARTITION).epoch()),
-            promise: Promise::default(),
+            claim: PeerClaim::default(),
             last: EntryId::new(promised, Index(promised.0.min(1))),
         };
         for from in PEERS {
@@ -277,7 +277,7 @@ impl Node {
 
     /// A leader of a new epoch promotes the replica if it is a learner, and sends it two values. Returns that epoch, once the
     /// replica has acknowledged them.
-    pub fn promise(&mut self) -> Epoch {
+    pub fn claim(&mut self) -> Epoch {
         // After the epoch to which a restore jumps.
         let epoch = Epoch((1 << 21) + self.time);
         let put = |number: u8| {

@@ -1,7 +1,7 @@
 //! What a replica comes back with, and must not.
 
 use super::*;
-use katakv_core::{ClientUpdate, Effect, Promise, SnapshotData, Versioned};
+use katakv_core::{ClientUpdate, Effect, PeerClaim, SnapshotData, Versioned};
 use std::assert_matches;
 
 /// n0 had the vote of n1 in e3, and has started with four entries, of which two were applied. Since then it has
@@ -189,7 +189,7 @@ fn an_earlier_copy_of_a_disk_is_excused_until_the_peers_have_answered() {
     for (peer, is_excused) in [(1, true), (2, false)] {
         let message = Message::Promised {
             epoch: Epoch(3),
-            promise: Promise::default(),
+            claim: PeerClaim::default(),
             last: id("e3:3"),
         };
         let from = NodeId(peer);

@@ -241,7 +241,7 @@ async fn a_replica_gets_nothing_from_or_for_an_earlier_start() {
     let epoch = Epoch(epoch.0 + 1);
     let answer = || Message::Promised {
         epoch,
-        promise: Default::default(),
+        claim: Default::default(),
         last: EntryId::ZERO,
     };
     let earlier = starts.from.map(|own| Incarnation(!own.0));

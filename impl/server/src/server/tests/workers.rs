@@ -81,7 +81,7 @@ async fn a_watcher_hears_of_the_elections_of_all_workers() {
     cluster.stop_all().await;
 }
 
-/// A restarted replica asks what it had promised. The answer would lack a promise that arrives after it.
+/// A restarted replica asks what it had promised. The answer would lack a claim that arrives after it.
 #[tokio::test]
 async fn what_a_peer_has_sent_on_a_replaced_connection_is_ignored() {
     let data_dir = tempfile::tempdir().unwrap();

@@ -1,7 +1,7 @@
 //! What nodes say to one another, and how a connection begins.
 
 use super::{assert_frame, entries, id, snapshot};
-use katakv_core::{Entries, Epoch, Index, Message, NodeId, Partition, Promise};
+use katakv_core::{Entries, Epoch, Index, Message, NodeId, Partition, PeerClaim};
 use katakv_wire::wire::{ClusterId, Hello, Items, NodeFrame, PeerFrame, SnapshotFrame, SnapshotPart};
 
 #[test]
@@ -91,7 +91,7 @@ fn peer_frames() {
     );
     assert_frame(frame(Message::TimeoutNow { epoch }), "050000000c090a0200");
     assert_frame(frame(Message::Restarted { epoch }), "050000000c090d0200");
-    let promise = Promise {
+    let claim = PeerClaim {
         epoch,
         voted: true,
         durable: id(1, 4),
@@ -99,7 +99,7 @@ fn peer_frames() {
     assert_frame(
         frame(Message::Promised {
             epoch,
-            promise,
+            claim,
             last: id(1, 5),
         }),
         "0b0000000c090e0202010104010500",
