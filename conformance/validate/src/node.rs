@@ -36,7 +36,7 @@ pub struct NodeReplay {
     /// How many events there were before the last gap. 0 also if it had run before the recording began.
     events_at_last_gap: Option<usize>,
     has_started: bool,
-    /// Its life before this start is recorded to its end, so it comes back with no other replicas.
+    /// The node's run before this start is recorded to its end, so it comes back with no other replicas.
     knows_all_replicas: bool,
     /// It has executed effects since, so all replicas that it had are recovered.
     is_running: bool,
@@ -209,7 +209,7 @@ impl NodeReplay {
     }
 
     /// A disk is lost in every partition, or in none. A rollback is another matter: it may take a learner without entries back to
-    /// an earlier life in one partition alone, which looks like a rebuild there.
+    /// an earlier rebuild id in one partition alone, which looks like a rebuild there.
     fn restarted(&mut self, restart: Restart, cluster: &mut Cluster<'_>) -> Result<(), EventError> {
         if restart == Restart::FirstRecorded {
             // Nothing shows what became of its disk.
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_node_that_was_rolled_back_may_have_a_new_life_in_one_partition_alone() {
+    fn only_a_node_that_was_rolled_back_may_rebuild_one_partition_alone() {
         let dir = tempfile::tempdir().unwrap();
         for (restored, is_accepted) in [(NodeId(0), true), (NodeId(1), false)] {
             let known_faults = crate::KnownFaults {

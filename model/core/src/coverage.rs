@@ -53,7 +53,7 @@ branches! {
     Committed,
     // replication/snapshots.rs
     NothingToCompact, SnapshotNotNeeded,
-    // life/promotion.rs
+    // rebuild/promotion.rs
     LearnerAcknowledgementLate, LearnerRejectionLate, LearnerKnown,
     // state_machine/apply.rs
     OutcomeDecided,
@@ -61,7 +61,7 @@ branches! {
     NoRoomForClient, RetryOfAppliedWrite, TooManyRetries, RetryOfUnappliedWrite,
     // state_machine/expiry.rs
     ClockWithoutLeadership, ClockDuringTransfer, ExpiryInProgress, NothingDue,
-    // life/rollback_check.rs
+    // rebuild/rollback_check.rs
     AskedAgain, RecalledAlready, PromiseForgotten,
     // reads/linearizable.rs
     TooManyReads, LearnerDoesNotConfirm, ConfirmationLate,

@@ -14,9 +14,9 @@
 //! can learn that a quorum has an entry before its own disk has it. An entry is applied when it is below
 //! both. By the same rule, a snapshot is installed once its record is synced.
 
-use crate::life::Lives;
-use crate::life::rollback_check::RollbackCheck;
 use crate::moves::peers::Moves;
+use crate::rebuild::RebuildState;
+use crate::rebuild::rollback_check::RollbackCheck;
 use crate::sync_queue::SyncQueue;
 use crate::{
     Config, EntryId, Epoch, HardState, Index, Leadership, Log, MemLog, MemStore, Membership, Message, NodeId,
@@ -45,7 +45,8 @@ pub struct Node<L, S> {
     /// The state of membership changes.
     pub(crate) moves: Moves,
     /// The next rebuild id, and whether votes name their log. The caller sets both after each start.
-    pub(crate) lives: Lives,
+    #[serde(rename = "lives")]
+    pub(crate) rebuild: RebuildState,
 }
 
 impl<L, S> Node<L, S> {
@@ -200,7 +201,7 @@ impl<L, S> Node<L, S> {
             rollback_check: self.rollback_check.clone(),
             claims: self.claims,
             moves: self.moves.clone(),
-            lives: self.lives,
+            rebuild: self.rebuild,
         }
     }
 

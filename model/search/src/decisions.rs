@@ -177,7 +177,7 @@ questions! {
     trusts_founder() -> bool = yes,
         ("whether, as one of the nodes that have founded the cluster, it may stay a voter with a disk that \
           is still empty");
-    life_id(unused: Option<u64>, by_logs: u64) -> u64 =
+    rebuild_id(unused: Option<u64>, by_logs: u64) -> u64 =
         |id: &u64| if unused == Some(*id) { "a new, random one" } else { "one that can repeat" }.to_owned(),
         ("which id its rebuild gets");
     names_votes() -> bool = yes,

@@ -132,8 +132,8 @@ impl Phrases {
             Some(vote) => self.add("vote", format!("remembers its vote for {vote}")),
             None => self.add("vote", "remembers no vote"),
         }
-        let life = membership_text(node.membership()).unwrap_or_else(|| "voter".to_owned());
-        self.add("life", format!("counts as a {life}"));
+        let membership = membership_text(node.membership()).unwrap_or_else(|| "voter".to_owned());
+        self.add("membership", format!("counts as a {membership}"));
         if node.checks_rollback() {
             self.add(
                 "rollback check",

@@ -66,7 +66,7 @@ impl Rebuilding {
             && now != step.before.membership
         {
             checks.require(Property::LifeIdsUnique, self.chosen.insert(rebuild_id), || {
-                format!("{id} begins a life with the id {rebuild_id}, which an earlier one had")
+                format!("{id} begins a rebuild with the id {rebuild_id}, which an earlier one had")
             })?;
         }
         let (before, log) = (&step.before, step.node.log());

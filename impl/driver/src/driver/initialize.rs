@@ -1,7 +1,7 @@
 //! Makes the data directory of a node: for a new node, or for one that has lost its disk or found it damaged.
 //!
 //! An empty directory does not say why it is empty. If a node took a lost disk for a new one, it would vote a
-//! second time in an epoch, and forget writes that it has acknowledged (see `life/` of the core). So a
+//! second time in an epoch, and forget writes that it has acknowledged (see `rebuild/` of the core). So a
 //! node serves only from a directory that an operator has initialized once, with [`Driver::init`] or
 //! [`Driver::rebuild`]. It must be whole, and no copy of the directory where the node has run (`origin.rs`). If the
 //! operator takes a lost disk for a new one, the node finds out from its peers.

@@ -71,7 +71,7 @@ impl Worker {
             *frames = self.moves.held.hold_limited(&self.driver, to, mem::take(frames));
             // A member may be a node that was removed, or of which this one has yet to hear.
             if let Some(connection) = self.peer_connections.get(to).filter(|_| !frames.is_empty()) {
-                connection.send(self.lives.starts(to), frames.drain(..));
+                connection.send(self.rebuild.starts(to), frames.drain(..));
             }
             frames.clear();
         }

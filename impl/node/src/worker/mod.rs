@@ -18,12 +18,12 @@
 //! `retention.rs` keeps entries for followers that are away.
 //! `lag.rs` knows which replicas are far behind. `stretch.rs` lengthens timeouts on slow disks and links.
 //! `failover.rs` keeps long election timeouts from adding up.
-//! `lives.rs` holds back replicas that may not go on. `condition.rs` keeps the data of a faulty replica from leaving.
-//! `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit of that.
-//! `wrong_copies.rs` corrects damaged copies of the layout.
-//! `scans.rs` reads the pages of scans, and `spans.rs` names the requests that a record belongs to.
-//! `repeated_acks.rs` drops acknowledgements that say nothing new, `idle.rs` slows down the heartbeats of idle
-//! partitions, and `backpressure.rs` slows down clients that the node cannot keep up with.
+//! `rebuild.rs` holds back replicas that may not go on. `condition.rs` keeps the data of a faulty replica
+//! from leaving. `moves.rs` changes the members of partitions, and `held_appends.rs` keeps to the rate limit
+//! of that. `wrong_copies.rs` corrects damaged copies of the layout. `scans.rs` reads the pages of scans, and
+//! `spans.rs` names the requests that a record belongs to. `repeated_acks.rs` drops acknowledgements that say
+//! nothing new, `idle.rs` slows down the heartbeats of idle partitions, and `backpressure.rs` slows down
+//! clients that the node cannot keep up with.
 
 mod backpressure;
 mod balance;
@@ -38,8 +38,8 @@ mod held_appends;
 mod idle;
 mod lag;
 mod leaders;
-mod lives;
 mod moves;
+mod rebuild;
 mod repeated_acks;
 mod requests;
 mod retention;
@@ -98,7 +98,7 @@ struct Worker {
     moves: moves::Moves,
     repeated_acks: RepeatedAcks,
     timers: PacedTimers,
-    lives: lives::Lives,
+    rebuild: rebuild::RebuildState,
     /// Wakes the worker at the next deadline. It stays registered: a new timer for each iteration would wake
     /// the runtime each time.
     alarm: Pin<Box<Sleep>>,

@@ -3,8 +3,8 @@
 use super::compaction::{CompactionProgress, WalUsage};
 use super::held_appends::HeldAppends;
 use super::leaders::{Leaders, Watchers};
-use super::lives::Lives;
 use super::moves::Moves;
+use super::rebuild::RebuildState;
 use super::requests::Requests;
 use super::scans::Scans;
 use super::timers::{Pace, Timers};
@@ -242,7 +242,7 @@ pub(super) fn open(
         snapshots: snapshots.clone(),
         active_transfers: Arc::clone(&active_transfers),
         scans: Scans::new(index, scans.clone()),
-        lives: Lives::new(&driver, incarnation),
+        rebuild: RebuildState::new(&driver, incarnation),
         driver,
         wal: Arc::clone(&wal),
         events,

@@ -10,8 +10,8 @@ use std::sync::Arc;
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "forgotten promises never count",
     description: "A replica whose disk lacks a vote or an acknowledgement that a peer remembers does not vote, \
-        campaign, acknowledge entries or confirm a leader. A candidate counts no vote that it has asked for in an \
-        earlier life.",
+        campaign, acknowledge entries or confirm a leader. A candidate counts no vote that it has asked for \
+        before its last rebuild.",
     source: "Raft §5, figure 2: votes and logs are persistent. A disk that goes back breaks this assumption",
     why,
     holds: |_, step| {
@@ -120,8 +120,9 @@ fn lacked_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> O
         let lacks_entry = log.epoch_at(durable.index) != Some(durable.epoch)
             && log.last().epoch <= durable.epoch
             && !state.replica(node).past().replaced.contains(&durable);
-        // Where members change, a replica is promoted without some who know of a later campaign of its earlier life. That
-        // campaign elects nobody (`specs/rebuild.md`), and nor does that of a node which has left.
+        // Where members change, a replica is promoted without some who know of a later campaign from before
+        // its rebuild. That campaign elects nobody (`specs/rebuild.md`), and nor does that of a node which
+        // has left.
         let is_void = || {
             state.has_newcomers()
                 && (state.replica(node).is_promoted_anew() || !is_member(state, peer.node().id()))

@@ -9,13 +9,17 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &Cluster, state: &State) -> Option<String> {
-    let lives = || {
-        state
-            .all()
-            .flat_map(|replica| replica.past().lives.iter().map(|id| (replica.node().id(), id)))
+    let rebuild_ids = || {
+        state.all().flat_map(|replica| {
+            replica
+                .past()
+                .rebuild_ids
+                .iter()
+                .map(|id| (replica.node().id(), id))
+        })
     };
-    lives().enumerate().find_map(|(place, (node, id))| {
-        let (first, _) = lives().take(place).find(|(_, earlier)| *earlier == id)?;
+    rebuild_ids().enumerate().find_map(|(place, (node, id))| {
+        let (first, _) = rebuild_ids().take(place).find(|(_, earlier)| *earlier == id)?;
         let who = if first == node {
             format!("{node} has begun two rebuilds")
         } else {

@@ -322,7 +322,7 @@ mod tests {
         let state = cluster.initial();
         let node = serde_json::to_value(state.replicas()[0].node()).expect("a node is JSON");
         for (part, shown) in [
-            // `config` and `lives` are what the replica was given at its start.
+            // `config` and `lives` (the `RebuildState`) are what the replica was given at its start.
             (
                 "",
                 "commit config hard lives log moves promises recall role staged store sync_queue",

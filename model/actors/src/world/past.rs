@@ -6,11 +6,11 @@ use katakv_core::{EntryId, Index, Log, MemLog, Members};
 /// It is part of the replica's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Past {
-    /// The id of each life that it has begun.
-    pub(crate) lives: Vec<u64>,
+    /// The id of each rebuild that the replica has begun.
+    pub(crate) rebuild_ids: Vec<u64>,
     /// The number of the last loss that it has suffered, among those of all replicas.
     pub(super) loss: u64,
-    /// Whether its disk has gone back since its last life began.
+    /// Whether its disk has gone back since its last rebuild began.
     pub(super) has_gone_back: bool,
     /// Whether it has ever restarted, also with another disk. Only kept where disks go back.
     pub(crate) has_crashed: bool,

@@ -164,10 +164,10 @@ impl Replica {
         &self.past
     }
 
-    /// Whether it was promoted in a life that began after its last loss.
+    /// Whether the replica was promoted in a rebuild that began after its last loss.
     pub(crate) fn is_promoted_anew(&self) -> bool {
         matches!(self.node.membership(), Membership::Rebuilt { rebuild_id }
-            if !self.past.has_gone_back && self.past.lives.last() == Some(&rebuild_id))
+            if !self.past.has_gone_back && self.past.rebuild_ids.last() == Some(&rebuild_id))
     }
 
     /// The last group that it knows to be committed, or knew before a restart, with the index of its entry.
@@ -179,9 +179,9 @@ impl Replica {
     pub(crate) fn view(&self) -> View {
         let view = View::of(&self.node, self.disk.synced());
         let has_only_joined =
-            !MEMBERS.contains(&self.node.id()) && self.past.lives.len() == 1 && self.past.loss == 0;
+            !MEMBERS.contains(&self.node.id()) && self.past.rebuild_ids.len() == 1 && self.past.loss == 0;
         if has_only_joined {
-            view.in_first_life()
+            view.never_rebuilt()
         } else {
             view
         }
@@ -271,7 +271,7 @@ impl Replica {
                 || (before.checks_rollback() && !self.node.checks_rollback())
                 || effects.iter().any(empties)
             {
-                self.past.lives.push(rebuild_id);
+                self.past.rebuild_ids.push(rebuild_id);
                 self.past.has_gone_back = false;
             }
         }
@@ -337,7 +337,7 @@ impl Replica {
         let mut found = cut.unwrap_or_else(|| {
             self.disk = Disk::new(config.limits.quarantine, self.disk.is_corruptible());
             self.disk.append(rebuild(rebuild_id));
-            self.past.lives.push(rebuild_id);
+            self.past.rebuild_ids.push(rebuild_id);
             self.disk.crash(1)
         });
         rules.edit_recovery(&mut found);

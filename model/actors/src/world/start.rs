@@ -70,8 +70,8 @@ impl Replica {
             (past.loss + 1) * 1000
         };
         Startup {
-            start_id: first_id + past.lives.len() as u64,
-            is_added: !MEMBERS.contains(&id) && past.lives.is_empty(),
+            start_id: first_id + past.rebuild_ids.len() as u64,
+            is_added: !MEMBERS.contains(&id) && past.rebuild_ids.is_empty(),
             names_votes: !past.starts.is_older_cluster,
             first_epoch: Epoch::ZERO,
             // Any other directory starts with what a node knows at least. It may learn more: see `Replica::learns_founding`.

@@ -74,7 +74,7 @@ fn mutants_leave_the_protocol_where_they_make_their_mistake() {
         ),
         ("new-group-commits", "a quorum has acknowledged"),
         ("learner-acknowledges", "it is not a learner on its synced disk"),
-        ("life-id-from-logs", "begins no life with a new id"),
+        ("life-id-from-logs", "begins no rebuild with a new id"),
         ("reads-join-a-round", "is later than its last round"),
     ] {
         let caught = crate::mutants::searched(name);

@@ -2,9 +2,9 @@
 
 use crate::durability::checkpoint::Beginning;
 use crate::durability::quarantine::{missing_in, quarantine, truncated_after};
-use crate::life::promotion::promotion;
-use crate::life::rollback_check::RollbackCheck;
 use crate::moves::dismissal::{empty_log, empty_store};
+use crate::rebuild::promotion::promotion;
+use crate::rebuild::rollback_check::RollbackCheck;
 use crate::sync_queue::SyncQueue;
 use crate::{
     Base, Config, Correct, Effect, Entry, EntryId, EpochHistory, HardState, Index, Input, Limits, Log,
@@ -237,7 +237,7 @@ impl<L: Log> Recovery<L> {
             role: Role::Follower { leader: None },
             staged: None,
             moves: Default::default(),
-            lives: Default::default(),
+            rebuild: Default::default(),
         };
         node.read_members();
         Ok(node)

@@ -55,7 +55,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// check for a disk rollback.
     pub(crate) fn join(&mut self, start_id: u64) {
         self.node.allow_moves(start_id);
-        self.begin_life(EntryId::ZERO);
+        self.begin_rebuild(EntryId::ZERO);
         self.persist_base(nothing(None));
     }
 
@@ -106,7 +106,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if self.node.is_vacant() || !self.rules.obeys_dismissal(self.node.log.last(), at) {
             return self.rules.reached(Branch::DismissalLate);
         }
-        self.begin_life(at);
+        self.begin_rebuild(at);
         let group = Group {
             at: at.index,
             members,

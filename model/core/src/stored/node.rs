@@ -2,7 +2,7 @@
 //!
 //! The layout lacks what the replica's first inputs tell it: see [`Startup`](crate::Startup).
 
-use crate::life::rollback_check::RollbackCheck;
+use crate::rebuild::rollback_check::RollbackCheck;
 use crate::sync_queue::SyncQueue;
 use crate::{
     Config, EpochHistory, HardState, Index, MemLog, MemStore, Node, NodeId, PeerClaim, Role, Snapshot,
@@ -84,7 +84,7 @@ impl<L, S> Stored<L, S> {
             rollback_check,
             claims: self.promises,
             moves: Default::default(),
-            lives: Default::default(),
+            rebuild: Default::default(),
         }
     }
 }

@@ -219,7 +219,7 @@ pub enum Command {
     /// A replica is told to begin as a vacant one.
     Join(Name),
 
-    /// A replica gets a random number for the ids of its lives: `seed n2 70`.
+    /// A replica gets a random number for its rebuild ids: `seed n2 70`.
     Seed(Name, u64),
 
     /// All replicas are told that a vote may name a log.

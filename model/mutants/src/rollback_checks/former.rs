@@ -61,7 +61,7 @@ pub(crate) const LIFE_ID_FROM_LOGS: Mutant = Mutant {
 };
 
 impl Rules for LifeIdFromLogs {
-    fn life_id(&self, _: Option<u64>, by_logs: u64) -> u64 {
+    fn rebuild_id(&self, _: Option<u64>, by_logs: u64) -> u64 {
         by_logs
     }
 }
@@ -153,8 +153,8 @@ impl Rules for Former {
             .acknowledgements_outlast_epoch()
     }
 
-    fn life_id(&self, unused: Option<u64>, by_logs: u64) -> u64 {
-        self.before_0_3_0(&LifeIdFromLogs).life_id(unused, by_logs)
+    fn rebuild_id(&self, unused: Option<u64>, by_logs: u64) -> u64 {
+        self.before_0_3_0(&LifeIdFromLogs).rebuild_id(unused, by_logs)
     }
 
     fn names_votes(&self) -> bool {

@@ -13,7 +13,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
 };
 
 impl Rules for RebuildIdUsedAgain {
-    fn life_id(&self, _: Option<u64>, _: u64) -> u64 {
+    fn rebuild_id(&self, _: Option<u64>, _: u64) -> u64 {
         1
     }
 }

@@ -60,7 +60,7 @@ impl<'a> Step<'a> {
                 self.campaign()?;
                 self.commit()?;
                 self.change_log()?;
-                self.change_life()?;
+                self.change_membership()?;
                 self.begin_round()?;
             }
         }

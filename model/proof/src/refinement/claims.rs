@@ -12,7 +12,7 @@ pub(super) struct Claims<'a> {
     /// The log of the message's leader, as far as the message and the replica's own log show it together.
     pub(super) offered: Option<EpochHistory>,
     pub(super) record: Option<Synced>,
-    /// An entry that has the id of its life.
+    /// An entry that has the replica's rebuild id.
     pub(super) promotion: Option<EntryId>,
 }
 

@@ -16,7 +16,7 @@
 //! | `groups.rs` | what a quorum is |
 //! | `evaluate.rs` | the formulas of the protocol on these values |
 //! | `actions.rs` | which actions a step is |
-//! | `disk.rs`, `replies.rs` | the same for its records and lives, and for its replies to clients |
+//! | `disk.rs`, `replies.rs` | the same for its records and rebuilds, and for its replies to clients |
 //! | `outside.rs` | the steps that the proof does not cover |
 //! | `words.rs` | actions and conditions in plain words |
 

@@ -30,10 +30,10 @@ fn counts_by_its_store(before: &View, cause: Cause<'_>, after: &View, effects: &
         || before.is_promoted_by_store && recorded.is_some_and(|hard| hard.vote.is_none())
 }
 
-/// A candidate in a later life gets a vote that names no log. An earlier life may have asked for it, so what the vote
-/// claims is only assumed.
+/// A rebuilt candidate gets a vote that names no log. It may have asked for that before its rebuild, so what
+/// the vote claims is only assumed.
 pub(super) fn trusts_a_vote(before: &View, cause: Cause<'_>) -> bool {
     before.votes.is_some()
-        && !before.is_first_life
+        && !before.was_never_rebuilt
         && matches!(cause.input, Some(Input::Receive { message: Message::Vote { epoch }, .. }) if *epoch == before.epoch)
 }

@@ -79,7 +79,8 @@ impl Replica {
         )
     }
 
-    /// The leader of e3 sends `e1:1 e2:2 e2:3 e3:4`. Each entry promotes the life whose id is its index.
+    /// The leader of e3 sends `e1:1 e2:2 e2:3 e3:4`. Each entry promotes the learner whose rebuild id is its
+    /// index.
     fn follow(&mut self, commit: u64) -> Judged {
         let entry = |id: EntryId| Entry {
             id,
@@ -133,7 +134,7 @@ fn no_entry_of_a_lost_range_is_committed_or_may_still_be() {
 }
 
 #[test]
-fn a_vote_that_names_no_log_is_refined_only_in_the_first_life() {
+fn a_vote_that_names_no_log_is_refined_only_before_the_first_rebuild() {
     let (epoch, last) = (Epoch(4), id(3, 4));
     for (first, vote, is_refined) in [
         (Record::default(), Message::Vote { epoch }, true),

@@ -23,10 +23,10 @@ pub struct View {
     pub(super) epoch: Epoch,
     pub(super) vote: Option<NodeId>,
     pub(super) membership: Membership,
-    pub(super) is_first_life: bool,
+    pub(super) was_never_rebuilt: bool,
     /// The group in force.
     pub(super) group: Group,
-    /// Of a learner: the entries after its commit that name a life, each with the id.
+    /// Of a learner: the entries after its commit that are promotions, each with its rebuild id.
     pub(super) promotions: Vec<(EntryId, u64)>,
     pub(super) log: EpochHistory,
     pub(super) has_forgotten: bool,
@@ -41,7 +41,7 @@ pub struct View {
     pub(super) held: Option<Index>,
     pub(super) disk: HardState,
     pub(super) disk_log: EpochHistory,
-    /// The entries on its disk that name a life, while the disk has another membership than the memory.
+    /// The promotions on its disk, while the disk has another membership than the memory.
     pub(super) disk_promotions: Vec<(EntryId, u64)>,
     /// Its disk is that of a learner, and yet it would restart as a voter.
     pub(super) is_promoted_by_store: bool,
@@ -68,7 +68,7 @@ pub(super) fn has(log: &EpochHistory, entry: EntryId) -> bool {
     log.epoch_at(entry.index) == Some(entry.epoch)
 }
 
-/// Those that name a life, each with its id.
+/// The promotions among them, each with its rebuild id.
 pub(super) fn promotions(entries: &[Entry]) -> impl Iterator<Item = (EntryId, u64)> {
     entries.iter().filter_map(|entry| match entry.payload {
         Payload::Promote { rebuild_id } => Some((entry.id, rebuild_id)),
@@ -155,7 +155,7 @@ impl View {
             epoch: node.epoch(),
             vote: node.hard().vote,
             membership,
-            is_first_life: membership == Membership::Original,
+            was_never_rebuilt: membership == Membership::Original,
             group: group(node, &log),
             promotions: promotions(awaited).collect(),
             log,
@@ -175,9 +175,9 @@ impl View {
     }
 
     /// Of a newcomer that has never held the partition before. It looks like a rebuilt replica, so only an observer can tell.
-    pub fn in_first_life(self) -> View {
+    pub fn never_rebuilt(self) -> View {
         View {
-            is_first_life: true,
+            was_never_rebuilt: true,
             ..self
         }
     }

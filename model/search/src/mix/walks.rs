@@ -43,7 +43,7 @@ struct End {
     step: Option<usize>,
     depth: usize,
     features: Features,
-    /// The delivery of a message that decides something, and was sent to an earlier life of its receiver.
+    /// The delivery of a message that decides something, and was sent before its receiver's last rebuild.
     outlived: Option<Action>,
 }
 
@@ -203,7 +203,7 @@ fn shape(state: &State) -> u64 {
     each.fold(0, u64::wrapping_add)
 }
 
-/// The delivery of a decisive message, if its receiver ends a life in `step`.
+/// The delivery of a decisive message, if its receiver begins a rebuild in `step`.
 fn outlived(step: &Step<'_>) -> Option<Action> {
     let is_voter = |replica: &Replica| replica.node().membership().is_voter();
     let (before, _) = step

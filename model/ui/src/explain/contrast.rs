@@ -75,7 +75,7 @@ fn telling_topics(difference: &Difference) -> Vec<[Vec<String>; 2]> {
         topics.remove(1);
     }
     // A replica that starts over as a learner has no epoch and no vote for that reason.
-    if topics.iter().any(|(topic, _)| *topic == "life") {
+    if topics.iter().any(|(topic, _)| *topic == "membership") {
         topics.retain(|(topic, _)| !["epoch", "vote"].contains(topic));
     }
     let count = match &topics[..] {

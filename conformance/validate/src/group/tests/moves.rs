@@ -166,7 +166,7 @@ fn a_node_that_never_had_the_partition_has_no_copy_even_if_its_disk_has_gone_bac
 }
 
 #[test]
-fn two_lives_begin_with_the_same_id() {
+fn two_rebuilds_begin_with_the_same_id() {
     let learner = |rebuild_id| Disk::new(1, &[1, 1], 2).with(Membership::Learner { rebuild_id });
     let mut group = started([&learner(7); REPLICAS]);
     for (rebuild_id, expected) in [(8, None), (8, None), (9, None), (8, Some(LifeIdsUnique))] {

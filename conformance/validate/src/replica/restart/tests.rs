@@ -7,32 +7,32 @@ use katakv_model_trace::Trace;
 use std::assert_matches;
 
 /// For each node: its replica if it restarted after each step, and the input of that step.
-fn lives(witness: &str) -> Vec<Vec<(RecordedNode, Option<Input>)>> {
+fn timelines(witness: &str) -> Vec<Vec<(RecordedNode, Option<Input>)>> {
     let file = format!(
         "{}/../../specs/traces/witnesses/{witness}.trace",
         env!("CARGO_MANIFEST_DIR")
     );
     let trace = Trace::from_text(&std::fs::read_to_string(file).unwrap()).unwrap();
     let cluster = trace.cluster().unwrap();
-    let life = |node| {
+    let timeline = |node| {
         let mut state = cluster.empty();
-        let mut life = vec![(restarted(&cluster, &state, node), None)];
+        let mut timeline = vec![(restarted(&cluster, &state, node), None)];
         for action in cluster.prelude().iter().chain(&trace.steps) {
             let transition = cluster.perform(&state, action).unwrap();
             state = transition.state;
             if action.node() == node {
-                life.push((
+                timeline.push((
                     restarted(&cluster, &state, node),
                     transition.input.as_deref().cloned(),
                 ));
             }
         }
-        life
+        timeline
     };
     cluster
         .empty()
         .all()
-        .map(|replica| life(replica.node().id()))
+        .map(|replica| timeline(replica.node().id()))
         .collect()
 }
 
@@ -57,9 +57,9 @@ fn restarted(cluster: &Cluster, state: &State, node: NodeId) -> RecordedNode {
 #[test]
 fn only_a_gap_explains_a_dismissal_and_none_makes_it_a_rebuild() {
     let mut dismissals = 0;
-    for life in lives("a-dismissed-replica-removes-its-data") {
-        for (place, (earlier, _)) in life.iter().enumerate() {
-            for (later, _) in &life[place..] {
+    for timeline in timelines("a-dismissed-replica-removes-its-data") {
+        for (place, (earlier, _)) in timeline.iter().enumerate() {
+            for (later, _) in &timeline[place..] {
                 let restart = |gap| ReplayedReplica::first(earlier).unwrap().0.restart(later, gap);
                 let (_, kind) = restart(true).unwrap();
                 if earlier.membership().is_voter() && !later.membership().is_voter() {
@@ -75,14 +75,14 @@ fn only_a_gap_explains_a_dismissal_and_none_makes_it_a_rebuild() {
 
 #[test]
 fn a_replica_that_was_followed_through_its_dismissal_restarts_with_its_disk() {
-    for life in lives("a-dismissed-replica-removes-its-data") {
-        for (place, (recorded, _)) in life.iter().enumerate() {
-            let (mut replica, _) = ReplayedReplica::first(&life[0].0).unwrap();
+    for timeline in timelines("a-dismissed-replica-removes-its-data") {
+        for (place, (recorded, _)) in timeline.iter().enumerate() {
+            let (mut replica, _) = ReplayedReplica::first(&timeline[0].0).unwrap();
             let start_id = first_start_id(recorded.id());
             replica
                 .input(None, Input::Start(StartFact::Allow { start_id }))
                 .unwrap();
-            for input in life[..=place].iter().filter_map(|(_, input)| input.clone()) {
+            for input in timeline[..=place].iter().filter_map(|(_, input)| input.clone()) {
                 if let Input::Timeout(timer) = input {
                     replica.armed = Some(timer);
                 }
@@ -115,7 +115,7 @@ impl ReplayedReplica {
 
 #[test]
 fn a_rebuild_in_a_gap_is_no_dismissal() {
-    for (earlier, _) in &lives("a-move-is-finished")[0] {
+    for (earlier, _) in &timelines("a-move-is-finished")[0] {
         let (config, log, store) = (*earlier.config(), MemLog::default(), MemStore::default());
         let rebuilt = katakv_core::recover(config, [rebuild(7)], log, store, &mut Vec::new()).unwrap();
         let (replica, _) = ReplayedReplica::first(earlier).unwrap();
@@ -132,7 +132,7 @@ fn an_event_log_is_replayed_by_the_rules_of_its_release() {
 
 #[test]
 fn a_restart_does_not_forget_that_the_members_have_changed() {
-    let (recorded, _) = &lives("a-move-is-finished")[0][0];
+    let (recorded, _) = &timelines("a-move-is-finished")[0][0];
     let (mut replica, _) = ReplayedReplica::first(recorded).unwrap();
     replica.has_moved = true;
     assert!(replica.restart(recorded, false).unwrap().0.has_moved);
@@ -140,14 +140,15 @@ fn a_restart_does_not_forget_that_the_members_have_changed() {
 
 #[test]
 fn only_a_dismissal_empties_a_store_that_was_never_seen_empty() {
-    let life = lives("a-dismissed-replica-removes-its-data").concat();
+    let timeline = timelines("a-dismissed-replica-removes-its-data").concat();
     let find = |is_it: fn(&RecordedNode) -> bool| {
-        life.iter()
+        timeline
+            .iter()
             .map(|(node, _)| node)
             .find(|node| is_it(node))
             .unwrap()
     };
     let store = RewindableStore::new(find(|node| node.applied() != EntryId::ZERO).store().clone());
     assert!(earlier_store(&store, None, find(is_dismissed)).is_some());
-    assert!(earlier_store(&store, None, &life[0].0).is_none());
+    assert!(earlier_store(&store, None, &timeline[0].0).is_none());
 }

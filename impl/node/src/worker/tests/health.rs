@@ -235,7 +235,7 @@ async fn a_replica_gets_nothing_from_or_for_an_earlier_start() {
         1,
         "the first answer has left before the addressee changed"
     );
-    let starts = single.worker.lives.starts(FOLLOWERS[0]);
+    let starts = single.worker.rebuild.starts(FOLLOWERS[0]);
     assert_eq!(starts.to, Some(Incarnation(7)));
 
     let epoch = Epoch(epoch.0 + 1);

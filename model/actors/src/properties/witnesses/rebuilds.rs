@@ -42,7 +42,7 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a replica begins a second life",
         "no id of a life is used twice",
-        |_, state| state.all().any(|replica| replica.past().lives.len() > 1),
+        |_, state| state.all().any(|replica| replica.past().rebuild_ids.len() > 1),
     ),
     Witness::in_step(
         "a new replica finds that its cluster has begun",

@@ -42,7 +42,7 @@ fn votes_for_anyone() -> Changed<Option<NodeId>> {
     values([None, Some(NodeId(0)), Some(PEER), Some(OTHER)])
 }
 
-fn lives() -> Changed<Membership> {
+fn memberships() -> Changed<Membership> {
     let later = |rebuild_id| {
         [
             Membership::Learner { rebuild_id },
@@ -62,11 +62,11 @@ fn hard_states(hard: &HardState) -> Changed<HardState> {
     each_field!(hard => HardState {
         epoch: epochs(*epoch),
         vote: votes_for_anyone(),
-        membership: lives(),
+        membership: memberships(),
     } ignored {})
 }
 
-/// Of the life on a disk, the protocol knows only whether it is a learner's.
+/// Of the membership on a disk, the protocol knows only whether it is a learner's.
 fn disks(disk: &HardState) -> Changed<HardState> {
     let is_same_kind = |wrong: &HardState| wrong.membership.is_voter() == disk.membership.is_voter();
     let mut changed = hard_states(disk);
@@ -101,7 +101,7 @@ fn views(view: &View) -> Changed<View> {
     each_field!(view => View {
         epoch: epochs(*epoch),
         vote: votes_for_anyone(),
-        membership: lives(),
+        membership: memberships(),
         // Only a leader claims its group.
         group: groups(group).into_iter().filter(|_| leads),
         log: logs(log),
@@ -117,7 +117,7 @@ fn views(view: &View) -> Changed<View> {
         // No step changes it.
         id,
         // They say whether the proof covers a step.
-        is_first_life,
+        was_never_rebuilt,
         has_forgotten,
         is_promoted_by_store,
         // They are read before a step, from the logs that are compared.

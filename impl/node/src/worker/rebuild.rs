@@ -1,5 +1,5 @@
 //! What a worker's replicas get from the node's [`Standing`](crate::standing::Standing), and what they report to it. The
-//! core's `life/` says why.
+//! core's `rebuild/` says why.
 
 use super::Worker;
 use crate::driver::Driver;
@@ -10,7 +10,7 @@ use katakv_wire::wire::Starts;
 use rand::RngExt;
 
 #[derive(Debug)]
-pub(super) struct Lives {
+pub(super) struct RebuildState {
     /// The partitions whose replicas are still in their rollback check, and whether each had an empty disk.
     checking: Vec<(Partition, bool)>,
     /// See [`Startup::start_id`].
@@ -23,10 +23,10 @@ pub(super) struct Lives {
     incarnations: Incarnations,
 }
 
-impl Lives {
-    pub(super) fn new(driver: &Driver, incarnation: Incarnation) -> Lives {
+impl RebuildState {
+    pub(super) fn new(driver: &Driver, incarnation: Incarnation) -> RebuildState {
         let with_disk = |partition| (partition, driver.node(partition).is_new());
-        Lives {
+        RebuildState {
             checking: driver.partitions().map(with_disk).collect(),
             start_id: katakv_platform::rng().random(),
             joined: Joined::NotYet,
@@ -53,22 +53,26 @@ impl Worker {
         envelope: Envelope,
         message: &Message,
     ) -> Result<bool, ServeError> {
-        if !self.lives.incarnations.admits(&Correct, from, envelope, message) {
+        if !self
+            .rebuild
+            .incarnations
+            .admits(&Correct, from, envelope, message)
+        {
             return Ok(false);
         }
-        if message.is_question() && self.lives.incarnations.addressee(from) != envelope.from {
+        if message.is_question() && self.rebuild.incarnations.addressee(from) != envelope.from {
             // Answers that have not left yet are for the start that asked before.
             self.execute_effects()?;
         }
-        self.lives.incarnations.deliver(from, envelope, message);
+        self.rebuild.incarnations.deliver(from, envelope, message);
         Ok(true)
     }
 
     /// Gives the replicas what the node has decided. It comes before the messages that the decision has let in.
     pub(super) fn follow_standing(&mut self) -> Result<(), ServeError> {
-        if self.lives.joined == Joined::NotYet {
-            self.lives.joined = self.health.standing.joined();
-            self.lives.first_epoch = self.health.standing.first_epoch();
+        if self.rebuild.joined == Joined::NotYet {
+            self.rebuild.joined = self.health.standing.joined();
+            self.rebuild.first_epoch = self.health.standing.first_epoch();
         }
         for partition in self.driver.partitions() {
             self.start_replica(partition, false)?;
@@ -84,11 +88,11 @@ impl Worker {
     pub(super) fn start_replica(&mut self, partition: Partition, is_added: bool) -> Result<(), ServeError> {
         let replica = self.driver.node(partition);
         let startup = Startup {
-            start_id: self.lives.start_id,
+            start_id: self.rebuild.start_id,
             is_added,
             names_votes: true,
-            joined: self.lives.joined,
-            first_epoch: self.lives.first_epoch,
+            joined: self.rebuild.joined,
+            first_epoch: self.rebuild.first_epoch,
             // Only a new replica needs this, so other iterations are spared the lock.
             has_changed: replica.is_new() && !self.moves.layout.now().is_as_founded(partition),
         };
@@ -103,7 +107,7 @@ impl Worker {
             () if standing.stops(partition) => Vec::new(),
             () if replica.is_new() && !standing.lets_new_replicas_go_on() => replica.unanswered().collect(),
             // A restored replica must not enter an epoch before it knows whether it is a founder's.
-            () if self.lives.joined == Joined::NotYet && standing.is_restored() => Vec::new(),
+            () if self.rebuild.joined == Joined::NotYet && standing.is_restored() => Vec::new(),
             () => {
                 let input = self.timers.input(partition, replica, timer, &self.health);
                 input.map_or(Ok(()), |input| self.handle(partition, input))?;
@@ -118,7 +122,7 @@ impl Worker {
     /// Reports whom the rollback checks wait for. Warns once if the cluster had begun without this directory.
     pub(super) fn report_rollback_checks(&mut self) {
         let mut is_late = false;
-        self.lives.checking.retain(|(partition, was_new)| {
+        self.rebuild.checking.retain(|(partition, was_new)| {
             let (replica, mut awaited) = (self.driver.node(*partition), self.health.standing.awaited.lock());
             is_late |= *was_new && !replica.membership().is_voter();
             match replica.checks_rollback() && self.moves.layout.now().holds(replica.id(), *partition) {
@@ -127,7 +131,7 @@ impl Worker {
             };
             replica.checks_rollback() || replica.is_new()
         });
-        if is_late && !std::mem::replace(&mut self.lives.has_said_that_it_is_late, true) {
+        if is_late && !std::mem::replace(&mut self.rebuild.has_said_that_it_is_late, true) {
             tracing::warn!(
                 "this node is new, but its cluster has begun: it is rebuilt from the other nodes, and votes when it has \
                  all data. That needs both other replicas with their data: see `katakv status`"

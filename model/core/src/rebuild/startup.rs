@@ -105,16 +105,16 @@ impl Startup {
             None if self.is_added => Some(StartFact::Join { start_id }),
             None => Some(StartFact::Allow { start_id }),
         };
-        let votes = (self.names_votes && !replica.lives.names_votes).then_some(StartFact::NameVotes);
-        let is_ahead = self.first_epoch > replica.epoch().max(replica.lives.first_epoch);
+        let votes = (self.names_votes && !replica.rebuild.names_votes).then_some(StartFact::NameVotes);
+        let is_ahead = self.first_epoch > replica.epoch().max(replica.rebuild.first_epoch);
         let epoch = is_ahead.then_some(StartFact::FirstEpoch(self.first_epoch));
-        [first, votes, epoch, self.first_life(replica)]
+        [first, votes, epoch, self.membership_fact(replica)]
             .into_iter()
             .flatten()
     }
 
     /// Whether a replica that was never promoted is a voter or a learner, once the node knows that.
-    fn first_life<L, S>(self, replica: &Node<L, S>) -> Option<StartFact> {
+    fn membership_fact<L, S>(self, replica: &Node<L, S>) -> Option<StartFact> {
         if self.is_added || replica.membership() != Membership::Original {
             return None;
         }
@@ -138,18 +138,18 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             StartFact::Allow { start_id } => self.node.allow_moves(start_id),
             StartFact::Join { start_id } if self.node.hard == HardState::default() => self.join(start_id),
             StartFact::Join { .. } => {}
-            StartFact::Seed(random) => self.node.lives.next_id = Some(random),
-            StartFact::NameVotes => self.node.lives.names_votes = true,
+            StartFact::Seed(random) => self.node.rebuild.next_id = Some(random),
+            StartFact::NameVotes => self.node.rebuild.names_votes = true,
             StartFact::Begun => self.on_begun(),
             StartFact::Founder => self.on_founder(),
             StartFact::Successor => self.on_successor(),
-            StartFact::FirstEpoch(epoch) => self.node.lives.first_epoch = epoch,
+            StartFact::FirstEpoch(epoch) => self.node.rebuild.first_epoch = epoch,
         }
     }
 
     /// The node knows that this directory is a founder's. If the disk is empty, the replica has simply not been asked yet.
     fn on_founder(&mut self) {
-        self.node.lives.is_founder = self.rules.trusts_founder();
+        self.node.rebuild.is_founder = self.rules.trusts_founder();
     }
 
     /// The node knows that this directory is no founder's, so only a promotion makes the replica a voter.
@@ -240,7 +240,7 @@ mod tests {
             );
             assert_eq!(node.epoch(), Epoch(expected));
         }
-        node.lives = Default::default();
+        node.rebuild = Default::default();
         assert_eq!(
             told(startup, &mut node),
             [StartFact::NameVotes],

@@ -8,7 +8,7 @@
 //!
 //!   n2 → n0   Restarted
 //!   n0 → n2   Promised: durable up to e1:9; my log ends at e1:12
-//!   n2        does not have e1:9. Its next life begins.
+//!   n2        does not have e1:9. It begins a rebuild.
 //! ```
 //!
 //! - While it waits, the replica follows its leader, and neither votes nor acknowledges.
@@ -18,8 +18,9 @@
 //!   whoever sends it a message. A learner may have forgotten who the members are, so it does not answer.
 //! - A member may be down. Once a quorum has answered, the replica waits for
 //!   [`Limits::recall_attempts`](crate::Limits::recall_attempts) election timeouts, and then goes on. It asks again when
-//!   the peer connects, and may begin another life then.
-//! - A learner's disk may have gone back to before its promotion. So the first answer begins another life, whatever it says.
+//!   the peer connects, and may begin a rebuild then.
+//! - A learner's disk may have gone back to before its promotion. So the first answer begins another rebuild,
+//!   whatever it says.
 //! - A peer records only entries that no leader can replace, and a candidate's own vote only if it has voted
 //!   for that candidate, too. So a replica whose disk is whole lacks none of them.
 //!
@@ -41,7 +42,7 @@ use std::collections::BTreeMap;
 /// ```text
 ///   start --> Waits -- a quorum has answered, and the wait is over --> GoesOn
 ///               |                                                        |
-///               +------> Over <-- all have answered, or a life begins ---+
+///               +------> Over <-- all have answered, or it rebuilds -----+
 /// ```
 /// A replica *is new* if its disk is empty and may be a lost one: see `empty_disk.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,7 +134,7 @@ impl<L, S> Node<L, S> {
         let Some(check) = &self.rollback_check else {
             return Phase::Over;
         };
-        let is_new = self.hard == HardState::default() && !self.lives.is_founder;
+        let is_new = self.hard == HardState::default() && !self.rebuild.is_founder;
         // A learner waits for as long as it takes: without a peer, nobody could promote it.
         if check.attempts >= self.config.limits.recall_attempts && self.membership().is_voter() {
             return Phase::GoesOn { is_new };
@@ -383,6 +384,6 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// The replica's disk lacks something that it has claimed, or may lack it.
     pub(super) fn has_forgotten(&mut self, last_of_peer: EntryId) {
         self.rules.reached(Branch::PromiseForgotten);
-        self.begin_life(last_of_peer);
+        self.begin_rebuild(last_of_peer);
     }
 }

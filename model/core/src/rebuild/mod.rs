@@ -1,9 +1,9 @@
 //! Whether a replica may count. `specs/rebuild.md` has the argument.
 //!
-//! **A replica votes, campaigns, acknowledges and confirms only in a *life* of which it has forgotten nothing.** A life is the
-//! time from one empty or repaired disk to the next; a restart does not end it. Whatever may have made the replica forget does.
-//! The replica begins its next life as a learner, under an id that never comes again, and counts once an entry with that id is
-//! committed.
+//! **A replica votes, campaigns, acknowledges and confirms only if it has forgotten nothing since its last
+//! *rebuild*.** Whatever may have made the replica forget begins a rebuild; a restart alone does not. The
+//! replica then becomes a learner, under a *rebuild id* that never comes again. It counts once an entry with
+//! that id is committed.
 //!
 //! ```text
 //!                        the members say that it lacks nothing
@@ -15,7 +15,7 @@
 //!       (also: rebuilt, or a newcomer) --------------------------------+
 //! ```
 //!
-//! - this file: the rule ([`Step::is_voting`]), and the one way into the next life ([`Step::begin_life`])
+//! - this file: the rule ([`Step::is_voting`]), and the one way to begin a rebuild ([`Step::begin_rebuild`])
 //! - `rollback_check.rs`: a replica that starts asks the members what it had promised, and so notices a disk
 //!   rollback
 //! - `promotion.rs`: how a learner becomes a voter
@@ -33,10 +33,10 @@ use crate::step::Step;
 use crate::{EntryId, Epoch, Log, Membership, Rules, Store};
 use serde::{Deserialize, Serialize};
 
-/// What the caller has given a replica for its lives, since it started.
+/// What the caller has told a replica since it started, for rebuilds and for its first elections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Lives {
-    /// The id of its next life. The ids of one start count up from a random number.
+pub(crate) struct RebuildState {
+    /// The id of its next rebuild. The ids of one start count up from a random number.
     pub(crate) next_id: Option<u64>,
     /// Whether its peers understand a vote that names a log.
     pub(crate) names_votes: bool,
@@ -52,16 +52,16 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.rules.is_voter(self.node.membership()) && self.has_checked_rollback()
     }
 
-    /// Ends the replica's life, and begins the next one as a learner. The log stays: leaders wrote its entries, and a learner
-    /// may begin with any such log. `last_of_peer` is the latest entry that a peer has named.
-    pub(crate) fn begin_life(&mut self, last_of_peer: EntryId) {
+    /// Makes the replica a learner, under a new rebuild id. The log stays: leaders wrote its entries, and a
+    /// learner may begin with any such log. `last_of_peer` is the latest entry that a peer has named.
+    pub(crate) fn begin_rebuild(&mut self, last_of_peer: EntryId) {
         self.follow(None);
-        // Held votes and acknowledgements are claims of the life that ends.
+        // Held votes and acknowledgements are claims from before the rebuild.
         self.node.sync_queue.forget_held();
-        let unused = self.node.lives.next_id;
-        let id = self.rules.life_id(unused, self.node.id_by_logs(last_of_peer));
+        let unused = self.node.rebuild.next_id;
+        let id = self.rules.rebuild_id(unused, self.node.id_by_logs(last_of_peer));
         // 0 stands for no rebuild.
-        self.node.lives.next_id = unused.map(|id| id.max(1).wrapping_add(1));
+        self.node.rebuild.next_id = unused.map(|id| id.max(1).wrapping_add(1));
         self.node.hard.membership = Membership::Learner {
             rebuild_id: id.max(1),
         };

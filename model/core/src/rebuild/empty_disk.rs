@@ -12,7 +12,7 @@
 //! - To go on without an answer is wrong if two disks are lost. So the replica gets no election timeouts unless its node
 //!   allows that (`Founding::lets_new_replicas_go_on` in `katakv_policy`).
 
-use crate::life::rollback_check::Phase;
+use crate::rebuild::rollback_check::Phase;
 use crate::step::Step;
 use crate::{EntryId, Epoch, Log, Message, Node, NodeId, Rules, Store};
 
@@ -27,9 +27,10 @@ impl<L, S> Node<L, S> {
 }
 
 impl<L: Log, S> Node<L, S> {
-    /// The id of the next life if the caller has given no random number. It is made of the later of two log ends. With three
-    /// fixed peers, the promotion makes every log longer, so no later life gets the same id. With moves, ids could repeat.
-    pub(in crate::life) fn id_by_logs(&self, last_of_peer: EntryId) -> u64 {
+    /// The next rebuild id if the caller has given no random number. It is made of the later of two log ends.
+    /// With three fixed peers, the promotion makes every log longer, so no later rebuild gets the same id.
+    /// With moves, ids could repeat.
+    pub(in crate::rebuild) fn id_by_logs(&self, last_of_peer: EntryId) -> u64 {
         let last = last_of_peer.max(self.log.last());
         let of_log = (last.epoch.0 << 40).wrapping_add(last.index.0);
         of_log.wrapping_add(self.start_id().unwrap_or(0))

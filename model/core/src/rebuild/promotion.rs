@@ -1,6 +1,6 @@
 //! How a learner becomes a voter. It joins as a new server would (thesis, §4.2.1).
 //!
-//! A learner takes entries and snapshots, and reports how far it is. Its messages carry the id of its life, the *rebuild id*.
+//! A learner takes entries and snapshots, and reports how far it is. Its messages carry its *rebuild id*.
 //! Once its leader hears of it, the leader appends a promotion: an entry `E` that names this id. **The learner becomes a
 //! voter when `E` is committed in its log.** What it promises from then on is held until `E` is on its disk.
 
