@@ -45,8 +45,8 @@ class Mover:
         state: Any = json.loads(self.ask("status", "--json"))["partitions"][PARTITION]
         leader = int(state["leader"][1:])
         leaving = leader if of_leader else min({0, 1, 2, 3} - {leader, self.outsider})
-        newcomer, self.outsider = self.outsider, leaving
-        return self.pool.submit(self.ask, "move", f"p{PARTITION}", "--from", leaving, "--to", newcomer, *options)
+        to, self.outsider = self.outsider, leaving
+        return self.pool.submit(self.ask, "move", f"p{PARTITION}", "--from", leaving, "--to", to, *options)
 
     def fill(self, mibs: range) -> None:
         for number in range(16 * mibs.start, 16 * mibs.stop):

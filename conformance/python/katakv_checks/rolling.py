@@ -27,7 +27,7 @@ from katakv_checks.cluster import ADDED, NODES, ROUTER, Cluster, check, run, unt
 #: How many more writes each client makes after each step.
 WRITES_IN_A_STEP = 10
 REDIS_PORT = 7300
-#: So many values of 64 KiB keep a newcomer busy for some seconds.
+#: So many values of 64 KiB keep a joining replica busy for some seconds.
 BALLAST = 64
 RELEASES = Path(__file__).resolve().parents[2] / "releases"
 #: The commits of 0.1.0 and 0.3.0. Their samples use wire version 12, without and with a list of founders.

@@ -243,13 +243,13 @@ mod tests {
             payload: Payload::Barrier,
         };
         let members = katakv_core::Members::new([1, 2, 3].map(katakv_core::NodeId));
-        let dismissal = Message::Dismissed {
+        let removal = Message::Dismissed {
             epoch: Epoch(3),
             at: EntryId::ZERO,
             members,
         };
         let answered = [
-            dismissal,
+            removal,
             append(own, vec![]),
             Message::Restarted { epoch: Epoch(1) },
         ];

@@ -9,7 +9,7 @@
 //!
 //! | command | what the node does | answer |
 //! |---|---|---|
-//! | `{"open":SETUP}` | starts in the directory of the [`Setup`], which may be empty. Ids are 0 to 2, and 4 to 6 for newcomers | a list of [`Done`] |
+//! | `{"open":SETUP}` | starts in the directory of the [`Setup`], which may be empty. Ids are 0 to 2, and 4 to 6 for joining nodes | a list of [`Done`] |
 //! | `{"rebuild":[SETUP,ID]}` | before `open`: makes the directory of a node that has lost its disk | `null` |
 //! | `{"recover":SETUP}` | before `open`: recovers its log alone | the records |
 //! | `{"handle":[PARTITION,INPUT]}` | takes one step, such as for `{"Timeout":"Election"}` | a list of [`Done`] |
@@ -61,7 +61,8 @@ pub enum Command {
     Sync,
 }
 
-/// One of three nodes, or with a higher id a newcomer. That one takes the place of the last in its placement.
+/// One of three nodes, or with a higher id a joining node. That one takes the place of the last in its
+/// placement.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Setup {
     pub dir: PathBuf,
@@ -137,7 +138,7 @@ impl Setup {
             id: self.id,
             placement: match self.id {
                 NodeId(0..=2) => Placement::THREE_NODES,
-                newcomer => Placement::all_on([NodeId(0), NodeId(1), newcomer]),
+                joining => Placement::all_on([NodeId(0), NodeId(1), joining]),
             },
             limits: self.limits,
             wal: WalConfig {

@@ -1,5 +1,6 @@
-//! How fast a partition is copied to its newcomer, if the operator has set a limit. The limit is for what the partition had when the
-//! move began, as a snapshot or as entries. Later writes go at once, or the newcomer might never catch up.
+//! How fast a partition is copied to a joining replica, if the operator has set a limit. The limit is for
+//! what the partition had when the move began, as a snapshot or as entries. Later writes go at once, or that
+//! replica might never catch up.
 
 use katakv_core::{NodeId, Partition};
 use parking_lot::Mutex;
@@ -17,14 +18,14 @@ pub(crate) struct Rates(Mutex<BTreeMap<Partition, Rate>>);
 
 #[derive(Debug)]
 struct Rate {
-    newcomer: NodeId,
+    joining: NodeId,
     bytes_per_second: NonZeroU64,
     /// When more may be sent.
     next: Instant,
 }
 
 impl Rates {
-    pub(crate) fn set(&self, partition: Partition, newcomer: NodeId, bytes_per_second: Option<NonZeroU64>) {
+    pub(crate) fn set(&self, partition: Partition, joining: NodeId, bytes_per_second: Option<NonZeroU64>) {
         let mut rates = self.0.lock();
         let next = rates
             .remove(&partition)
@@ -33,7 +34,7 @@ impl Rates {
             (
                 partition,
                 Rate {
-                    newcomer,
+                    joining,
                     bytes_per_second,
                     next,
                 },
@@ -50,7 +51,7 @@ impl Rates {
     /// Until when nothing more of `partition` may be sent to `to`. `None` if it may be now.
     pub(crate) fn waits_until(&self, partition: Partition, to: NodeId) -> Option<Instant> {
         let rates = self.0.lock();
-        let rate = rates.get(&partition).filter(|rate| rate.newcomer == to)?;
+        let rate = rates.get(&partition).filter(|rate| rate.joining == to)?;
         (rate.next > Instant::now()).then_some(rate.next)
     }
 
@@ -59,7 +60,7 @@ impl Rates {
             .0
             .lock()
             .get_mut(&partition)
-            .filter(|rate| rate.newcomer == to)
+            .filter(|rate| rate.joining == to)
         {
             let pause =
                 Duration::from_secs_f64(bytes as f64 / rate.bytes_per_second.get() as f64).min(PAUSE_MAX);
@@ -74,7 +75,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn only_what_goes_to_the_newcomer_waits() {
+    async fn only_what_goes_to_the_joining_replica_waits() {
         let (rates, partition, start) = (Rates::default(), Partition(3), Instant::now());
         rates.set(partition, NodeId(4), NonZeroU64::new(1000));
         rates.sent(partition, NodeId(1), 700);

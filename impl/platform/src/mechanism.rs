@@ -47,7 +47,7 @@ mechanisms! {
     ClockOutvoted: "a wrong clock is outvoted",
     TimeoutStretched: "a timeout waits for slow disks or links",
     TakenUp: "a partition comes to a node",
-    Dismissed: "a dismissed replica removes its data",
+    ReplicaRemoved: "a dismissed replica removes its data",
     OutputWaits: "a recording waits in memory for its file",
 }
 

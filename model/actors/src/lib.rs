@@ -45,7 +45,7 @@ pub use world::history::{Ack, Expects, History, IdempotentWrites};
 pub use world::losses::{Loss, StoreAfterCrash};
 pub use world::mutation::{MemNode, Mutation};
 pub use world::network::{Envelope, Msg, Network, NetworkKind};
-pub use world::nodes::{MEMBERS, NEWCOMER};
+pub use world::nodes::{JOINING, MEMBERS};
 pub use world::renaming::Renaming;
 pub use world::replica::{DynRules, Event, Replica};
 pub use world::router::Router;

@@ -84,7 +84,7 @@ impl<L: Log, S: Store> Node<L, S> {
             Message::Dismissed { at, .. } if at.index == Index::ZERO => {
                 Err(Violation::IndexOutOfRange(at.index))
             }
-            // A dismissal removes data, so it must come from the same history as this replica's committed
+            // This message deletes data, so it must come from the same history as this replica's committed
             // log.
             Message::Dismissed { at, .. } if at.index <= self.commit && !self.holds(*at) => {
                 Err(Violation::ContradictsCommitted(at.index))

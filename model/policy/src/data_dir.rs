@@ -69,7 +69,7 @@ pub struct Survey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Condition {
     /// No node has run in the directory. `init` and `restore` may fill it.
-    Vacant,
+    Unused,
     /// Every part that is known to have existed and is still needed is intact, so the node may start.
     Whole,
     /// The directory may have lost a vote or an acknowledged entry, so the node must not start from it. The
@@ -91,7 +91,7 @@ impl Survey {
     /// Classifies the directory. If a copy also lacks a part, the missing part is reported.
     pub fn condition(&self) -> Condition {
         if !self.has_content || (self.is_unfinished && !self.may_have_run()) {
-            return Condition::Vacant;
+            return Condition::Unused;
         }
         match self.expected().difference(&self.intact).next() {
             Some(part) => Condition::NeedsRebuild(Flaw::Lacks(*part)),
@@ -276,10 +276,10 @@ mod tests {
     }
 
     #[test]
-    fn an_unfinished_directory_is_vacant_only_if_no_node_can_have_run_there() {
-        assert_eq!(Survey::default().condition(), Vacant);
+    fn an_unfinished_directory_is_unused_only_if_no_node_can_have_run_there() {
+        assert_eq!(Survey::default().condition(), Unused);
         let [_, bound, _] = half_accepted();
-        for (founding, damaged, is_vacant) in [
+        for (founding, damaged, is_unused) in [
             (None, None, true),
             (Some(Origin::Joining), None, true),
             (Some(Origin::Pending(Pending::new(1, 7, false))), None, true),
@@ -294,7 +294,7 @@ mod tests {
                 damaged: damaged.into_iter().collect(),
                 ..with(&[Part::Log])
             };
-            assert_eq!(survey.condition() == Vacant, is_vacant, "{survey:?}");
+            assert_eq!(survey.condition() == Unused, is_unused, "{survey:?}");
         }
     }
 }

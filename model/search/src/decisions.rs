@@ -259,21 +259,21 @@ questions! {
     may_change_members(barrier: Index, group: Index, commit: Index) -> bool = yes,
         ("whether it may append new members, when its commit index is {commit}, the last members are at \
           index {group}, and the first entry of its epoch is at index {barrier}");
-    feeds_newcomer(barrier: Index, commit: Index) -> bool = yes,
-        ("whether it may send entries to the newcomer, when the first entry of its epoch is at index \
-          {barrier} and its commit index is {commit}");
+    feeds_joining_replica(barrier: Index, commit: Index) -> bool = yes,
+        ("whether it may send entries to the joining replica, when the first entry of its epoch is at \
+          index {barrier} and its commit index is {commit}");
     has_caught_up(matched: Index, group: Index) -> bool = yes,
-        ("whether the newcomer has caught up, when that node has the log up to index {matched} and the \
-          stage of the move is at index {group}");
+        ("whether the joining replica has caught up, when that node has the log up to index {matched} and \
+          the stage of the move is at index {group}");
     next_stage(members: Members) -> Members = |next: &Members| format!("“{next}”"),
         ("which members follow “{members}”");
-    dismisses(group: Index, commit: Index) -> bool = yes,
-        ("whether it may dismiss a node that the members at index {group} leave out, when its commit index \
+    reports_removal(group: Index, commit: Index) -> bool = yes,
+        ("whether it may tell a node of its removal by the members at index {group}, when its commit index \
           is {commit}");
     ignores_outsiders() -> bool = yes,
-        ("whether it stays in its epoch when a dismissed node asks for a vote in a later one");
-    obeys_dismissal(last: EntryId, at: EntryId) -> bool = yes,
-        ("whether it obeys a dismissal as of {at}, when its log ends with {last}");
+        ("whether it stays in its epoch when a removed node asks for a vote in a later one");
+    obeys_removal(last: EntryId, at: EntryId) -> bool = yes,
+        ("whether it accepts its removal as of {at}, when its log ends with {last}");
 }
 
 fn yes(answer: &bool) -> String {

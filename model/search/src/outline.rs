@@ -35,7 +35,7 @@ fn number(input: &ControlInput) -> isize {
         ControlInput::Start(StartFact::Seed(_)) => 5,
         ControlInput::Start(StartFact::NameVotes) => 6,
         ControlInput::Start(StartFact::Begun) => 7,
-        ControlInput::AskIfDismissed(_) => 8,
+        ControlInput::AskIfRemoved(_) => 8,
         ControlInput::Start(StartFact::Founder) => 10,
         ControlInput::Start(StartFact::Successor) => 11,
         ControlInput::Start(StartFact::FirstEpoch(_)) => 12,

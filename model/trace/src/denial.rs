@@ -6,7 +6,7 @@ use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::{Cluster, DynRules, Mutation};
 use std::sync::{Mutex, OnceLock};
 
-/// `None` if the core returns before it considers the request, as it does for a dismissed sender.
+/// `None` if the core returns before it considers the request, as it does for a removed sender.
 pub(crate) fn reason(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     let mut node = step.replica()?.0.node().clone();
     let mut input = step.transition.input.as_deref()?.clone();

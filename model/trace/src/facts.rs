@@ -49,7 +49,7 @@ pub fn node(cluster: &Cluster, state: &State, id: NodeId, is_wanted: impl Fn(&st
         "epoch": node.epoch(),
         "vote": name(node.hard().vote),
         "leader": name(node.leader()),
-        "members": Vec::from_iter(node.members().all().filter(|_| !node.is_vacant()).map(|id| id.to_string())),
+        "members": Vec::from_iter(node.members().all().filter(|_| !node.is_empty_learner()).map(|id| id.to_string())),
         "is_moving": node.members().moving.is_some(),
         "log": Vec::from_iter(node.log().all().iter().map(entry)),
         "last": node.log().last().index,

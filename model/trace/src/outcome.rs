@@ -48,7 +48,7 @@ fn at_replica(cluster: &Cluster, step: &Step<'_>, before: &Replica, after: &Repl
     }
     phrases.extend(notable_message(step, after));
     phrases.extend(membership(old, new));
-    if !new.is_vacant() {
+    if !new.is_empty_learner() {
         phrases.extend(log(&step.transition.state, old, new));
         phrases.extend(store(old, new));
     }
@@ -158,7 +158,7 @@ fn role(old: &MemNode, after: &Replica) -> Vec<String> {
 /// A message whose sending matters more than its delivery shows.
 fn notable_message(step: &Step<'_>, after: &Replica) -> Option<String> {
     decision::sent(step).find_map(|(to, message)| match message {
-        Message::Dismissed { .. } => Some(format!("tells {to} that {to} is dismissed")),
+        Message::Dismissed { .. } => Some(format!("tells {to} that {to} was removed")),
         Message::RequestVote { .. } if !is_vote_synced(after) => {
             Some("asks for votes with no synced vote for itself".to_owned())
         }
@@ -192,7 +192,7 @@ fn claimed(claim: &PeerClaim) -> Option<String> {
 fn membership(old: &MemNode, new: &MemNode) -> Option<String> {
     let has_checked_rollback = old.checks_rollback() && !new.checks_rollback();
     let words = match (old.membership().is_voter(), new.membership().is_voter()) {
-        _ if new.is_vacant() && old.log().last() != EntryId::ZERO => "removes its data",
+        _ if new.is_empty_learner() && old.log().last() != EntryId::ZERO => "removes its data",
         (true, false) => "becomes a learner",
         (false, true) => "becomes a voter",
         (false, false) if old.membership() != new.membership() || has_checked_rollback => {

@@ -82,7 +82,7 @@ def test_a_slow_move_is_shown_undone_and_goes_on_without_its_command(cluster, st
         cluster.ask("put", "first", "still")
         if is_undone:
             assert "p6 is on n0 n1 n2" in cluster.ask("move", "p6", "--undo").stdout
-            until("the newcomer has nothing", lambda: not held_by(cluster, 3))
+            until("the joining replica has nothing", lambda: not held_by(cluster, 3))
     # The next leader finishes it, and knows of no limit.
     [leader] = (int(of["leader"][1:]) for of in status(cluster)["partitions"] if of["partition"] == "p6")
     cluster.stop(leader, signal.SIGKILL)
@@ -97,7 +97,7 @@ def test_a_node_that_was_away_or_has_lost_its_disk_finds_its_place(tmp_path):
         for process in (*NODES, ROUTER):
             cluster.start(process)
         cluster.settle()
-        # So the newcomers get snapshots.
+        # So the joining replicas get snapshots.
         fill(cluster, 48)
         cluster.ask("upgrade", "finish")
         cluster.stop(2)

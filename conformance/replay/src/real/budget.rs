@@ -17,11 +17,12 @@ pub struct Budget {
     pub rules: &'static DynRules,
 }
 
-/// Whether it is a learner whose timeouts send pre-votes, and begin no epoch: it has campaigned, or asks if it is dismissed.
+/// Whether the replica is a learner whose timeouts send pre-votes, and begin no epoch: it has campaigned, or
+/// asks if it was removed.
 fn asks_as_learner(replica: &MemNode) -> bool {
     let has_campaigned = replica.hard().vote == Some(replica.id());
-    let may_be_dismissed = replica.start_id().is_some() && !replica.is_vacant();
-    (has_campaigned || may_be_dismissed) && !replica.membership().is_voter() && !replica.checks_rollback()
+    let may_be_removed = replica.start_id().is_some() && !replica.is_empty_learner();
+    (has_campaigned || may_be_removed) && !replica.membership().is_voter() && !replica.checks_rollback()
 }
 
 impl Budget {
@@ -57,7 +58,7 @@ impl Budget {
             },
             Action::Transfer { .. } | Action::StepDown { .. } => (&mut left.transfers, 1),
             Action::Ask {
-                input: ControlInput::AskIfDismissed(_),
+                input: ControlInput::AskIfRemoved(_),
                 ..
             } => (&mut left.pre_votes, 1),
             Action::Compact { .. } => (&mut left.compactions, 1),
@@ -82,7 +83,9 @@ impl Budget {
     pub fn may_fire(&self, timer: Timer, replica: &MemNode) -> bool {
         match timer {
             Timer::Heartbeat => self.left.heartbeats > 0,
-            Timer::Election if self.only_asks(replica) => self.left.pre_votes > 0 && !replica.is_vacant(),
+            Timer::Election if self.only_asks(replica) => {
+                self.left.pre_votes > 0 && !replica.is_empty_learner()
+            }
             Timer::Election => {
                 let may_ask = match (self.scope.limits.pre_vote, asks_as_learner(replica)) {
                     (true, _) => self.left.pre_votes > 0,
@@ -113,11 +116,12 @@ impl Budget {
     }
 
     /// Whether the model drops a message to a replica whose disk is in `epoch`. Not while a disk may still be lost: a
-    /// rebuilt replica accepts it again. A dismissed replica gets an answer in any epoch, and a vacant one gives one.
+    /// rebuilt replica accepts it again. A removed replica gets an answer in any epoch, and an empty learner
+    /// gives one.
     pub fn drops(&self, message: &Message, to: &MemNode, epoch: Epoch) -> bool {
         let is_answered = match message {
             Message::PreVote { .. } | Message::RequestVote { .. } => self.scope.moves > 0,
-            Message::Append { .. } => to.is_vacant() && to.start_id().is_some(),
+            Message::Append { .. } => to.is_empty_learner() && to.start_id().is_some(),
             _ => false,
         };
         let is_ignored = message.is_stale(epoch) && self.rules.rules().ignores_stale_epoch(message, epoch);

@@ -1,4 +1,5 @@
-//! Three real nodes, and the newcomers of a scope with moves, stepped in lockstep with the model and compared with it.
+//! Three real nodes, and the joining nodes of a scope with moves, stepped in lockstep with the model and
+//! compared with it.
 
 pub mod fork;
 pub mod server_steps;
@@ -68,7 +69,7 @@ impl RealCluster {
         if data_dir.exists() {
             fs::remove_dir_all(data_dir)?;
         }
-        let ids = || MEMBERS.into_iter().chain(scope.newcomers());
+        let ids = || MEMBERS.into_iter().chain(scope.joining_nodes());
         let nodes = ids().map(|id| RealNode::new(data_dir, id, scope.limits, host.clone()));
         let mut real = RealCluster {
             nodes: nodes.collect::<Result<_, _>>()?,

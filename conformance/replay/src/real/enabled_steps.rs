@@ -142,7 +142,7 @@ impl EnabledSteps {
                 } => nodes[place(*node)].replica().is_new(),
                 Action::Ask {
                     node,
-                    input: ControlInput::AskIfDismissed(_),
+                    input: ControlInput::AskIfRemoved(_),
                 } => nodes[place(*node)].replica().leader().is_none(),
                 Action::Ask { node, .. } => nodes[place(*node)].replica().leader() == Some(*node),
                 action => real_steps.contains(action),

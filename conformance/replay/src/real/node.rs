@@ -10,7 +10,7 @@ use katakv_core::{
     Bytes, EntryId, Epoch, Input, Limits, Message, NodeId, PARTITIONS, Partition, PeerClaim, SnapshotData,
     Store, StoreData, Timer,
 };
-use katakv_model_actors::{DynRules, MemNode, NEWCOMER, Replica, StoreAfterCrash};
+use katakv_model_actors::{DynRules, JOINING, MemNode, Replica, StoreAfterCrash};
 use katakv_node::driver::Driver;
 use katakv_node::lockstep::{Done, Flushed, LockstepError, Setup};
 use katakv_storage::store::Stores;
@@ -65,9 +65,9 @@ const FLUSHED: u64 = 1 << 32;
 
 const OPEN: &str = "a node is open between two steps";
 
-/// Where a node is in a list of all: the newcomers come after the three initial members.
+/// Where a node is in a list of all: the joining nodes come after the three initial members.
 pub fn place(node: NodeId) -> usize {
-    usize::from(node.0 - u8::from(node >= NEWCOMER))
+    usize::from(node.0 - u8::from(node >= JOINING))
 }
 
 impl RealNode {
@@ -330,7 +330,8 @@ impl RealNode {
         Ok(())
     }
 
-    /// The first start of a replica, with the inputs that the model's `unstarted` one gets. The record of a newcomer is synced.
+    /// The first start of a replica, with the inputs that the model's `unstarted` one gets. The record of a
+    /// joining replica is synced.
     pub fn first_start(&mut self, partition: Partition, unstarted: &Replica) -> Result<(), NodeError> {
         self.answer_questions(partition)?;
         for input in unstarted.first_inputs(self.read(partition)?) {

@@ -98,7 +98,8 @@ pub struct Fault {
     pub begins: Duration,
     pub ends: Duration,
     pub machine: usize,
-    /// Another machine, for faults between two, and one more. For a move: its newcomer, and its partition.
+    /// Another machine, for faults between two, and one more. For a move: the node of its joining replica,
+    /// and its partition.
     pub other: usize,
     pub third: usize,
     /// From 0 to 1.

@@ -40,7 +40,7 @@ impl Excuses<'_> {
         self.late + felt.map(|(_, outage)| outage).sum::<Duration>()
     }
 
-    /// Whether the replica of `partition` on `node` may have been dismissed, at any time.
+    /// Whether the replica of `partition` on `node` may have been removed from its group, at any time.
     pub(super) fn may_have_left(&self, node: NodeId, partition: Partition) -> bool {
         let lasting = self.lasting.map_or(&[][..], |(_, faults)| faults);
         let mut moves = self

@@ -47,7 +47,7 @@ impl Servers<'_> {
             model.insert(words);
         }
         let is_permitted = |real: &Sent| match real {
-            // A replica that has left asks every member that the layout names whether it is dismissed.
+            // A replica that has left asks every member that the layout names whether it was removed.
             (.., Message::PreVote { .. }) => has_left && !model.contains(&describe(real)),
             // When `node` restarts, its peers repeat their open questions on the new connections.
             (from, _, message) => *from != node && message.is_question(),

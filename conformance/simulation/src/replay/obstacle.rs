@@ -137,7 +137,7 @@ pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> O
     }
 }
 
-/// Whether `action` is a newcomer's, and no replica has committed its move.
+/// Whether `action` happens at a joining replica whose move no replica has committed.
 pub(super) fn has_no_replica_yet(state: &State, action: &Action) -> bool {
     let node = action.node();
     let is_untouched = state

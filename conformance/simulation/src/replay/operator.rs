@@ -38,8 +38,8 @@ impl Servers<'_> {
         Ok(())
     }
 
-    /// Tells the newcomer `to` of its move before `leader` has committed it. Only the setup steps of a scope need this, and
-    /// they commit the move next.
+    /// Tells the joining replica `to` of its move before `leader` has committed it. Only the setup steps of a
+    /// scope need this, and they commit the move next.
     pub(super) fn announce_move(&mut self, leader: &MemNode, to: NodeId) -> anyhow::Result<()> {
         let layout = KnownLayout::new(&self.cluster.nodes);
         layout.committed(partition(), leader.group().context("no move has begun")?);

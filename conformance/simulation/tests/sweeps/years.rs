@@ -43,7 +43,7 @@ fn a_cluster_outlives_its_founders_slow_disks_and_wrong_clocks() {
     for told in ["a sync takes", "a day ahead", "--seed Y1"] {
         assert!(story.contains(told), "{story}");
     }
-    assert!(run.refined > 0 && run.reached.contains(&katakv_platform::Mechanism::Dismissed));
+    assert!(run.refined > 0 && run.reached.contains(&katakv_platform::Mechanism::ReplicaRemoved));
 }
 
 /// The first worker of n4 has no partition, and a router waits there for news of elections.

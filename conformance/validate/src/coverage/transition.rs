@@ -111,7 +111,7 @@ impl Cause {
             Input::Transfer { .. } | Input::StepDown => EdgeClass::Transfer,
             Input::Clock { .. } => EdgeClass::Time,
             Input::ChangeMembers(MembershipChange::Move { .. } | MembershipChange::Undo)
-            | Input::AskIfDismissed(_) => EdgeClass::Move,
+            | Input::AskIfRemoved(_) => EdgeClass::Move,
             // The others come with a start, or change no member.
             Input::ChangeMembers(MembershipChange::Note(_)) | Input::Start(_) | Input::UncountedHeartbeat => {
                 EdgeClass::NoOp

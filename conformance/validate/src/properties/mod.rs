@@ -57,15 +57,15 @@ pub struct Before {
     /// How many requests it gets, if it is no leader.
     requests_to_refuse: Option<usize>,
     members: Members,
-    /// It is a newcomer's first step.
+    /// Whether this is the first step of a joining replica.
     joins: bool,
     /// It is told that these are the members, as of this entry.
-    dismissal: Option<(EntryId, Members)>,
+    removal: Option<(EntryId, Members)>,
 }
 
 impl Before {
     pub fn of(node: &ModelNode, input: &Input) -> Before {
-        let (mut transfer_epoch, mut requests_to_refuse, mut dismissal) = (None, None, None);
+        let (mut transfer_epoch, mut requests_to_refuse, mut removal) = (None, None, None);
         match input {
             Input::Receive {
                 message: Message::TimeoutNow { epoch },
@@ -74,7 +74,7 @@ impl Before {
             Input::Receive {
                 message: Message::Dismissed { at, members, .. },
                 ..
-            } => dismissal = Some((*at, *members)),
+            } => removal = Some((*at, *members)),
             Input::Requests(requests) if !is_leader(node) => requests_to_refuse = Some(requests.len()),
             _ => {}
         }
@@ -91,7 +91,7 @@ impl Before {
             requests_to_refuse,
             members: node.members(),
             joins: matches!(input, Input::Start(StartFact::Join { .. })),
-            dismissal,
+            removal,
         }
     }
 }
@@ -250,7 +250,7 @@ impl PropertyChecks {
     /// was any.
     fn compare_with_history(&mut self, node: &ModelNode) -> Result<bool, BrokenProperty> {
         let id = node.id();
-        if node.is_vacant() {
+        if node.is_empty_learner() {
             self.agreed[id] = Index::ZERO;
         }
         let from = self.agreed[id];

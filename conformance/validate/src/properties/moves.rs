@@ -19,7 +19,7 @@ impl PropertyChecks {
                 format!("{id} commits {at}, which no quorum of {members} has")
             })?;
         }
-        let dismisses = |effect: &Effect| {
+        let reports_removal = |effect: &Effect| {
             matches!(
                 effect,
                 Effect::Send {
@@ -28,22 +28,22 @@ impl PropertyChecks {
                 }
             )
         };
-        if step.effects.iter().any(dismisses) {
+        if step.effects.iter().any(reports_removal) {
             self.checks.require(
                 Property::DismissedStaysOut,
                 node.epoch() == step.before.epoch,
-                || format!("{id} enters the epoch of a replica that it dismisses"),
+                || format!("{id} enters the epoch of a replica that it knows to be removed"),
             )?;
         }
         let base = step.record().and_then(|record| record.base.as_ref());
-        match (step.before.dismissal, base) {
-            (Some((at, members)), Some(Base::Installed(_))) => self.check_dismissal(step, members, at),
+        match (step.before.removal, base) {
+            (Some((at, members)), Some(Base::Installed(_))) => self.check_removal(step, members, at),
             _ => Ok(()),
         }
     }
 
     /// A replica is about to remove its data, since it is none of the `members` as of `at`.
-    fn check_dismissal(
+    fn check_removal(
         &mut self,
         step: &StepTaken<'_>,
         members: Members,
@@ -69,7 +69,7 @@ impl PropertyChecks {
         })
     }
 
-    /// A learner counts: it may have had the entry, before it lost its disk or was dismissed.
+    /// A learner counts: it may have had the entry, before it lost its disk or was removed.
     fn is_on_quorum(&self, step: &StepTaken<'_>, members: Members, at: EntryId) -> bool {
         members.quorum(|member: NodeId| step.replicas.has_copy(member, at) || self.rebuilding.has(member))
     }

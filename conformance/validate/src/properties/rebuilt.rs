@@ -70,12 +70,12 @@ impl Rebuilding {
             })?;
         }
         let (before, log) = (&step.before, step.node.log());
-        if before.dismissal.is_none() && log.last().epoch < before.last.epoch {
+        if before.removal.is_none() && log.last().epoch < before.last.epoch {
             self.replaced[id] = self.replaced[id].max(Some(before.last.epoch));
         }
         let is_former = |replica: &ReplayedReplica| replica.rules.records_void_claims();
         let is_known_fault = self.seems_to_have_lost[id] && step.replicas.get(id).is_some_and(is_former);
-        let has_reason = before.is_new || before.joins || before.dismissal.is_some() || is_known_fault;
+        let has_reason = before.is_new || before.joins || before.removal.is_some() || is_known_fault;
         if step.before.membership.is_voter() && !has_reason && !step.replicas.restored[step.node.id()] {
             let stays = step.node.membership().is_voter();
             checks.require(Property::NoNeedlessRebuild, stays, || {

@@ -93,9 +93,9 @@ impl ReplayedReplica {
         recorded: &RecordedNode,
         gap: bool,
     ) -> Result<(ReplayedReplica, Restart), EventError> {
-        let may_have_left = is_dismissed(recorded) || (self.has_moved && has_data(recorded));
+        let may_have_left = is_removed(recorded) || (self.has_moved && has_data(recorded));
         match rebuild_id(recorded.hard().membership) {
-            // It may have been dismissed in the gap.
+            // The replica may have been removed in the gap.
             Some(id) if !self.knows_rebuild(id) && gap && may_have_left => ReplayedReplica::first(recorded),
             Some(id) if !self.knows_rebuild(id) => {
                 let (mut replica, restart) = rebuilt(recorded, id, gap)?;
@@ -214,7 +214,7 @@ fn earlier_store(
     let staged = staged.filter(|staged| staged.last() == at);
     match staged.and_then(|staged| store.received_snapshot(&staged.state)) {
         Some(data) => Some(RewindableStore::new(MemStore::new(at, data, quarantine))),
-        None if at == EntryId::ZERO && is_dismissed(recorded) => Some(RewindableStore::new(MemStore::new(
+        None if at == EntryId::ZERO && is_removed(recorded) => Some(RewindableStore::new(MemStore::new(
             at,
             StoreData::default(),
             quarantine,
@@ -223,8 +223,8 @@ fn earlier_store(
     }
 }
 
-/// Whether its log begins with a dismissal.
-fn is_dismissed(recorded: &RecordedNode) -> bool {
+/// Whether the replica's log begins with its removal from the group.
+fn is_removed(recorded: &RecordedNode) -> bool {
     !has_data(recorded) && recorded.log().epoch_history(Index::ZERO).group().is_some()
 }
 

@@ -109,7 +109,7 @@ impl Driver {
 
     /// Like [`Driver::init`], with these `options`.
     pub fn init_with(dir: &Path, config: DriverConfig, options: InitOptions) -> Result<(), OpenError> {
-        if !data_dir::is_vacant(dir)? {
+        if !data_dir::is_unused(dir)? {
             return Err(OpenError::AlreadyInitialized { dir: dir.to_owned() });
         }
         // A node without a partition was added to a cluster that has begun.

@@ -162,7 +162,7 @@ impl Driver {
         let applied = node.applied().index;
         step(node, input, &mut self.effects);
         if node.applied().index < applied {
-            Mechanism::Dismissed.reached();
+            Mechanism::ReplicaRemoved.reached();
             tracing::info!(%partition, "the partition has left this node: removing its data");
             self.replicas_changed += 1;
         }

@@ -60,7 +60,7 @@ impl StoppedNode {
                 return Err(OpenError::NoSuchDirectory { dir: part.clone() });
             }
         }
-        if survey.condition() == Condition::Vacant {
+        if survey.condition() == Condition::Unused {
             return Err(OpenError::NotInitialized { dir: dir.to_owned() });
         }
         if survey.may_be_new() {

@@ -3,7 +3,7 @@
 //! tells the directory from a copy of it (see `origin.rs`).
 //!
 //! This module does the I/O. From its findings, the core's [`Survey::condition`] decides whether the
-//! directory is vacant, is complete, or must be rebuilt from the node's peers.
+//! directory is unused, is complete, or must be rebuilt from the node's peers.
 
 use super::{OpenError, data_dir, founding_file, layout_file, origin, version_file};
 use katakv_policy::data_dir::{Condition, Flaw, Part, Survey};
@@ -101,7 +101,7 @@ pub fn refusal(dir: &Path, condition: Condition) -> Result<(), OpenError> {
     let dir = dir.to_owned();
     match condition {
         Condition::Whole => Ok(()),
-        Condition::Vacant => Err(OpenError::NotInitialized { dir }),
+        Condition::Unused => Err(OpenError::NotInitialized { dir }),
         Condition::NeedsRebuild(Flaw::Copy) => Err(OpenError::Copy { dir }),
         Condition::NeedsRebuild(Flaw::Lacks(part)) => Err(OpenError::MissingPart {
             part: dir.join(name(part)),
@@ -114,7 +114,7 @@ pub fn refusal(dir: &Path, condition: Condition) -> Result<(), OpenError> {
 pub(super) fn check_parts(dir: &Path, survey: &Survey) -> Result<(), OpenError> {
     match survey.condition() {
         // A program that uses the node as a library may start it in an empty directory, without `init`.
-        Condition::Vacant if !survey.has_content => Ok(()),
+        Condition::Unused if !survey.has_content => Ok(()),
         // A directory that was started without `init` never got the file `origin`.
         Condition::NeedsRebuild(Flaw::Lacks(Part::Origin)) if survey.damaged.is_empty() => Ok(()),
         // `check-data` must be able to inspect a copy. `serve` refuses copies in `Driver::check_directory`.

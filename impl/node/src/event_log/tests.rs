@@ -156,7 +156,7 @@ fn each_input_keeps_the_bytes_that_the_releases_have_recorded() {
         (Input::Start(StartFact::Seed(5)), &[9, 5, 5]),
         (Input::Start(StartFact::NameVotes), &[9, 6]),
         (Input::Start(StartFact::Begun), &[9, 7]),
-        (Input::AskIfDismissed(to), &[9, 8, 3]),
+        (Input::AskIfRemoved(to), &[9, 8, 3]),
         (Input::UncountedHeartbeat, &[9, 9]),
         (Input::Start(StartFact::Founder), &[9, 10]),
         (Input::Start(StartFact::Successor), &[9, 11]),

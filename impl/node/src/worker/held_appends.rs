@@ -1,4 +1,5 @@
-//! Appends to a newcomer that wait for its rate limit. To the protocol they are late messages. Its window bounds how many there are.
+//! Appends to a joining replica that wait for its rate limit. To the protocol they are late messages, and its
+//! window bounds how many there are.
 
 use crate::driver::Driver;
 use crate::peer_connection::message_bytes;
@@ -14,7 +15,7 @@ use tokio::time::Instant;
 pub(super) struct HeldAppends {
     /// Shared with the other workers, and with the transfers of snapshots.
     pub(super) rates: Arc<Rates>,
-    /// By partition and newcomer, in order.
+    /// By partition and joining replica, in order.
     frames: BTreeMap<(Partition, NodeId), VecDeque<PeerFrame>>,
 }
 

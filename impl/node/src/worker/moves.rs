@@ -56,9 +56,10 @@ impl Worker {
         }
     }
 
-    /// Whether the replica is only what is left of one that was dismissed.
+    /// Whether the replica is only what is left of one that was removed from its group.
     pub(super) fn has_left(&self, partition: Partition) -> bool {
-        self.driver.node(partition).is_vacant() && !self.moves.layout.now().holds(self.driver.id(), partition)
+        self.driver.node(partition).is_empty_learner()
+            && !self.moves.layout.now().holds(self.driver.id(), partition)
     }
 
     pub(super) fn publish_groups(&mut self) {
@@ -146,14 +147,15 @@ impl Worker {
         Ok(())
     }
 
-    /// A replica that is no member by the layout asks the members whether it is dismissed. Its own log may name none of them.
-    pub(super) fn ask_if_dismissed(&mut self, partition: Partition) -> Result<(), ServeError> {
+    /// A replica that is no member by the layout asks the members whether it was removed. Its own log may
+    /// name none of them.
+    pub(super) fn ask_if_removed(&mut self, partition: Partition) -> Result<(), ServeError> {
         let (members, node) = (
             self.moves.layout.now().members(partition),
             self.driver.node(partition),
         );
-        let asks = !members.contains(node.id()) && !node.is_vacant();
-        let mut questions = members.all().filter(|_| asks).map(Input::AskIfDismissed);
+        let asks = !members.contains(node.id()) && !node.is_empty_learner();
+        let mut questions = members.all().filter(|_| asks).map(Input::AskIfRemoved);
         questions.try_for_each(|question| self.handle(partition, question))
     }
 }

@@ -111,7 +111,7 @@ impl Worker {
             () => {
                 let input = self.timers.input(partition, replica, timer, &self.health);
                 input.map_or(Ok(()), |input| self.handle(partition, input))?;
-                return self.ask_if_dismissed(partition);
+                return self.ask_if_removed(partition);
             }
         };
         let now = tokio::time::Instant::now();

@@ -70,16 +70,16 @@ impl<'a> Reports<'a> {
         layout.nodes().find_map(|node| self.why_needed(node, layout))
     }
 
-    /// Whom `partition` would wait for in vain once it has these `members`. The `newcomer` gets the log before that.
-    /// Lag does not count: every commit is on one of the two replicas that stay.
+    /// Whom `partition` would wait for in vain once it has these `members`. The `joining` replica gets the
+    /// log before that. Lag does not count: every commit is on one of the two replicas that stay.
     pub(super) fn missing_after_move(
         self,
         partition: Partition,
         members: Members,
-        newcomer: NodeId,
+        joining: NodeId,
     ) -> Option<Awaited> {
         let of = partitions(self.status).nth(partition.0.into())?;
-        let of_replica = |member| own_obstacle(&of, member).filter(|_| member != newcomer);
+        let of_replica = |member| own_obstacle(&of, member).filter(|_| member != joining);
         let of_link = |from, to| self.of_link(from, to).filter(|obstacle| obstacle.rules_out());
         awaited(members, None, of_replica, of_link)
     }

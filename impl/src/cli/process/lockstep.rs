@@ -82,7 +82,7 @@ fn answer(node: &mut Option<Lockstep>, line: &[u8]) -> Result<Value, Box<dyn Err
 fn check(command: &Command) -> Result<(), Box<dyn Error>> {
     match command {
         Command::Open(setup) | Command::Rebuild(setup, _) | Command::Recover(setup) if !matches!(setup.id.0, 0..=2 | 4..=6) => {
-            Err(format!("there are {REPLICAS} nodes, counted from 0, and the newcomers 4 to 6").into())
+            Err(format!("there are {REPLICAS} nodes, counted from 0, and the joining nodes 4 to 6").into())
         }
         Command::Handle(partition, _)
         | Command::Refusal(partition, ..)

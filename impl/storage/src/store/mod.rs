@@ -105,7 +105,7 @@ pub struct Stores {
 /// What the caller expects in a store's directory. Finding less means that data was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expected {
-    /// The directory may be vacant. A new store is then created.
+    /// The directory may have no store yet. A new store is then created.
     Nothing,
     /// A store must exist. An older release may have written it, so a complete snapshot may lack its
     /// *receipt*, the row that marks it as complete.

@@ -181,7 +181,7 @@ async fn a_dead_node_is_replaced_and_its_disk_is_no_part_of_a_majority() {
     replaced.prints("10 of 10: moved p9 from n2 to n3");
     cli.run(&replace, 0).await.prints("n2 is removed");
 
-    // What is known of the layout survives a restart, and the newcomer counts.
+    // What is known of the layout survives a restart, and the joining replica counts.
     nodes.restart_with(NodeId(0), "");
     nodes.wait_for_voter(NodeId(0)).await;
     nodes.kill(NodeId(1));

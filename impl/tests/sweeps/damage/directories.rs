@@ -38,7 +38,7 @@ pub struct Directory {
 }
 
 impl Directory {
-    fn vacant(name: String, config: DriverConfig) -> Directory {
+    fn unused(name: String, config: DriverConfig) -> Directory {
         Directory {
             name,
             config,
@@ -57,7 +57,7 @@ impl Directory {
         let copy = Directory {
             keys: self.keys.clone(),
             first_store: self.first_store.clone(),
-            ..Directory::vacant(self.name.clone(), self.config)
+            ..Directory::unused(self.name.clone(), self.config)
         };
         replace_folder(&copy.path(), &self.path());
         Driver::accept_moved(&copy.path()).unwrap();
@@ -122,7 +122,7 @@ pub fn make(kind: Kind) -> Directory {
         segment_bytes: SEGMENT_BYTES,
     };
     let config = config(CLUSTER, id, layout().placement(), wal);
-    let mut directory = Directory::vacant(format!("{kind:?}"), config);
+    let mut directory = Directory::unused(format!("{kind:?}"), config);
     directory.keys = Some(Keys::new());
     let path = directory.path();
     match kind {
@@ -180,7 +180,7 @@ pub fn life_of(kind: Kind) -> Vec<Directory> {
     });
     stage("after snapshots", &|dir| dir.run(|node| node.write(2)));
     stage("after a partition has moved away", &|dir| {
-        dir.run(|node| node.dismiss(third))
+        dir.run(|node| node.remove_replica(third))
     });
     stage("after a checkpoint", &|dir| dir.run(Follower::checkpoint));
     stage(
@@ -201,7 +201,7 @@ pub fn of_releases() -> impl Iterator<Item = Directory> {
                 let saved = layout_file::read(&sample).unwrap();
                 let placement = saved.map_or(Placement::THREE_NODES, |saved| saved.initialized_under);
                 let config = config(CLUSTER, id, placement, WalConfig::default());
-                let directory = Directory::vacant(format!("{name} of {release}"), config);
+                let directory = Directory::unused(format!("{name} of {release}"), config);
                 fs::rename(sample, directory.path()).unwrap();
                 Some(directory)
             })

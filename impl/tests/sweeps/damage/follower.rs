@@ -170,14 +170,14 @@ impl Follower {
     }
 
     /// A partition moves away from this node.
-    pub fn dismiss(&mut self, partition: Partition) {
+    pub fn remove_replica(&mut self, partition: Partition) {
         let node = self.driver.node(partition);
-        let dismissal = Message::Dismissed {
+        let removal = Message::Dismissed {
             epoch: node.epoch(),
             at: EntryId::new(node.epoch(), node.log().last().index.next()),
             members: Members::new([0, 1, 9].map(NodeId)),
         };
-        self.handle(partition, self.sent_by_leader(partition, dismissal));
+        self.handle(partition, self.sent_by_leader(partition, removal));
         self.keys.retain(|(of, _), _| *of != partition);
     }
 

@@ -175,7 +175,7 @@ impl Layout {
         self.partitions[usize::from(partition.0)].members()
     }
 
-    /// The replicas of `partition` in the order of the placement, and then a newcomer.
+    /// The replicas of `partition` in the order of the placement, and then a joining replica.
     pub fn holders(&self, partition: Partition) -> Vec<NodeId> {
         let Held { replicas, moving, .. } = self.partitions[usize::from(partition.0)];
         replicas
@@ -212,7 +212,7 @@ impl Layout {
     /// Which nodes hold which partition. Its nodes include those that were removed.
     pub fn placement(&self) -> Placement {
         let replicas = self.partitions.map(|held| held.replicas);
-        // News of a move may come before that of its newcomer.
+        // News of a move may come before news of the node that it goes to.
         let named = replicas.iter().flatten().map(|node| node.0.saturating_add(1));
         let nodes = named.fold(self.list.nodes.len() as u8, u8::max);
         Placement { nodes, replicas }

@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_move_in_progress_is_finished_first_unless_its_newcomer_leaves() {
+    fn a_move_in_progress_is_finished_first_unless_its_joining_replica_leaves() {
         let layout = layout(5);
         begin_move(&layout, 7, 0, 4);
         assert_eq!(

@@ -79,7 +79,7 @@ impl ClientActor {
     pub(super) fn new(name: NodeId, scope: &Scope, workload: Arc<Workload>) -> ClientActor {
         ClientActor {
             name,
-            replicas: MEMBERS.into_iter().chain(scope.newcomers()).collect(),
+            replicas: MEMBERS.into_iter().chain(scope.joining_nodes()).collect(),
             workload,
         }
     }

@@ -64,7 +64,7 @@ impl Actors {
             processes.resize(processes.len().max(usize::from(node.0) + 1), Process::Absent);
             processes[usize::from(node.0)] = process;
         };
-        for node in MEMBERS.into_iter().chain(scope.newcomers()) {
+        for node in MEMBERS.into_iter().chain(scope.joining_nodes()) {
             add(node, Process::Replica(Arc::clone(&replica)));
         }
         if let Some(workload) = &workload {

@@ -88,8 +88,9 @@ pub enum Action {
 /// What [`Action::Ask`] asks of a replica. Each variant is one [`Input`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ControlInput {
-    /// [`Input::AskIfDismissed`].
-    AskIfDismissed(NodeId),
+    /// [`Input::AskIfRemoved`].
+    #[serde(rename = "AskIfDismissed")]
+    AskIfRemoved(NodeId),
     /// [`Input::ChangeMembers`].
     #[serde(untagged)]
     ChangeMembers(MembershipChange),
@@ -101,7 +102,7 @@ pub enum ControlInput {
 impl From<ControlInput> for Input {
     fn from(input: ControlInput) -> Input {
         match input {
-            ControlInput::AskIfDismissed(member) => Input::AskIfDismissed(member),
+            ControlInput::AskIfRemoved(member) => Input::AskIfRemoved(member),
             ControlInput::ChangeMembers(change) => Input::ChangeMembers(change),
             ControlInput::Start(fact) => Input::Start(fact),
         }
@@ -111,7 +112,7 @@ impl From<ControlInput> for Input {
 impl fmt::Display for ControlInput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ControlInput::AskIfDismissed(member) => write!(f, "ask {member} if it is dismissed"),
+            ControlInput::AskIfRemoved(member) => write!(f, "ask {member} if it is dismissed"),
             ControlInput::ChangeMembers(change) => change.fmt(f),
             ControlInput::Start(fact) => fact.fmt(f),
         }

@@ -13,7 +13,7 @@ use crate::world::client::{CLIENT, Client, SECOND_CLIENT};
 use crate::world::digest::{digest, mix};
 use crate::world::history::History;
 use crate::world::network::{Envelope, Network, NetworkKind};
-use crate::world::nodes::{MEMBERS, NEWCOMER};
+use crate::world::nodes::{JOINING, MEMBERS};
 use crate::world::renaming::Renaming;
 use crate::world::replica::Replica;
 use crate::world::router::Router;
@@ -103,9 +103,9 @@ impl State {
             })
     }
 
-    /// Whether there are nodes to which replicas can move, from [`NEWCOMER`] on.
-    pub fn has_newcomers(&self) -> bool {
-        self.find(NEWCOMER).is_some()
+    /// Whether there are nodes to which replicas can move, from [`JOINING`] on.
+    pub fn has_joining_nodes(&self) -> bool {
+        self.find(JOINING).is_some()
     }
 
     /// The address of the first client, if there is one.
@@ -283,10 +283,10 @@ impl State {
             let exchanged = usize::from(name(first) > name(second));
             replicas[usize::from(name(config.id).0)] = replica.digests()[exchanged];
         }
-        let newcomers = self.all().skip(REPLICAS).map(|replica| replica.digests()[0]);
-        let newcomers = newcomers.reduce(|others, last| mix([others, last])).unwrap_or(0);
+        let joining = self.all().skip(REPLICAS).map(|replica| replica.digests()[0]);
+        let joining = joining.reduce(|others, last| mix([others, last])).unwrap_or(0);
         let read_by_properties = mix([
-            mix(replicas) ^ newcomers,
+            mix(replicas) ^ joining,
             self.history_digest,
             self.history.digest_renamed(name),
             self.client()

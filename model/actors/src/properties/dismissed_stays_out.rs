@@ -40,7 +40,7 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
 }
 
 /// Whether `voter` knows that `other` is no member: it has committed a group without it, which `other` has not heard of.
-pub(super) fn has_dismissed(voter: &MemNode, other: &MemNode) -> bool {
+pub(super) fn knows_removal(voter: &MemNode, other: &MemNode) -> bool {
     let is_news = |group: &katakv_core::Group| {
         let own = other.group().filter(|own| own.members.contains(other.id()));
         !group.members.contains(other.id()) && own.is_none_or(|own| own.at < group.at)
@@ -59,7 +59,7 @@ fn wins(step: &Step<'_>) -> bool {
         let epoch = voter
             .committed_group()
             .and_then(|group| voter.log().epoch_at(group.at));
-        has_dismissed(voter, after) && epoch <= Some(after.epoch())
+        knows_removal(voter, after) && epoch <= Some(after.epoch())
     };
     let leads = |node: &MemNode| matches!(node.role(), Role::Leader(_));
     leads(after) && !leads(before) && nodes(step.before).any(is_too_late)
@@ -75,13 +75,13 @@ fn disturbs(step: &Step<'_>) -> bool {
     };
     let [voter, other] = [to, from].map(|node| step.before.replica(node).node());
     // While it has a later group that is not committed, it does not know who is a member.
-    let knows = has_dismissed(voter, other) && voter.group() == voter.committed_group();
+    let knows = knows_removal(voter, other) && voter.group() == voter.committed_group();
     // Only a leader that has made it a member since can have given it more than the voter has committed.
     let is_back = (Some(last.epoch), last.index) > (voter.log().epoch_at(voter.commit()), voter.commit());
     knows && !is_back && step.transition.state.replica(to).node().epoch() > voter.epoch()
 }
 
-/// A voter is dismissed, although the last committed group has it, and its own log shows that.
+/// A voter accepts its removal, although the last committed group has it, and its own log shows that.
 fn leaves_unasked(step: &Step<'_>) -> bool {
     let Some((_, to, Message::Dismissed { .. })) = step.delivered() else {
         return false;

@@ -89,8 +89,8 @@ fn is_vote_for_another_log(step: &Step<'_>) -> bool {
 /// Whether a replica lacks something that a peer remembers.
 pub(super) fn has_forgotten(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node).node();
-    // A dismissed replica gives up what it had acknowledged.
-    (!replica.is_vacant() || !state.has_newcomers())
+    // A removed replica gives up what it had acknowledged.
+    (!replica.is_empty_learner() || !state.has_joining_nodes())
         && lacks_claim(state, node, replica.hard(), replica.log())
 }
 
@@ -124,7 +124,7 @@ fn lacked_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> O
         // its rebuild. That campaign elects nobody (`specs/rebuild.md`), and nor does that of a node which
         // has left.
         let is_void = || {
-            state.has_newcomers()
+            state.has_joining_nodes()
                 && (state.replica(node).is_promoted_anew() || !is_member(state, peer.node().id()))
         };
         let lacked = if lacks_entry {

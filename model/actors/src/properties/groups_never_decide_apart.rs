@@ -12,7 +12,7 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(cluster: &Cluster, state: &State) -> Option<String> {
-    state.has_newcomers().then_some(())?;
+    state.has_joining_nodes().then_some(())?;
     let mut electable = nodes(state).filter(|node| can_win(cluster, state, node, node.log().last()));
     electable.find_map(|candidate| {
         nodes(state).find_map(|node| {

@@ -6,7 +6,7 @@ use katakv_core::Entry;
 pub(super) const PROPERTY: Property = Property {
     name: "lost writes are in quarantine",
     description: "A replica that has acknowledged a write at level leader keeps its operation in its log or \
-        in quarantine, until its disk is lost or it is dismissed. It keeps it both in memory and where no crash can take it.",
+        in quarantine, until its disk is lost or it is removed. It does so both in memory and durably.",
     source: "the meaning of the quarantine; MongoDB's rollback files, which leave deletes out",
     why,
 };

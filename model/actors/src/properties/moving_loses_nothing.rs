@@ -13,7 +13,7 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(cluster: &Cluster, state: &State) -> Option<String> {
-    state.has_newcomers().then_some(())?;
+    state.has_joining_nodes().then_some(())?;
     let members = last_committed_members(state);
     quorum_acks(state).find_map(|ack| {
         let has_it = |node: &NodeId| {

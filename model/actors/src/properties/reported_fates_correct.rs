@@ -101,7 +101,7 @@ pub(super) fn votes_text(cluster: &Cluster, state: &State, candidate: &MemNode, 
     let voters = listed(electors.all().filter(votes).map(name));
     let old = joined(electors.replicas, " ");
     match electors.moving {
-        _ if !state.has_newcomers() => format!("with the votes of {voters}"),
+        _ if !state.has_joining_nodes() => format!("with the votes of {voters}"),
         _ if electors.is_joint() => {
             format!(
                 "with the votes of {voters}, a majority of both {old} and {}",
@@ -132,11 +132,11 @@ fn is_voter(state: &State, id: NodeId) -> bool {
     {
         return false;
     }
-    let may_start_over = state.history.has_gone_back(id) || state.has_newcomers();
+    let may_start_over = state.history.has_gone_back(id) || state.has_joining_nodes();
     let starts_over = may_start_over
         && ((node.is_new() && state.history.has_gone_back(id)) || !node.membership().is_voter());
     // A replica that lacks a claim for no such reason has made a false one, and that is no excuse.
-    let may_forget = state.history.has_lost_disk(id) || state.has_newcomers();
+    let may_forget = state.history.has_lost_disk(id) || state.has_joining_nodes();
     !(state.history.is_rebuilding(id) || (may_forget && has_forgotten(state, id)) || starts_over)
 }
 

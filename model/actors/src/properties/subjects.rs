@@ -4,7 +4,7 @@ use super::queries::{has_applied, last_committed_members, leader_acks, nodes, qu
 use super::witnesses::{self, Seen};
 use crate::cluster::Cluster;
 use crate::cluster::action::Action;
-use crate::world::nodes::NEWCOMER;
+use crate::world::nodes::JOINING;
 use crate::world::scope::Scope;
 use katakv_core::{Index, Log, Message, Store};
 use katakv_model_proof::refinement;
@@ -250,7 +250,7 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
             &["moving loses nothing"],
             moves,
             Seen::InState(|_, state| {
-                quorum_acks(state).next().is_some() && last_committed_members(state).contains(NEWCOMER)
+                quorum_acks(state).next().is_some() && last_committed_members(state).contains(JOINING)
             }),
         ),
         subject(

@@ -21,7 +21,7 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
     let is_node = |id: &u8| {
         MEMBERS
             .into_iter()
-            .chain(scope.newcomers())
+            .chain(scope.joining_nodes())
             .any(|node| node.0 == *id)
     };
     let sends_requests = scope.has_writing_client() || scope.client.is_some_and(|script| script.reads > 0);

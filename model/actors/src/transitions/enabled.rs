@@ -99,14 +99,15 @@ impl Cluster {
         }
     }
 
-    /// Whether this replica is a learner whose timeouts send pre-votes: it has campaigned, or asks if it is dismissed. They begin
-    /// no epoch, so only `pre_votes` can bound them. The model of 0.3.0 had no such bound.
+    /// Whether this replica is a learner whose timeouts send pre-votes: it has campaigned, or asks if it was
+    /// removed. They begin no epoch, so only `pre_votes` can bound them. The model of 0.3.0 had no such
+    /// bound.
     pub(super) fn asks_as_learner(&self, replica: &Replica) -> bool {
         let node = replica.node();
         let has_campaigned = node.hard().vote == Some(node.id());
-        let may_be_dismissed = node.start_id().is_some() && !node.is_vacant();
+        let may_be_removed = node.start_id().is_some() && !node.is_empty_learner();
         let is_learner = !node.membership().is_voter() && !node.checks_rollback();
-        is_learner && (has_campaigned || may_be_dismissed) && !self.release.has_former_nodes
+        is_learner && (has_campaigned || may_be_removed) && !self.release.has_former_nodes
     }
 
     /// The timers that the replica has set.
@@ -127,7 +128,7 @@ impl Cluster {
     fn may_fire(&self, replica: &Replica, timer: Timer, history: &History) -> bool {
         let has_budget = match timer {
             Timer::Election if self.only_asks(replica) => {
-                history.pre_votes < self.scope.pre_votes && !replica.node().is_vacant()
+                history.pre_votes < self.scope.pre_votes && !replica.node().is_empty_learner()
             }
             Timer::Election => {
                 let may_ask = match (self.scope.limits.pre_vote, self.asks_as_learner(replica)) {

@@ -7,7 +7,7 @@ use crate::properties::{is_member, is_recovering, lacks_claim};
 use crate::world::losses::Loss;
 use crate::world::mutation::MemNode;
 use crate::world::network::Msg;
-use crate::world::nodes::NEWCOMER;
+use crate::world::nodes::JOINING;
 use crate::world::replica::Replica;
 use katakv_core::{EntryId, Epoch, HardState, Index, Log, MemStore, NodeId, Timer};
 use katakv_policy::faults::{Mishap, survives};
@@ -129,7 +129,7 @@ fn may_get_forgotten_claim(state: &State, node: NodeId, peer: NodeId) -> bool {
 /// - A node is added only to a cluster that has begun.
 /// - A node whose store does not fit its log refuses to start. That is a damaged record.
 fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
-    if node >= NEWCOMER && state.all().all(|replica| replica.node().commit() == Index::ZERO) {
+    if node >= JOINING && state.all().all(|replica| replica.node().commit() == Index::ZERO) {
         return false;
     }
     Loss::Latest(records) == Loss::ALL_RECORDS

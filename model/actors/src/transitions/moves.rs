@@ -3,7 +3,7 @@
 use crate::cluster::Cluster;
 use crate::cluster::action::{Action, ControlInput};
 use crate::cluster::state::State;
-use crate::world::nodes::{MEMBERS, NEWCOMER};
+use crate::world::nodes::{JOINING, MEMBERS};
 use crate::world::replica::Replica;
 use crate::world::scope::Stage;
 use katakv_core::{MembershipChange, NodeId, Role, Timer};
@@ -26,21 +26,21 @@ impl Cluster {
         }
         // With four nodes, one of its own peers is always still a member.
         let is_adrift =
-            self.scope.nodes > 4 && replica.node().leader().is_none() && !replica.node().is_vacant();
+            self.scope.nodes > 4 && replica.node().leader().is_none() && !replica.node().is_empty_learner();
         if is_adrift && history.pre_votes < self.scope.pre_votes {
             let others = state
                 .all()
                 .map(|other| other.node())
-                .filter(|other| !other.is_vacant());
+                .filter(|other| !other.is_empty_learner());
             let strangers = others
                 .map(|other| other.id())
                 .filter(|id| *id != node && !members.contains(*id));
-            strangers.map(ControlInput::AskIfDismissed).for_each(&mut ask);
+            strangers.map(ControlInput::AskIfRemoved).for_each(&mut ask);
         }
         match members.moving {
             _ if !matches!(replica.node().role(), Role::Leader(_)) => {}
             None if history.moves < self.scope.moves => {
-                let nodes = MEMBERS.into_iter().chain(self.scope.newcomers());
+                let nodes = MEMBERS.into_iter().chain(self.scope.joining_nodes());
                 for to in nodes.filter(|other| !members.contains(*other)) {
                     let leaving = self.scope.leaving.iter().copied().map(NodeId);
                     leaving.filter(|from| members.contains(*from)).for_each(|from| {
@@ -66,7 +66,7 @@ impl Cluster {
         let leader = state.replica(MEMBERS[0]).node();
         match self.scope.stage {
             Some(Stage::Joint) => leader.members().is_joint(),
-            Some(Stage::Last) => leader.members().contains(NEWCOMER) && leader.members().moving.is_none(),
+            Some(Stage::Last) => leader.members().contains(JOINING) && leader.members().moving.is_none(),
             Some(Stage::Finished) | None => false,
         }
     }
@@ -74,14 +74,14 @@ impl Cluster {
     /// What the prelude does on its way there, when no message is in flight.
     pub(super) fn towards_stage(&self, state: &State) -> Option<Action> {
         self.scope.stage?;
-        let (node, from, to) = (MEMBERS[0], NodeId(self.scope.leaving[0]), NEWCOMER);
+        let (node, from, to) = (MEMBERS[0], NodeId(self.scope.leaving[0]), JOINING);
         let (input, timer) = (
             ControlInput::ChangeMembers(MembershipChange::Move { from, to }),
             Timer::Heartbeat,
         );
         match state.history.moves {
             0 => Some(Action::Ask { node, input }),
-            // The newcomer has to hear that its promotion is committed.
+            // The joining replica has to hear that its promotion is committed.
             _ => (state.replica(node).node().members().moving).map(|_| Action::Timeout { node, timer }),
         }
     }
@@ -96,9 +96,9 @@ impl Cluster {
         let mut moves = MEMBERS
             .into_iter()
             .rev()
-            .zip(self.scope.newcomers())
+            .zip(self.scope.joining_nodes())
             .take(self.scope.moved.into());
-        let (from, to) = moves.find(|(from, _)| !state.replica(*from).node().is_vacant())?;
+        let (from, to) = moves.find(|(from, _)| !state.replica(*from).node().is_empty_learner())?;
         let timeout = |node, timer| Action::Timeout { node, timer };
         let knows = |replica: &Arc<Replica>| {
             !members.contains(replica.node().id()) || replica.node().commit() == leader.commit()

@@ -187,16 +187,16 @@ fn drop_abandoned_reads(before: &State, next: &mut State) {
 }
 
 fn drop_dead_messages(rules: &DynRules, next: &mut State) {
-    let has_moves = next.has_newcomers();
+    let has_moves = next.has_joining_nodes();
     let mut answers_appends = [false; IDS];
     let mut durable = [Epoch::ZERO; IDS];
     for replica in next.all() {
         let node = replica.node();
         durable[usize::from(node.id().0)] = replica.disk().hard().epoch;
-        answers_appends[usize::from(node.id().0)] = node.is_vacant() && node.start_id().is_some();
+        answers_appends[usize::from(node.id().0)] = node.is_empty_learner() && node.start_id().is_some();
     }
     next.drop_messages(|envelope| match &envelope.msg {
-        // A dismissed replica gets an answer in any epoch, and a vacant one gives one.
+        // A removed replica gets an answer in any epoch, and an empty learner gives one.
         Msg::Peer(Message::PreVote { .. } | Message::RequestVote { .. }) if has_moves => false,
         Msg::Peer(Message::Append { .. }) if answers_appends[usize::from(envelope.to.0)] => false,
         Msg::Peer(message) => {

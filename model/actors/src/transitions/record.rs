@@ -34,7 +34,7 @@ impl Cluster {
         if node != CLIENT && next.history.is_rebuilding(node) && is_voter_again(next, node) {
             next.history_mut().rebuilding &= !(1 << node.0);
         }
-        if is_dismissal(action, before, next) {
+        if is_removal(action, before, next) {
             // It gives up what it had acknowledged at level leader.
             let acks = next.history_mut().acks.iter_mut();
             acks.filter(|ack| ack.node == node)
@@ -103,7 +103,7 @@ impl Cluster {
                 ..
             } => history.undos += u8::from(changes_members),
             Action::Ask {
-                input: ControlInput::AskIfDismissed(_),
+                input: ControlInput::AskIfRemoved(_),
                 ..
             } => history.pre_votes += 1,
             Action::Ask { .. } => history.moves += u8::from(changes_members),
@@ -153,8 +153,8 @@ impl Cluster {
     }
 }
 
-/// Whether a replica obeys a dismissal.
-fn is_dismissal(action: &Action, before: &State, next: &State) -> bool {
+/// Whether a replica accepts its removal from its group.
+fn is_removal(action: &Action, before: &State, next: &State) -> bool {
     let membership = |state: &State| state.replica(action.node()).node().membership();
     matches!(
         action,

@@ -21,7 +21,7 @@ use records::record_text;
 pub fn standing(node: &MemNode) -> String {
     let epoch = node.epoch().0;
     let mut words = match node.role() {
-        Role::Follower { .. } if node.is_vacant() => return "has no data, and is no voter".to_owned(),
+        Role::Follower { .. } if node.is_empty_learner() => return "has no data, and is no voter".to_owned(),
         Role::Follower { leader: Some(leader) } => format!("follows {leader} in epoch {epoch}"),
         Role::Follower { leader: None } => format!("knows no leader in epoch {epoch}"),
         Role::PreCandidate { .. } => format!("asks for pre-votes in epoch {epoch}"),

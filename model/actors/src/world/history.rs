@@ -4,7 +4,7 @@
 use crate::world::client_history::ClientHistory;
 use crate::world::digest::{Digest, digest};
 use crate::world::losses::Loss;
-use crate::world::nodes::{MEMBERS, NEWCOMER};
+use crate::world::nodes::{JOINING, MEMBERS};
 use crate::world::scope::Scope;
 use katakv_core::{AckLevel, Elected, Entry, EntryId, Epoch, Index, Log, MemLog, NodeId, Outcome, RequestId};
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,7 @@ pub struct Ack {
     pub level: AckLevel,
     /// The replica that acknowledged it.
     pub node: NodeId,
-    /// That replica has lost its disk since, or the disk has gone back, or it is dismissed.
+    /// That replica has lost its disk since, or the disk has gone back, or it has left its group.
     pub is_disk_lost: bool,
 }
 
@@ -241,8 +241,8 @@ impl History {
         let renamed = MEMBERS.map(|member| (sets >> member.0 & 0x0101_0101) << name(member).0);
         let rest = u32::from_le_bytes([self.router_resets, self.reset_within_session.into(), low, high]);
         hasher.write_u64(u64::from(renamed.iter().sum::<u32>()) << 32 | u64::from(rest));
-        // The newcomers are in none of the renamed sets.
-        let of_moves = (self.moves, self.undos, sets >> NEWCOMER.0 & 0x0707_0707);
+        // The joining nodes are in none of the renamed sets.
+        let of_moves = (self.moves, self.undos, sets >> JOINING.0 & 0x0707_0707);
         if of_moves != (0, 0, 0) {
             of_moves.hash(&mut hasher);
         }

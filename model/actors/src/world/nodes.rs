@@ -5,11 +5,11 @@ use katakv_core::{NodeId, REPLICAS};
 /// The members of the one replication group that is modelled.
 pub const MEMBERS: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// The node that is no member at first, in scopes with moves. The id before it is the client's.
-pub const NEWCOMER: NodeId = NodeId(4);
+/// The first joining node: it is no member until a move. The id before it is the client's.
+pub const JOINING: NodeId = NodeId(4);
 
 /// Every id that a replica can have.
-pub const NODES: [NodeId; 6] = [NodeId(0), NodeId(1), NodeId(2), NEWCOMER, NodeId(5), NodeId(6)];
+pub const NODES: [NodeId; 6] = [NodeId(0), NodeId(1), NodeId(2), JOINING, NodeId(5), NodeId(6)];
 
 /// How long an array is that has a place for each of them, by id.
 pub(crate) const IDS: usize = NODES.len() + 1;

@@ -3,7 +3,7 @@
 use crate::world::client::Script;
 use crate::world::losses::{Loss, StoreAfterCrash};
 use crate::world::network::NetworkKind;
-use crate::world::nodes::NEWCOMER;
+use crate::world::nodes::JOINING;
 use crate::world::scope_set::ScopeSet;
 use katakv_core::{AckLevel, Limits, NodeId};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -189,7 +189,7 @@ pub enum Start {
 /// How far a move is. The first of `leaving` leaves, and replica 0 leads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
-    /// The newcomer has caught up, and the leader has just appended the entry from which both groups decide.
+    /// The joining replica has caught up, and the leader has just appended the entry of the joint group.
     Joint,
     /// The leader has just appended the last entry.
     Last,
@@ -292,10 +292,10 @@ impl Scope {
         }
     }
 
-    /// The nodes that are no members at first, from [`NEWCOMER`] on.
-    pub fn newcomers(&self) -> impl Iterator<Item = NodeId> + use<> {
+    /// The nodes that are no members at first, from [`JOINING`] on.
+    pub fn joining_nodes(&self) -> impl Iterator<Item = NodeId> + use<> {
         let count = if self.moves > 0 { self.nodes - 3 } else { 0 };
-        (NEWCOMER.0..NEWCOMER.0 + count).map(NodeId)
+        (JOINING.0..JOINING.0 + count).map(NodeId)
     }
 
     /// Whether the client actor writes. Then other clients write only before it, and send no linearizable reads.

@@ -80,7 +80,7 @@ pub(super) fn types(scopes: &[Scope]) -> Vec<(String, Type)> {
     let counts = || {
         scopes
             .iter()
-            .map(|scope| MEMBERS.len() + scope.newcomers().count())
+            .map(|scope| MEMBERS.len() + scope.joining_nodes().count())
     };
     let ids = |count: Option<usize>| {
         NODES

@@ -152,11 +152,11 @@ fn a_wrong_step_of_an_added_node_is_reported_too() {
     let rules = mutants::find("append-acknowledged-before-sync").unwrap().rules;
     let mut state = Cluster::new(scope, &Correct).initial();
     let (cluster, mut actions) = (Cluster::new(scope, rules).with_refinement(), Vec::new());
-    let newcomer = katakv_model_actors::NEWCOMER;
-    while state.replica(newcomer).departure().is_none() {
+    let joining = katakv_model_actors::JOINING;
+    while state.replica(joining).departure().is_none() {
         actions.clear();
         cluster.enabled(&state, &mut actions);
-        actions.retain(|action| action.node() == newcomer);
+        actions.retain(|action| action.node() == joining);
         state = cluster.drain_step_among(&state, &actions).unwrap().1.state;
     }
     let violated = katakv_model_actors::properties::violated(&cluster, &state);

@@ -2,7 +2,7 @@
 
 use crate::durability::checkpoint::Beginning;
 use crate::durability::quarantine::{missing_in, quarantine, truncated_after};
-use crate::moves::dismissal::{empty_log, empty_store};
+use crate::moves::removal::{empty_log, empty_store};
 use crate::rebuild::promotion::promotion;
 use crate::rebuild::rollback_check::RollbackCheck;
 use crate::sync_queue::SyncQueue;
@@ -55,7 +55,7 @@ impl<L: Log> Recovery<L> {
 
     /// Takes the next durable record.
     pub fn push(&mut self, record: Record) -> Result<(), RecoverError> {
-        // This record makes the replica vacant. No earlier record matters then, purged or not.
+        // This record makes the replica an empty learner. No earlier record matters then, purged or not.
         if let (Some(hard), Some(Base::Installed(snapshot))) = (record.hard, &record.base)
             && snapshot.last() == EntryId::ZERO
             && !hard.membership.is_voter()
@@ -156,7 +156,7 @@ impl<L: Log> Recovery<L> {
                 None => Err(RecoverError::StoreBehind { applied, compacted }),
             };
         }
-        if self.log.epoch_at(applied.index) == Some(applied.epoch) || self.was_dismissed() {
+        if self.log.epoch_at(applied.index) == Some(applied.epoch) || self.was_removed() {
             Ok(())
         } else {
             Err(RecoverError::StoreAhead { applied, last })
@@ -195,7 +195,7 @@ impl<L: Log> Recovery<L> {
         effects: &mut Vec<Effect>,
     ) -> Result<Node<L, S>, RecoverError> {
         self.check_store(&store)?;
-        if self.was_dismissed() {
+        if self.was_removed() {
             empty_store(&mut store);
         }
         if let Some(data) = self.snapshot_to_install(store.applied()) {

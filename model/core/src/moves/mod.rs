@@ -10,8 +10,8 @@
 //!
 //! - `peers.rs`: who the members are by a replica's log, and what it keeps about each
 //! - `stages.rs`: when a leader appends the next of these entries
-//! - `dismissal.rs`: a replica that is no member any more finds out, and removes its data
+//! - `removal.rs`: a replica that is no member any more finds out, and removes its data
 
-pub(crate) mod dismissal;
 pub(crate) mod peers;
+pub(crate) mod removal;
 pub(crate) mod stages;

@@ -2,11 +2,11 @@
 //!
 //! - The leader appends a group only when its barrier and the previous group are committed. So any two groups
 //!   that are in force somewhere have quorums that overlap, or one of them can no longer elect anybody.
-//! - The leader begins the next stage when the newcomer is a voter and has the entry of the current stage. So
-//!   a move never ends at a node that does not answer, and the newcomer has every entry for which the leaving
-//!   replica was counted.
+//! - The leader begins the next stage when the joining replica is a voter and has the entry of the current
+//!   stage. So a move never ends at a node that does not answer, and the new replica has every entry for
+//!   which the leaving replica was counted.
 //! - Each stage is in the log, so the next leader continues where this one has stopped. A leader sends
-//!   entries to a newcomer that does not count yet only once the leader's barrier is committed.
+//!   entries to a joining replica that does not count yet only once the leader's barrier is committed.
 //! - A leader never appends a group without itself, but transfers its leadership first. And it sends the last
 //!   entry of a move only to the members that stay. So no leader or candidate is outside its own group.
 
@@ -79,26 +79,26 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             })
     }
 
-    /// The newcomer of a move, as long as this leader must not send it entries: see
-    /// [`Rules::feeds_newcomer`].
-    pub(crate) fn waiting_newcomer(&self) -> Option<NodeId> {
-        let newcomer = self
+    /// The joining replica of a move, as long as this leader must not send it entries: see
+    /// [`Rules::feeds_joining_replica`].
+    pub(crate) fn waiting_to_join(&self) -> Option<NodeId> {
+        let joining = self
             .node
             .group()?
             .members
             .moving
             .filter(|moving| !moving.is_joint)?
             .to;
-        self.node.progress_of(newcomer)?;
+        self.node.progress_of(joining)?;
         let barrier = self.node.leadership()?.barrier;
-        (!self.rules.feeds_newcomer(barrier, self.node.commit)).then_some(newcomer)
+        (!self.rules.feeds_joining_replica(barrier, self.node.commit)).then_some(joining)
     }
 
-    /// Whether the newcomer is ready for the next stage. A learner's copies do not count in `matched`, so a
-    /// newcomer that has caught up is also a voter.
-    fn has_caught_up(&self, newcomer: NodeId) -> bool {
-        let matched = self.node.progress_of(newcomer).map(|progress| progress.matched);
-        // A leader has no progress for itself. So without progress, the newcomer is this leader.
+    /// Whether the joining replica is ready for the next stage. A learner's copies do not count in `matched`,
+    /// so a joining replica that has caught up is also a voter.
+    fn has_caught_up(&self, joining: NodeId) -> bool {
+        let matched = self.node.progress_of(joining).map(|progress| progress.matched);
+        // A leader has no progress for itself. So without progress, the joining replica is this leader.
         matched.is_none_or(|matched| self.rules.has_caught_up(matched, self.node.group_index()))
     }
 

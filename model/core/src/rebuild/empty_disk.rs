@@ -56,7 +56,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
                 last: EntryId::ZERO,
                 ..
             } => self.on_empty_log(from, epoch),
-            // A dismissed peer has an empty log, too, but it knows of a group.
+            // A removed peer has an empty log, too, but it knows of a group.
             Message::Promised { epoch, last, .. } | Message::PromisedAmong { epoch, last, .. } => {
                 self.enter_epoch(epoch);
                 self.has_forgotten(last);

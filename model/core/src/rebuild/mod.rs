@@ -9,10 +9,10 @@
 //!                        the members say that it lacks nothing
 //!   start --> rollback check ------------------------------------> voter
 //!                |                                                 |   ^
-//!                | it lacks something                    dismissed |   | an entry with its id is committed
+//!                | it lacks something                      removed |   | an entry with its id is committed
 //!                v                                                 |   |
 //!             learner <--------------------------------------------+   |
-//!       (also: rebuilt, or a newcomer) --------------------------------+
+//!       (also: rebuilt, or joining) -----------------------------------+
 //! ```
 //!
 //! - this file: the rule ([`Step::is_voting`]), and the one way to begin a rebuild ([`Step::begin_rebuild`])

@@ -314,11 +314,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// A peer has restarted. A dismissed replica names its successors, although it is a learner.
+    /// A peer has restarted. A removed replica names its successors, although it is a learner.
     pub(crate) fn on_restarted(&mut self, from: NodeId) {
         let (epoch, claim) = (self.node.epoch(), self.node.answer_to(from));
         let (last, members) = (self.node.log.last(), self.node.group().map(|group| group.members));
-        let is_dismissed = self.node.is_vacant() && members.is_some();
+        let is_removed = self.node.is_empty_learner() && members.is_some();
         let answer = match members {
             Some(members) => Message::PromisedAmong {
                 epoch,
@@ -328,7 +328,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             },
             None => Message::Promised { epoch, claim, last },
         };
-        if is_dismissed || self.rules.answers_rollback_check(self.node.membership()) {
+        if is_removed || self.rules.answers_rollback_check(self.node.membership()) {
             self.send(from, answer);
         }
     }

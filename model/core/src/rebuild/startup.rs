@@ -14,7 +14,8 @@ pub enum StartFact {
         start_id: u64,
     },
     /// Like `Allow`, for a replica without any record on a node that is no initial member. The replica
-    /// becomes vacant, and waits for a leader. Its configuration names itself and any two other nodes.
+    /// becomes an empty learner, and waits for a leader. Its configuration names itself and any two other
+    /// nodes.
     Join {
         /// A random number: see [`Node::allow_moves`].
         start_id: u64,

@@ -107,11 +107,11 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let epoch = self.node.log.epoch_at(reached).expect("copies are of the log");
         if reached > self.node.commit && self.rules.may_commit(epoch, self.node.epoch()) {
             self.rules.reached(Branch::Committed);
-            let waiting = self.waiting_newcomer();
+            let waiting = self.waiting_to_join();
             self.node.commit = reached;
             self.record_committed_copies();
-            if let Some(newcomer) = waiting {
-                self.replicate(newcomer);
+            if let Some(joining) = waiting {
+                self.replicate(joining);
             }
         }
         self.answer_writes();

@@ -55,7 +55,8 @@ pub trait Store {
     fn snapshot(&self) -> SnapshotData;
 
     /// Replaces all data but the quarantine by a snapshot that ends with `applied`. A store goes back only if its
-    /// replica is dismissed: then `applied` is [`EntryId::ZERO`], and the snapshot is inline and empty.
+    /// replica is removed from its group: then `applied` is [`EntryId::ZERO`], and the snapshot is inline and
+    /// empty.
     fn install(&mut self, applied: EntryId, state: &SnapshotData);
 
     /// Whether the store holds all the data of the snapshot [`SnapshotData::Stored`]`(name)`. Recovery asks

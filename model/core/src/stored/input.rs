@@ -59,6 +59,6 @@ stored_as! {
     [Input::Start(StartFact::Founder)]                           [Stored::Regroup(Regroup::Founder)]
     [Input::Start(StartFact::Successor)]                         [Stored::Regroup(Regroup::Successor)]
     [Input::Start(StartFact::FirstEpoch(epoch))]                 [Stored::Regroup(Regroup::FirstEpoch(epoch))]
-    [Input::AskIfDismissed(member)]                              [Stored::Regroup(Regroup::AskIfDismissed(member))]
+    [Input::AskIfRemoved(member)]                                [Stored::Regroup(Regroup::AskIfDismissed(member))]
     [Input::UncountedHeartbeat]                                  [Stored::Regroup(Regroup::UncountedHeartbeat)]
 }

@@ -49,8 +49,8 @@ pub enum Input {
     /// The caller tells a replica that has started what its records cannot say.
     Start(StartFact),
     /// The caller has heard that the given node is a member, and that this replica is not. The replica asks
-    /// that node whether it is dismissed, because all peers that its own log names may have left.
-    AskIfDismissed(NodeId),
+    /// that node whether it was removed, because all peers that its own log names may have left.
+    AskIfRemoved(NodeId),
     /// In place of a heartbeat timeout, while the followers' disks or links are slow. The leader sends heartbeats, and counts them
     /// neither for check-quorum nor for a transfer.
     UncountedHeartbeat,

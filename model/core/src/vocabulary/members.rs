@@ -21,9 +21,9 @@ pub struct Members {
 pub struct Move {
     /// The replica that leaves.
     pub from: NodeId,
-    /// The *newcomer*.
+    /// The *joining replica*.
     pub to: NodeId,
-    /// Whether old and new group decide together. Before that, the newcomer only catches up.
+    /// Whether old and new group decide together. Before that, the joining replica only catches up.
     pub is_joint: bool,
 }
 
@@ -65,10 +65,10 @@ impl Members {
         Members::new(self.replicas.map(moved))
     }
 
-    /// Every member, the newcomer last.
+    /// Every member, the joining replica last.
     pub fn all(self) -> impl Iterator<Item = NodeId> + Clone {
-        let newcomer = self.moving.map(|moving| moving.to);
-        self.replicas.into_iter().chain(newcomer)
+        let joining = self.moving.map(|moving| moving.to);
+        self.replicas.into_iter().chain(joining)
     }
 
     /// Whether `node` is a member.

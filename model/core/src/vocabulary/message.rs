@@ -136,7 +136,7 @@ pub enum Message {
         /// The members, by that log.
         members: Members,
     },
-    /// The receiver has asked for a vote or a pre-vote, and is no member (see `dismissal.rs`).
+    /// The receiver has asked for a vote or a pre-vote, and is no member (see `removal.rs`).
     Dismissed {
         /// The sender's epoch.
         epoch: Epoch,
@@ -229,7 +229,7 @@ impl Message {
 
     /// Whether a receiver in the epoch `own` ignores this message, because it is of an earlier epoch (Raft
     /// §5.1). There are two exceptions. The questions and answers after a restart count in any epoch, because
-    /// a restarted replica may be behind. `Dismissed` does, too, because a dismissed replica may be ahead.
+    /// a restarted replica may be behind. `Dismissed` does, too, because a removed replica may be ahead.
     pub fn is_stale(&self, own: Epoch) -> bool {
         match self {
             Message::Restarted { .. }

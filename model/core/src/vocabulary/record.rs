@@ -65,7 +65,8 @@ impl Tail {
 pub enum Base {
     /// The entries up to the end of this history are dropped. The store's own disk has them.
     Compacted(EpochHistory),
-    /// A leader's snapshot replaces the whole log. A snapshot of no entries empties log and store: the replica is vacant.
+    /// A leader's snapshot replaces the whole log. A snapshot of no entries empties log and store: the
+    /// replica is an empty learner.
     Installed(Snapshot),
 }
 

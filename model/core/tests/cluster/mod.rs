@@ -45,7 +45,7 @@ pub struct Envelope {
 
 /// The three replicas and their network.
 pub struct Cluster {
-    /// By id. After the members there may be newcomers.
+    /// By id. After the members there may be joining replicas.
     pub replicas: Vec<Replica>,
     /// In the order in which they were sent.
     pub network: Vec<Envelope>,

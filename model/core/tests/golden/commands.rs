@@ -213,10 +213,10 @@ pub enum Command {
         to: Option<Name>,
     },
 
-    /// Lets the replicas take part in moves, and starts so many vacant ones: `newcomers 1` is n3.
+    /// Lets the replicas take part in moves, and starts so many empty learners: `newcomers 1` is n3.
     Newcomers(u8),
 
-    /// A replica is told to begin as a vacant one.
+    /// A replica is told to begin as an empty learner.
     Join(Name),
 
     /// A replica gets a random number for its rebuild ids: `seed n2 70`.

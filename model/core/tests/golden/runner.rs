@@ -244,7 +244,7 @@ impl goldenscript::Runner for Runner {
                 self.print(&format!("{at}: transfer leadership to {target}"));
                 self.act(*at, Input::Transfer { to });
             }
-            Command::Newcomers(count) => self.add_newcomers(*count),
+            Command::Newcomers(count) => self.add_joining_nodes(*count),
             Command::Move { at, from, to } => self.tell(
                 at.0,
                 Input::ChangeMembers(MembershipChange::Move {
@@ -259,7 +259,7 @@ impl goldenscript::Runner for Runner {
                 .for_each(|at| self.tell(at, Input::Start(StartFact::NameVotes))),
             Command::Begun(Name(at)) => self.tell(*at, Input::Start(StartFact::Begun)),
             Command::Founder(Name(at)) => self.tell(*at, Input::Start(StartFact::Founder)),
-            Command::Ask(Name(at), Name(member)) => self.tell(*at, Input::AskIfDismissed(*member)),
+            Command::Ask(Name(at), Name(member)) => self.tell(*at, Input::AskIfRemoved(*member)),
             Command::Uncounted(Name(at)) => self.tell(*at, Input::UncountedHeartbeat),
             Command::Undo(Name(at)) => self.tell(*at, Input::ChangeMembers(MembershipChange::Undo)),
             Command::Note(Name(at), bytes) => self.tell(

@@ -145,7 +145,7 @@ impl Runner {
         (0..self.cluster.replicas.len() as u8).map(NodeId)
     }
 
-    pub(super) fn add_newcomers(&mut self, count: u8) {
+    pub(super) fn add_joining_nodes(&mut self, count: u8) {
         self.cluster.start_id = Some(0);
         for at in MEMBERS {
             self.cluster
@@ -165,7 +165,7 @@ impl Runner {
         let text = match &input {
             Input::ChangeMembers(change) => change.to_string(),
             Input::Start(fact) => fact.to_string(),
-            Input::AskIfDismissed(member) => format!("ask {member} if it is dismissed"),
+            Input::AskIfRemoved(member) => format!("ask {member} if it is dismissed"),
             Input::UncountedHeartbeat => "send heartbeats, and not count them".to_owned(),
             other => unreachable!("{other:?} has a command of its own"),
         };

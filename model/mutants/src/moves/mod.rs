@@ -1,5 +1,5 @@
 //! Mistakes in replacing a replica.
 
-pub(super) mod dismissals;
 pub(super) mod quorums;
+pub(super) mod removals;
 pub(super) mod stages;

@@ -34,7 +34,7 @@ pub(crate) const NEWCOMER_FED_EARLY: Mutant = Mutant {
 };
 
 impl Rules for NewcomerFedEarly {
-    fn feeds_newcomer(&self, _: Index, _: Index) -> bool {
+    fn feeds_joining_replica(&self, _: Index, _: Index) -> bool {
         true
     }
 }

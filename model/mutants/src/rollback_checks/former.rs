@@ -161,8 +161,8 @@ impl Rules for Former {
         self.minor >= 3
     }
 
-    fn feeds_newcomer(&self, barrier: Index, commit: Index) -> bool {
-        self.minor < 3 || Correct.feeds_newcomer(barrier, commit)
+    fn feeds_joining_replica(&self, barrier: Index, commit: Index) -> bool {
+        self.minor < 3 || Correct.feeds_joining_replica(barrier, commit)
     }
 
     fn records_void_claims(&self) -> bool {

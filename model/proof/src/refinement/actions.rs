@@ -175,7 +175,7 @@ impl<'a> Step<'a> {
 
     fn change_log(&mut self) -> Followed {
         let (old, new) = (&self.before.log, &self.after.log);
-        if old == new || self.is_dismissed() {
+        if old == new || self.is_removed() {
             return Ok(());
         }
         if self.after.leadership.is_some() {

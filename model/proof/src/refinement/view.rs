@@ -92,7 +92,7 @@ fn group<S>(node: &Node<MemLog, S>, log: &EpochHistory) -> Group {
         entry: entry_at(log, group.at),
         members: group.members,
     };
-    // The empty log of a dismissed replica begins with a group that is none of its entries.
+    // The empty log of a removed replica begins with a group that is none of its entries.
     let found = match node.role() {
         Role::Candidate { .. } => node.log().all().iter().rev().find_map(Group::of).or_else(|| {
             let base = node.log().epoch_history(node.log().compacted().index);
@@ -174,7 +174,8 @@ impl View {
         }
     }
 
-    /// Of a newcomer that has never held the partition before. It looks like a rebuilt replica, so only an observer can tell.
+    /// The view of a joining replica that has never held the partition before. It looks like a rebuilt
+    /// replica, so only an observer can tell.
     pub fn never_rebuilt(self) -> View {
         View {
             was_never_rebuilt: true,

@@ -319,7 +319,7 @@ impl Runs {
         let led = Vec::from_iter(leaders.flat_map(|leader| self.restarted_by(state, &timeout(leader))));
         let is_due = |id: &NodeId| {
             !led.contains(id)
-                && !state.replica(*id).node().is_vacant()
+                && !state.replica(*id).node().is_empty_learner()
                 && self.fair.assumes(state, &timeout(*id))
         };
         let due = Vec::from_iter(running().filter(is_due));

@@ -159,7 +159,7 @@ fn situation(state: &State, replica: &Replica) -> u64 {
     let others = || state.all().map(|other| other.node());
     let own = (
         (discriminant(node.role()), node.serving(), node.checks_rollback()),
-        (discriminant(&node.membership()), node.is_vacant()),
+        (discriminant(&node.membership()), node.is_empty_learner()),
         node.members().moving.map(|moving| moving.is_joint),
         node.members() == node.committed_members(),
         (
@@ -197,7 +197,7 @@ fn shape(state: &State) -> u64 {
         digest(&(
             (node.serving(), Some(node.epoch()) < latest),
             (discriminant(&node.membership()), node.checks_rollback()),
-            (node.is_vacant(), node.log().last() == EntryId::ZERO),
+            (node.is_empty_learner(), node.log().last() == EntryId::ZERO),
         ))
     });
     each.fold(0, u64::wrapping_add)

@@ -410,7 +410,7 @@ fn forgotten_by(state: &State, id: NodeId) -> impl Iterator<Item = EntryId> {
         .history
         .acks
         .iter()
-        .filter(move |ack| ack.node == id && !ack.is_disk_lost && !node.is_vacant());
+        .filter(move |ack| ack.node == id && !ack.is_disk_lost && !node.is_empty_learner());
     own.map(|ack| ack.at)
         .filter(|at| at.epoch == node.epoch() && *at > node.log().last())
 }

@@ -176,7 +176,7 @@ impl GameState {
         // A node that reaches nobody, or too few working disks, times out once. Further timeouts would only
         // spend the budgets.
         let has_given_up = (peers.is_empty() || waits_for_disk) && node.leader().is_none();
-        !leads(node) && !node.is_vacant() && !has_given_up && (!hears_leader || node.checks_rollback())
+        !leads(node) && !node.is_empty_learner() && !has_given_up && (!hears_leader || node.checks_rollback())
     }
 
     /// Whether `leader` has a quorum, and all members that it reaches follow it and have applied its log.

@@ -140,7 +140,7 @@ pub fn attempt_text(cluster: &Cluster, state: &State) -> Option<String> {
     let nodes = end
         .all()
         .map(|replica| replica.node())
-        .filter(|node| !node.is_vacant());
+        .filter(|node| !node.is_empty_learner());
     let text = |node: &MemNode| {
         let moving = node
             .members()
@@ -169,7 +169,7 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn a_newcomer_that_gets_a_long_log_entry_by_entry_is_not_stuck() {
+    fn a_joining_replica_that_gets_a_long_log_entry_by_entry_is_not_stuck() {
         let bounds = "start=Leading,disks=Immediate,symmetry=false,nodes=6,moves=4,moved=3,append_entries_max=1,window=4";
         let scope = scopes::chosen("base with recoverability=true", bounds).unwrap();
         let (cluster, node) = (Cluster::new(scope, &Correct), NodeId(4));

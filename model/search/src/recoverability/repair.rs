@@ -161,7 +161,7 @@ impl Repair<'_> {
                 && leader.members().moving.is_none()
                 && nodes().all(|node| {
                     if !leader.members().contains(node.id()) {
-                        return node.is_vacant();
+                        return node.is_empty_learner();
                     }
                     node.leader() == Some(leader.id())
                         && node.epoch() == leader.epoch()
@@ -212,8 +212,8 @@ fn timers(state: &State) -> Vec<Action> {
         timers.push(Action::Timeout { node, timer });
         let input = leader.and_then(|leader| match replica.node() {
             own if own.is_new() => Some(ControlInput::Start(StartFact::Begun)),
-            own if own.is_vacant() || own.members().contains(leader.id()) => None,
-            _ => Some(ControlInput::AskIfDismissed(leader.id())),
+            own if own.is_empty_learner() || own.members().contains(leader.id()) => None,
+            _ => Some(ControlInput::AskIfRemoved(leader.id())),
         });
         timers.extend(input.map(|input| Action::Ask { node, input }));
         let has_left = leader.is_some_and(|leader| !leader.members().contains(node));

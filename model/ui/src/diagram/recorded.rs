@@ -49,7 +49,7 @@ impl RecordedStep {
             Some(Input::Clock { .. }) => format!("{node} is given the time"),
             Some(Input::ChangeMembers(change)) => asked(ControlInput::ChangeMembers(change)),
             Some(Input::Start(fact)) => asked(ControlInput::Start(fact)),
-            Some(Input::AskIfDismissed(member)) => asked(ControlInput::AskIfDismissed(member)),
+            Some(Input::AskIfRemoved(member)) => asked(ControlInput::AskIfRemoved(member)),
             Some(Input::UncountedHeartbeat) => {
                 format!("{node} is asked to send heartbeats, and not count them")
             }

@@ -42,7 +42,7 @@ fn judge(operator: &Operator, state: &State) -> Option<&'static str> {
     });
     match started {
         Ok(broken) => broken,
-        Err(_) if state.is_half_made && !operator.is_vacant(state) => Some(NEVER_STUCK),
+        Err(_) if state.is_half_made && !operator.is_unused(state) => Some(NEVER_STUCK),
         Err(_) => state.is_whole.then_some(WHOLE_STARTS),
     }
 }

@@ -184,9 +184,9 @@ impl Operator {
     }
 
     /// Whether `init` and `restore` would accept the directory.
-    pub fn is_vacant(&self, state: &State) -> bool {
+    pub fn is_unused(&self, state: &State) -> bool {
         self.run(&mut state.files.clone(), 0, || {
-            data_dir::is_vacant(DATA.as_ref()).unwrap()
+            data_dir::is_unused(DATA.as_ref()).unwrap()
         })
         .0
     }

@@ -5,7 +5,7 @@ use super::*;
 use crate::properties::Property::*;
 use katakv_core::{Effect, Move, StartFact, Tail};
 
-fn dismissal(at: &str) -> Input {
+fn removal(at: &str) -> Input {
     let (from, epoch, members) = (NodeId(1), Epoch(1), Members::new([1, 2, 3].map(NodeId)));
     let message = Message::Dismissed {
         epoch,
@@ -25,7 +25,7 @@ fn a_replica_removes_its_data_too_early() {
         (&long, "e1:4", Some(DismissedStaysOut)),
     ] {
         let mut group = started([&long, &long, third]);
-        let found = group.input(NodeId(0), None, dismissal(at)).err();
+        let found = group.input(NodeId(0), None, removal(at)).err();
         let found = found.map(|error| match error {
             EventError::BrokenProperty(broken) => broken.property,
             error => panic!("{error}"),
@@ -35,9 +35,9 @@ fn a_replica_removes_its_data_too_early() {
 }
 
 #[test]
-fn a_replica_enters_the_epoch_of_one_that_it_dismisses() {
+fn a_replica_enters_the_epoch_of_one_that_it_reports_as_removed() {
     let disk = |epoch| Disk::new(epoch, &[1, 1], 2);
-    let Input::Receive { message, .. } = dismissal("e1:2") else {
+    let Input::Receive { message, .. } = removal("e1:2") else {
         unreachable!()
     };
     let effects = [Effect::Send {
@@ -178,7 +178,7 @@ fn two_rebuilds_begin_with_the_same_id() {
 }
 
 #[test]
-fn only_a_stranger_a_dismissal_or_a_join_shows_that_the_members_have_changed() {
+fn only_a_stranger_a_removal_or_a_join_shows_that_the_members_have_changed() {
     let confirm = |from| Input::Receive {
         from: NodeId(from),
         message: Message::PreVoted { epoch: Epoch(1) },
@@ -186,7 +186,7 @@ fn only_a_stranger_a_dismissal_or_a_join_shows_that_the_members_have_changed() {
     for (input, has_moved) in [
         (confirm(1), false),
         (confirm(3), true),
-        (dismissal("e1:3"), true),
+        (removal("e1:3"), true),
         (Input::Start(StartFact::Seed(1)), false),
         (Input::Start(StartFact::Join { start_id: 1 }), true),
     ] {

@@ -388,7 +388,7 @@ fn a_store_comes_back_with_other_content() {
 }
 
 #[test]
-fn a_dismissed_replica_comes_back_without_its_data() {
+fn a_removed_replica_comes_back_without_its_data() {
     let disk = voted(3, &[1, 1, 3, 3], 4);
     let (from, members) = (NodeId(1), Members::new([1, 2, 3].map(NodeId)));
     let message = Message::Dismissed {
@@ -396,28 +396,28 @@ fn a_dismissed_replica_comes_back_without_its_data() {
         at: id("e3:4"),
         members,
     };
-    let (dismissal, mut effects) = (Input::Receive { from, message }, Vec::new());
+    let (removal, mut effects) = (Input::Receive { from, message }, Vec::new());
     let mut node = disk.recorded(0);
-    step(&Correct, &mut node, dismissal.clone(), &mut effects);
+    step(&Correct, &mut node, removal.clone(), &mut effects);
     let records = effects.into_iter().filter_map(|effect| match effect {
         Effect::Persist(record) => Some(record),
         _ => None,
     });
     let (log, store) = (MemLog::default(), MemStore::default());
-    let vacant = katakv_core::recover(*node.config(), records, log, store, &mut Vec::new()).unwrap();
+    let emptied = katakv_core::recover(*node.config(), records, log, store, &mut Vec::new()).unwrap();
 
     for is_synced in [false, true] {
         let mut group = started([&disk; REPLICAS]);
-        take(&mut group, dismissal.clone());
+        take(&mut group, removal.clone());
         if is_synced {
             take(&mut group, Input::Synced(1));
             assert_eq!(group.replica(NodeId(0)).unwrap().node.applied(), EntryId::ZERO);
         }
-        let found = restart(&mut group, &vacant, false);
+        let found = restart(&mut group, &emptied, false);
         assert_matches!(found, Ok(Restart::WithDisk { .. }));
     }
-    // Only a gap can hide the dismissal.
-    let unrecorded = |gap| restart(&mut started([&disk; REPLICAS]), &vacant, gap);
+    // Only a gap can hide the removal.
+    let unrecorded = |gap| restart(&mut started([&disk; REPLICAS]), &emptied, gap);
     assert_eq!(unrecorded(true), Ok(Restart::FirstRecorded));
     assert!(unrecorded(false).is_err());
 }

@@ -55,8 +55,8 @@ fn restarted(cluster: &Cluster, state: &State, node: NodeId) -> RecordedNode {
 }
 
 #[test]
-fn only_a_gap_explains_a_dismissal_and_none_makes_it_a_rebuild() {
-    let mut dismissals = 0;
+fn only_a_gap_explains_a_removal_and_none_makes_it_a_rebuild() {
+    let mut removals = 0;
     for timeline in timelines("a-dismissed-replica-removes-its-data") {
         for (place, (earlier, _)) in timeline.iter().enumerate() {
             for (later, _) in &timeline[place..] {
@@ -65,16 +65,16 @@ fn only_a_gap_explains_a_dismissal_and_none_makes_it_a_rebuild() {
                 if earlier.membership().is_voter() && !later.membership().is_voter() {
                     assert_eq!(kind, Restart::FirstRecorded);
                     assert!(restart(false).is_err());
-                    dismissals += 1;
+                    removals += 1;
                 }
             }
         }
     }
-    assert!(dismissals > 0);
+    assert!(removals > 0);
 }
 
 #[test]
-fn a_replica_that_was_followed_through_its_dismissal_restarts_with_its_disk() {
+fn a_replica_that_was_followed_through_its_removal_restarts_with_its_disk() {
     for timeline in timelines("a-dismissed-replica-removes-its-data") {
         for (place, (recorded, _)) in timeline.iter().enumerate() {
             let (mut replica, _) = ReplayedReplica::first(&timeline[0].0).unwrap();
@@ -114,7 +114,7 @@ impl ReplayedReplica {
 }
 
 #[test]
-fn a_rebuild_in_a_gap_is_no_dismissal() {
+fn a_rebuild_in_a_gap_is_no_removal() {
     for (earlier, _) in &timelines("a-move-is-finished")[0] {
         let (config, log, store) = (*earlier.config(), MemLog::default(), MemStore::default());
         let rebuilt = katakv_core::recover(config, [rebuild(7)], log, store, &mut Vec::new()).unwrap();
@@ -139,7 +139,7 @@ fn a_restart_does_not_forget_that_the_members_have_changed() {
 }
 
 #[test]
-fn only_a_dismissal_empties_a_store_that_was_never_seen_empty() {
+fn only_a_removal_empties_a_store_that_was_never_seen_empty() {
     let timeline = timelines("a-dismissed-replica-removes-its-data").concat();
     let find = |is_it: fn(&RecordedNode) -> bool| {
         timeline
@@ -149,6 +149,6 @@ fn only_a_dismissal_empties_a_store_that_was_never_seen_empty() {
             .unwrap()
     };
     let store = RewindableStore::new(find(|node| node.applied() != EntryId::ZERO).store().clone());
-    assert!(earlier_store(&store, None, find(is_dismissed)).is_some());
+    assert!(earlier_store(&store, None, find(is_removed)).is_some());
     assert!(earlier_store(&store, None, &timeline[0].0).is_none());
 }

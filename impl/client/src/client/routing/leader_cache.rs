@@ -57,7 +57,7 @@ impl LeaderCache {
 /// round.
 #[derive(Debug)]
 pub(crate) struct LeaderSearch {
-    /// Three, and a newcomer during a move.
+    /// Three, and a joining replica during a move.
     replicas: Vec<NodeId>,
     asked: [bool; REPLICAS + 1],
     hint: Option<NodeId>,

@@ -4,10 +4,10 @@ use super::*;
 use katakv_wire::wire::{LayoutChange, UpgradeReply};
 use std::num::NonZeroU64;
 
-const NEWCOMER: NodeId = NodeId(3);
+const JOINING: NodeId = NodeId(3);
 
 fn a_move(partition: Partition) -> LayoutChange {
-    let (from, to, bytes_per_second) = (NodeId(2), NEWCOMER, NonZeroU64::new(1000));
+    let (from, to, bytes_per_second) = (NodeId(2), JOINING, NonZeroU64::new(1000));
     LayoutChange::Move {
         partition,
         from,
@@ -30,7 +30,7 @@ async fn moving() -> SingleWorker {
 #[tokio::test(start_paused = true)]
 async fn only_a_leader_begins_a_move_and_the_layout_shows_it_once_it_is_committed() {
     let (mut single, other) = (moving().await, Partition(4));
-    let is_shown = |single: &SingleWorker| single.worker.moves.layout.now().holds(NEWCOMER, P);
+    let is_shown = |single: &SingleWorker| single.worker.moves.layout.now().holds(JOINING, P);
     assert!(!is_shown(&single));
     let misplaced = [(3, P), (7, P), (1, other), (3, other)]
         .map(|(peer, of)| single.worker.is_misplaced(NodeId(peer), of));
@@ -56,7 +56,7 @@ async fn only_a_leader_begins_a_move_and_the_layout_shows_it_once_it_is_committe
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_partition_had_goes_to_the_newcomer_at_its_rate_and_in_order() {
+async fn what_the_partition_had_goes_to_the_joining_replica_at_its_rate_and_in_order() {
     let mut single = moving().await;
     let (driver, held) = (&single.worker.driver, &mut single.worker.moves.held);
     let entry = |index| {
@@ -76,10 +76,10 @@ async fn what_the_partition_had_goes_to_the_newcomer_at_its_rate_and_in_order() 
     };
     for (to, index, waits) in [
         (FOLLOWERS[0], 1, false),
-        (NEWCOMER, 3, false),
-        (NEWCOMER, 1, true),
-        (NEWCOMER, 2, true),
-        (NEWCOMER, 3, true),
+        (JOINING, 3, false),
+        (JOINING, 1, true),
+        (JOINING, 2, true),
+        (JOINING, 3, true),
         (FOLLOWERS[0], 1, false),
     ] {
         assert_eq!(
@@ -88,12 +88,12 @@ async fn what_the_partition_had_goes_to_the_newcomer_at_its_rate_and_in_order() 
             "{index} to {to}"
         );
     }
-    let newcomer = Arc::new(PeerConnection::connected(NEWCOMER, false));
-    let peers = crate::peers::Peers::from_iter([Arc::clone(&newcomer)]);
+    let joining = Arc::new(PeerConnection::connected(JOINING, false));
+    let peers = crate::peers::Peers::from_iter([Arc::clone(&joining)]);
     for index in 1..=3 {
         tokio::time::sleep_until(held.next_deadline().unwrap()).await;
         held.send(driver, &peers);
-        assert_eq!(newcomer.take_messages(), [entry(index)]);
+        assert_eq!(joining.take_messages(), [entry(index)]);
     }
     assert_eq!(held.next_deadline(), None);
 }
@@ -103,7 +103,7 @@ async fn a_partition_is_taken_up_only_when_the_layout_brings_it_and_shown_until_
     let mut single = SingleWorker::leading_with(|config| {
         config.nodes.addresses.extend_from_within(..1);
         let mut replicas = vec![vec![0, 1, 2]; PARTITIONS.into()];
-        replicas[4][0] = NEWCOMER.0;
+        replicas[4][0] = JOINING.0;
         config.nodes.placement = katakv_wire::placement::Placement::new(4, Some(&replicas)).unwrap();
     })
     .await;
@@ -129,11 +129,11 @@ async fn no_move_begins_to_a_node_that_is_sick_or_that_the_log_marks_as_leaving(
         let mut single =
             SingleWorker::leading_with(|config| config.nodes.addresses.extend_from_within(..1)).await;
         single.worker.follow_standing().unwrap();
-        let peers = [Arc::new(PeerConnection::connected(NEWCOMER, is_sick))]
+        let peers = [Arc::new(PeerConnection::connected(JOINING, is_sick))]
             .into_iter()
             .collect();
         single.worker.health = Arc::new(Health::new(peers, Arc::default()));
-        let nodes = [NEWCOMER].into_iter().filter(|_| !is_sick).collect();
+        let nodes = [JOINING].into_iter().filter(|_| !is_sick).collect();
         let marks = katakv_policy::node_list::Marks { version: 1, nodes };
         single.input(
             P,

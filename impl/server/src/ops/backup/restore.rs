@@ -54,7 +54,7 @@ pub fn restore_with(
     // Checks the whole backup before it writes anything.
     let Stored { manifest, format, .. } = Stored::load(backup)?;
     let manifest = verify_against(backup, manifest)?;
-    if !data_dir::is_vacant(data)? {
+    if !data_dir::is_unused(data)? {
         return Err(BackupError::NotEmpty { dir: data.to_owned() });
     }
     let is_former = format < FORMAT;

@@ -14,7 +14,7 @@ use std::path::Path;
 use std::{fs, io};
 
 /// Whether a new LSM tree may be created in `dir`: it has no tables, no file `current`, and no older store.
-pub(super) fn is_vacant(dir: &Path) -> io::Result<bool> {
+pub(super) fn has_no_tree(dir: &Path) -> io::Result<bool> {
     let has_tables = fs::read_dir(dir.join("tables")).is_ok_and(|mut tables| tables.next().is_some());
     Ok(!has_tables && !fs::exists(dir.join("current"))? && !has_journal(dir))
 }

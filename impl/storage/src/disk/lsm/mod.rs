@@ -103,7 +103,7 @@ impl LsmTree {
         // A killed process may have left a manifest whose name is not durable. From now on the node relies on it.
         disk().sync(dir)?;
         let mut sheltered = Vec::new();
-        if !files::is_vacant(dir)? {
+        if !files::has_no_tree(dir)? {
             files::check(dir, Depth::Trailers)?;
             strays::set_aside(dir)?;
             sheltered = strays::shelter(dir)?;

@@ -2,18 +2,18 @@
 
 use super::{Step, Witness};
 use crate::cluster::action::{Action, ControlInput};
-use crate::properties::dismissed_stays_out::has_dismissed;
+use crate::properties::dismissed_stays_out::knows_removal;
 use crate::properties::queries::{holds_write, last_committed_members, leaders, quorum_acks};
-use crate::world::nodes::NEWCOMER;
+use crate::world::nodes::JOINING;
 use katakv_core::{Base, Log, Members, MembershipChange, Message, Role};
 
 const APART: &str = "two groups never decide apart";
 const LOSES: &str = "moving loses nothing";
-const DISMISSED: &str = "a dismissed replica neither wins nor disturbs";
+const STAYS_OUT: &str = "a dismissed replica neither wins nor disturbs";
 
 pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state("a move is finished", APART, |_, state| {
-        last_committed_members(state).replicas.contains(&NEWCOMER)
+        last_committed_members(state).replicas.contains(&JOINING)
     }),
     Witness::in_step("two groups elect a leader together", APART, |step| {
         let is_elected = matches!(step.roles(), Some((Role::Candidate { .. }, Role::Leader(_))));
@@ -24,7 +24,7 @@ pub(super) const WITNESSES: &[Witness] = &[
             let group = node
                 .committed_group()
                 .filter(|group| group.at > leadership.barrier);
-            node.epoch().0 > 1 && group.is_some_and(|group| group.members.replicas.contains(&NEWCOMER))
+            node.epoch().0 > 1 && group.is_some_and(|group| group.members.replicas.contains(&JOINING))
         })
     }),
     Witness::in_step("a move is undone while two groups decide", APART, |step| {
@@ -48,41 +48,44 @@ pub(super) const WITNESSES: &[Witness] = &[
         step.bases().any(installs) && members(step).is_some_and(|(before, after)| before != after)
     }),
     Witness::in_state("the newcomer leads", APART, |_, state| {
-        leaders(state).any(|(node, _)| node.id() == NEWCOMER && node.serving())
+        leaders(state).any(|(node, _)| node.id() == JOINING && node.serving())
     }),
     Witness::in_state(
         "a write outlives a replica that had it",
         LOSES,
         |cluster, state| {
-            let is_new = |ack| holds_write(cluster, state, state.replica(NEWCOMER).disk().log(), ack);
-            let has_left = state.replicas().iter().any(|replica| replica.node().is_vacant());
-            state.has_newcomers() && has_left && quorum_acks(state).any(is_new)
+            let is_new = |ack| holds_write(cluster, state, state.replica(JOINING).disk().log(), ack);
+            let has_left = state
+                .replicas()
+                .iter()
+                .any(|replica| replica.node().is_empty_learner());
+            state.has_joining_nodes() && has_left && quorum_acks(state).any(is_new)
         },
     ),
-    Witness::in_step("a dismissed replica removes its data", DISMISSED, |step| {
+    Witness::in_step("a dismissed replica removes its data", STAYS_OUT, |step| {
         let applied = step
             .replica()
             .map(|(before, after)| [before, after].map(|at| at.node().applied().index.0));
         matches!(applied, Some([before, 0]) if before > 0)
             && matches!(step.action, Action::Deliver { .. } | Action::Sync { .. })
     }),
-    Witness::in_step("a dismissed replica asks in a later epoch", DISMISSED, |step| {
+    Witness::in_step("a dismissed replica asks in a later epoch", STAYS_OUT, |step| {
         step.delivered().is_some_and(|(from, to, message)| {
             let [voter, other] = [to, from].map(|node| step.before.replica(node).node());
-            message.epoch() > voter.epoch() && has_dismissed(voter, other)
+            message.epoch() > voter.epoch() && knows_removal(voter, other)
         })
     }),
     Witness::in_step(
         "a dismissal arrives at a replica that is a member again",
-        DISMISSED,
+        STAYS_OUT,
         |step| {
             matches!(step.delivered(), Some((_, to, Message::Dismissed { at, .. }))
             if step.before.replica(to).node().log().last() > *at)
         },
     ),
-    Witness::in_state("a replica that has left comes back", DISMISSED, |_, state| {
+    Witness::in_state("a replica that has left comes back", STAYS_OUT, |_, state| {
         let members = last_committed_members(state);
-        state.history.moves > 1 && members.moving.is_none() && !members.contains(NEWCOMER)
+        state.history.moves > 1 && members.moving.is_none() && !members.contains(JOINING)
     }),
 ];
 

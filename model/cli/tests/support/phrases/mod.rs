@@ -151,7 +151,7 @@ impl<'a> Run<'a> {
             ("rejects the append", answers("Rejected")),
             (
                 "tells",
-                answers(if phrase.contains("dismissed") {
+                answers(if phrase.contains("was removed") {
                     "Dismissed"
                 } else {
                     "Promised"
@@ -171,7 +171,7 @@ impl<'a> Run<'a> {
             ),
             (
                 "removes its data",
-                new.log().all().is_empty() && !old.log().all().is_empty() || new.is_vacant(),
+                new.log().all().is_empty() && !old.log().all().is_empty() || new.is_empty_learner(),
             ),
             (
                 "becomes a learner",

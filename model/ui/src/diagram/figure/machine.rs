@@ -97,7 +97,7 @@ impl Figure<'_> {
                 row(id, "quarantine", "quarantine", &kept)
             }
             Detail::Store => store(node),
-            Detail::Members if node.is_vacant() => row(id, "members", "members", &remark("none")),
+            Detail::Members if node.is_empty_learner() => row(id, "members", "members", &remark("none")),
             Detail::Members => row(id, "members", "members", &self.members(node)),
             Detail::Rebuild => {
                 let drawn = rebuild_id(node).map_or(remark("none"), |it| format!("<b>id {it}</b>"));
@@ -231,7 +231,7 @@ fn remark(text: &str) -> String {
 /// The role of a node, and what keeps it from voting.
 pub(crate) fn role(node: &MemNode) -> String {
     let role = match node.role() {
-        Role::Follower { .. } if node.is_vacant() => return "no data".to_owned(),
+        Role::Follower { .. } if node.is_empty_learner() => return "no data".to_owned(),
         Role::Follower { leader: Some(leader) } => &format!("follows {leader}"),
         Role::Follower { leader: None } => "follower",
         Role::PreCandidate { .. } => "pre-candidate",

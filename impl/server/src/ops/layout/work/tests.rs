@@ -95,7 +95,7 @@ fn a_node_is_emptied_onto_fit_nodes_only() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_move_needs_a_majority_that_counts_and_a_newcomer_that_answers_or_is_waited_for() {
+async fn a_move_needs_a_majority_that_counts_and_a_joining_replica_that_answers_or_is_waited_for() {
     for (states, why, has_majority) in [
         ("++++", "None", true),
         ("+-++", "None", true),

@@ -1,13 +1,13 @@
-//! How a replica learns that it was removed from its group (*dismissed*), and removes its data.
+//! How a replica learns that it was removed from its group, and deletes its data.
 //!
-//! A dismissed replica hears no leader, so it asks for pre-votes. A peer that has committed a group without
+//! A removed replica hears no leader, so it asks for pre-votes. A peer that has committed a group without
 //! the asker answers `Dismissed`, and does not enter the asker's epoch. The answer names a committed entry as
 //! of which the asker is no member. The answer may arrive late, when the node has become a member again. So a
 //! replica obeys it only if its log goes no further than that entry.
 //!
-//! What is left is a *vacant* replica: a learner with an empty log, as after a lost disk. A vacant replica
-//! keeps its epoch, and never votes. If its node becomes a member again, the replica is promoted like any
-//! learner. A node that has never held the partition also begins with a vacant replica.
+//! What is left is an *empty learner*: its log is empty, as after a lost disk. An empty learner keeps its
+//! epoch, and never votes. If its node becomes a member again, the replica is promoted like any learner. A
+//! node that has never held the partition also begins with an empty learner.
 
 use crate::step::Step;
 use crate::sync_queue::SyncQueue;
@@ -38,8 +38,8 @@ pub(crate) fn empty_store(store: &mut impl Store) {
 }
 
 impl<L: Log, S: Store> Node<L, S> {
-    /// Whether it is a learner without any entry.
-    pub fn is_vacant(&self) -> bool {
+    /// Whether the replica is a learner without any entry.
+    pub fn is_empty_learner(&self) -> bool {
         !self.membership().is_voter() && self.log.last() == EntryId::ZERO
     }
 
@@ -51,8 +51,8 @@ impl<L: Log, S: Store> Node<L, S> {
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// Makes a replica without any record vacant. Such a replica has never promised anything, so it need not
-    /// check for a disk rollback.
+    /// Makes a replica without any record an empty learner. Such a replica has never promised anything, so it
+    /// need not check for a disk rollback.
     pub(crate) fn join(&mut self, start_id: u64) {
         self.node.allow_moves(start_id);
         self.begin_rebuild(EntryId::ZERO);
@@ -61,20 +61,22 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// Sends `member` a pre-vote, which `member` answers with `Dismissed` if this replica was removed. A
     /// pre-vote promises nothing, so a replica may send it while it still checks for a disk rollback.
-    pub(crate) fn ask_if_dismissed(&mut self, member: NodeId) {
-        if self.node.listens_to(member) && !self.node.is_vacant() {
+    pub(crate) fn ask_if_removed(&mut self, member: NodeId) {
+        if self.node.listens_to(member) && !self.node.is_empty_learner() {
             let (epoch, last) = (self.node.epoch(), self.node.log.last());
             self.send(member, Message::PreVote { epoch, last });
         }
     }
 
-    /// Answers a message whose sender this replica knows to be dismissed. Returns whether the message is
+    /// Answers a message whose sender this replica knows to be removed. Returns whether the message is
     /// dealt with, so that the caller must not process it.
     pub(crate) fn answers_outsider(&mut self, from: NodeId, message: &Message) -> bool {
         let members = self.node.members();
         let knows = self.node.membership().is_voter()
             && self.node.commit > Index::ZERO
-            && self.rules.dismisses(self.node.group_index(), self.node.commit);
+            && self
+                .rules
+                .reports_removal(self.node.group_index(), self.node.commit);
         if members.contains(from) || !knows {
             return false;
         }
@@ -90,11 +92,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.rules.ignores_outsiders()
     }
 
-    /// Answers a stale append at a vacant replica with a pre-vote, which brings the leader to this replica's
-    /// epoch. A dismissed replica may be in an epoch that the members have never entered. If it is made a
+    /// Answers a stale append at an empty learner with a pre-vote, which brings the leader to this replica's
+    /// epoch. A removed replica may be in an epoch that the members have never entered. If it is made a
     /// member again, it would otherwise ignore their leader for ever, since a learner never campaigns.
     pub(crate) fn answer_earlier_leader(&mut self, from: NodeId, message: &Message) {
-        if self.node.allows_moves() && self.node.is_vacant() && matches!(message, Message::Append { .. }) {
+        if self.node.allows_moves()
+            && self.node.is_empty_learner()
+            && matches!(message, Message::Append { .. })
+        {
             let (epoch, last) = (self.node.epoch(), EntryId::ZERO);
             self.send(from, Message::PreVote { epoch, last });
         }
@@ -103,7 +108,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// A peer reports that the group had these `members` as of the committed entry `at`, and that this
     /// replica is not among them.
     pub(crate) fn on_dismissed(&mut self, at: EntryId, members: Members) {
-        if self.node.is_vacant() || !self.rules.obeys_dismissal(self.node.log.last(), at) {
+        if self.node.is_empty_learner() || !self.rules.obeys_removal(self.node.log.last(), at) {
             return self.rules.reached(Branch::DismissalLate);
         }
         self.begin_rebuild(at);
@@ -113,14 +118,15 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             note: Bytes::default(),
         };
         self.persist_base(nothing(Some(group.clone())));
-        self.node.moves.vacating = Some(group.into());
+        self.node.moves.emptying = Some(group.into());
     }
 
-    /// Removes the data once the record of the dismissal is synced. Before that, a crash brings back a log that needs the store.
-    pub(crate) fn finish_vacating(&mut self) {
+    /// Deletes the data once the record of the removal is synced. Before that, a crash brings back a log that
+    /// needs the store.
+    pub(crate) fn finish_emptying(&mut self) {
         let node = &mut *self.node;
         let is_synced = node.records_in_flight() == 0;
-        if let Some(group) = node.moves.vacating.take_if(|_| is_synced) {
+        if let Some(group) = node.moves.emptying.take_if(|_| is_synced) {
             let base = EpochHistory::default().with_group(Some(group));
             node.moves.rebased(&base);
             empty_log(&mut node.log, base);
@@ -132,9 +138,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 }
 
 impl<L: Log> Recovery<L> {
-    /// Whether the records are those of a dismissed replica. After a crash, its store may still hold the data
-    /// from before the dismissal.
-    pub(crate) fn was_dismissed(&self) -> bool {
+    /// Whether the records are those of a removed replica. After a crash, its store may still hold the data
+    /// from before the removal.
+    pub(crate) fn was_removed(&self) -> bool {
         matches!(self.hard.membership, Membership::Learner { .. })
             && self.log.compacted() == EntryId::ZERO
             && self.log.epoch_history(Index::ZERO).group().is_some()

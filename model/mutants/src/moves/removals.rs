@@ -15,7 +15,7 @@ pub(crate) const DISMISSED_EARLY: Mutant = Mutant {
 };
 
 impl Rules for DismissedEarly {
-    fn dismisses(&self, _: Index, _: Index) -> bool {
+    fn reports_removal(&self, _: Index, _: Index) -> bool {
         true
     }
 }
@@ -49,7 +49,7 @@ pub(crate) const LATE_DISMISSAL_OBEYED: Mutant = Mutant {
 };
 
 impl Rules for LateDismissalObeyed {
-    fn obeys_dismissal(&self, _: EntryId, _: EntryId) -> bool {
+    fn obeys_removal(&self, _: EntryId, _: EntryId) -> bool {
         true
     }
 }
