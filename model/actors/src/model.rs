@@ -2,8 +2,7 @@
 //! [actors](crate::actors), and adds what that lacks:
 //!
 //! - **budgets**, without which there would be no end of states: [`Cluster::enabled`];
-//! - **disks that lose records**, and other events that are neither a message nor a timer:
-//!   [`Cluster::perform`];
+//! - **disks that lose records**, and other events besides messages and timers: [`Cluster::perform`];
 //! - **a history** of what clients were answered: [`History`](crate::History);
 //! - **reductions**: see [`Reduction`](crate::Reduction). Symmetry is in the `Hash` of a [`State`], so Stateright's own is not needed.
 //!

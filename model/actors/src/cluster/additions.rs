@@ -141,8 +141,7 @@ impl Cluster {
         self
     }
 
-    /// A search would pass silently if a program had replaced [`Cluster::scope`], and so switched a reduction
-    /// on again.
+    /// Panics if a new [`Cluster::scope`] has switched a reduction on again: a search could pass wrongly.
     pub(crate) fn assert_suspended(&self) {
         let mut scope = self.scope;
         for reduction in &self.additions.suspended {

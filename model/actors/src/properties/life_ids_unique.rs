@@ -10,13 +10,8 @@ pub(super) const PROPERTY: Property = Property {
 
 fn why(_: &Cluster, state: &State) -> Option<String> {
     let rebuild_ids = || {
-        state.all().flat_map(|replica| {
-            replica
-                .past()
-                .rebuild_ids
-                .iter()
-                .map(|id| (replica.node().id(), id))
-        })
+        let pasts = state.all().map(|replica| (replica.node().id(), replica.past()));
+        pasts.flat_map(|(node, past)| past.rebuild_ids.iter().map(move |id| (node, id)))
     };
     rebuild_ids().enumerate().find_map(|(place, (node, id))| {
         let (first, _) = rebuild_ids().take(place).find(|(_, earlier)| *earlier == id)?;

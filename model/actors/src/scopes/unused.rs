@@ -16,8 +16,7 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
     let is_registered = scope.start == Start::Registered;
     let fits = |batch: &u8| *batch <= scope.writes;
     let has_losses = scope.losses.0 > 0;
-    let may_check_rollback =
-        scope.crashes > 0 || has_losses || scope.moves > 0 || scope.start == Start::Fresh;
+    let has_starts = scope.crashes > 0 || has_losses || scope.moves > 0 || scope.start == Start::Fresh;
     let is_node = |id: &u8| {
         MEMBERS
             .into_iter()
@@ -83,7 +82,7 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
         ),
         (
             "unanswered",
-            may_check_rollback && scope.limits.recall_attempts > 0,
+            has_starts && scope.limits.recall_attempts > 0,
             "`recall_attempts`, and `crashes` or `losses`",
         ),
         ("transfers", scope.epochs > 1, "two `epochs`"),

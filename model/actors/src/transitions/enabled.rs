@@ -100,8 +100,7 @@ impl Cluster {
     }
 
     /// Whether this replica is a learner whose timeouts send pre-votes: it has campaigned, or asks if it was
-    /// removed. They begin no epoch, so only `pre_votes` can bound them. The model of 0.3.0 had no such
-    /// bound.
+    /// removed. They begin no epoch, so only `pre_votes` can bound them. The model of 0.3.0 did not.
     pub(super) fn asks_as_learner(&self, replica: &Replica) -> bool {
         let node = replica.node();
         let has_campaigned = node.hard().vote == Some(node.id());

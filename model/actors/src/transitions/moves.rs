@@ -19,10 +19,8 @@ impl Cluster {
         let mut ask = |input| actions.push(Action::Ask { node, input });
         // A node may hear from any other one that the layout has changed, or never.
         if replica.node().is_new() && state.all().any(|other| other.node().committed_group().is_some()) {
-            replica
-                .learns_of_change()
-                .map(ControlInput::Start)
-                .for_each(&mut ask);
+            let facts = replica.learns_of_change();
+            facts.map(ControlInput::Start).for_each(&mut ask);
         }
         // With four nodes, one of its own peers is always still a member.
         let is_adrift =

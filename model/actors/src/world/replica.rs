@@ -73,12 +73,8 @@ impl Replica {
             // Nobody has promised anything yet.
             let (epoch, claim, last) = (Epoch::ZERO, PeerClaim::default(), EntryId::ZERO);
             let message = Message::Promised { epoch, claim, last };
-            step(
-                &Correct,
-                &mut node,
-                Input::Receive { from, message },
-                &mut effects,
-            );
+            let answer = Input::Receive { from, message };
+            step(&Correct, &mut node, answer, &mut effects);
         }
         let is_founder = starts.knows_founders() && MEMBERS.contains(&config.id);
         Replica {

@@ -54,8 +54,8 @@ fn after(path: &Trace, with_steps: bool) -> Result<Option<String>, String> {
     let commands = start.search(WALKS_MAX, &mut |_| deadline.check())?;
     let futures = start.after(&commands.unwrap_or_default(), &mut deadline)?;
     let Futures { wrong, correct, .. } = &futures;
-    if !with_steps || wrong.cluster.client.harm.is_none() {
-        return Ok(wrong.cluster.client.harm.as_ref().map(ToString::to_string));
+    if !with_steps || wrong.current.client.harm.is_none() {
+        return Ok(wrong.current.client.harm.as_ref().map(ToString::to_string));
     }
     let actions = (1..)
         .zip(&wrong.turns)
