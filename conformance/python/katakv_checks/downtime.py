@@ -50,7 +50,7 @@ def fail_one_read_on_each_node(ward: Ward, _: Link) -> None:
 
 def kill_leader_beside_sick_follower(ward: Ward, link: Link) -> None:
     ward.give(1, "slow", 50_000)
-    until("n1 is sick", lambda: ward.redis().incr(key(0, "counter")) and ward.ailment(1))
+    until("n1 is sick", lambda: ward.redis().incr(key(0, "counter")) and ward.health_fault(1))
     kill_leader(ward, link)
 
 

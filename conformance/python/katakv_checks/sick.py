@@ -23,9 +23,9 @@ from katakv_checks.ward import PARTITIONS, REDIS_PORT, Link, Ward, key
 DAY = 86_400
 
 
-def leads_nothing(ward: Ward, ailment: str) -> None:
+def leads_nothing(ward: Ward, fault: str) -> None:
     until("n0 leads nothing", lambda: all(leader in ("n1", "n2") for leader, _ in ward.leaders()))
-    check(ward.ailment(0) == ailment and ward.probe(0, "/readyz") == 503, f"n0 reports {ailment}")
+    check(ward.health_fault(0) == fault and ward.probe(0, "/readyz") == 503, f"n0 reports {fault}")
     check(ward.probe(1, "/readyz") == 200 and ward.probe(1, "/stopz") == 503, "n1 is ready, and must not stop")
 
 
@@ -83,7 +83,7 @@ def all_logs_are_slow(ward: Ward) -> str:
     for node in NODES:
         ward.give(node, "slow", 100_000)
     p99_ms(ward, 4)
-    check(all(ward.ailment(node) is None for node in NODES), "no node is sick")
+    check(all(ward.health_fault(node) is None for node in NODES), "no node is sick")
     return "no node is sick"
 
 

@@ -98,7 +98,7 @@ class Ward(Cluster):
     def leaders(self) -> list[tuple[str, int]]:
         return [(partition["leader"], partition["epoch"]) for partition in self.status()["partitions"]]
 
-    def ailment(self, node: int) -> object:
+    def health_fault(self, node: int) -> object:
         return self.status()["nodes"][node]["ailment"]
 
     def until_service(self) -> str:

@@ -7,7 +7,7 @@
 //!   `dial` connects to the peers.
 //! - `snapshots` sends and receives snapshots page by page.
 //! - `event_log` records what the node does, and `recording` begins that; `metrics`, `worker_progress` and `gather` are for operators.
-//! - `health` knows whether this node and its peers can do their duty, and `peer_outlooks` whom the peers reach.
+//! - `health` knows whether this node and its peers are healthy, and `peer_reports` whom the peers reach.
 //! - `peers` follows the layout of the cluster, `addresses` finds peers that have other ones, and `rates` limits how fast a partition moves.
 //! - `standing` knows how its cluster was founded, and stops partitions that meet another history.
 //! - `dir_lock` keeps the data directory locked until the node's last write has ended.
@@ -35,7 +35,7 @@ pub mod lockstep;
 pub mod metrics;
 pub mod peer_connection;
 mod peer_link;
-pub mod peer_outlooks;
+pub mod peer_reports;
 pub mod peers;
 pub(crate) mod rates;
 mod recording;

@@ -7,7 +7,7 @@ use super::standing::Standing;
 use super::worker_progress::WorkerProgress;
 use katakv_core::Partition;
 use katakv_listener::capacity::counters::{BoundCounters, metrics_text};
-use katakv_policy::health::Ailment;
+use katakv_policy::health::HealthFault;
 use katakv_wire::security::Credentials;
 use katakv_wire::wire::{PartitionStatus, ScrubReport};
 use prometheus_client::encoding::EncodeLabelSet;
@@ -39,7 +39,7 @@ struct PartitionLabel {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct AilmentLabel {
+struct HealthFaultLabel {
     ailment: &'static str,
 }
 
@@ -92,7 +92,7 @@ pub struct Metrics {
     requests: Family<KindLabel, Histogram, fn() -> Histogram>,
     read_wait: Histogram,
     no_leader: Histogram,
-    sick: Family<AilmentLabel, Gauge>,
+    sick: Family<HealthFaultLabel, Gauge>,
     clock_error: Gauge<f64, AtomicU64>,
     other_history: Gauge,
     /// As in [`GAUGES`].
@@ -197,14 +197,14 @@ impl Metrics {
     }
 
     /// The node has examined itself.
-    pub(crate) fn examined(&self, found: Option<Ailment>, clock_error_ms: i64) {
-        for ailment in Ailment::ALL {
-            let label = AilmentLabel {
-                ailment: ailment.name(),
+    pub(crate) fn examined(&self, found: Option<HealthFault>, clock_error_ms: i64) {
+        for fault in HealthFault::ALL {
+            let label = HealthFaultLabel {
+                ailment: fault.name(),
             };
             self.sick
                 .get_or_create(&label)
-                .set((found == Some(*ailment)).into());
+                .set((found == Some(*fault)).into());
         }
         self.clock_error.set(clock_error_ms as f64 / 1000.0);
     }
@@ -337,7 +337,7 @@ mod tests {
     #[test]
     fn a_node_is_sick_only_until_it_is_found_well() {
         let metrics = Metrics::default();
-        for (found, sick) in [(Some(Ailment::ALL[0]), 1), (None, 0)] {
+        for (found, sick) in [(Some(HealthFault::ALL[0]), 1), (None, 0)] {
             metrics.examined(found, 0);
             let text = metrics.text(&[]);
             let is_sick = |line: &&str| line.starts_with("katakv_sick") && line.ends_with(" 1");

@@ -13,7 +13,7 @@ use std::fmt;
 
 /// What keeps a node from leading. The worst comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Ailment {
+pub enum HealthFault {
     /// A write or sync of its log does not return.
     LogHangs,
     /// Its store takes in no changes.
@@ -24,43 +24,43 @@ pub enum Ailment {
     LogIsSlow,
 }
 
-impl Ailment {
+impl HealthFault {
     /// All of them.
-    pub const ALL: &[Ailment] = &[
-        Ailment::LogHangs,
-        Ailment::StoreHangs,
-        Ailment::DiskIsFull,
-        Ailment::LogIsSlow,
+    pub const ALL: &[HealthFault] = &[
+        HealthFault::LogHangs,
+        HealthFault::StoreHangs,
+        HealthFault::DiskIsFull,
+        HealthFault::LogIsSlow,
     ];
 
     /// Its name in metrics and in JSON.
     pub fn name(self) -> &'static str {
         match self {
-            Ailment::LogHangs => "log_hangs",
-            Ailment::StoreHangs => "store_hangs",
-            Ailment::DiskIsFull => "disk_is_full",
-            Ailment::LogIsSlow => "log_is_slow",
+            HealthFault::LogHangs => "log_hangs",
+            HealthFault::StoreHangs => "store_hangs",
+            HealthFault::DiskIsFull => "disk_is_full",
+            HealthFault::LogIsSlow => "log_is_slow",
         }
     }
 
-    /// After how many examinations in a row with a symptom the ailment begins, and after how many without one
+    /// After how many examinations in a row with a symptom the fault begins, and after how many without one
     /// it is over. A single slow write may only mean that the whole process was paused.
     fn examinations(self) -> (u32, u32) {
         match self {
-            Ailment::LogHangs | Ailment::StoreHangs => (2, 25),
-            Ailment::LogIsSlow => (5, 25),
-            Ailment::DiskIsFull => (1, 1),
+            HealthFault::LogHangs | HealthFault::StoreHangs => (2, 25),
+            HealthFault::LogIsSlow => (5, 25),
+            HealthFault::DiskIsFull => (1, 1),
         }
     }
 }
 
-impl fmt::Display for Ailment {
+impl fmt::Display for HealthFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Ailment::LogHangs => "its log hangs",
-            Ailment::StoreHangs => "its store hangs",
-            Ailment::DiskIsFull => "its disk is nearly full",
-            Ailment::LogIsSlow => "its log is much slower than those of its peers",
+            HealthFault::LogHangs => "its log hangs",
+            HealthFault::StoreHangs => "its store hangs",
+            HealthFault::DiskIsFull => "its disk is nearly full",
+            HealthFault::LogIsSlow => "its log is much slower than those of its peers",
         })
     }
 }
@@ -103,7 +103,7 @@ const SLOW_FACTOR: u64 = 8;
 
 impl Vitals {
     /// What is wrong at this moment, compared with the peers that answer.
-    pub fn symptom(&self, peers: &[Vitals]) -> Option<Ailment> {
+    pub fn symptom(&self, peers: &[Vitals]) -> Option<HealthFault> {
         let hangs = |of: fn(&Vitals) -> WriteTimes, after_us: u64| {
             let others_us = upper_median(peers.iter().map(|peer| of(peer).longest_us)).unwrap_or(0);
             of(self).waiting_us >= after_us.max(others_us.saturating_mul(HANGS_FACTOR))
@@ -118,10 +118,10 @@ impl Vitals {
             false => STORE_HANGS_US,
         };
         match () {
-            () if hangs(|vitals| vitals.log, LOG_HANGS_US) => Some(Ailment::LogHangs),
-            () if hangs(|vitals| vitals.store, store_hangs_us) => Some(Ailment::StoreHangs),
-            () if self.disk_is_low => Some(Ailment::DiskIsFull),
-            () if is_slow() == Some(true) => Some(Ailment::LogIsSlow),
+            () if hangs(|vitals| vitals.log, LOG_HANGS_US) => Some(HealthFault::LogHangs),
+            () if hangs(|vitals| vitals.store, store_hangs_us) => Some(HealthFault::StoreHangs),
+            () if self.disk_is_low => Some(HealthFault::DiskIsFull),
+            () if is_slow() == Some(true) => Some(HealthFault::LogIsSlow),
             () => None,
         }
     }
@@ -134,28 +134,28 @@ fn upper_median(values: impl Iterator<Item = u64>) -> Option<u64> {
     values.get(values.len() / 2).copied()
 }
 
-/// Reports an ailment only when symptoms last, and clears it only when they stay away. So a node does not
+/// Reports a health fault only when symptoms last, and clears it only when they stay away. So a node does not
 /// flap between sick and fit.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Diagnosis {
     /// Why the node counts as sick, if it does.
-    pub ailment: Option<Ailment>,
+    pub fault: Option<HealthFault>,
     /// The result of the last examination, and for how many in a row there has been a symptom, or none.
-    pub symptom: Option<Ailment>,
+    pub symptom: Option<HealthFault>,
     times: u32,
 }
 
 impl Diagnosis {
     /// Adds the result of an examination.
-    pub fn add(&mut self, symptom: Option<Ailment>) {
+    pub fn add(&mut self, symptom: Option<HealthFault>) {
         self.times = match symptom.is_some() == self.symptom.is_some() {
             true => self.times.saturating_add(1),
             false => 1,
         };
         self.symptom = symptom;
-        match (symptom, self.ailment) {
-            (Some(symptom), _) if self.times >= symptom.examinations().0 => self.ailment = Some(symptom),
-            (None, Some(ailment)) if self.times >= ailment.examinations().1 => self.ailment = None,
+        match (symptom, self.fault) {
+            (Some(symptom), _) if self.times >= symptom.examinations().0 => self.fault = Some(symptom),
+            (None, Some(fault)) if self.times >= fault.examinations().1 => self.fault = None,
             _ => {}
         }
     }
@@ -186,16 +186,16 @@ mod tests {
         let (fast, slow) = (log(1, 0), log(100, 0));
         for (own, peers, symptom) in [
             (log(1, 799), &[fast, fast][..], None),
-            (log(1, 800), &[fast, fast], Some(Ailment::LogHangs)),
-            (log(1, 800), &[], Some(Ailment::LogHangs)),
+            (log(1, 800), &[fast, fast], Some(HealthFault::LogHangs)),
+            (log(1, 800), &[], Some(HealthFault::LogHangs)),
             (log(1, 1999), &[fast, log(1, 500)], None),
-            (log(1, 2000), &[fast, log(1, 500)], Some(Ailment::LogHangs)),
-            (log(8, 0), &[fast, fast], Some(Ailment::LogIsSlow)),
+            (log(1, 2000), &[fast, log(1, 500)], Some(HealthFault::LogHangs)),
+            (log(8, 0), &[fast, fast], Some(HealthFault::LogIsSlow)),
             (log(7, 0), &[fast, fast], None),
             (log(3, 0), &[log(0, 0), log(0, 0)], None),
-            (log(4, 0), &[log(0, 0), log(0, 0)], Some(Ailment::LogIsSlow)),
+            (log(4, 0), &[log(0, 0), log(0, 0)], Some(HealthFault::LogIsSlow)),
             (slow, &[fast, slow], None),
-            (slow, &[slow, fast, fast, fast], Some(Ailment::LogIsSlow)),
+            (slow, &[slow, fast, fast, fast], Some(HealthFault::LogIsSlow)),
             (slow, &[Vitals::default()], None),
             (slow, &[], None),
         ] {
@@ -210,7 +210,7 @@ mod tests {
             store_is_full,
             ..Vitals::default()
         };
-        let hangs = |own: Vitals, peer| own.symptom(&[peer]) == Some(Ailment::StoreHangs);
+        let hangs = |own: Vitals, peer| own.symptom(&[peer]) == Some(HealthFault::StoreHangs);
         let idle = store(0, false);
         assert!(hangs(store(1200, true), idle) && !hangs(store(1199, true), idle));
         assert!(hangs(store(10_000, false), idle) && !hangs(store(9999, false), idle));
@@ -223,33 +223,33 @@ mod tests {
             disk_is_low: true,
             ..Vitals::default()
         };
-        assert_eq!(full.symptom(&[full, full]), Some(Ailment::DiskIsFull));
+        assert_eq!(full.symptom(&[full, full]), Some(HealthFault::DiskIsFull));
     }
 
     #[test]
-    fn an_ailment_begins_and_ends_after_several_examinations() {
-        for (ailment, begins, ends) in [
-            (Ailment::LogHangs, 2, 25),
-            (Ailment::LogIsSlow, 5, 25),
-            (Ailment::DiskIsFull, 1, 1),
+    fn a_health_fault_begins_and_ends_after_several_examinations() {
+        for (fault, begins, ends) in [
+            (HealthFault::LogHangs, 2, 25),
+            (HealthFault::LogIsSlow, 5, 25),
+            (HealthFault::DiskIsFull, 1, 1),
         ] {
             let mut diagnosis = Diagnosis::default();
             (0..100).for_each(|_| diagnosis.add(None));
             let mut changes_after = |symptom| {
                 (1..100).find(|_| {
                     diagnosis.add(symptom);
-                    diagnosis.ailment == symptom
+                    diagnosis.fault == symptom
                 })
             };
-            assert_eq!(changes_after(Some(ailment)), Some(begins));
+            assert_eq!(changes_after(Some(fault)), Some(begins));
             assert_eq!(changes_after(None), Some(ends));
         }
     }
 
     #[test]
-    fn each_ailment_has_its_own_name_and_text() {
-        let names = Ailment::ALL.iter().map(|ailment| ailment.name());
+    fn each_health_fault_has_its_own_name_and_text() {
+        let names = HealthFault::ALL.iter().map(|fault| fault.name());
         assert!(names.eq(["log_hangs", "store_hangs", "disk_is_full", "log_is_slow"]));
-        assert_eq!(Ailment::StoreHangs.to_string(), "its store hangs");
+        assert_eq!(HealthFault::StoreHangs.to_string(), "its store hangs");
     }
 }

@@ -98,7 +98,7 @@ def full_disks(ward: Ward, load: Load) -> None:
         ward.start_all(leader=None)
         probe = Probe(load)
         leave_free(SCARCE_BYTES)
-        until("all nodes report it", lambda: all(ward.ailment(node) == "disk_is_full" for node in NODES))
+        until("all nodes report it", lambda: all(ward.health_fault(node) == "disk_is_full" for node in NODES))
         probe.during()
         leave_free(AMPLE_BYTES)
         with load.running():

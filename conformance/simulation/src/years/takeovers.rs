@@ -240,10 +240,10 @@ pub fn a_cable_is_bad(world: &mut World<'_>) -> Lived {
     world.bad_link = Some(BadLink::Lossy(world.nodes[&node].machine));
     world.with_fault(FaultKind::PacketLoss, node, |world| {
         world.wait(NOTICED_WITHIN)?;
-        let outlooks = world.ask_all_nodes(async |client| client.outlooks().await)?;
-        if !outlooks
+        let reports = world.ask_all_nodes(async |client| client.health_reports().await)?;
+        if !reports
             .iter()
-            .flat_map(|outlook| &outlook.peers)
+            .flat_map(|report| &report.peers)
             .any(|(peer, _)| *peer == node)
         {
             return Err(format!("no peer reports the bad link of {node}"));

@@ -9,13 +9,13 @@ use super::bounds;
 use super::disk_space::DiskSpace;
 use super::metrics::Metrics;
 pub use super::peer_connection::PeerHealth;
-use super::peer_outlooks::PeerOutlooks;
+use super::peer_reports::PeerReports;
 use super::peers::Peers;
 use super::scrub::Scrub;
 use super::standing::Standing;
 use katakv_core::NodeId;
 use katakv_platform::{self as platform, Mechanism};
-use katakv_policy::health::{Ailment, Diagnosis, Vitals};
+use katakv_policy::health::{Diagnosis, HealthFault, Vitals};
 use katakv_policy::replica::{Condition, Sickness};
 use katakv_policy::takeover::Obstacle;
 use katakv_storage::stopwatch::Stopwatch;
@@ -49,7 +49,7 @@ pub struct Health {
     pub leaders: Arc<LocalLeaders>,
     /// Whether its replicas may do their duty at all.
     pub standing: Arc<Standing>,
-    pub peer_outlooks: Arc<PeerOutlooks>,
+    pub peer_reports: Arc<PeerReports>,
     pub scrub: Arc<Scrub>,
     /// Of the log and the store, once they are open.
     stopwatches: OnceLock<[Arc<Stopwatch>; 2]>,
@@ -74,7 +74,7 @@ pub struct Health {
 impl Health {
     pub fn new(peers: Peers, disk_space: Arc<DiskSpace>) -> Health {
         Health {
-            peer_outlooks: Arc::default(),
+            peer_reports: Arc::default(),
             peers,
             disk_space,
             ..Health::default()
@@ -91,18 +91,18 @@ impl Health {
     }
 
     /// What keeps this node from leading.
-    pub fn ailment(&self) -> Option<Ailment> {
-        self.diagnosis.lock().ailment
+    pub fn fault(&self) -> Option<HealthFault> {
+        self.diagnosis.lock().fault
     }
 
     /// What is wrong with the whole node.
     pub(crate) fn condition(&self) -> Condition {
-        let Diagnosis { ailment, symptom, .. } = *self.diagnosis.lock();
-        let sickness = ailment.map(|ailment| match ailment {
-            Ailment::LogHangs if symptom == Some(ailment) => {
+        let Diagnosis { fault, symptom, .. } = *self.diagnosis.lock();
+        let sickness = fault.map(|fault| match fault {
+            HealthFault::LogHangs if symptom == Some(fault) => {
                 Sickness::LogHangs(Duration::from_micros(self.vitals().log.waiting_us))
             }
-            Ailment::StoreHangs if self.reads_crawl() => Sickness::ReadsCrawl,
+            HealthFault::StoreHangs if self.reads_crawl() => Sickness::ReadsCrawl,
             _ => Sickness::Slow,
         });
         Condition {
@@ -120,7 +120,10 @@ impl Health {
     pub fn has_hung_for_long(&self) -> bool {
         let Vitals { log, store, .. } = self.vitals();
         let waited = Duration::from_micros(log.waiting_us.max(store.waiting_us));
-        let hangs = matches!(self.ailment(), Some(Ailment::LogHangs | Ailment::StoreHangs));
+        let hangs = matches!(
+            self.fault(),
+            Some(HealthFault::LogHangs | HealthFault::StoreHangs)
+        );
         hangs && waited >= bounds::ITERATION_TIMEOUT
     }
 
@@ -153,7 +156,7 @@ impl Health {
     pub(crate) fn obstacle(&self, peer: NodeId) -> Option<Obstacle> {
         match self.of(peer) {
             PeerHealth::Silent => Some(Obstacle::Silent),
-            PeerHealth::Sick(ailment) => Some(Obstacle::Sick(ailment)),
+            PeerHealth::Sick(fault) => Some(Obstacle::Sick(fault)),
             PeerHealth::Fit => {
                 let now_ms = self.clock.steady_ms();
                 let answering = self
@@ -192,12 +195,12 @@ impl Health {
 
     /// Whether this node is sick, and another one of these replicas can do its work.
     pub(crate) fn leaves_work_to(&self, replicas: impl IntoIterator<Item = NodeId>) -> bool {
-        self.ailment().is_some() && self.has_fit_peer(replicas)
+        self.fault().is_some() && self.has_fit_peer(replicas)
     }
 
     /// Whether `peer` is sick, and this node is not.
     pub(crate) fn is_fitter_than(&self, peer: NodeId) -> bool {
-        matches!(self.of(peer), PeerHealth::Sick(_)) && self.ailment().is_none()
+        matches!(self.of(peer), PeerHealth::Sick(_)) && self.fault().is_none()
     }
 
     /// Whether nothing arrives any more on the connection that carries the messages of `peer`.
@@ -227,7 +230,7 @@ impl Health {
             question,
             unix_ms: platform::unix_ms(),
             vitals: self.vitals(),
-            ailment: self.ailment(),
+            health_fault: self.fault(),
         }
     }
 
@@ -265,7 +268,7 @@ impl Health {
                 (true, false) => tracing::info!("this machine's clock is right again"),
                 _ => {}
             }
-            metrics.examined(self.ailment(), error_ms);
+            metrics.examined(self.fault(), error_ms);
         }
     }
 
@@ -282,20 +285,23 @@ impl Health {
             .filter_map(|peer| Some(peer.last_answer()?.vitals));
         let symptom = self.vitals().symptom(&peers.collect::<Vec<_>>());
         let mut hung_at = self.peer_store_hung_at.lock();
-        if (self.peers()).any(|(_, health)| health == PeerHealth::Sick(Ailment::StoreHangs)) {
+        if (self.peers()).any(|(_, health)| health == PeerHealth::Sick(HealthFault::StoreHangs)) {
             *hung_at = Some(Instant::now());
         }
         let falls_behind =
             self.reads_crawl() && (busy_for >= BACKLOG || self.falls_behind.load(Ordering::Relaxed));
         self.falls_behind.store(falls_behind, Ordering::Relaxed);
         let crawls_alone = falls_behind && hung_at.is_none_or(|at| at.elapsed() >= PEER_STORE_HUNG_FOR);
-        let symptom = symptom.or(crawls_alone.then_some(Ailment::StoreHangs));
-        let before = self.ailment();
+        let symptom = symptom.or(crawls_alone.then_some(HealthFault::StoreHangs));
+        let before = self.fault();
         self.diagnosis.lock().add(symptom);
-        match self.ailment() {
+        match self.fault() {
             same if same == before => {}
-            Some(ailment) => {
-                tracing::error!(%ailment, "this node is sick: fit nodes take its leaderships and reads")
+            Some(fault) => {
+                tracing::error!(
+                    ailment = %fault,
+                    "this node is sick: fit nodes take its leaderships and reads"
+                )
             }
             None => tracing::info!("this node is fit again"),
         }

@@ -46,20 +46,20 @@ impl Health {
 
 #[tokio::test(start_paused = true)]
 async fn a_disk_that_hangs_makes_a_node_sick_and_after_ten_seconds_not_alive() {
-    for (part, is_full, seconds, ailment) in [
+    for (part, is_full, seconds, fault) in [
         (0, false, 0, None),
-        (0, false, 9, Some(Ailment::LogHangs)),
-        (0, false, 10, Some(Ailment::LogHangs)),
+        (0, false, 9, Some(HealthFault::LogHangs)),
+        (0, false, 10, Some(HealthFault::LogHangs)),
         (1, false, 9, None),
-        (1, true, 2, Some(Ailment::StoreHangs)),
-        (1, false, 10, Some(Ailment::StoreHangs)),
+        (1, true, 2, Some(HealthFault::StoreHangs)),
+        (1, false, 10, Some(HealthFault::StoreHangs)),
     ] {
         let health = health();
         health.set_store_is_full(is_full);
         health.hang(part, Duration::from_secs(seconds)).await;
-        assert_eq!(health.ailment(), ailment, "{part} for {seconds} s");
+        assert_eq!(health.fault(), fault, "{part} for {seconds} s");
         let hangs = health.condition().sickness == Some(Sickness::LogHangs(Duration::from_secs(seconds)));
-        assert_eq!(hangs, ailment == Some(Ailment::LogHangs));
+        assert_eq!(hangs, fault == Some(HealthFault::LogHangs));
         assert_eq!(health.has_hung_for_long(), seconds == 10);
     }
 }
@@ -81,7 +81,7 @@ async fn nobody_is_sick_if_all_disks_hang() {
     other.hang(0, Duration::from_secs(20)).await;
     PEERS.into_iter().for_each(|peer| own.hears(peer, &other));
     own.hang(0, Duration::ZERO).await;
-    assert!(own.ailment().is_none() && !own.has_hung_for_long());
+    assert!(own.fault().is_none() && !own.has_hung_for_long());
 }
 
 #[tokio::test(start_paused = true)]
@@ -89,13 +89,13 @@ async fn crawling_reads_make_a_node_sick_if_it_falls_behind_and_no_peer_has_just
     let (first, second) = (health(), health());
     let crawls = |health: &Health| health.condition().sickness == Some(Sickness::ReadsCrawl);
     first.read_slowly(999).await;
-    assert_eq!(first.ailment(), None, "it keeps up");
+    assert_eq!(first.fault(), None, "it keeps up");
     first.read_slowly(1000).await;
-    assert!(first.ailment() == Some(Ailment::StoreHangs) && crawls(&first));
+    assert!(first.fault() == Some(HealthFault::StoreHangs) && crawls(&first));
     second.hears(PEERS[0], &first);
     second.examine(Duration::ZERO);
     second.read_slowly(1000).await;
-    assert!(second.ailment().is_none() && !crawls(&second));
+    assert!(second.fault().is_none() && !crawls(&second));
     advance(PEER_STORE_HUNG_FOR).await;
     second.read_slowly(1000).await;
     assert!(crawls(&second) && !crawls(&first));
@@ -107,7 +107,7 @@ async fn work_is_left_only_to_a_peer_that_has_lately_said_that_it_is_fit() {
     sick.hang(0, Duration::from_secs(1)).await;
     let found = || (sick.leaves_work_to(PEERS), sick.may_have_fit_peer(&PEERS));
     sick.hears(PEERS[0], &sick);
-    assert_eq!(sick.of(PEERS[0]), PeerHealth::Sick(Ailment::LogHangs));
+    assert_eq!(sick.of(PEERS[0]), PeerHealth::Sick(HealthFault::LogHangs));
     assert_eq!(found(), (false, false));
     sick.hears(PEERS[1], &fit);
     assert_eq!(found(), (true, true));

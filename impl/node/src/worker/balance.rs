@@ -107,7 +107,7 @@ impl Worker {
             if objection.is_some_and(|obstacle| obstacle != Obstacle::Damaged) {
                 continue;
             }
-            let links = [to, self.driver.id()].map(|node| self.health.peer_outlooks.links_of(node));
+            let links = [to, self.driver.id()].map(|node| self.health.peer_reports.links_of(node));
             let [Some(target_links), Some(own_links)] = links else {
                 continue;
             };

@@ -78,7 +78,7 @@ impl Worker {
             // A deposed leader, or one whose barrier is not committed, may know far less than is committed.
             let is_current = !node.checks_rollback() && [node.epoch(), node.applied().epoch] == [epoch; 2];
             lags.has_caught_up |= is_current && now_ms >= lags.stale_until_ms;
-        } else if self.health.ailment().is_some() || self.health.of(from) == PeerHealth::Silent {
+        } else if self.health.fault().is_some() || self.health.of(from) == PeerHealth::Silent {
             // An outage: the replica hears its leader, but lags because its disk is unhealthy or its
             // acknowledgements are lost.
             lags.has_caught_up = false;

@@ -102,8 +102,8 @@ impl Worker {
                 let is_left = PlannedMove { partition, from, to }.is_left_to_do(&layout, node.members());
                 if is_left == Ok(true) {
                     self.moves.held.rates.set(partition, to, bytes_per_second);
-                    if let (None, PeerHealth::Sick(ailment)) = (node.members().moving, self.health.of(to)) {
-                        let attempts = format!("{to} is sick: {ailment}");
+                    if let (None, PeerHealth::Sick(fault)) = (node.members().moving, self.health.of(to)) {
+                        let attempts = format!("{to} is sick: {fault}");
                         return Ok(Err(UpgradeReply::Failed(Error::unanswered(attempts, false))));
                     }
                 }

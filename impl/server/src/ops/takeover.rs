@@ -4,20 +4,23 @@ use super::status::{PartitionView, partitions};
 use katakv_core::{Members, NodeId, Partition};
 use katakv_policy::takeover::{Awaited, Obstacle, awaited};
 use katakv_wire::placement::Layout;
-use katakv_wire::wire::{ClusterStatus, Outlook};
+use katakv_wire::wire::{ClusterStatus, HealthReport};
 use serde_json::{Value, json};
 
 /// What the nodes have reported.
 #[derive(Clone, Copy)]
 pub struct Reports<'a> {
     status: &'a ClusterStatus,
-    outlooks: &'a [Outlook],
+    health_reports: &'a [HealthReport],
 }
 
 impl<'a> Reports<'a> {
     /// The reports of the nodes that have answered.
-    pub fn new(status: &'a ClusterStatus, outlooks: &'a [Outlook]) -> Reports<'a> {
-        Reports { status, outlooks }
+    pub fn new(status: &'a ClusterStatus, health_reports: &'a [HealthReport]) -> Reports<'a> {
+        Reports {
+            status,
+            health_reports,
+        }
     }
 
     /// Why some partition would pause without `node`, if one would.
@@ -47,7 +50,11 @@ impl<'a> Reports<'a> {
                 own_obstacle(&of, member)
                     .or_else(|| self.of_link(member, member))
                     .filter(|_| !is_out_of_sight(member))
-                    .or_else(|| self.outlook(member)?.is_damaged().then_some(Obstacle::Damaged))
+                    .or_else(|| {
+                        self.health_report(member)?
+                            .is_damaged()
+                            .then_some(Obstacle::Damaged)
+                    })
                     .or_else(|| self.sickness(member))
                     .or_else(|| find(unfit.as_ref()?, member))
             };
@@ -87,15 +94,15 @@ impl<'a> Reports<'a> {
     /// The bad links between nodes that both run.
     pub fn bad_links(self) -> Vec<Awaited> {
         let mut links = Vec::new();
-        for outlook in self.outlooks {
-            for &(node, obstacle) in &outlook.peers {
+        for report in self.health_reports {
+            for &(node, obstacle) in &report.peers {
                 let is_up = self
                     .status
                     .nodes
                     .get(usize::from(node.0))
                     .is_some_and(Option::is_some);
-                if is_up && node != outlook.node && !matches!(obstacle, Obstacle::Sick(_)) {
-                    let says = Some(outlook.node);
+                if is_up && node != report.node && !matches!(obstacle, Obstacle::Sick(_)) {
+                    let says = Some(report.node);
                     links.push(Awaited { says, obstacle, node });
                 }
             }
@@ -114,28 +121,28 @@ impl<'a> Reports<'a> {
         status["bad_links"] = self.bad_links().into_iter().map(of_link).collect();
         for (id, node) in (0..=u8::MAX).zip(status["nodes"].as_array_mut().into_iter().flatten()) {
             let scrub = self
-                .outlook(NodeId(id))
-                .and_then(|outlook| outlook.scrub.as_ref());
+                .health_report(NodeId(id))
+                .and_then(|report| report.scrub.as_ref());
             node["scrub_pass_age_ms"] = scrub.and_then(|scrub| scrub.pass_age_ms).into();
             node["damaged_files"] = scrub.map(|scrub| scrub.damaged.clone()).into();
         }
     }
 
-    fn outlook(&self, node: NodeId) -> Option<&Outlook> {
-        self.outlooks.iter().find(|outlook| outlook.node == node)
+    fn health_report(&self, node: NodeId) -> Option<&HealthReport> {
+        self.health_reports.iter().find(|report| report.node == node)
     }
 
     fn of_link(self, from: NodeId, to: NodeId) -> Option<Obstacle> {
-        find(&self.outlook(from)?.peers, to)
+        find(&self.health_report(from)?.peers, to)
     }
 
     /// Returns the sickness of `node`, if any peer reports one. One report is enough, because peers only
     /// relay the diagnosis that `node` has made of itself.
     fn sickness(self, node: NodeId) -> Option<Obstacle> {
         let mut reported = self
-            .outlooks
+            .health_reports
             .iter()
-            .filter_map(|outlook| find(&outlook.peers, node));
+            .filter_map(|report| find(&report.peers, node));
         reported.find(|obstacle| matches!(obstacle, Obstacle::Sick(_)))
     }
 
@@ -148,13 +155,13 @@ impl<'a> Reports<'a> {
         };
         matches!(self.status.nodes.get(usize::from(member.0)), Some(None))
             && is_silent(asker, member)
-            && self.outlooks.iter().any(|outlook| is_witness(outlook.node))
+            && self.health_reports.iter().any(|report| is_witness(report.node))
     }
 
     /// What the leader says of its followers. `None` without a leader of the latest epoch.
     fn unfit_followers(self, of: &PartitionView<'_>) -> Option<Vec<(NodeId, Obstacle)>> {
         of.led.filter(|led| led.epoch == of.epoch)?;
-        find(&self.outlook(of.leader?)?.followers, of.partition)
+        find(&self.health_report(of.leader?)?.followers, of.partition)
     }
 }
 
@@ -178,13 +185,13 @@ fn find<K: PartialEq, V: Clone>(pairs: &[(K, V)], wanted: K) -> Option<V> {
 mod tests {
     use super::*;
     use katakv_core::{Epoch, Membership};
-    use katakv_policy::health::Ailment;
+    use katakv_policy::health::HealthFault;
     use katakv_wire::wire::{ClusterId, PartitionStatus, Status};
 
     /// n0 leads everything.
     struct Cluster {
         status: ClusterStatus,
-        outlooks: Vec<Outlook>,
+        health_reports: Vec<HealthReport>,
     }
 
     impl Cluster {
@@ -202,7 +209,7 @@ mod tests {
                     partitions: Partition::all().map(replica).collect(),
                 })
             };
-            let outlook = |node| Outlook {
+            let report = |node| HealthReport {
                 node,
                 peers: Vec::new(),
                 followers: Partition::all()
@@ -215,7 +222,7 @@ mod tests {
                     nodes: nodes.map(status).into(),
                     failures: Vec::new(),
                 },
-                outlooks: nodes.map(outlook).into(),
+                health_reports: nodes.map(report).into(),
             }
         }
 
@@ -224,14 +231,14 @@ mod tests {
         }
 
         fn n1_reports(&mut self, obstacle: Obstacle) {
-            self.outlooks[1].peers.push((NodeId(2), obstacle));
+            self.health_reports[1].peers.push((NodeId(2), obstacle));
         }
 
         /// Cuts the link between n1 and n2, and leaves the reports that n1 can still collect.
         fn n1_cannot_reach_n2(&mut self) -> &mut Cluster {
             self.n1_reports(Obstacle::Silent);
             self.status.nodes[2] = None;
-            self.outlooks[2] = Outlook::of_silent(NodeId(2));
+            self.health_reports[2] = HealthReport::of_silent(NodeId(2));
             self
         }
     }
@@ -243,7 +250,7 @@ mod tests {
         let check = |change: fn(&mut Cluster), needed: &[u8], bad_links: usize, why: &str| {
             let mut cluster = Cluster::new();
             change(&mut cluster);
-            let reports = Reports::new(&cluster.status, &cluster.outlooks);
+            let reports = Reports::new(&cluster.status, &cluster.health_reports);
             let layout = Layout::of(&[std::net::SocketAddr::from(([127, 0, 0, 1], 1)); 3].into());
             let found = (0..3).filter(|node| reports.why_needed(NodeId(*node), &layout).is_some());
             assert_eq!(Vec::from_iter(found), needed, "{why}");
@@ -256,7 +263,7 @@ mod tests {
         };
         check(|_| {}, &[], 0, "");
         check(
-            |it| it.outlooks[2] = Outlook::of_silent(NodeId(2)),
+            |it| it.health_reports[2] = HealthReport::of_silent(NodeId(2)),
             &[0, 1],
             0,
             "because n2 does not answer",
@@ -269,7 +276,7 @@ mod tests {
         );
         check(
             |it| {
-                it.outlooks[1]
+                it.health_reports[1]
                     .scrub
                     .as_mut()
                     .unwrap()
@@ -293,7 +300,7 @@ mod tests {
             "n1 is being rebuilt",
         );
         check(
-            |it| it.outlooks[0].followers[3].1.push(BEHIND),
+            |it| it.health_reports[0].followers[3].1.push(BEHIND),
             &[0, 1],
             0,
             "n2 has not caught up",
@@ -305,7 +312,7 @@ mod tests {
             "n1 says that n2 often",
         );
         check(
-            |it| it.n1_reports(Obstacle::Sick(Ailment::LogHangs)),
+            |it| it.n1_reports(Obstacle::Sick(HealthFault::LogHangs)),
             &[0, 1],
             0,
             "n2 is sick",

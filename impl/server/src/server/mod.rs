@@ -274,7 +274,7 @@ async fn run(
     }
     tasks.spawn(disk_space::watch_files(Arc::clone(&disk_space)));
     tasks.spawn(Arc::clone(&health).run(metrics));
-    tasks.spawn(Arc::clone(&health.peer_outlooks).run(cluster.clone()));
+    tasks.spawn(Arc::clone(&health.peer_reports).run(cluster.clone()));
     let closing = Closing::default();
     let mut accepting = JoinSet::new();
     for listener in redis_listeners {

@@ -3,7 +3,7 @@
 //! The question goes with the messages to a peer. The answer comes back on the same connection, after the byte
 //! [`ANSWER_FOLLOWS`].
 
-use katakv_policy::health::{Ailment, Vitals};
+use katakv_policy::health::{HealthFault, Vitals};
 use serde::{Deserialize, Serialize};
 
 /// See the module. The other bytes on the way back say whether the peer's disk is nearly full.
@@ -29,5 +29,5 @@ pub struct HealthAnswer {
     /// How the peer's disk is doing.
     pub vitals: Vitals,
     /// Why the peer counts as sick, if it does.
-    pub ailment: Option<Ailment>,
+    pub health_fault: Option<HealthFault>,
 }

@@ -45,5 +45,5 @@ pub use request::{ClientFrame, ClientRequest};
 pub use role::{InvalidRole, Role};
 pub use status::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, Status};
 pub use upgrade::{ClusterVersions, NodeVersions, UpgradeStep};
-pub use upgrade::{Hindrances, Outlook, ScrubReport, UpgradeFrame, UpgradeReply, UpgradeRequest};
+pub use upgrade::{HealthReport, Hindrances, ScrubReport, UpgradeFrame, UpgradeReply, UpgradeRequest};
 pub use wait::Wait;

@@ -5,7 +5,7 @@ use super::greeting::Greeting;
 use super::{AccessToken, ClusterId, Error, LayoutChange};
 use crate::placement::{Layout, WholeLayout};
 use katakv_core::{NodeId, PARTITIONS, Partition, Refusal};
-use katakv_policy::health::Ailment;
+use katakv_policy::health::HealthFault;
 use katakv_policy::takeover::Obstacle;
 use katakv_policy::upgrade::{UpgradeState, WireVersion};
 use serde::{Deserialize, Serialize};
@@ -43,11 +43,11 @@ pub enum UpgradeRequest {
     Change(LayoutChange),
     /// What keeps replicas from counting. A node answers for itself, a router for all nodes.
     Hindrances,
-    /// Who cannot take over. A node answers for itself, a router for all nodes. 0.9.0 asks this when `OutlooksWithScrubs` has
-    /// failed.
-    Outlooks,
-    /// As `Outlooks`, with what each node's scrub has found.
-    OutlooksWithScrubs,
+    /// Who cannot take over. A node answers for itself, a router for all nodes. 0.9.0 asks this when
+    /// `HealthReportsWithScrubs` has failed.
+    HealthReports,
+    /// As `HealthReports`, with what each node's scrub has found.
+    HealthReportsWithScrubs,
     /// Whether the node refuses to serve, because it has damage that no read notices. Nodes only.
     SuspectsOldValues,
     /// Whether the node has such damage, even if it serves, or a damaged table that may hide it. Nodes only; 0.9.0 closes the connection.
@@ -71,30 +71,30 @@ pub enum UpgradeReply {
     Hindrances(Vec<Hindrances>),
     /// How a `Layout` is sent.
     WholeLayout(ClusterId, Box<WholeLayout>),
-    /// The answer to `Outlooks`, by node.
-    Outlooks(Vec<Outlook>),
-    /// The answer to `OutlooksWithScrubs`, by node.
-    OutlooksWithScrubs(Vec<(Outlook, Option<ScrubReport>)>),
+    /// The answer to `HealthReports`, by node.
+    HealthReports(Vec<HealthReport>),
+    /// The answer to `HealthReportsWithScrubs`, by node.
+    HealthReportsWithScrubs(Vec<(HealthReport, Option<ScrubReport>)>),
     /// The answer to `SuspectsOldValues` and `MayHoldOldValues`.
     SuspectsOldValues(bool),
 }
 
 impl UpgradeReply {
-    /// The reply to [`UpgradeRequest::OutlooksWithScrubs`].
-    pub fn with_scrubs(outlooks: Vec<Outlook>) -> UpgradeReply {
-        let split = |mut outlook: Outlook| {
-            let scrub = outlook.scrub.take();
-            (outlook, scrub)
+    /// The reply to [`UpgradeRequest::HealthReportsWithScrubs`].
+    pub fn with_scrubs(reports: Vec<HealthReport>) -> UpgradeReply {
+        let split = |mut report: HealthReport| {
+            let scrub = report.scrub.take();
+            (report, scrub)
         };
-        UpgradeReply::OutlooksWithScrubs(outlooks.into_iter().map(split).collect())
+        UpgradeReply::HealthReportsWithScrubs(reports.into_iter().map(split).collect())
     }
 
-    /// The outlooks in either kind of reply that has them.
-    pub fn into_outlooks(self) -> Option<Vec<Outlook>> {
-        let join = |(outlook, scrub)| Outlook { scrub, ..outlook };
+    /// The health reports in either kind of reply that has them.
+    pub fn into_health_reports(self) -> Option<Vec<HealthReport>> {
+        let join = |(report, scrub)| HealthReport { scrub, ..report };
         match self {
-            UpgradeReply::Outlooks(outlooks) => Some(outlooks),
-            UpgradeReply::OutlooksWithScrubs(pairs) => Some(pairs.into_iter().map(join).collect()),
+            UpgradeReply::HealthReports(reports) => Some(reports),
+            UpgradeReply::HealthReportsWithScrubs(pairs) => Some(pairs.into_iter().map(join).collect()),
             _ => None,
         }
     }
@@ -111,27 +111,28 @@ pub struct ScrubReport {
 
 /// Who cannot take over, as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Outlook {
+pub struct HealthReport {
     /// The node that reports.
     pub node: NodeId,
     /// The peers that are sick or silent, or to which the link is bad.
     pub peers: Vec<(NodeId, Obstacle)>,
     /// Each partition that the node serves, with the followers whose replicas have an obstacle.
     pub followers: Vec<(Partition, Vec<(NodeId, Obstacle)>)>,
-    /// `None` if the node does not scrub, or does not say. The released bytes of an outlook have no room for this.
+    /// `None` if the node does not scrub, or does not say. The released bytes of a health report have no room
+    /// for this.
     #[serde(skip)]
     pub scrub: Option<ScrubReport>,
 }
 
-impl Outlook {
+impl HealthReport {
     /// Whether the node's scrub has found a damaged file.
     pub fn is_damaged(&self) -> bool {
         self.scrub.as_ref().is_some_and(|scrub| !scrub.damaged.is_empty())
     }
 
     /// Stands for a node that has not answered. That must not look like a node with nothing to report.
-    pub fn of_silent(node: NodeId) -> Outlook {
-        Outlook {
+    pub fn of_silent(node: NodeId) -> HealthReport {
+        HealthReport {
             node,
             peers: vec![(node, Obstacle::Silent)],
             followers: Vec::new(),
@@ -151,7 +152,8 @@ pub struct Hindrances {
     pub stopped: Option<String>,
 }
 
-/// Which program a node runs, and which version it uses. With them come its ailment, its clock and its TTL keys.
+/// Which program a node runs, and which version it uses. With them come its health fault, its clock and its
+/// TTL keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct NodeVersions {
@@ -164,7 +166,7 @@ pub struct NodeVersions {
     /// What it has promised, and what it uses.
     pub state: UpgradeState,
     /// What keeps it from leading.
-    pub ailment: Option<Ailment>,
+    pub health_fault: Option<HealthFault>,
     /// What the clock of its machine shows, in milliseconds since the Unix epoch.
     pub unix_ms: Option<u64>,
     /// How many keys with a TTL it has of each partition.
@@ -177,7 +179,7 @@ impl NodeVersions {
         cluster: ClusterId,
         node: NodeId,
         state: UpgradeState,
-        ailment: Option<Ailment>,
+        health_fault: Option<HealthFault>,
         ttl_keys: [u32; PARTITIONS as usize],
     ) -> NodeVersions {
         let program = Greeting::OWN;
@@ -186,7 +188,7 @@ impl NodeVersions {
             node,
             program,
             state,
-            ailment,
+            health_fault,
             unix_ms: Some(katakv_platform::unix_ms()),
             ttl_keys: Some(ttl_keys),
         }
@@ -273,9 +275,9 @@ mod tests {
     use katakv_policy::upgrade::WireVersions;
 
     #[test]
-    fn the_bytes_of_an_outlook_never_change() {
+    fn the_bytes_of_a_health_report_never_change() {
         use Obstacle::*;
-        let sick = Sick(Ailment::DiskIsFull);
+        let sick = Sick(HealthFault::DiskIsFull);
         let all = [
             NoMember,
             Learner,
@@ -288,7 +290,7 @@ mod tests {
             Lossy,
         ];
         assert_eq!(katakv_codec::encode(&all), [0, 1, 2, 3, 2, 4, 5, 6, 99, 7, 8]);
-        let reply = UpgradeReply::Outlooks(vec![Outlook {
+        let reply = UpgradeReply::HealthReports(vec![HealthReport {
             node: NodeId(10),
             peers: vec![(NodeId(11), Silent)],
             followers: vec![(Partition(9), vec![(NodeId(12), Learner)])],
@@ -297,15 +299,18 @@ mod tests {
                 damaged: vec!["a".to_owned()],
             }),
         }]);
-        assert_eq!(katakv_codec::encode(&UpgradeRequest::Outlooks), [8]);
+        assert_eq!(katakv_codec::encode(&UpgradeRequest::HealthReports), [8]);
         assert_eq!(katakv_codec::encode(&reply), [7, 1, 10, 1, 11, 5, 1, 9, 1, 12, 1]);
 
-        let outlooks = reply.into_outlooks().unwrap();
-        let bytes = katakv_codec::encode(&UpgradeReply::with_scrubs(outlooks.clone()));
-        assert_eq!(katakv_codec::encode(&UpgradeRequest::OutlooksWithScrubs), [9]);
+        let reports = reply.into_health_reports().unwrap();
+        let bytes = katakv_codec::encode(&UpgradeReply::with_scrubs(reports.clone()));
+        assert_eq!(
+            katakv_codec::encode(&UpgradeRequest::HealthReportsWithScrubs),
+            [9]
+        );
         assert_eq!(bytes, [8, 1, 10, 1, 11, 5, 1, 9, 1, 12, 1, 1, 1, 13, 1, 1, b'a']);
         let received: UpgradeReply = katakv_codec::decode(&bytes).unwrap();
-        assert_eq!(received.into_outlooks(), Some(outlooks));
+        assert_eq!(received.into_health_reports(), Some(reports));
     }
 
     #[test]

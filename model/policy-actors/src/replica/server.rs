@@ -7,7 +7,7 @@ use katakv_core::{
     AckLevel, Config, Correct, Effect, Epoch, Index, Input, Limits, MemLog, Message, Node, NodeId, Op,
     Record, Reply, Request, RequestBody, RequestId, Role, Store, Timer,
 };
-use katakv_policy::health::Ailment;
+use katakv_policy::health::HealthFault;
 use katakv_policy::replica::{
     Attempt, Condition, Data, Duty, Files, Halt, Leader, Owner, Peer, Reason, Replica, ReplicaRules,
     Sickness, review,
@@ -287,7 +287,7 @@ impl Server {
             };
             let of_node = match self.dead == Some(id) {
                 true => Some(Obstacle::Silent),
-                false => is_sick.then_some(Obstacle::Sick(Ailment::LogIsSlow)),
+                false => is_sick.then_some(Obstacle::Sick(HealthFault::LogIsSlow)),
             };
             Peer {
                 id,

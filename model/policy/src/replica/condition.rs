@@ -25,7 +25,7 @@ impl Condition {
     };
 }
 
-/// The cases of an [`Ailment`](crate::health::Ailment) that a leader must tell apart.
+/// The cases of a [`HealthFault`](crate::health::HealthFault) that a leader must tell apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sickness {
     /// The node is slow, its disk is full, or it has hung a moment ago. It can still finish a leadership transfer.

@@ -1,11 +1,11 @@
 //! The cases that the model leaves out: stops, operators, bad links and the lengths of pauses.
 
 use super::*;
-use crate::health::Ailment;
+use crate::health::HealthFault;
 use core::time::Duration;
 use katakv_core::{Index, NodeId};
 
-const SICK: Obstacle = Obstacle::Sick(Ailment::LogIsSlow);
+const SICK: Obstacle = Obstacle::Sick(HealthFault::LogIsSlow);
 const BEHIND: Obstacle = Obstacle::Behind { bytes: 0 };
 
 /// n0 leads, and its followers n1 and n2 have these obstacles.

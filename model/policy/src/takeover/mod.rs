@@ -19,7 +19,7 @@ mod tests;
 pub use lag::Lag;
 pub use link::RoundTrips;
 
-use crate::health::Ailment;
+use crate::health::HealthFault;
 use katakv_core::{Members, NodeId, Progress};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -41,7 +41,7 @@ pub enum Obstacle {
     #[serde(rename = "Recalling")]
     ChecksRollback,
     /// The node is sick.
-    Sick(Ailment),
+    Sick(HealthFault),
     /// The replica does not answer its leader.
     MissesHeartbeats,
     /// The node does not answer.
@@ -78,7 +78,7 @@ impl fmt::Display for Obstacle {
             Obstacle::NoMember => f.write_str("does not hold it"),
             Obstacle::Learner => f.write_str("is being rebuilt, and is not a voter yet"),
             Obstacle::ChecksRollback => f.write_str("has restarted, and does not count yet"),
-            Obstacle::Sick(ailment) => write!(f, "is sick: {ailment}"),
+            Obstacle::Sick(fault) => write!(f, "is sick: {fault}"),
             Obstacle::MissesHeartbeats => f.write_str("has missed several heartbeats"),
             Obstacle::Silent => f.write_str("does not answer"),
             Obstacle::Behind { bytes: 0 } => f.write_str("has not caught up"),

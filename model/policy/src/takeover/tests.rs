@@ -73,7 +73,7 @@ fn nobody_is_awaited_exactly_if_some_leader_has_a_partner_in_each_group() {
 #[test]
 fn a_follower_has_a_worse_link_only_if_its_leader_reaches_that_member_better() {
     let members = Members::new([0, 1, 2].map(NodeId));
-    let sick = Some(Sick(Ailment::LogHangs));
+    let sick = Some(Sick(HealthFault::LogHangs));
     for (peer, of_follower, of_leader, is_worse) in [
         (2, Some(Silent), None, true),
         (2, Some(Silent), sick, true),

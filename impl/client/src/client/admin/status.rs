@@ -7,7 +7,7 @@ use katakv_wire::connection::attempts::AttemptError;
 use katakv_wire::connection::backoff::SILENCE;
 use katakv_wire::placement::IDS_MAX;
 use katakv_wire::wire::{
-    ClientReply, ClientRequest, ClusterStatus, Error, Hindrances, Outlook, UpgradeReply, UpgradeRequest,
+    ClientReply, ClientRequest, ClusterStatus, Error, HealthReport, Hindrances, UpgradeReply, UpgradeRequest,
 };
 
 impl Client {
@@ -37,8 +37,8 @@ impl Cluster {
     }
 
     /// Who cannot take over, as each node sees it.
-    pub async fn outlooks(&self) -> Vec<Outlook> {
-        let answers = self.ask_each(Cluster::outlook_of).await.into_iter();
+    pub async fn health_reports(&self) -> Vec<HealthReport> {
+        let answers = self.ask_each(Cluster::health_report_of).await.into_iter();
         answers.filter_map(|(_, own)| own).flatten().collect()
     }
 
@@ -59,10 +59,12 @@ impl Cluster {
         }
     }
 
-    async fn outlook_of(self, node: NodeId) -> Vec<Outlook> {
-        let answer = self.answer_of(node, UpgradeRequest::OutlooksWithScrubs).await;
-        let own = answer.ok().and_then(UpgradeReply::into_outlooks);
-        own.unwrap_or_else(|| vec![Outlook::of_silent(node)])
+    async fn health_report_of(self, node: NodeId) -> Vec<HealthReport> {
+        let answer = self
+            .answer_of(node, UpgradeRequest::HealthReportsWithScrubs)
+            .await;
+        let own = answer.ok().and_then(UpgradeReply::into_health_reports);
+        own.unwrap_or_else(|| vec![HealthReport::of_silent(node)])
     }
 }
 
@@ -76,13 +78,13 @@ impl Client {
     }
 
     /// Who cannot take over. Empty if the router does not answer.
-    pub async fn outlooks(&self) -> Vec<Outlook> {
+    pub async fn health_reports(&self) -> Vec<HealthReport> {
         let answer = self
-            .ask_operators_question(UpgradeRequest::OutlooksWithScrubs)
+            .ask_operators_question(UpgradeRequest::HealthReportsWithScrubs)
             .await;
         answer
             .ok()
-            .and_then(UpgradeReply::into_outlooks)
+            .and_then(UpgradeReply::into_health_reports)
             .unwrap_or_default()
     }
 }

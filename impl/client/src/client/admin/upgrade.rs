@@ -25,9 +25,11 @@ impl Cluster {
                 return self.finish_upgrade(Some(node)).await.map(UpgradeReply::Cluster);
             }
             UpgradeRequest::Hindrances => return Ok(UpgradeReply::Hindrances(self.hindrances().await)),
-            UpgradeRequest::Outlooks => return Ok(UpgradeReply::Outlooks(self.outlooks().await)),
-            UpgradeRequest::OutlooksWithScrubs => {
-                return Ok(UpgradeReply::with_scrubs(self.outlooks().await));
+            UpgradeRequest::HealthReports => {
+                return Ok(UpgradeReply::HealthReports(self.health_reports().await));
+            }
+            UpgradeRequest::HealthReportsWithScrubs => {
+                return Ok(UpgradeReply::with_scrubs(self.health_reports().await));
             }
             UpgradeRequest::Layout { .. } => self.refresh_layout().await?,
             UpgradeRequest::Change(change) => self.change_layout(change).await?,

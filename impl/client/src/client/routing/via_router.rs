@@ -80,7 +80,7 @@ impl RouterClient {
             Ok(
                 reply @ (UpgradeReply::Layout(..)
                 | UpgradeReply::Hindrances(_)
-                | UpgradeReply::OutlooksWithScrubs(_)),
+                | UpgradeReply::HealthReportsWithScrubs(_)),
             ) => Ok(reply),
             Ok(UpgradeReply::Failed(error)) => Err(error),
             Ok(_) => Err(failed(&AttemptError::UnexpectedReply, false)),

@@ -5,7 +5,7 @@ use crate::driver::scrub::State;
 use crate::driver::{OutgoingSnapshot, Output};
 use katakv_core::{Log, Store};
 use katakv_policy::replica::Files;
-use katakv_wire::wire::Outlook;
+use katakv_wire::wire::HealthReport;
 use katakv_wire::wire::Wait;
 
 impl SingleWorker {
@@ -17,19 +17,19 @@ impl SingleWorker {
     }
 
     fn hear_of_damage_at(&self, nodes: &[NodeId]) {
-        let outlook = |node: &NodeId| {
-            let mut outlook = Outlook::of_silent(*node);
-            outlook
+        let report = |node: &NodeId| {
+            let mut report = HealthReport::of_silent(*node);
+            report
                 .scrub
                 .get_or_insert_default()
                 .damaged
                 .push("file".to_owned());
-            outlook
+            report
         };
         self.worker
             .health
-            .peer_outlooks
-            .set(nodes.iter().map(outlook).collect());
+            .peer_reports
+            .set(nodes.iter().map(report).collect());
     }
 
     /// Halts the replica of `partition`, which follows n1.
@@ -76,9 +76,9 @@ async fn no_value_leaves_a_node_that_may_have_old_ones_unless_an_operator_accept
     scrub.findings[0].can_spread = true;
     single.worker.health.scrub.publish(&mut scrub);
     single.hear_of_damage_at(&FOLLOWERS);
-    let outlooks = Arc::clone(&single.worker.health.peer_outlooks);
+    let reports = Arc::clone(&single.worker.health.peer_reports);
     for follower in FOLLOWERS {
-        outlooks.note_suspicion(follower, true);
+        reports.note_suspicion(follower, true);
     }
     for (event, mut answer) in [
         request(P, read(P, EntryId::ZERO)),
@@ -151,10 +151,10 @@ async fn a_halted_follower_logs_every_entry_and_applies_none() {
     assert!(single.is_read_refused(halted, Wait::NONE, Refusal::Damaged));
 
     // The leader has a healthy majority without this replica, but a write at level `all` still needs it.
-    single.worker.health.peer_outlooks.set(vec![Outlook {
+    single.worker.health.peer_reports.set(vec![HealthReport {
         followers: vec![(halted, vec![])],
         peers: vec![],
-        ..Outlook::of_silent(FOLLOWERS[0])
+        ..HealthReport::of_silent(FOLLOWERS[0])
     }]);
     for _ in 0..6 {
         let durable = single.worker.driver.node(halted).durable();
@@ -235,8 +235,8 @@ async fn a_suspect_leader_sends_no_snapshot_unless_an_operator_accepts_that() {
         scrub.findings[0].can_spread = true;
         single.worker.health.scrub.publish(&mut scrub);
         for follower in FOLLOWERS {
-            let outlooks = &single.worker.health.peer_outlooks;
-            outlooks.note_suspicion(follower, true);
+            let reports = &single.worker.health.peer_reports;
+            reports.note_suspicion(follower, true);
         }
         if is_accepted {
             single.worker.health.scrub.accept_outdated_values();

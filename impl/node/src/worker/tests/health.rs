@@ -1,7 +1,7 @@
 //! What a sick node leaves to others, and what it keeps.
 
 use super::*;
-use katakv_policy::health::Ailment;
+use katakv_policy::health::HealthFault;
 use katakv_policy::incarnation::Incarnation;
 use katakv_wire::wire::Starts;
 use katakv_wire::wire::Wait;
@@ -12,7 +12,7 @@ impl SingleWorker {
     fn fill_disk(&mut self) {
         self.worker.disk_space.set_free(1000, 1600);
         self.worker.health.examine(Duration::ZERO);
-        assert_eq!(self.worker.health.ailment(), Some(Ailment::DiskIsFull));
+        assert_eq!(self.worker.health.fault(), Some(HealthFault::DiskIsFull));
     }
 
     pub(super) fn is_read_refused(&mut self, partition: Partition, wait: Wait, why: Refusal) -> bool {

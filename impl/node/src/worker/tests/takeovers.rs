@@ -2,7 +2,7 @@
 
 use super::*;
 use katakv_policy::takeover::{MISSED_HEARTBEATS_MAX, Obstacle};
-use katakv_wire::wire::Outlook;
+use katakv_wire::wire::HealthReport;
 
 const TO: NodeId = FOLLOWERS[1];
 const HEARTBEAT: Duration = Duration::from_millis(50);
@@ -132,7 +132,7 @@ async fn the_balancer_waits_until_its_target_has_reached_all_replicas_for_a_whil
             for report in reports.chars() {
                 assert_eq!(single.target(partition), None, "{reports}");
                 if report != ' ' {
-                    single.worker.health.peer_outlooks.set(vec![Outlook {
+                    single.worker.health.peer_reports.set(vec![HealthReport {
                         scrub: None,
                         node,
                         peers: Vec::from_iter((report == 'x').then_some((other_end, Obstacle::Silent))),
@@ -149,17 +149,17 @@ async fn the_balancer_waits_until_its_target_has_reached_all_replicas_for_a_whil
 #[tokio::test(start_paused = true)]
 async fn the_balancer_passes_over_a_damaged_node() {
     let (mut single, partition) = unbalanced().await;
-    let mut outlook = Outlook {
+    let mut report = HealthReport {
         peers: Vec::new(),
-        ..Outlook::of_silent(TO)
+        ..HealthReport::of_silent(TO)
     };
-    outlook
+    report
         .scrub
         .get_or_insert_default()
         .damaged
         .push("file".to_owned());
     for _second in 0..10 {
-        single.worker.health.peer_outlooks.set(vec![outlook.clone()]);
+        single.worker.health.peer_reports.set(vec![report.clone()]);
         single.pass_heartbeats(20).await;
         assert_eq!(single.target(partition), None);
     }
@@ -171,7 +171,7 @@ async fn the_balancer_waits_ever_longer_for_a_node_that_does_not_keep_what_it_ge
     let connection = single.worker.peer_connections.get(TO).unwrap();
     let mut attempts = Vec::new();
     for second in 1..150 {
-        single.worker.health.peer_outlooks.set(Vec::new());
+        single.worker.health.peer_reports.set(Vec::new());
         // In the first seconds the link is congested.
         connection
             .link

@@ -5,7 +5,7 @@
 
 use crate::ops::takeover::Reports;
 use katakv_client::client::Cluster;
-use katakv_wire::wire::{ClusterStatus, Outlook};
+use katakv_wire::wire::{ClusterStatus, HealthReport};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -15,12 +15,12 @@ use tokio::time::Instant;
 pub(super) struct Survey {
     began: Instant,
     pub(super) status: ClusterStatus,
-    outlooks: Vec<Outlook>,
+    health_reports: Vec<HealthReport>,
 }
 
 impl Survey {
     pub(super) fn reports(&self) -> Reports<'_> {
-        Reports::new(&self.status, &self.outlooks)
+        Reports::new(&self.status, &self.health_reports)
     }
 }
 
@@ -37,11 +37,12 @@ impl LatestSurvey {
             return Arc::clone(survey);
         }
         let began = Instant::now();
-        let (status, outlooks) = tokio::join!(biased; cluster.cluster_status(), cluster.outlooks());
+        let (status, health_reports) =
+            tokio::join!(biased; cluster.cluster_status(), cluster.health_reports());
         let survey = Survey {
             began,
             status,
-            outlooks,
+            health_reports,
         };
         Arc::clone(latest.insert(Arc::new(survey)))
     }

@@ -3,15 +3,15 @@
 use super::command::Failure::{self, Refused};
 use crate::ops::takeover::Reports;
 use katakv_core::{Move, NodeId, Partition};
-use katakv_policy::health::Ailment;
+use katakv_policy::health::HealthFault;
 use katakv_wire::placement::{Layout, Plan, PlannedMove};
-use katakv_wire::wire::{ClusterStatus, ClusterVersions, Outlook, Status};
+use katakv_wire::wire::{ClusterStatus, ClusterVersions, HealthReport, Status};
 
 pub(super) struct Seen {
     /// After the steps so far. In a dry run it has the node that would be added.
     pub(super) layout: Layout,
     pub(super) status: ClusterStatus,
-    pub(super) outlooks: Vec<Outlook>,
+    pub(super) health_reports: Vec<HealthReport>,
     pub(super) versions: ClusterVersions,
     /// In a dry run: the node that would be waited for.
     pub(super) awaited: Option<NodeId>,
@@ -22,19 +22,19 @@ impl Seen {
         Seen {
             layout,
             status: ClusterStatus::default(),
-            outlooks: Vec::new(),
+            health_reports: Vec::new(),
             versions: ClusterVersions::of(Vec::new(), Vec::new()),
             awaited: None,
         }
     }
 
-    fn ailment_of(&self, node: NodeId) -> Option<Ailment> {
+    fn health_fault_of(&self, node: NodeId) -> Option<HealthFault> {
         self.versions
             .nodes
             .get(usize::from(node.0))?
             .as_ref()
             .ok()?
-            .ailment
+            .health_fault
     }
 
     pub(super) fn status_of(&self, node: NodeId) -> Option<&Status> {
@@ -73,7 +73,7 @@ impl Seen {
             .layout
             .members(partition)
             .with_move(Some(Move { from, to, is_joint }));
-        let reports = Reports::new(&self.status, &self.outlooks);
+        let reports = Reports::new(&self.status, &self.health_reports);
         let missing = reports.missing_after_move(partition, members.finished(), to)?;
         Some(format!(
             "{partition} could not commit without {from}, because {missing}. `katakv status` names bad links"
@@ -88,10 +88,10 @@ impl Seen {
                 "{to} does not answer, and {partition} could not spare another replica there. Start it, or remove it"
             )
         };
-        let sick = |ailment| format!("{to} is sick, and gets no replica: {ailment}");
+        let sick = |fault| format!("{to} is sick, and gets no replica: {fault}");
         self.why_no_majority(partition)
             .or_else(|| is_silent.then(silent))
-            .or_else(|| self.ailment_of(to).map(sick))
+            .or_else(|| self.health_fault_of(to).map(sick))
     }
 
     pub(super) fn check(&self, plan: &Plan) -> Result<(), Failure> {
@@ -104,7 +104,7 @@ impl Seen {
         let unfit = self
             .layout
             .nodes()
-            .filter(|other| self.status_of(*other).is_none() || self.ailment_of(*other).is_some());
+            .filter(|other| self.status_of(*other).is_none() || self.health_fault_of(*other).is_some());
         let mut without = self.layout.clone();
         without.imagine().remarks.marks.nodes.extend(unfit);
         // The second plan shows which of them is needed.

@@ -71,9 +71,9 @@ impl<'a> Work<'a> {
 
     async fn look(&mut self) -> Result<(), Failure> {
         let client = &self.client;
-        let (status, versions, outlooks) =
-            tokio::join!(biased; client.status(), client.versions(), client.outlooks());
-        self.seen.outlooks = outlooks;
+        let (status, versions, health_reports) =
+            tokio::join!(biased; client.status(), client.versions(), client.health_reports());
+        self.seen.health_reports = health_reports;
         (self.seen.status, self.seen.versions) = (status?, versions?);
         Ok(())
     }

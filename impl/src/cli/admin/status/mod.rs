@@ -10,7 +10,7 @@ use katakv_client::client::Error;
 use katakv_server::ops::status;
 use katakv_server::ops::takeover::Reports;
 use katakv_wire::placement::Layout;
-use katakv_wire::wire::{Cause, Hindrances, Outlook};
+use katakv_wire::wire::{Cause, HealthReport, Hindrances};
 use serde_json::Value;
 use std::time::Instant;
 
@@ -55,9 +55,9 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     if cluster.nodes.iter().all(Option::is_none) {
         return Err(no_answer(&cluster.failures.join("; "), cause));
     }
-    let (known, hindrances, outlooks) =
-        tokio::join!(client.versions(), client.hindrances(), client.outlooks());
-    let reports = Reports::new(&cluster, &outlooks);
+    let (known, hindrances, health_reports) =
+        tokio::join!(client.versions(), client.hindrances(), client.health_reports());
+    let reports = Reports::new(&cluster, &health_reports);
     if args.json {
         let mut json = status::json(&cluster);
         versions::add_json(&mut json, known.as_ref().ok());
@@ -74,7 +74,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         "{}{}{}{}\n{}",
         table::of(&cluster, layout.as_ref()),
         hindrances.iter().flat_map(lines).collect::<String>(),
-        scrubs(&outlooks),
+        scrubs(&health_reports),
         tolerance(reports, layout.as_ref()),
         versions.trim_end()
     ))
@@ -93,9 +93,9 @@ const SEVERAL_DAMAGED: &str = "Several nodes are damaged. Leave them running, an
     `katakv recover`\n";
 
 /// The age of each node's last scrub pass, and the damaged files.
-fn scrubs(outlooks: &[Outlook]) -> String {
+fn scrubs(health_reports: &[HealthReport]) -> String {
     let (mut ages, mut findings) = (Vec::new(), String::new());
-    for Outlook { node, scrub, .. } in outlooks {
+    for HealthReport { node, scrub, .. } in health_reports {
         let Some(scrub) = scrub else {
             ages.push(format!("{node} off or unknown"));
             continue;

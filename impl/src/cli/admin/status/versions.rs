@@ -1,6 +1,6 @@
 //! The versions in a cluster, its sick nodes, and what an upgrade waits for: as text, and as JSON.
 
-use katakv_policy::health::Ailment;
+use katakv_policy::health::HealthFault;
 use katakv_wire::wire::greeting::Greeting;
 use katakv_wire::wire::{ClusterVersions, NodeVersions, UpgradeStep};
 use serde_json::{Value, json};
@@ -20,10 +20,10 @@ pub(crate) fn table(versions: &ClusterVersions) -> String {
     }
     let mut text = table.to_string();
     let sick = versions.nodes.iter().flatten();
-    for (node, ailment) in sick.filter_map(|of| Some((of.node, of.ailment?))) {
+    for (node, fault) in sick.filter_map(|of| Some((of.node, of.health_fault?))) {
         let _ = writeln!(
             text,
-            "\nsick: {node} leads only what no other node can, because {ailment}"
+            "\nsick: {node} leads only what no other node can, because {fault}"
         );
     }
     if let Some(waits_for) = waits_for(versions) {
@@ -62,7 +62,7 @@ pub(super) fn add_json(status: &mut Value, versions: Option<&ClusterVersions>) {
     };
     for (place, node) in status["nodes"].as_array_mut().into_iter().flatten().enumerate() {
         let known = versions.and_then(|versions| versions.nodes.get(place)?.as_ref().ok());
-        node["ailment"] = known.and_then(|of| of.ailment).map(Ailment::name).into();
+        node["ailment"] = known.and_then(|of| of.health_fault).map(HealthFault::name).into();
         node["version"] = known.map(of_node).into();
     }
     status["router_version"] = versions.and_then(|versions| versions.router).map(program).into();
@@ -88,12 +88,12 @@ mod tests {
 
     #[test]
     fn it_names_who_is_sick_who_is_waited_for_and_who_cannot_go_back() {
-        let node = |id, state, ailment| {
+        let node = |id, state, fault| {
             Ok(NodeVersions::own(
                 ClusterId(1),
                 NodeId(id),
                 state,
-                ailment,
+                fault,
                 Default::default(),
             ))
         };
@@ -101,7 +101,7 @@ mod tests {
         let nodes = vec![
             Err("away".into()),
             node(1, first.promise(newest), None),
-            node(2, first, Some(Ailment::LogHangs)),
+            node(2, first, Some(HealthFault::LogHangs)),
         ];
         for (removed, whom, name) in [
             (None, "waits for n0", "n0"),

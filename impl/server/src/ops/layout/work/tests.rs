@@ -1,6 +1,6 @@
 use super::*;
 use katakv_core::Epoch;
-use katakv_policy::health::Ailment;
+use katakv_policy::health::HealthFault;
 use katakv_policy::upgrade::{UpgradeState, WireVersion};
 use katakv_wire::wire::greeting::SPOKEN;
 use katakv_wire::wire::{ClusterId, ClusterStatus, NodeVersions, PartitionStatus};
@@ -33,9 +33,9 @@ fn work(dry_run: bool, states: &str) -> Work<'static> {
     let mut seen = Seen::new(Layout::of(&nobody.into()));
     seen.status = ClusterStatus { nodes, failures };
     for (node, state) in (0..).zip(states.chars()) {
-        let ailment = (state == 's').then_some(Ailment::DiskIsFull);
+        let fault = (state == 's').then_some(HealthFault::DiskIsFull);
         let upgraded = UpgradeState::at(SPOKEN.newest);
-        let versions = NodeVersions::own(ClusterId(1), NodeId(node), upgraded, ailment, Default::default());
+        let versions = NodeVersions::own(ClusterId(1), NodeId(node), upgraded, fault, Default::default());
         seen.versions.nodes.push(Ok(versions));
     }
     for port in 3..states.len() as u16 {
@@ -137,7 +137,7 @@ fn a_replica_does_not_leave_two_that_cannot_hear_each_other() {
         ("++-r", Lossy, false),
     ] {
         let mut seen = work(true, states).seen;
-        seen.outlooks.push(katakv_wire::wire::Outlook {
+        seen.health_reports.push(katakv_wire::wire::HealthReport {
             scrub: None,
             node: NodeId(0),
             peers: vec![(MOVE.to, obstacle)],

@@ -1,4 +1,4 @@
-//! Collects each node's report of its bad network links (its *outlook*). The leader balancer needs all
+//! Collects each node's health report, which lists its bad network links. The leader balancer needs all
 //! reports, because a node measures only its own links.
 //!
 //! A worker must not wait for the network, so a background task polls the nodes whenever the balancer asks.
@@ -7,7 +7,7 @@ use katakv_client::client::Cluster;
 use katakv_core::NodeId;
 use katakv_policy::replica::Files;
 use katakv_policy::takeover::Obstacle;
-use katakv_wire::wire::Outlook;
+use katakv_wire::wire::HealthReport;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,24 +21,24 @@ const PAUSE: Duration = Duration::from_millis(500);
 const VALID_FOR: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
-pub struct PeerOutlooks {
-    latest: Mutex<Option<(Instant, Arc<[Outlook]>)>>,
+pub struct PeerReports {
+    latest: Mutex<Option<(Instant, Arc<[HealthReport]>)>>,
     /// The nodes that refused to serve their suspect stores when they last answered.
     suspects: Mutex<BTreeSet<NodeId>>,
     wanted: Notify,
 }
 
-impl PeerOutlooks {
+impl PeerReports {
     /// Returns the bad links of `node`, keyed by the peer at the other end, or `None` if there are no recent
     /// reports. Each call triggers a new poll. A link is bad if either end says so, because a firewall may
     /// block only one direction.
     pub(crate) fn links_of(&self, node: NodeId) -> Option<BTreeMap<NodeId, Obstacle>> {
         self.poll();
         let mut links = BTreeMap::new();
-        for outlook in self.recent()?.iter() {
-            for &(peer, obstacle) in &outlook.peers {
-                if [outlook.node, peer].contains(&node) && !matches!(obstacle, Obstacle::Sick(_)) {
-                    let other_end = if peer == node { outlook.node } else { peer };
+        for report in self.recent()?.iter() {
+            for &(peer, obstacle) in &report.peers {
+                if [report.node, peer].contains(&node) && !matches!(obstacle, Obstacle::Sick(_)) {
+                    let other_end = if peer == node { report.node } else { peer };
                     let worst = links.entry(other_end).or_insert(obstacle);
                     *worst = obstacle.min(*worst);
                 }
@@ -49,10 +49,10 @@ impl PeerOutlooks {
 
     /// What `node` has reported of its files. The caller has to keep polling.
     pub(crate) fn files_of(&self, node: NodeId) -> Files {
-        let shows_damage = |outlook: &Outlook| outlook.node == node && outlook.is_damaged();
+        let shows_damage = |report: &HealthReport| report.node == node && report.is_damaged();
         match self.recent() {
             _ if self.suspects.lock().contains(&node) => Files::Suspect,
-            Some(outlooks) if !outlooks.iter().any(shows_damage) => Files::Intact,
+            Some(reports) if !reports.iter().any(shows_damage) => Files::Intact,
             _ => Files::Faulty,
         }
     }
@@ -69,29 +69,30 @@ impl PeerOutlooks {
         self.wanted.notify_one();
     }
 
-    fn recent(&self) -> Option<Arc<[Outlook]>> {
-        let (at, outlooks) = self.latest.lock().clone()?;
-        (at.elapsed() < VALID_FOR).then_some(outlooks)
+    fn recent(&self) -> Option<Arc<[HealthReport]>> {
+        let (at, reports) = self.latest.lock().clone()?;
+        (at.elapsed() < VALID_FOR).then_some(reports)
     }
 
-    pub(crate) fn set(&self, outlooks: Vec<Outlook>) {
-        *self.latest.lock() = Some((Instant::now(), outlooks.into()));
+    pub(crate) fn set(&self, reports: Vec<HealthReport>) {
+        *self.latest.lock() = Some((Instant::now(), reports.into()));
     }
 
     /// Polls the nodes whenever a worker has asked for their reports. Never returns.
     pub async fn run(self: Arc<Self>, cluster: Cluster) {
         loop {
             self.wanted.notified().await;
-            let outlooks = cluster.outlooks().await;
-            for outlook in outlooks.iter().filter(|it| **it != Outlook::of_silent(it.node)) {
-                let node = outlook.node;
-                if !outlook.is_damaged() {
+            let reports = cluster.health_reports().await;
+            let is_answer = |report: &&HealthReport| **report != HealthReport::of_silent(report.node);
+            for report in reports.iter().filter(is_answer) {
+                let node = report.node;
+                if !report.is_damaged() {
                     self.note_suspicion(node, false);
                 } else if let Some(is_suspect) = cluster.suspects_old_values(node).await {
                     self.note_suspicion(node, is_suspect);
                 }
             }
-            self.set(outlooks);
+            self.set(reports);
             sleep(PAUSE).await;
         }
     }
