@@ -95,7 +95,7 @@ impl ServerTrace {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use katakv_simulation::replay::Obstacle;
+    use katakv_simulation::replay::SkipReason;
     use std::assert_matches;
     use std::path::Path;
 
@@ -139,11 +139,11 @@ mod tests {
     fn a_trace_of_an_earlier_release_is_not_followed() {
         let text = include_str!("../../../specs/traces/saved/a-new-leader-knows-less.trace");
         let verdict = ServerTrace::of(Trace::from_text(text).unwrap()).replay().unwrap();
-        assert_matches!(verdict, Verdict::NotFollowed(Obstacle::EarlierRelease));
+        assert_matches!(verdict, Verdict::NotFollowed(SkipReason::EarlierRelease));
     }
 
     #[test]
-    fn only_the_steps_of_a_trace_can_be_obstacles() {
+    fn only_its_own_steps_are_a_reason_to_skip_a_trace() {
         for scope in ["restored-late", "expiry", "move-leader"] {
             let trace = Trace::from_text(&format!("scope: {scope}\nn2 hears no leader")).unwrap();
             let verdict = ServerTrace::of(trace).replay().unwrap();
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trace_with_an_obstacle_does_not_pass() {
+    fn a_skipped_trace_does_not_pass() {
         const WRITE: &str = "a client writes at n0, to be acknowledged at level quorum";
         const SYNC: &str = "n0 syncs its oldest unsynced record";
         const CAMPAIGN: &str = "n1 hears no leader";
@@ -169,17 +169,17 @@ mod tests {
                 None,
             ),
             (&[LOSE, KEEP, LOSE], None),
-            (&[WRITE, WRITE, WRITE, SYNC], Some(Obstacle::GroupCommit)),
+            (&[WRITE, WRITE, WRITE, SYNC], Some(SkipReason::GroupCommit)),
             (
                 &[
                     WRITE,
                     WRITE,
                     "n0 crashes, keeping 2 of 2 unsynced records, and restarts",
                 ],
-                Some(Obstacle::GroupCommit),
+                Some(SkipReason::GroupCommit),
             ),
-            (&[CAMPAIGN, CAMPAIGN], Some(Obstacle::StretchedTimer)),
-            (&[KEEP, LOSE], Some(Obstacle::FlushedStore)),
+            (&[CAMPAIGN, CAMPAIGN], Some(SkipReason::StretchedTimer)),
+            (&[KEEP, LOSE], Some(SkipReason::FlushedStore)),
             (&[KEEP, KEEP], None),
             (&["n0's store is synced, and its log compacted", SYNC, LOSE], None),
         ];

@@ -152,7 +152,7 @@ pub fn replay(tests: &[Test], how: How<'_>, data_dir: &Path) -> anyhow::Result<P
     }
     let on_servers = tests.iter().filter(|test| test.case.is_on_servers()).count();
     let not_followed = servers::count(tests.iter().filter_map(|test| match test.case {
-        Case::Lockstep(_, obstacle) => obstacle,
+        Case::Lockstep(_, reason) => reason,
         _ => None,
     }));
     let mut summary = format!(

@@ -7,7 +7,7 @@ use anyhow::{Context, ensure};
 use katakv_model_actors::process::terminal::{ParallelProgress, note};
 use katakv_model_proof::threads::side_by_side;
 use katakv_replay::servers::ServerTrace;
-use katakv_simulation::replay::{Divergence, Obstacle, Verdict};
+use katakv_simulation::replay::{Divergence, SkipReason, Verdict};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fs;
@@ -34,16 +34,16 @@ pub fn replay(traces: &[ServerTrace], file: &Path) -> anyhow::Result<Part> {
         Some((number, verdict))
     });
     progress.clear();
-    let mut obstacles = Vec::new();
+    let mut skipped = Vec::new();
     let mut steps = 0;
     for (number, verdict) in verdicts {
         match verdict.with_context(|| format!("trace {number}"))? {
             Verdict::Passed => steps += traces[number].trace.steps.len(),
-            Verdict::NotFollowed(obstacle) => obstacles.push(obstacle),
+            Verdict::NotFollowed(reason) => skipped.push(reason),
             Verdict::Diverged(divergence) => return diverged(&traces[number], &divergence, file),
         }
     }
-    let passed = traces.len() - obstacles.len();
+    let passed = traces.len() - skipped.len();
     let seconds = started.elapsed().as_secs_f64();
     let mut summary = format!(
         "{} of {} traces pass on whole servers, with {} steps, in {seconds:.1} s.",
@@ -51,10 +51,10 @@ pub fn replay(traces: &[ServerTrace], file: &Path) -> anyhow::Result<Part> {
         number(traces.len()),
         number(steps)
     );
-    if !obstacles.is_empty() {
+    if !skipped.is_empty() {
         summary += "\nThe servers could NOT follow the others. Replay those without --servers:";
     }
-    let reasons = count(obstacles);
+    let reasons = count(skipped);
     Ok(Part {
         text: format!("{summary}\n{}", lines(&reasons)),
         summary,
@@ -64,27 +64,27 @@ pub fn replay(traces: &[ServerTrace], file: &Path) -> anyhow::Result<Part> {
     })
 }
 
-/// How many traces have each obstacle.
-pub fn count(obstacles: impl IntoIterator<Item = Obstacle>) -> BTreeMap<Obstacle, usize> {
+/// How many traces were skipped for each reason.
+pub fn count(skipped: impl IntoIterator<Item = SkipReason>) -> BTreeMap<SkipReason, usize> {
     let mut counts = BTreeMap::new();
-    for obstacle in obstacles {
-        *counts.entry(obstacle).or_default() += 1;
+    for reason in skipped {
+        *counts.entry(reason).or_default() += 1;
     }
     counts
 }
 
-/// The counts by the JSON key of each obstacle, which is its text in 0.8.0.
-pub fn json(counts: &BTreeMap<Obstacle, usize>) -> Value {
-    let key = |obstacle: &Obstacle| match obstacle {
-        Obstacle::NeedlessInput => {
+/// The counts by the JSON key of each reason, which is its text in 0.8.0.
+pub fn json(counts: &BTreeMap<SkipReason, usize>) -> Value {
+    let key = |reason: &SkipReason| match reason {
+        SkipReason::NeedlessInput => {
             "a server gives its replica no late timeout, and the time only when a key is due".to_owned()
         }
         other => other.to_string(),
     };
-    Value::from_iter(counts.iter().map(|(obstacle, traces)| (key(obstacle), *traces)))
+    Value::from_iter(counts.iter().map(|(reason, traces)| (key(reason), *traces)))
 }
 
-pub fn lines(counts: &BTreeMap<Obstacle, usize>) -> String {
+pub fn lines(counts: &BTreeMap<SkipReason, usize>) -> String {
     counts
         .iter()
         .map(|(reason, traces)| format!("{traces:>7}  {reason}\n"))

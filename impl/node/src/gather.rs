@@ -4,7 +4,7 @@
 //! So there is only an answer if all workers run. Each part is the state of its worker at another moment.
 
 use katakv_core::NodeId;
-use katakv_policy::takeover::Obstacle;
+use katakv_policy::takeover::TransferBlocker;
 use katakv_wire::wire::PartitionStatus;
 use parking_lot::Mutex;
 use std::mem;
@@ -16,7 +16,7 @@ pub struct Report {
     /// Whether the replica has caught up since its start or its last outage.
     pub has_caught_up: bool,
     /// If the replica serves: the followers that cannot take over.
-    pub unfit_followers: Option<Vec<(NodeId, Obstacle)>>,
+    pub unfit_followers: Option<Vec<(NodeId, TransferBlocker)>>,
 }
 
 pub struct Gather(Mutex<Parts>);

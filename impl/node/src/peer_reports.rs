@@ -6,7 +6,7 @@
 use katakv_client::client::Cluster;
 use katakv_core::NodeId;
 use katakv_policy::replica::Files;
-use katakv_policy::takeover::Obstacle;
+use katakv_policy::takeover::TransferBlocker;
 use katakv_wire::wire::HealthReport;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,15 +32,15 @@ impl PeerReports {
     /// Returns the bad links of `node`, keyed by the peer at the other end, or `None` if there are no recent
     /// reports. Each call triggers a new poll. A link is bad if either end says so, because a firewall may
     /// block only one direction.
-    pub(crate) fn links_of(&self, node: NodeId) -> Option<BTreeMap<NodeId, Obstacle>> {
+    pub(crate) fn links_of(&self, node: NodeId) -> Option<BTreeMap<NodeId, TransferBlocker>> {
         self.poll();
         let mut links = BTreeMap::new();
         for report in self.recent()?.iter() {
-            for &(peer, obstacle) in &report.peers {
-                if [report.node, peer].contains(&node) && !matches!(obstacle, Obstacle::Sick(_)) {
+            for &(peer, blocker) in &report.peers {
+                if [report.node, peer].contains(&node) && !matches!(blocker, TransferBlocker::Sick(_)) {
                     let other_end = if peer == node { report.node } else { peer };
-                    let worst = links.entry(other_end).or_insert(obstacle);
-                    *worst = obstacle.min(*worst);
+                    let worst = links.entry(other_end).or_insert(blocker);
+                    *worst = blocker.min(*worst);
                 }
             }
         }

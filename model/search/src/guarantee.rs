@@ -199,12 +199,12 @@ impl<'a> GuaranteeReport<'a> {
 
     /// The verdict that decides the exit code.
     pub fn verdict(&self) -> Verdict {
-        let own = self.objection().map_or(Verdict::Holds, |(verdict, _)| verdict);
+        let own = self.why_unmet().map_or(Verdict::Holds, |(verdict, _)| verdict);
         own.max(Verdict::of(self.departure().is_none()))
     }
 
     /// The gravest reason why the guarantee does not hold, or is not shown. `None` if it holds, even beyond the proof.
-    pub fn objection(&self) -> Option<(Verdict, String)> {
+    pub fn why_unmet(&self) -> Option<(Verdict, String)> {
         obligations::worst_unmet(self)
     }
 }

@@ -13,7 +13,7 @@ pub(crate) fn reason(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     cluster.rules.edit_input(&node, &mut input);
     let watched = Watched {
         mutation: cluster.rules,
-        objection: Mutex::default(),
+        refusal: Mutex::default(),
         reason: OnceLock::new(),
     };
     guard_panic(|| watched.step(&mut node, input, &mut Vec::new()))?;
@@ -23,17 +23,17 @@ pub(crate) fn reason(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
 /// Passes the rules of elections on to `mutation`.
 struct Watched {
     mutation: &'static DynRules,
-    /// What the latest rule has against the request.
-    objection: Mutex<Option<String>>,
-    /// The objection at the moment when the core has taken a branch that denies.
+    /// Why the latest rule refuses the request, if it does.
+    refusal: Mutex<Option<String>>,
+    /// The refusal at the moment when the core has taken a branch that denies.
     reason: OnceLock<Option<String>>,
 }
 
 impl Watched {
-    fn allows(&self, rule: impl Fn(&dyn Rules) -> bool, objection: &str) -> bool {
+    fn allows(&self, rule: impl Fn(&dyn Rules) -> bool, refusal: &str) -> bool {
         let is_allowed = rule(self.mutation.rules());
-        if let Ok(mut latest) = self.objection.lock() {
-            *latest = (!is_allowed).then(|| objection.to_owned());
+        if let Ok(mut latest) = self.refusal.lock() {
+            *latest = (!is_allowed).then(|| refusal.to_owned());
         }
         is_allowed
     }
@@ -41,8 +41,8 @@ impl Watched {
 
 impl Rules for Watched {
     fn ignores_stale_epoch(&self, message: &Message, own: Epoch) -> bool {
-        let objection = "the request is from an earlier epoch";
-        !self.allows(|it| !it.ignores_stale_epoch(message, own), objection)
+        let refusal = "the request is from an earlier epoch";
+        !self.allows(|it| !it.ignores_stale_epoch(message, own), refusal)
     }
 
     fn is_voter(&self, membership: Membership) -> bool {
@@ -50,30 +50,30 @@ impl Rules for Watched {
     }
 
     fn has_checked_rollback(&self, unanswered: usize) -> bool {
-        let objection = "it still waits to hear what it had promised before its restart";
-        self.allows(|it| it.has_checked_rollback(unanswered), objection)
+        let refusal = "it still waits to hear what it had promised before its restart";
+        self.allows(|it| it.has_checked_rollback(unanswered), refusal)
     }
 
     fn may_vote(&self, vote: Option<NodeId>, candidate: NodeId) -> bool {
-        let objection = format!("it has already voted for {} in this epoch", name(vote));
-        self.allows(|it| it.may_vote(vote, candidate), &objection)
+        let refusal = format!("it has already voted for {} in this epoch", name(vote));
+        self.allows(|it| it.may_vote(vote, candidate), &refusal)
     }
 
     fn may_pre_vote(&self, leader: Option<NodeId>, candidate: NodeId) -> bool {
-        let objection = format!("it still takes {} for the leader", name(leader));
-        self.allows(|it| it.may_pre_vote(leader, candidate), &objection)
+        let refusal = format!("it still takes {} for the leader", name(leader));
+        self.allows(|it| it.may_pre_vote(leader, candidate), &refusal)
     }
 
     fn fresh_enough(&self, candidate: EntryId, own: EntryId) -> bool {
         let verb = if own > candidate { "is" } else { "counts as" };
-        let objection = format!("its log {verb} fresher ({own} against {candidate})");
-        self.allows(|it| it.fresh_enough(candidate, own), &objection)
+        let refusal = format!("its log {verb} fresher ({own} against {candidate})");
+        self.allows(|it| it.fresh_enough(candidate, own), &refusal)
     }
 
     fn reached(&self, branch: Branch) {
         use Branch::{NonVoterAsked, PreVoteDenied, StaleEpochIgnored, VoteDenied};
         if let NonVoterAsked | PreVoteDenied | StaleEpochIgnored | VoteDenied = branch {
-            self.reason.get_or_init(|| self.objection.lock().ok()?.take());
+            self.reason.get_or_init(|| self.refusal.lock().ok()?.take());
         }
     }
 }

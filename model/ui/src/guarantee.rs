@@ -99,7 +99,7 @@ pub fn conclusion(report: &GuaranteeReport<'_>) -> String {
 
 fn own_verdict(report: &GuaranteeReport<'_>) -> String {
     let name = report.guarantee.name;
-    match report.objection() {
+    match report.why_unmet() {
         Some((_, why)) if let Some(violated) = report.violated() => {
             let length = violated.counterexample.as_ref().map(table::length);
             let length = length.map(|it| format!("\nThe counterexample has {it}."));

@@ -4,7 +4,7 @@ use super::action::Action;
 use super::alarm::{Alarm, Kind};
 use super::answer::Answer;
 use super::connections::{Connections, Position};
-use super::judge::{Heard, Judge, Objection};
+use super::judge::{BadAnswer, Heard, Judge};
 use super::nodes::{Exchange, Nodes};
 use super::offers::{Links, Offers, Setup};
 use super::payload::Payload;
@@ -376,9 +376,9 @@ impl World {
         }));
         self.judge
             .judge(node, answer, &durable)
-            .map_err(|objection| match objection {
-                Objection::Breaks(guarantee, why) => Alarm::new(Kind::Breaks(guarantee), why),
-                Objection::Senseless(why) => nodes.refuse(node, &exchange, why),
+            .map_err(|bad_answer| match bad_answer {
+                BadAnswer::Breaks(guarantee, why) => Alarm::new(Kind::Breaks(guarantee), why),
+                BadAnswer::Senseless(why) => nodes.refuse(node, &exchange, why),
             })
     }
 

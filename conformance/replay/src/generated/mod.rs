@@ -30,7 +30,7 @@ use anyhow::{Context, anyhow, bail};
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_policy::connection::traces::Selection;
 use katakv_model_trace::Trace;
-use katakv_simulation::replay::{Obstacle, Verdict, obstacle_of_trace, replay_on_redis_port};
+use katakv_simulation::replay::{SkipReason, Verdict, replay_on_redis_port, skip_reason_of_trace};
 use std::path::Path;
 use std::slice;
 
@@ -51,8 +51,9 @@ pub struct Test {
 }
 
 pub enum Case {
-    /// A trace on `Lockstep`, first plain and then with server steps. If it has an obstacle, no test takes it on whole servers.
-    Lockstep(Trace, Option<Obstacle>),
+    /// A trace on `Lockstep`, first plain and then with server steps. If it has a reason to be skipped, no
+    /// test takes it on whole servers.
+    Lockstep(Trace, Option<SkipReason>),
     ServerSteps(Schedule),
     Servers(ServerTrace),
     /// Traces of the model of a Redis connection, on a router's Redis port.
@@ -160,9 +161,9 @@ fn check_script(name: &str, trace: &Trace) -> anyhow::Result<()> {
 /// The ways in which `trace` is replayed, each with the end of its test's name.
 fn cases_of(trace: Trace) -> anyhow::Result<Vec<(&'static str, Case)>> {
     let cluster = trace.cluster()?;
-    let obstacle = obstacle_of_trace(&cluster, &trace.steps)?;
-    let mut cases = vec![("", Case::Lockstep(trace.clone(), obstacle))];
-    if obstacle.is_none() {
+    let skip_reason = skip_reason_of_trace(&cluster, &trace.steps)?;
+    let mut cases = vec![("", Case::Lockstep(trace.clone(), skip_reason))];
+    if skip_reason.is_none() {
         let mut on_servers = ServerTrace::of(trace);
         if cluster.scope.client.is_some() {
             on_servers.servers.through_redis = true;
@@ -239,8 +240,8 @@ impl Test {
             Case::ServerSteps(schedule) => drop(with_server_steps(schedule)?),
             Case::Servers(trace) => match trace.replay()? {
                 Verdict::Passed => {}
-                Verdict::NotFollowed(obstacle) => {
-                    bail!("whole servers could not follow the trace: {obstacle}")
+                Verdict::NotFollowed(skip_reason) => {
+                    bail!("whole servers could not follow the trace: {skip_reason}")
                 }
                 Verdict::Diverged(divergence) => bail!(
                     "{}\nThat is on whole servers, in {}.",

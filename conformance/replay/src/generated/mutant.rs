@@ -6,7 +6,7 @@ use katakv_core::{Correct, Log, fate};
 use katakv_model_actors::{Action, Cluster, Msg, State, Transition, scopes};
 use katakv_model_mutants::{CaughtBy, Mutant};
 use katakv_model_trace::Trace;
-use katakv_simulation::replay::obstacle_of_step;
+use katakv_simulation::replay::skip_reason_of_step;
 use std::collections::{HashSet, VecDeque};
 use std::mem::discriminant;
 
@@ -139,7 +139,7 @@ impl Contrast {
         let mut open = VecDeque::from([(start, Vec::new())]);
         while let Some((state, path)) = open.pop_front() {
             for action in self.enabled(&state) {
-                if obstacle_of_step(&path, &state, &action).is_none()
+                if skip_reason_of_step(&path, &state, &action).is_none()
                     && let Some(next) = self.correct.perform(&state, &action)
                 {
                     let longer = || path.iter().chain([&action]).cloned().collect();

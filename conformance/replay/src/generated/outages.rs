@@ -7,7 +7,7 @@ use katakv_model_actors::{Action, State};
 use katakv_model_trace::Trace;
 use katakv_simulation::outage::{Load, Outage, Work};
 use katakv_simulation::plan::FaultKind;
-use katakv_simulation::replay::obstacle_of_step;
+use katakv_simulation::replay::skip_reason_of_step;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -192,12 +192,12 @@ fn test(outage: &Outage) -> Test {
 }
 
 fn after_walk(bounds: &str, number: u64) -> ServerTrace {
-    let has_no_obstacle = |steps: &[Action], before: &State| {
+    let servers_can_follow = |steps: &[Action], before: &State| {
         steps
             .split_last()
-            .is_none_or(|(last, earlier)| obstacle_of_step(earlier, before, last).is_none())
+            .is_none_or(|(last, earlier)| skip_reason_of_step(earlier, before, last).is_none())
     };
-    ServerTrace::of(walk_in(&format!("{SERVER},{bounds}"), number, has_no_obstacle))
+    ServerTrace::of(walk_in(&format!("{SERVER},{bounds}"), number, servers_can_follow))
 }
 
 /// The outages of `guarantee` that the main job runs.

@@ -13,7 +13,7 @@ use katakv_model_search::find::{self, Answer, Goal};
 use katakv_model_search::{mutant_search, scenarios};
 use katakv_model_trace::Trace;
 use katakv_model_ui::trace_source;
-use katakv_simulation::replay::obstacle_of_step;
+use katakv_simulation::replay::skip_reason_of_step;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
@@ -202,16 +202,16 @@ fn path(cluster: Cluster, goal: Goal) -> Option<Vec<Action>> {
 
 /// The part of `cluster` that whole servers can take.
 fn for_servers(mut cluster: Cluster) -> Cluster {
-    struct WithoutObstacles;
+    struct ServersCanFollow;
 
-    impl Watcher for WithoutObstacles {
+    impl Watcher for ServersCanFollow {
         fn admits(&self, _: &Cluster, _: &mut State, arrival: Arrival<'_>) -> bool {
-            arrival.is_none_or(|(before, action)| obstacle_of_step(&[], before, action).is_none())
+            arrival.is_none_or(|(before, action)| skip_reason_of_step(&[], before, action).is_none())
         }
     }
 
     cluster.scope.stop.states_max = STATES_MAX;
-    cluster.watchers.push(Box::new(WithoutObstacles));
+    cluster.watchers.push(Box::new(ServersCanFollow));
     cluster
 }
 

@@ -143,13 +143,13 @@ fn every_trace_has_steps_and_whole_servers_follow_nine_in_ten() {
     let mut is_followed = BTreeMap::new();
     for (name, trace) in GUARANTEES.iter().flat_map(traces) {
         assert!(!trace.steps.is_empty(), "{name}");
-        let obstacle = obstacle_of_trace(&trace.cluster().unwrap(), &trace.steps).unwrap();
+        let skip_reason = skip_reason_of_trace(&trace.cluster().unwrap(), &trace.steps).unwrap();
         let compacts = trace
             .steps
             .iter()
             .any(|step| matches!(step, Action::Compact { .. }));
-        assert!(!compacts || obstacle.is_none(), "{name}: {obstacle:?}");
-        is_followed.insert(serde_json::to_string(&trace).unwrap(), obstacle.is_none());
+        assert!(!compacts || skip_reason.is_none(), "{name}: {skip_reason:?}");
+        is_followed.insert(serde_json::to_string(&trace).unwrap(), skip_reason.is_none());
     }
     let followed = is_followed.values().filter(|it| **it).count();
     assert!(

@@ -2,7 +2,7 @@
 
 use super::gate::Sent;
 use super::steps::compare;
-use super::{Obstacle, Servers, partition};
+use super::{Servers, SkipReason, partition};
 use anyhow::Context;
 use katakv_core::{Effect, Message, NodeId, SnapshotData};
 use katakv_wire::wire::greeting::FIRST;
@@ -16,7 +16,7 @@ impl Servers<'_> {
         let real = self
             .sent
             .get(&(from, to, message.clone()))
-            .context(Obstacle::OneTransfer)?;
+            .context(SkipReason::OneTransfer)?;
         if let Some(id) = transfer_of(real) {
             return self.deliver_snapshot(from, to, id);
         }

@@ -6,7 +6,7 @@
 //!
 //! | file | what it does |
 //! |---|---|
-//! | `obstacle` | says which traces a server cannot take |
+//! | `skip_reason` | says which traces a server cannot take |
 //! | `gate` | holds back messages, requests and replies |
 //! | `disk` | holds back a node's syncs and flushes |
 //! | `steps` | takes one step, and compares the state with the model's |
@@ -24,7 +24,6 @@ mod disk;
 mod ending;
 mod gate;
 mod messages;
-mod obstacle;
 mod operator;
 mod oracle;
 mod outage;
@@ -32,12 +31,13 @@ mod redis;
 mod requests;
 mod rust;
 mod sessions;
+mod skip_reason;
 mod snapshots;
 mod steps;
 mod workload;
 
 pub use connection::replay_on_redis_port;
-pub use obstacle::{Obstacle, obstacle_of_step, obstacle_of_trace};
+pub use skip_reason::{SkipReason, skip_reason_of_step, skip_reason_of_trace};
 
 use crate::cluster::{Cluster, host, process};
 use crate::data_dir::DataDir;
@@ -106,7 +106,7 @@ pub struct Setup {
 pub enum Verdict {
     Passed,
     /// The trace says nothing about the servers.
-    NotFollowed(Obstacle),
+    NotFollowed(SkipReason),
     Diverged(Divergence),
 }
 
@@ -177,8 +177,8 @@ struct Servers<'a> {
 /// If the steps are no path of the model, the outage is unknown, or the machine has no room for the event logs.
 pub fn replay(model: &ModelCluster, steps: &[Action], setup: &Setup) -> anyhow::Result<Verdict> {
     let outage = setup.outage.as_deref().map(Outage::named).transpose()?;
-    if let Some(obstacle) = obstacle_of_trace(model, steps)? {
-        return Ok(Verdict::NotFollowed(obstacle));
+    if let Some(reason) = skip_reason_of_trace(model, steps)? {
+        return Ok(Verdict::NotFollowed(reason));
     }
     let record = DataDir::in_memory(None)?;
     let prelude = model.prelude();
@@ -218,7 +218,7 @@ pub fn replay(model: &ModelCluster, steps: &[Action], setup: &Setup) -> anyhow::
     let difference = match (result, validated) {
         (Ok(()), Ok(_)) => return Ok(Verdict::Passed),
         (Err(error), Ok(_)) | (Ok(()), Err(error)) => match error.downcast() {
-            Ok(obstacle) => return Ok(Verdict::NotFollowed(obstacle)),
+            Ok(reason) => return Ok(Verdict::NotFollowed(reason)),
             Err(error) => format!("{error:#}"),
         },
         (Err(error), Err(rejected)) => format!("{error:#}\nBesides, {rejected:#}"),

@@ -1,6 +1,6 @@
 //! The operator's steps of the trace, by the requests and commands that a real operator uses.
 
-use super::{Obstacle, Servers, partition};
+use super::{Servers, SkipReason, partition};
 use crate::cluster::process::address;
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{Client, ClientOptions};
@@ -34,7 +34,7 @@ impl Servers<'_> {
                     ..
                 })
         );
-        ensure!(!is_unfit, Obstacle::UnfitSuccessor);
+        ensure!(!is_unfit, SkipReason::UnfitSuccessor);
         Ok(())
     }
 
@@ -59,7 +59,7 @@ impl Servers<'_> {
                 bytes_per_second: None,
             },
             ControlInput::ChangeMembers(MembershipChange::Undo) => LayoutChange::Undo(partition()),
-            _ => bail!(Obstacle::OwnDecision),
+            _ => bail!(SkipReason::OwnDecision),
         };
         let server = address(&self.cluster.hosts[usize::from(node.0)].machine);
         let ask = async move {

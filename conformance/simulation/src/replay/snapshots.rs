@@ -1,6 +1,6 @@
 //! Compactions and snapshots during the trace. The real sender reads the pages, and the real receiver stages them.
 
-use super::{Obstacle, Servers, partition};
+use super::{Servers, SkipReason, partition};
 use anyhow::{bail, ensure};
 use katakv_core::{Index, Input, NodeId};
 use katakv_wire::wire::greeting::FIRST;
@@ -35,12 +35,12 @@ impl Servers<'_> {
             for input in self.disks[machine].take_inputs() {
                 match input {
                     Input::Compact { to } if to >= applied => return Ok(()),
-                    Input::Compact { to } if to > from => bail!(Obstacle::OwnDecision),
+                    Input::Compact { to } if to > from => bail!(SkipReason::OwnDecision),
                     _ => {}
                 }
             }
         }
-        bail!(Obstacle::OwnDecision)
+        bail!(SkipReason::OwnDecision)
     }
 
     /// Kills the nodes that have compacted. They recover from their checkpoints, with the usual configuration.
@@ -78,7 +78,7 @@ impl Servers<'_> {
         let has_arrived = self.send_parts(from, to, id, parts)?;
         let is_last = |part: &SnapshotPart| matches!(part, SnapshotPart::Page { is_last: true, .. });
         let is_whole = self.gate.traffic().transfers[&id].parts.iter().any(is_last);
-        ensure!(is_whole, Obstacle::OneTransfer);
+        ensure!(is_whole, SkipReason::OneTransfer);
         ensure!(
             has_arrived,
             "{to} has all pages, but its replica gets no snapshot"

@@ -1,8 +1,8 @@
 //! Takes the model's steps on whole servers, and compares the two sides after each.
 
-use super::obstacle::{has_left, has_no_replica_yet};
 use super::requests::{own_connections, to_replica};
-use super::{KEY, Obstacle, Servers, partition};
+use super::skip_reason::{has_left, has_no_replica_yet};
+use super::{KEY, Servers, SkipReason, partition};
 use crate::cluster::process::describe_reply;
 use anyhow::{Context, bail, ensure};
 use katakv_core::{Effect, EntryId, Input, Log, NodeId, Partition, RequestBody, Timer};
@@ -80,7 +80,7 @@ impl Servers<'_> {
                 self.disks[machine].release_sync(),
                 "{node} is not syncing its log"
             ),
-            _ => unreachable!("the step has an obstacle: {action}"),
+            _ => unreachable!("whole servers cannot take the step: {action}"),
         }
         self.settle(&[machine])?;
         while self.model.scope.disks == Disks::Immediate && self.disks[machine].release_sync() {
@@ -105,8 +105,8 @@ impl Servers<'_> {
                         );
                         return Ok(());
                     }
-                    Input::UncountedHeartbeat => bail!(Obstacle::StretchedTimer),
-                    Input::StepDown | Input::Transfer { .. } => bail!(Obstacle::OwnDecision),
+                    Input::UncountedHeartbeat => bail!(SkipReason::StretchedTimer),
+                    Input::StepDown | Input::Transfer { .. } => bail!(SkipReason::OwnDecision),
                     _ => {}
                 }
             }

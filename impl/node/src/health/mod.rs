@@ -17,7 +17,7 @@ use katakv_core::NodeId;
 use katakv_platform::{self as platform, Mechanism};
 use katakv_policy::health::{Diagnosis, HealthFault, Vitals};
 use katakv_policy::replica::{Condition, Sickness};
-use katakv_policy::takeover::Obstacle;
+use katakv_policy::takeover::TransferBlocker;
 use katakv_storage::stopwatch::Stopwatch;
 use katakv_storage::store::SlowReads;
 use katakv_wire::clock::Clock;
@@ -153,10 +153,10 @@ impl Health {
     }
 
     /// What keeps `peer` from taking over any partition from this node.
-    pub(crate) fn obstacle(&self, peer: NodeId) -> Option<Obstacle> {
+    pub(crate) fn blocker(&self, peer: NodeId) -> Option<TransferBlocker> {
         match self.of(peer) {
-            PeerHealth::Silent => Some(Obstacle::Silent),
-            PeerHealth::Sick(fault) => Some(Obstacle::Sick(fault)),
+            PeerHealth::Silent => Some(TransferBlocker::Silent),
+            PeerHealth::Sick(fault) => Some(TransferBlocker::Sick(fault)),
             PeerHealth::Fit => {
                 let now_ms = self.clock.steady_ms();
                 let answering = self
@@ -171,15 +171,15 @@ impl Health {
                     .link
                     .lock()
                     .round_trips
-                    .obstacle(now_ms, stalls_min)
+                    .blocker(now_ms, stalls_min)
             }
         }
     }
 
-    /// Each peer that has such an obstacle.
-    pub fn obstacles(&self) -> impl Iterator<Item = (NodeId, Obstacle)> {
+    /// Each peer that has such a transfer blocker.
+    pub fn blockers(&self) -> impl Iterator<Item = (NodeId, TransferBlocker)> {
         let peers = self.peers.all().into_iter();
-        peers.filter_map(|connection| Some((connection.peer, self.obstacle(connection.peer)?)))
+        peers.filter_map(|connection| Some((connection.peer, self.blocker(connection.peer)?)))
     }
 
     /// Whether one of these replicas is a fit peer.

@@ -11,7 +11,7 @@ use crate::error::ServeError;
 use katakv_core::{Correct, NodeId, Partition};
 use katakv_platform::Mechanism;
 use katakv_policy::replica::{Reason, ReplicaRules};
-use katakv_policy::takeover::{Obstacle, has_worse_link};
+use katakv_policy::takeover::{TransferBlocker, has_worse_link};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -98,13 +98,13 @@ impl Worker {
                 continue;
             }
             self.note_lags_of_followers(partition);
-            let objection = Correct.objection(
+            let blocker = Correct.transfer_blocker(
                 self.condition(partition),
                 Reason::Balance,
                 &self.peer(partition, to),
             );
             // A target also counts as damaged for lack of a report. `links_of` asks for one.
-            if objection.is_some_and(|obstacle| obstacle != Obstacle::Damaged) {
+            if blocker.is_some_and(|blocker| blocker != TransferBlocker::Damaged) {
                 continue;
             }
             let links = [to, self.driver.id()].map(|node| self.health.peer_reports.links_of(node));
@@ -114,7 +114,7 @@ impl Worker {
             let of_target = |peer| target_links.get(&peer).copied();
             let of_leader = |peer| own_links.get(&peer).copied();
             let backoff = self.balance.backoffs.entry(to).or_default();
-            if has_worse_link(members, of_target, of_leader) || objection.is_some() {
+            if has_worse_link(members, of_target, of_leader) || blocker.is_some() {
                 backoff.note_trouble(now, after);
             } else if due <= now && backoff.until <= Some(now) {
                 self.balance.given.insert(partition, (to, now));
@@ -129,7 +129,7 @@ impl Worker {
     /// Notes which nodes have trouble, and which have not kept a leadership for twice the time `after`.
     fn back_off(&mut self, after: Duration, now: Instant) {
         let Balance { given, backoffs, .. } = &mut self.balance;
-        for (peer, _) in self.health.obstacles() {
+        for (peer, _) in self.health.blockers() {
             backoffs.entry(peer).or_default().note_trouble(now, after);
         }
         given.retain(|partition, (to, at)| {

@@ -34,7 +34,7 @@ impl Worker {
         Peer {
             id,
             files: self.health.peer_reports.files_of(id),
-            obstacles: self.obstacles(partition, id),
+            blockers: self.blockers(partition, id),
             matched: progress.map_or(Index::ZERO, |progress| progress.matched),
         }
     }

@@ -7,7 +7,7 @@ use crate::driver::committed_bytes_after;
 use crate::health::PeerHealth;
 use katakv_core::{Epoch, Index, Log, Message, NodeId, Partition, Timer};
 use katakv_listener::handle::ConnectionHandle;
-use katakv_policy::takeover::{Follower, Lag, Obstacle};
+use katakv_policy::takeover::{Follower, Lag, TransferBlocker};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -130,11 +130,11 @@ impl Worker {
     }
 
     /// What the leader of `partition` holds against the replica at `peer`, the worst first.
-    fn obstacles_of_replica(
+    fn blockers_of_replica(
         &self,
         partition: Partition,
         peer: NodeId,
-    ) -> impl Iterator<Item = Obstacle> + use<> {
+    ) -> impl Iterator<Item = TransferBlocker> + use<> {
         let node = self.driver.node(partition);
         let progress = node.progress_of(peer).filter(|_| node.members().counts(peer));
         let matched = progress.map_or(Index::ZERO, |progress| progress.matched);
@@ -144,22 +144,22 @@ impl Worker {
             bytes_behind: committed_bytes_after(node, matched),
             is_late: lag.is_some_and(|lag| lag.is_late(matched, self.health.clock.steady_ms())),
         };
-        follower.obstacles()
+        follower.blockers()
     }
 
     /// All that keeps `peer` from leading `partition` in place of this node, the worst first.
-    pub(super) fn obstacles(&self, partition: Partition, peer: NodeId) -> Vec<Obstacle> {
-        let of_replica = self.obstacles_of_replica(partition, peer);
-        let mut obstacles = Vec::from_iter(of_replica.chain(self.health.obstacle(peer)));
-        obstacles.sort();
-        obstacles
+    pub(super) fn blockers(&self, partition: Partition, peer: NodeId) -> Vec<TransferBlocker> {
+        let of_replica = self.blockers_of_replica(partition, peer);
+        let mut blockers = Vec::from_iter(of_replica.chain(self.health.blocker(peer)));
+        blockers.sort();
+        blockers
     }
 
     /// If the replica serves: each follower that cannot take over, whatever its links are like.
-    pub(super) fn unfit_followers(&mut self, partition: Partition) -> Option<Vec<(NodeId, Obstacle)>> {
+    pub(super) fn unfit_followers(&mut self, partition: Partition) -> Option<Vec<(NodeId, TransferBlocker)>> {
         self.note_lags_of_followers(partition);
         let node = self.driver.node(partition);
-        let judged = |peer| Some((peer, self.obstacles_of_replica(partition, peer).next()?));
+        let judged = |peer| Some((peer, self.blockers_of_replica(partition, peer).next()?));
         node.serving().then(|| node.peers().filter_map(judged).collect())
     }
 }

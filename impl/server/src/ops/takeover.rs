@@ -2,7 +2,7 @@
 
 use super::status::{PartitionView, partitions};
 use katakv_core::{Members, NodeId, Partition};
-use katakv_policy::takeover::{Awaited, Obstacle, awaited};
+use katakv_policy::takeover::{Awaited, TransferBlocker, awaited};
 use katakv_wire::placement::Layout;
 use katakv_wire::wire::{ClusterStatus, HealthReport};
 use serde_json::{Value, json};
@@ -47,13 +47,13 @@ impl<'a> Reports<'a> {
                 leaders.any(is_out_of_sight).then(Vec::new)
             });
             let of_replica = |member| {
-                own_obstacle(&of, member)
+                own_blocker(&of, member)
                     .or_else(|| self.of_link(member, member))
                     .filter(|_| !is_out_of_sight(member))
                     .or_else(|| {
                         self.health_report(member)?
                             .is_damaged()
-                            .then_some(Obstacle::Damaged)
+                            .then_some(TransferBlocker::Damaged)
                     })
                     .or_else(|| self.sickness(member))
                     .or_else(|| find(unfit.as_ref()?, member))
@@ -86,8 +86,8 @@ impl<'a> Reports<'a> {
         joining: NodeId,
     ) -> Option<Awaited> {
         let of = partitions(self.status).nth(partition.0.into())?;
-        let of_replica = |member| own_obstacle(&of, member).filter(|_| member != joining);
-        let of_link = |from, to| self.of_link(from, to).filter(|obstacle| obstacle.rules_out());
+        let of_replica = |member| own_blocker(&of, member).filter(|_| member != joining);
+        let of_link = |from, to| self.of_link(from, to).filter(|blocker| blocker.rules_out());
         awaited(members, None, of_replica, of_link)
     }
 
@@ -95,15 +95,15 @@ impl<'a> Reports<'a> {
     pub fn bad_links(self) -> Vec<Awaited> {
         let mut links = Vec::new();
         for report in self.health_reports {
-            for &(node, obstacle) in &report.peers {
+            for &(node, blocker) in &report.peers {
                 let is_up = self
                     .status
                     .nodes
                     .get(usize::from(node.0))
                     .is_some_and(Option::is_some);
-                if is_up && node != report.node && !matches!(obstacle, Obstacle::Sick(_)) {
+                if is_up && node != report.node && !matches!(blocker, TransferBlocker::Sick(_)) {
                     let says = Some(report.node);
-                    links.push(Awaited { says, obstacle, node });
+                    links.push(Awaited { says, blocker, node });
                 }
             }
         }
@@ -116,7 +116,7 @@ impl<'a> Reports<'a> {
         status["failure_tolerance"] = tolerance.into();
         let of_link = |link: Awaited| {
             let from = link.says.map(|node| node.to_string());
-            json!({ "from": from, "to": link.node.to_string(), "why": link.obstacle.to_string() })
+            json!({ "from": from, "to": link.node.to_string(), "why": link.blocker.to_string() })
         };
         status["bad_links"] = self.bad_links().into_iter().map(of_link).collect();
         for (id, node) in (0..=u8::MAX).zip(status["nodes"].as_array_mut().into_iter().flatten()) {
@@ -132,26 +132,26 @@ impl<'a> Reports<'a> {
         self.health_reports.iter().find(|report| report.node == node)
     }
 
-    fn of_link(self, from: NodeId, to: NodeId) -> Option<Obstacle> {
+    fn of_link(self, from: NodeId, to: NodeId) -> Option<TransferBlocker> {
         find(&self.health_report(from)?.peers, to)
     }
 
     /// Returns the sickness of `node`, if any peer reports one. One report is enough, because peers only
     /// relay the diagnosis that `node` has made of itself.
-    fn sickness(self, node: NodeId) -> Option<Obstacle> {
+    fn sickness(self, node: NodeId) -> Option<TransferBlocker> {
         let mut reported = self
             .health_reports
             .iter()
             .filter_map(|report| find(&report.peers, node));
-        reported.find(|obstacle| matches!(obstacle, Obstacle::Sick(_)))
+        reported.find(|blocker| matches!(blocker, TransferBlocker::Sick(_)))
     }
 
     /// Whether the report of `member` is missing only because its link to `asker` is cut, while another
     /// replica of the partition still hears it. If so, the caller judges `member` by its peers' reports.
     fn is_behind_cut_link(self, of: &PartitionView<'_>, asker: NodeId, member: NodeId) -> bool {
-        let is_silent = |from, to| self.of_link(from, to) == Some(Obstacle::Silent);
+        let is_silent = |from, to| self.of_link(from, to) == Some(TransferBlocker::Silent);
         let is_witness = |witness| {
-            own_obstacle(of, witness).is_none() && !is_silent(witness, witness) && !is_silent(witness, member)
+            own_blocker(of, witness).is_none() && !is_silent(witness, witness) && !is_silent(witness, member)
         };
         matches!(self.status.nodes.get(usize::from(member.0)), Some(None))
             && is_silent(asker, member)
@@ -159,18 +159,18 @@ impl<'a> Reports<'a> {
     }
 
     /// What the leader says of its followers. `None` without a leader of the latest epoch.
-    fn unfit_followers(self, of: &PartitionView<'_>) -> Option<Vec<(NodeId, Obstacle)>> {
+    fn unfit_followers(self, of: &PartitionView<'_>) -> Option<Vec<(NodeId, TransferBlocker)>> {
         of.led.filter(|led| led.epoch == of.epoch)?;
         find(&self.health_report(of.leader?)?.followers, of.partition)
     }
 }
 
 /// What the replica at `node` says against itself.
-fn own_obstacle(of: &PartitionView<'_>, node: NodeId) -> Option<Obstacle> {
+fn own_blocker(of: &PartitionView<'_>, node: NodeId) -> Option<TransferBlocker> {
     match of.replicas.get(usize::from(node.0)).copied().flatten() {
-        None => Some(Obstacle::Silent),
-        Some(replica) if !replica.membership.is_voter() => Some(Obstacle::Learner),
-        Some(replica) => replica.checks_rollback.then_some(Obstacle::ChecksRollback),
+        None => Some(TransferBlocker::Silent),
+        Some(replica) if !replica.membership.is_voter() => Some(TransferBlocker::Learner),
+        Some(replica) => replica.checks_rollback.then_some(TransferBlocker::ChecksRollback),
     }
 }
 
@@ -230,13 +230,13 @@ mod tests {
             &mut self.status.nodes[node].as_mut().unwrap().partitions[3]
         }
 
-        fn n1_reports(&mut self, obstacle: Obstacle) {
-            self.health_reports[1].peers.push((NodeId(2), obstacle));
+        fn n1_reports(&mut self, blocker: TransferBlocker) {
+            self.health_reports[1].peers.push((NodeId(2), blocker));
         }
 
         /// Cuts the link between n1 and n2, and leaves the reports that n1 can still collect.
         fn n1_cannot_reach_n2(&mut self) -> &mut Cluster {
-            self.n1_reports(Obstacle::Silent);
+            self.n1_reports(TransferBlocker::Silent);
             self.status.nodes[2] = None;
             self.health_reports[2] = HealthReport::of_silent(NodeId(2));
             self
@@ -245,7 +245,7 @@ mod tests {
 
     #[test]
     fn a_node_is_needed_unless_the_two_others_have_caught_up_and_hear_each_other() {
-        const BEHIND: (NodeId, Obstacle) = (NodeId(2), Obstacle::Behind { bytes: 0 });
+        const BEHIND: (NodeId, TransferBlocker) = (NodeId(2), TransferBlocker::Behind { bytes: 0 });
         const LEARNER: Membership = Membership::Learner { rebuild_id: 1 };
         let check = |change: fn(&mut Cluster), needed: &[u8], bad_links: usize, why: &str| {
             let mut cluster = Cluster::new();
@@ -306,13 +306,13 @@ mod tests {
             "n2 has not caught up",
         );
         check(
-            |it| it.n1_reports(Obstacle::Lossy),
+            |it| it.n1_reports(TransferBlocker::Lossy),
             &[0],
             1,
             "n1 says that n2 often",
         );
         check(
-            |it| it.n1_reports(Obstacle::Sick(HealthFault::LogHangs)),
+            |it| it.n1_reports(TransferBlocker::Sick(HealthFault::LogHangs)),
             &[0, 1],
             0,
             "n2 is sick",

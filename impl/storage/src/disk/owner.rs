@@ -18,17 +18,17 @@ fn explained_for(user: u32, error: io::Error, path: &Path) -> io::Error {
     let is_denied = error.kind() == ErrorKind::PermissionDenied;
     // A file that cannot be created or examined is explained by its directory.
     let visible = || path.ancestors().find(|path| path.exists());
-    match is_denied.then(|| obstacle(user, visible()?)).flatten() {
-        Some(obstacle) => io::Error::new(
+    match is_denied.then(|| first_inaccessible(user, visible()?)).flatten() {
+        Some(cause) => io::Error::new(
             error.kind(),
-            format!("{error}: {obstacle}, and this process runs as user {user}"),
+            format!("{error}: {cause}, and this process runs as user {user}"),
         ),
         None => error,
     }
 }
 
 /// Describes the first file or directory, at or below `path`, that `user` does not own or cannot read and write.
-fn obstacle(user: u32, path: &Path) -> Option<String> {
+fn first_inaccessible(user: u32, path: &Path) -> Option<String> {
     let metadata = fs::symlink_metadata(path).ok()?;
     let (owner, mode) = (metadata.uid(), metadata.mode() & 0o777);
     if owner != user || mode & 0o600 != 0o600 {
@@ -38,7 +38,9 @@ fn obstacle(user: u32, path: &Path) -> Option<String> {
         ));
     }
     let entries = metadata.is_dir().then(|| fs::read_dir(path))?.ok()?;
-    entries.flatten().find_map(|entry| obstacle(user, &entry.path()))
+    entries
+        .flatten()
+        .find_map(|entry| first_inaccessible(user, &entry.path()))
 }
 
 #[cfg(test)]

@@ -105,8 +105,8 @@ async fn a_node_that_has_failed_exits_with_the_cause_although_a_write_hangs() {
 async fn a_node_that_could_not_save_the_layout_saves_it_at_its_next_start() {
     let (mut nodes, node) = (settled().await, NodeId(0));
     let (mut process, _log) = restart_as_child(&mut nodes, node).await;
-    let [file, obstacle] = ["layout", "layout.unfinished"].map(|name| nodes.data(node).join(name));
-    fs::create_dir(&obstacle).unwrap();
+    let [file, in_the_way] = ["layout", "layout.unfinished"].map(|name| nodes.data(node).join(name));
+    fs::create_dir(&in_the_way).unwrap();
     let add = format!("node add {}", unused_address());
     nodes.cli().run(&add, 0).await;
 
@@ -120,7 +120,7 @@ async fn a_node_that_could_not_save_the_layout_saves_it_at_its_next_start() {
     until("the node has exited", async || process.ended().is_some()).await;
     assert!(!file.exists());
 
-    fs::remove_dir(&obstacle).unwrap();
+    fs::remove_dir(&in_the_way).unwrap();
     nodes.restart(node);
     until("the layout is saved", async || file.exists()).await;
 }

@@ -6,7 +6,7 @@ use super::{AccessToken, ClusterId, Error, LayoutChange};
 use crate::placement::{Layout, WholeLayout};
 use katakv_core::{NodeId, PARTITIONS, Partition, Refusal};
 use katakv_policy::health::HealthFault;
-use katakv_policy::takeover::Obstacle;
+use katakv_policy::takeover::TransferBlocker;
 use katakv_policy::upgrade::{UpgradeState, WireVersion};
 use serde::{Deserialize, Serialize};
 
@@ -115,9 +115,9 @@ pub struct HealthReport {
     /// The node that reports.
     pub node: NodeId,
     /// The peers that are sick or silent, or to which the link is bad.
-    pub peers: Vec<(NodeId, Obstacle)>,
-    /// Each partition that the node serves, with the followers whose replicas have an obstacle.
-    pub followers: Vec<(Partition, Vec<(NodeId, Obstacle)>)>,
+    pub peers: Vec<(NodeId, TransferBlocker)>,
+    /// Each partition that the node serves, with the followers whose replicas have a transfer blocker.
+    pub followers: Vec<(Partition, Vec<(NodeId, TransferBlocker)>)>,
     /// `None` if the node does not scrub, or does not say. The released bytes of a health report have no room
     /// for this.
     #[serde(skip)]
@@ -134,7 +134,7 @@ impl HealthReport {
     pub fn of_silent(node: NodeId) -> HealthReport {
         HealthReport {
             node,
-            peers: vec![(node, Obstacle::Silent)],
+            peers: vec![(node, TransferBlocker::Silent)],
             followers: Vec::new(),
             scrub: None,
         }
@@ -276,7 +276,7 @@ mod tests {
 
     #[test]
     fn the_bytes_of_a_health_report_never_change() {
-        use Obstacle::*;
+        use TransferBlocker::*;
         let sick = Sick(HealthFault::DiskIsFull);
         let all = [
             NoMember,

@@ -159,7 +159,7 @@ fn a_protocol_without_a_scenario_fails_its_guarantee() {
     let reports = [check::exhaust(Cluster::new(scope, &EndlessWindow), 1, |_| {})];
     let report = GuaranteeReport::new(&GUARANTEES[0], &reports).with_scenarios(&EndlessWindow);
     let why = "“a full window slides” must happen in server-window, and never does";
-    assert_eq!(report.objection(), Some((Verdict::Fails, why.to_owned())));
+    assert_eq!(report.why_unmet(), Some((Verdict::Fails, why.to_owned())));
 }
 
 #[test]

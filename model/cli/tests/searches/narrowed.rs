@@ -143,7 +143,7 @@ fn a_stopped_second_search_shows_no_guarantee() {
         let reports = [report];
         let mut report = GuaranteeReport::new(Guarantee::named(guarantee).unwrap(), &reports);
         report.reached = &found.reached;
-        let (verdict, why) = report.with_scenarios(&katakv_core::Correct).objection().unwrap();
+        let (verdict, why) = report.with_scenarios(&katakv_core::Correct).why_unmet().unwrap();
         assert_eq!(verdict, Verdict::NotExhausted, "{why}");
         assert_says(
             &why,

@@ -4,7 +4,7 @@ use super::{ABLE_REPLICA_LEADS, HALT_ENDS, NO_SUSPECT_SNAPSHOT, NO_SUSPECT_VALUE
 use crate::Mutant;
 use katakv_core::Correct;
 use katakv_policy::replica::{Condition, Data, Decision, Files, Leader, Peer, Reason, Replica, ReplicaRules};
-use katakv_policy::takeover::Obstacle;
+use katakv_policy::takeover::TransferBlocker;
 use std::time::Duration;
 
 /// All mutants of [`ReplicaRules`].
@@ -86,7 +86,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
         rules: &HandsOver(|leader| {
             if leader.replica.condition.halt.is_some() {
                 let peers = leader.replica.peers.iter_mut();
-                peers.for_each(|peer| peer.obstacles.retain(|it| it.rules_out()));
+                peers.for_each(|peer| peer.blockers.retain(|it| it.rules_out()));
             }
         }),
     },
@@ -145,8 +145,8 @@ impl ReplicaRules for NeverResumes {
 struct IgnoresFiles;
 
 impl ReplicaRules for IgnoresFiles {
-    fn objection(&self, own: Condition, reason: Reason, peer: &Peer) -> Option<Obstacle> {
-        let objection = Correct.objection(own, reason, peer);
-        objection.filter(|obstacle| *obstacle != Obstacle::Damaged)
+    fn transfer_blocker(&self, own: Condition, reason: Reason, peer: &Peer) -> Option<TransferBlocker> {
+        let blocker = Correct.transfer_blocker(own, reason, peer);
+        blocker.filter(|blocker| *blocker != TransferBlocker::Damaged)
     }
 }

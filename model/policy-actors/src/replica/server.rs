@@ -12,7 +12,7 @@ use katakv_policy::replica::{
     Attempt, Condition, Data, Duty, Files, Halt, Leader, Owner, Peer, Reason, Replica, ReplicaRules,
     Sickness, review,
 };
-use katakv_policy::takeover::{Follower, Obstacle};
+use katakv_policy::takeover::{Follower, TransferBlocker};
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -210,7 +210,7 @@ impl Server {
         let Ok(()) = review(rules, &mut reviewed);
         if is_review && self.is_free() && self.condition().files == Files::Intact {
             let Replica { condition, peers, .. } = self.replica();
-            let is_welcome = |peer: &Peer| rules.objection(condition, Reason::Balance, peer).is_none();
+            let is_welcome = |peer: &Peer| rules.transfer_blocker(condition, Reason::Balance, peer).is_none();
             if peers.iter().any(|peer| peer.id == PREFERRED && is_welcome(peer)) {
                 self.begin_transfer(rules, Some(PREFERRED), out);
             }
@@ -286,13 +286,13 @@ impl Server {
                 is_late: false,
             };
             let of_node = match self.dead == Some(id) {
-                true => Some(Obstacle::Silent),
-                false => is_sick.then_some(Obstacle::Sick(HealthFault::LogIsSlow)),
+                true => Some(TransferBlocker::Silent),
+                false => is_sick.then_some(TransferBlocker::Sick(HealthFault::LogIsSlow)),
             };
             Peer {
                 id,
                 files,
-                obstacles: follower.obstacles().chain(of_node).collect(),
+                blockers: follower.blockers().chain(of_node).collect(),
                 matched: progress.map_or(Index::ZERO, |progress| progress.matched),
             }
         };

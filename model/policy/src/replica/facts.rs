@@ -1,7 +1,7 @@
 //! What the caller tells the rules about a replica and its peers.
 
 use super::{Condition, Files};
-use crate::takeover::Obstacle;
+use crate::takeover::TransferBlocker;
 use core::time::Duration;
 use katakv_core::{Index, NodeId};
 
@@ -26,7 +26,7 @@ pub struct Peer {
     /// What the peer has last reported.
     pub files: Files,
     /// What keeps the peer from taking over without a pause, the worst first. Only a leader knows that.
-    pub obstacles: Vec<Obstacle>,
+    pub blockers: Vec<TransferBlocker>,
     /// How much of the leader's log the peer has.
     pub matched: Index,
 }

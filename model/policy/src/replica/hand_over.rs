@@ -3,7 +3,7 @@
 //! A leader accepts no writes during a transfer. So the more a leader can still serve, the more it demands of a successor.
 
 use super::{Condition, Files, Leader, Peer, Sickness};
-use crate::takeover::Obstacle;
+use crate::takeover::TransferBlocker;
 use core::cmp::Reverse;
 use core::time::Duration;
 use katakv_core::{Index, NodeId};
@@ -91,7 +91,7 @@ fn decide_if_sick(leader: &Leader, sickness: Sickness) -> Option<Decision> {
     let target = leader.attempt.filter(|it| it.is_of_this_epoch).map(|it| it.to);
     let has_failed = leader.is_free && target.is_some();
     // A pause grows with the syncs of the majority, which without the target include the sick node's own.
-    let has_died = |peer: &Peer| Some(peer.id) == target && peer.obstacles.contains(&Obstacle::Silent);
+    let has_died = |peer: &Peer| Some(peer.id) == target && peer.blockers.contains(&TransferBlocker::Silent);
     let may_begin = leader.is_free || leader.replica.peers.iter().any(has_died);
     let steps_down = match sickness {
         Sickness::Slow => false,
@@ -112,14 +112,14 @@ fn decide_if_sick(leader: &Leader, sickness: Sickness) -> Option<Decision> {
     }
 }
 
-pub(super) fn objection(own: Condition, reason: Reason, peer: &Peer) -> Option<Obstacle> {
+pub(super) fn transfer_blocker(own: Condition, reason: Reason, peer: &Peer) -> Option<TransferBlocker> {
     let is_stuck = matches!(own.sickness, Some(Sickness::ReadsCrawl | Sickness::LogHangs(_)));
-    let is_bearable = |obstacle: Obstacle| match (reason, obstacle) {
+    let is_bearable = |blocker: TransferBlocker| match (reason, blocker) {
         // This leader serves nobody, so a slow successor is better than none.
-        (Reason::Stop | Reason::Halt, _) => !obstacle.rules_out(),
-        (Reason::Sickness | Reason::Operator, Obstacle::Lossy) => true,
-        (Reason::Sickness, Obstacle::Behind { .. } | Obstacle::Congested) => is_stuck,
-        (Reason::Operator, Obstacle::Sick(_)) => own.sickness.is_some(),
+        (Reason::Stop | Reason::Halt, _) => !blocker.rules_out(),
+        (Reason::Sickness | Reason::Operator, TransferBlocker::Lossy) => true,
+        (Reason::Sickness, TransferBlocker::Behind { .. } | TransferBlocker::Congested) => is_stuck,
+        (Reason::Operator, TransferBlocker::Sick(_)) => own.sickness.is_some(),
         _ => false,
     };
     let are_files_bearable = match reason {
@@ -129,26 +129,27 @@ pub(super) fn objection(own: Condition, reason: Reason, peer: &Peer) -> Option<O
         Reason::Damage => own.has_failed_read || own.files == Files::Suspect && peer.files != Files::Suspect,
         Reason::Balance => false,
     };
-    let obstacle = peer.obstacles.iter().copied().find(|it| !is_bearable(*it));
-    obstacle.or((!are_files_bearable).then_some(Obstacle::Damaged))
+    let blocker = peer.blockers.iter().copied().find(|it| !is_bearable(*it));
+    blocker.or((!are_files_bearable).then_some(TransferBlocker::Damaged))
 }
 
 fn acceptable(leader: &Leader, reason: Reason) -> impl Iterator<Item = &Peer> {
     let peers = leader.replica.peers.iter();
-    peers.filter(move |peer| objection(leader.replica.condition, reason, peer).is_none())
+    peers.filter(move |peer| transfer_blocker(leader.replica.condition, reason, peer).is_none())
 }
 
-/// The follower with the fewest obstacles, and then with most of the log.
+/// The follower with the fewest transfer blockers, and then with most of the log.
 fn readiest(leader: &Leader, reason: Reason) -> Option<NodeId> {
-    let rank = |peer: &&Peer| (Reverse(peer.obstacles.len()), peer.matched);
+    let rank = |peer: &&Peer| (Reverse(peer.blockers.len()), peer.matched);
     acceptable(leader, reason).max_by_key(rank).map(|peer| peer.id)
 }
 
-/// A follower with intact files, and then one without an obstacle. Among equals, the next id after the leader's own comes
-/// first. So faulty nodes take turns, until the partition reaches the one that can read the key.
+/// A follower with intact files, and then one without a transfer blocker. Among equals, the next id after the
+/// leader's own comes first. So faulty nodes take turns, until the partition reaches the one that can read
+/// the key.
 fn next_in_turn(leader: &Leader, reason: Reason) -> Option<NodeId> {
     let rank = |peer: &&Peer| {
-        let faults = (peer.files != Files::Intact, !peer.obstacles.is_empty());
+        let faults = (peer.files != Files::Intact, !peer.blockers.is_empty());
         (faults, peer.id < leader.replica.id, peer.id)
     };
     let peers = acceptable(leader, reason).filter(|peer| !leader.has_just_failed(peer.id));

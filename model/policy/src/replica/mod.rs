@@ -16,7 +16,7 @@ pub use facts::{Attempt, Leader, Peer, Replica};
 pub use hand_over::{Decision, Reason};
 pub use review::{Duty, Owner, review};
 
-use crate::takeover::Obstacle;
+use crate::takeover::TransferBlocker;
 use katakv_core::Correct;
 
 /// What a request or a peer wants from a replica's store.
@@ -64,8 +64,8 @@ pub trait ReplicaRules {
 
     /// The worst thing that keeps `peer` from taking over for this `reason`. The balancer and the operator choose their
     /// own target, and ask only this.
-    fn objection(&self, own: Condition, reason: Reason, peer: &Peer) -> Option<Obstacle> {
-        hand_over::objection(own, reason, peer)
+    fn transfer_blocker(&self, own: Condition, reason: Reason, peer: &Peer) -> Option<TransferBlocker> {
+        hand_over::transfer_blocker(own, reason, peer)
     }
 }
 

@@ -5,15 +5,15 @@ use crate::health::HealthFault;
 use core::time::Duration;
 use katakv_core::{Index, NodeId};
 
-const SICK: Obstacle = Obstacle::Sick(HealthFault::LogIsSlow);
-const BEHIND: Obstacle = Obstacle::Behind { bytes: 0 };
+const SICK: TransferBlocker = TransferBlocker::Sick(HealthFault::LogIsSlow);
+const BEHIND: TransferBlocker = TransferBlocker::Behind { bytes: 0 };
 
-/// n0 leads, and its followers n1 and n2 have these obstacles.
-fn leader(condition: Condition, obstacles: [&[Obstacle]; 2]) -> Leader {
-    let peer = |(id, obstacles): (u8, &[Obstacle])| Peer {
+/// n0 leads, and its followers n1 and n2 have these transfer blockers.
+fn leader(condition: Condition, blockers: [&[TransferBlocker]; 2]) -> Leader {
+    let peer = |(id, blockers): (u8, &[TransferBlocker])| Peer {
         id: NodeId(id),
         files: Files::Intact,
-        obstacles: obstacles.to_vec(),
+        blockers: blockers.to_vec(),
         matched: Index(1),
     };
     Leader {
@@ -21,7 +21,7 @@ fn leader(condition: Condition, obstacles: [&[Obstacle]; 2]) -> Leader {
             id: NodeId(0),
             leader: Some(NodeId(0)),
             condition,
-            peers: (1..).zip(obstacles).map(peer).collect(),
+            peers: (1..).zip(blockers).map(peer).collect(),
         },
         is_free: true,
         is_new: false,
@@ -43,12 +43,12 @@ fn sick(sickness: Sickness) -> Condition {
 
 #[test]
 fn a_stopping_leader_takes_a_slow_successor_and_otherwise_lets_the_core_choose() {
-    for (obstacles, to) in [
+    for (blockers, to) in [
         ([&[][..], &[BEHIND]], Some(NodeId(1))),
-        ([&[Obstacle::Silent], &[SICK, BEHIND]], Some(NodeId(2))),
-        ([&[Obstacle::Silent], &[Obstacle::Learner]], None),
+        ([&[TransferBlocker::Silent], &[SICK, BEHIND]], Some(NodeId(2))),
+        ([&[TransferBlocker::Silent], &[TransferBlocker::Learner]], None),
     ] {
-        let mut leader = leader(Condition::HEALTHY, obstacles);
+        let mut leader = leader(Condition::HEALTHY, blockers);
         assert_eq!(Correct.hand_over(&leader), Decision::Stay);
         leader.is_stopping = true;
         assert_eq!(Correct.hand_over(&leader), Decision::Transfer(to, Reason::Stop));
@@ -56,30 +56,30 @@ fn a_stopping_leader_takes_a_slow_successor_and_otherwise_lets_the_core_choose()
 }
 
 #[test]
-fn each_reason_bears_its_own_obstacles() {
+fn each_reason_bears_its_own_transfer_blockers() {
     let (slow, crawling) = (sick(Sickness::Slow), sick(Sickness::ReadsCrawl));
-    let obstacles = [
-        Obstacle::Silent,
+    let blockers = [
+        TransferBlocker::Silent,
         SICK,
         BEHIND,
-        Obstacle::Congested,
-        Obstacle::Lossy,
+        TransferBlocker::Congested,
+        TransferBlocker::Lossy,
     ];
     for (reason, own, borne) in [
-        (Reason::Halt, Condition::HEALTHY, &obstacles[1..]),
-        (Reason::Sickness, crawling, &obstacles[2..]),
-        (Reason::Sickness, slow, &[Obstacle::Lossy]),
-        (Reason::Operator, slow, &[SICK, Obstacle::Lossy]),
-        (Reason::Operator, Condition::HEALTHY, &[Obstacle::Lossy]),
+        (Reason::Halt, Condition::HEALTHY, &blockers[1..]),
+        (Reason::Sickness, crawling, &blockers[2..]),
+        (Reason::Sickness, slow, &[TransferBlocker::Lossy]),
+        (Reason::Operator, slow, &[SICK, TransferBlocker::Lossy]),
+        (Reason::Operator, Condition::HEALTHY, &[TransferBlocker::Lossy]),
         (Reason::Damage, Condition::HEALTHY, &[]),
         (Reason::Balance, Condition::HEALTHY, &[]),
     ] {
-        for obstacle in obstacles {
-            let replica = leader(own, [&[obstacle], &[]]).replica;
-            let objection = Correct.objection(replica.condition, reason, &replica.peers[0]);
+        for blocker in blockers {
+            let replica = leader(own, [&[blocker], &[]]).replica;
+            let found = Correct.transfer_blocker(replica.condition, reason, &replica.peers[0]);
             assert_eq!(
-                objection,
-                (!borne.contains(&obstacle)).then_some(obstacle),
+                found,
+                (!borne.contains(&blocker)).then_some(blocker),
                 "{reason:?}"
             );
         }
@@ -91,17 +91,17 @@ fn a_leader_waits_a_stall_out_in_silence_once_a_transfer_has_failed_in_it() {
     let transfer = |reason| Decision::Transfer(Some(NodeId(2)), reason);
     let silence = Decision::FallSilent;
     // The log has hung for a second, so a transfer of that age is from before the hang. A pause takes 100 ms.
-    for (age_ms, is_free, is_stopping, obstacles, decision) in [
+    for (age_ms, is_free, is_stopping, blockers, decision) in [
         (1000, true, false, &[][..], transfer(Reason::Sickness)),
         (1000, true, true, &[], transfer(Reason::Stop)),
         (999, true, false, &[], silence),
         (999, true, true, &[], silence),
-        (999, true, false, &[Obstacle::Silent], silence),
+        (999, true, false, &[TransferBlocker::Silent], silence),
         (99, true, false, &[], silence),
         (100, false, false, &[], silence),
         (99, false, false, &[], Decision::Stay),
     ] {
-        let mut leader = leader(sick(Sickness::LogHangs(Duration::from_secs(1))), [obstacles; 2]);
+        let mut leader = leader(sick(Sickness::LogHangs(Duration::from_secs(1))), [blockers; 2]);
         (leader.is_free, leader.is_stopping) = (is_free, is_stopping);
         leader.attempt = Some(Attempt {
             to: NodeId(1),
@@ -114,7 +114,7 @@ fn a_leader_waits_a_stall_out_in_silence_once_a_transfer_has_failed_in_it() {
 
 #[test]
 fn a_leader_whose_silence_ends_begins_a_transfer_before_its_followers_answer() {
-    let mut leader = leader(sick(Sickness::Slow), [&[Obstacle::Silent]; 2]);
+    let mut leader = leader(sick(Sickness::Slow), [&[TransferBlocker::Silent]; 2]);
     leader.attempt = Some(Attempt {
         to: NodeId(1),
         is_of_this_epoch: true,
@@ -131,7 +131,7 @@ fn a_leader_whose_silence_ends_begins_a_transfer_before_its_followers_answer() {
 #[test]
 fn a_sick_leader_does_not_wait_for_a_target_that_has_died() {
     let transfer = Decision::Transfer(Some(NodeId(1)), Reason::Sickness);
-    for (of_target, decision) in [(BEHIND, Decision::Stay), (Obstacle::Silent, transfer)] {
+    for (of_target, decision) in [(BEHIND, Decision::Stay), (TransferBlocker::Silent, transfer)] {
         let mut leader = leader(sick(Sickness::Slow), [&[], &[of_target]]);
         leader.is_free = false;
         leader.attempt = Some(Attempt {

@@ -4,7 +4,7 @@
 //! TCP hides a lost packet, but the connection *stalls* until the packet is sent again. A busy node sees stalls
 //! on all its links, so a link is lossy only in comparison with the steadiest one.
 
-use super::Obstacle;
+use super::TransferBlocker;
 use std::collections::VecDeque;
 
 /// A round trip counts as a stall if it takes this much longer than one of the last [`COMPARED`] round trips.
@@ -67,11 +67,11 @@ impl RoundTrips {
     }
 
     /// What is wrong with the link, if the node's steadiest link has had `stalls_min`.
-    pub fn obstacle(&self, now_ms: u64, stalls_min: usize) -> Option<Obstacle> {
+    pub fn blocker(&self, now_ms: u64, stalls_min: usize) -> Option<TransferBlocker> {
         if self.latest_ms() >= CONGESTED_MS {
-            return Some(Obstacle::Congested);
+            return Some(TransferBlocker::Congested);
         }
-        (self.stalls(now_ms) >= 2 * stalls_min + STALLS).then_some(Obstacle::Lossy)
+        (self.stalls(now_ms) >= 2 * stalls_min + STALLS).then_some(TransferBlocker::Lossy)
     }
 
     fn recent(&self, now_ms: u64) -> impl Iterator<Item = &Answer> {

@@ -4,7 +4,7 @@
 //! stop. The probes, leadership transfers, the balancer, the hand-over at a stop and the removal of a node
 //! all ask this module:
 //!
-//! - [`Follower::obstacles`]: what a leader holds against one follower;
+//! - [`Follower::blockers`]: what a leader holds against one follower;
 //! - [`awaited`]: whether some replicas of a partition can commit together;
 //! - [`has_worse_link`]: whether a follower would reach fewer replicas than its leader does.
 //!
@@ -32,7 +32,7 @@ pub const BYTES_BEHIND_MAX: u64 = 2 << 20;
 
 /// What keeps a replica from taking over. The worst comes first. Nodes send these, so the order is fixed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Obstacle {
+pub enum TransferBlocker {
     /// The replica's vote does not count in the partition.
     NoMember,
     /// The replica waits for its promotion.
@@ -60,10 +60,10 @@ pub enum Obstacle {
     Damaged,
 }
 
-impl Obstacle {
-    /// Whether the replica is of no use to a quorum. Every other obstacle only makes it slow.
+impl TransferBlocker {
+    /// Whether the replica is of no use to a quorum. Every other blocker only makes it slow.
     pub fn rules_out(self) -> bool {
-        use Obstacle::*;
+        use TransferBlocker::*;
         matches!(
             self,
             NoMember | Learner | ChecksRollback | MissesHeartbeats | Silent
@@ -72,26 +72,26 @@ impl Obstacle {
 }
 
 /// The words after the name of the node.
-impl fmt::Display for Obstacle {
+impl fmt::Display for TransferBlocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Obstacle::NoMember => f.write_str("does not hold it"),
-            Obstacle::Learner => f.write_str("is being rebuilt, and is not a voter yet"),
-            Obstacle::ChecksRollback => f.write_str("has restarted, and does not count yet"),
-            Obstacle::Sick(fault) => write!(f, "is sick: {fault}"),
-            Obstacle::MissesHeartbeats => f.write_str("has missed several heartbeats"),
-            Obstacle::Silent => f.write_str("does not answer"),
-            Obstacle::Behind { bytes: 0 } => f.write_str("has not caught up"),
-            Obstacle::Behind { bytes } => {
+            TransferBlocker::NoMember => f.write_str("does not hold it"),
+            TransferBlocker::Learner => f.write_str("is being rebuilt, and is not a voter yet"),
+            TransferBlocker::ChecksRollback => f.write_str("has restarted, and does not count yet"),
+            TransferBlocker::Sick(fault) => write!(f, "is sick: {fault}"),
+            TransferBlocker::MissesHeartbeats => f.write_str("has missed several heartbeats"),
+            TransferBlocker::Silent => f.write_str("does not answer"),
+            TransferBlocker::Behind { bytes: 0 } => f.write_str("has not caught up"),
+            TransferBlocker::Behind { bytes } => {
                 write!(
                     f,
                     "has not caught up with about {} KiB of the log",
                     bytes.div_ceil(1024)
                 )
             }
-            Obstacle::Congested => f.write_str("takes more than a second to answer"),
-            Obstacle::Lossy => f.write_str("often answers late, as if packets were lost"),
-            Obstacle::Damaged => f.write_str("has a damaged or unreadable file"),
+            TransferBlocker::Congested => f.write_str("takes more than a second to answer"),
+            TransferBlocker::Lossy => f.write_str("often answers late, as if packets were lost"),
+            TransferBlocker::Damaged => f.write_str("has a damaged or unreadable file"),
         }
     }
 }
@@ -109,29 +109,31 @@ pub struct Follower<'a> {
 }
 
 impl Follower<'_> {
-    /// All obstacles that lie in the follower's replica, the worst first. Its node and its link may add some.
-    pub fn obstacles(self) -> impl Iterator<Item = Obstacle> + use<> {
+    /// All transfer blockers that lie in the follower's replica, the worst first. Its node and its link may
+    /// add some.
+    pub fn blockers(self) -> impl Iterator<Item = TransferBlocker> + use<> {
         let bytes = self.bytes_behind;
-        let obstacles = match self.progress {
-            None => [Some(Obstacle::NoMember), None, None],
+        let blockers = match self.progress {
+            None => [Some(TransferBlocker::NoMember), None, None],
             Some(progress) => [
-                progress.is_learner().then_some(Obstacle::Learner),
-                (progress.missed_heartbeats > MISSED_HEARTBEATS_MAX).then_some(Obstacle::MissesHeartbeats),
-                (self.is_late || bytes > BYTES_BEHIND_MAX).then_some(Obstacle::Behind { bytes }),
+                progress.is_learner().then_some(TransferBlocker::Learner),
+                (progress.missed_heartbeats > MISSED_HEARTBEATS_MAX)
+                    .then_some(TransferBlocker::MissesHeartbeats),
+                (self.is_late || bytes > BYTES_BEHIND_MAX).then_some(TransferBlocker::Behind { bytes }),
             ],
         };
-        obstacles.into_iter().flatten()
+        blockers.into_iter().flatten()
     }
 }
 
 /// A node that a partition has to wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Awaited {
-    /// The peer that has reported the obstacle, if the obstacle is a bad link to that peer. `None` if the
-    /// obstacle is the state of the replica itself, such as its lag.
+    /// The peer that has reported the blocker, if the blocker is a bad link to that peer. `None` if the
+    /// blocker is the state of the replica itself, such as its lag.
     pub says: Option<NodeId>,
     /// What has to end.
-    pub obstacle: Obstacle,
+    pub blocker: TransferBlocker,
     /// The node.
     pub node: NodeId,
 }
@@ -141,25 +143,26 @@ impl fmt::Display for Awaited {
         if let Some(peer) = self.says {
             write!(f, "{peer} says that ")?;
         }
-        write!(f, "{} {}", self.node, self.obstacle)
+        write!(f, "{} {}", self.node, self.blocker)
     }
 }
 
 /// `None` if the `members` can commit at once `without` one of them: some replica could lead, and exchanges
 /// messages with a quorum that has caught up. Otherwise the node to wait for.
 ///
-/// `of_replica` gives the obstacle of a member's replica, and `of_link` what one node holds against another.
+/// `of_replica` gives the transfer blocker of a member's replica, and `of_link` what one node holds against
+/// another.
 pub fn awaited(
     members: Members,
     without: Option<NodeId>,
-    of_replica: impl Fn(NodeId) -> Option<Obstacle>,
-    of_link: impl Fn(NodeId, NodeId) -> Option<Obstacle>,
+    of_replica: impl Fn(NodeId) -> Option<TransferBlocker>,
+    of_link: impl Fn(NodeId, NodeId) -> Option<TransferBlocker>,
 ) -> Option<Awaited> {
     let stays = |node: NodeId| members.counts(node) && Some(node) != without;
     let others = || members.all().filter(|node| stays(*node));
     let reported = |says: Option<NodeId>, node: NodeId| {
-        let obstacle = says.map_or_else(|| of_replica(node), |peer| of_link(peer, node))?;
-        Some(Awaited { says, obstacle, node })
+        let blocker = says.map_or_else(|| of_replica(node), |peer| of_link(peer, node))?;
+        Some(Awaited { says, blocker, node })
     };
     let between = |leader: NodeId, node: NodeId| {
         reported(None, leader)
@@ -182,13 +185,13 @@ pub fn awaited(
 /// `of_follower` and `of_leader` return the problem, if any, that the respective node sees with a peer.
 pub fn has_worse_link(
     members: Members,
-    of_follower: impl Fn(NodeId) -> Option<Obstacle>,
-    of_leader: impl Fn(NodeId) -> Option<Obstacle>,
+    of_follower: impl Fn(NodeId) -> Option<TransferBlocker>,
+    of_leader: impl Fn(NodeId) -> Option<TransferBlocker>,
 ) -> bool {
-    let badness = |obstacle| match obstacle {
+    let badness = |blocker| match blocker {
         // A peer that reports itself as sick (degraded) is still answering, so the link to it is fine.
-        None | Some(Obstacle::Sick(_)) => 0,
-        Some(Obstacle::Congested | Obstacle::Lossy) => 1,
+        None | Some(TransferBlocker::Sick(_)) => 0,
+        Some(TransferBlocker::Congested | TransferBlocker::Lossy) => 1,
         Some(_) => 2,
     };
     members

@@ -1,4 +1,4 @@
-use super::Obstacle::*;
+use super::TransferBlocker::*;
 use super::*;
 use katakv_core::{Index, Move};
 
@@ -26,7 +26,7 @@ fn a_follower_can_take_over_if_it_is_a_voter_that_answers_and_has_caught_up() {
             bytes_behind,
             is_late,
         };
-        assert_eq!(Vec::from_iter(follower.obstacles()), expected);
+        assert_eq!(Vec::from_iter(follower.blockers()), expected);
     }
     assert!(Silent.rules_out() && !Behind { bytes }.rules_out());
 }
@@ -84,7 +84,8 @@ fn a_follower_has_a_worse_link_only_if_its_leader_reaches_that_member_better() {
         (2, sick, None, false),
         (3, Some(Silent), None, false),
     ] {
-        let against_peer = |obstacle: Option<Obstacle>| move |node| obstacle.filter(|_| node == NodeId(peer));
+        let against_peer =
+            |blocker: Option<TransferBlocker>| move |node| blocker.filter(|_| node == NodeId(peer));
         let found = has_worse_link(members, against_peer(of_follower), against_peer(of_leader));
         assert_eq!(found, is_worse, "n{peer}: {of_follower:?}, {of_leader:?}");
     }
@@ -92,7 +93,7 @@ fn a_follower_has_a_worse_link_only_if_its_leader_reaches_that_member_better() {
 
 #[test]
 fn the_reason_names_the_node_and_who_reports_it() {
-    for (says, obstacle, text) in [
+    for (says, blocker, text) in [
         (None, Behind { bytes: 0 }, "n2 has not caught up"),
         (
             None,
@@ -102,7 +103,7 @@ fn the_reason_names_the_node_and_who_reports_it() {
         (Some(NodeId(1)), Silent, "n1 says that n2 does not answer"),
     ] {
         let node = NodeId(2);
-        assert_eq!(Awaited { says, obstacle, node }.to_string(), text);
+        assert_eq!(Awaited { says, blocker, node }.to_string(), text);
     }
 }
 
@@ -138,18 +139,18 @@ fn a_link_is_lossy_while_it_stalls_far_more_often_than_the_steadiest_one() {
         (3900, 600, false, 2),
     ] {
         link.note(asked_ms, asked_ms + took_ms, has_queued);
-        assert_eq!((link.stalls(5000), link.obstacle(5000, 0)), (stalls, None));
+        assert_eq!((link.stalls(5000), link.blocker(5000, 0)), (stalls, None));
     }
     link.note(5000, 5999, false);
-    assert_eq!(link.obstacle(13_449, 0), Some(Lossy));
-    assert_eq!(link.obstacle(13_450, 0), None);
+    assert_eq!(link.blocker(13_449, 0), Some(Lossy));
+    assert_eq!(link.blocker(13_450, 0), None);
     for (asked_ms, expected) in [(6000, None), (7000, Some(Lossy))] {
         link.note(asked_ms, asked_ms + 300, false);
         link.note(asked_ms + 200, asked_ms + 700, false);
-        assert_eq!(link.obstacle(8000, 1), expected);
+        assert_eq!(link.blocker(8000, 1), expected);
     }
     link.note(8000, 9000, true);
-    assert_eq!(link.obstacle(9000, 9), Some(Congested));
+    assert_eq!(link.blocker(9000, 9), Some(Congested));
 }
 
 #[test]
@@ -159,7 +160,7 @@ fn a_link_that_becomes_slower_for_good_is_not_lossy() {
         for asked_ms in (0..20_000).step_by(200) {
             let now_ms = asked_ms + if asked_ms < 5000 { 1 } else { slow_ms };
             link.note(asked_ms, now_ms, false);
-            assert_eq!(link.obstacle(now_ms, 0), None, "{slow_ms} ms, at {now_ms}");
+            assert_eq!(link.blocker(now_ms, 0), None, "{slow_ms} ms, at {now_ms}");
         }
     }
 }

@@ -25,7 +25,7 @@ const FIRST_GET: u64 = 100_000;
 /// by any chain of messages.
 pub type Heard = [usize; REPLICAS_MAX];
 
-pub enum Objection {
+pub enum BadAnswer {
     Breaks(Guarantee, String),
     /// A reply that fits no request.
     Senseless(String),
@@ -139,7 +139,7 @@ impl Judge {
 
     /// Judges an answer of `node`. `durable` is what each replica had heard when it wrote its newest durable
     /// record.
-    pub fn judge(&mut self, node: u8, answer: &Answer, durable: &[Heard]) -> Result<(), Objection> {
+    pub fn judge(&mut self, node: u8, answer: &Answer, durable: &[Heard]) -> Result<(), BadAnswer> {
         if let Some(epoch) = answer.leads {
             self.leads(node, epoch)?;
         }
@@ -163,21 +163,21 @@ impl Judge {
     }
 
     /// An error, unless `guarantee` is left out.
-    fn object(&self, guarantee: Guarantee, why: String) -> Result<(), Objection> {
+    fn broken(&self, guarantee: Guarantee, why: String) -> Result<(), BadAnswer> {
         if self.setup.without.contains(&guarantee) {
             return Ok(());
         }
-        Err(Objection::Breaks(guarantee, why))
+        Err(BadAnswer::Breaks(guarantee, why))
     }
 
-    fn leads(&mut self, node: u8, epoch: u64) -> Result<(), Objection> {
+    fn leads(&mut self, node: u8, epoch: u64) -> Result<(), BadAnswer> {
         self.may_take_over(node);
         match self.leaders.insert(epoch, node) {
             None => self.judged[Guarantee::OneLeader as usize] += 1,
             Some(other) if other == node => {}
             Some(other) => {
                 let why = format!("n{node} says that it leads epoch {epoch}, and n{other} has said so, too");
-                self.object(Guarantee::OneLeader, why)?;
+                self.broken(Guarantee::OneLeader, why)?;
             }
         }
         Ok(())
@@ -189,11 +189,11 @@ impl Judge {
         id: u16,
         reply: &Reply,
         durable: &[Heard],
-    ) -> Result<(), Objection> {
+    ) -> Result<(), BadAnswer> {
         let at = match (reply.outcome, reply.at) {
             (Outcome::Written, Some(at)) => at,
             (Outcome::Value | Outcome::Lost, _) => {
-                return Err(Objection::Senseless(format!(
+                return Err(BadAnswer::Senseless(format!(
                     "request {id} is a put, and its reply is that of a get"
                 )));
             }
@@ -213,7 +213,7 @@ impl Judge {
     /// A disk can have a write only in a record that was written after news of the write had arrived. That
     /// needs no look into messages or records, and it shows an early acknowledgement without waiting for the
     /// faults that would lose the write.
-    fn check_disks(&self, fate: &Fate, durable: &[Heard]) -> Result<(), Objection> {
+    fn check_disks(&self, fate: &Fate, durable: &[Heard]) -> Result<(), BadAnswer> {
         let (receiver, step) = fate.received;
         let may_have_it = |node: &usize| durable[*node][usize::from(receiver)] >= step;
         let disks = Vec::from_iter((0..durable.len()).filter(may_have_it));
@@ -237,7 +237,7 @@ impl Judge {
             _ => format!("only {names} have synced a record since they could hear of the write"),
         };
         let needed = ["one disk", "two disks", "three disks", "four disks", "five disks"][needed - 1];
-        self.object(
+        self.broken(
             Guarantee::Durability,
             format!("{}, which means {needed}. But {found}", fate.told()),
         )
@@ -245,7 +245,7 @@ impl Judge {
 
     /// Without reads, a loss shows only when another epoch acknowledges the same index. One epoch may: that
     /// is a batch.
-    fn check_position(&self, fate: &Fate) -> Result<(), Objection> {
+    fn check_position(&self, fate: &Fate) -> Result<(), BadAnswer> {
         let firm_at = |fate: &Fate| {
             fate.acknowledged
                 .filter(|_| self.must_survive(fate))
@@ -261,7 +261,7 @@ impl Judge {
                     other.told(),
                     fate.told()
                 );
-                self.object(Guarantee::Durability, why)
+                self.broken(Guarantee::Durability, why)
             }
             None => Ok(()),
         }

@@ -3,7 +3,7 @@
 //! Each write has a value of its own. So along the order of writes, a key has each value for one stretch of
 //! indexes, and no value before the first.
 
-use super::{FIRST_GET, Fate, Judge, Objection};
+use super::{BadAnswer, FIRST_GET, Fate, Judge};
 use crate::lines::{EntryId, Level, json};
 use crate::printed::printable;
 use crate::promises::alarm::Guarantee;
@@ -150,10 +150,10 @@ impl Judge {
             .map(|get| (get.key.as_str(), get.session.seen()))
     }
 
-    pub(super) fn get_is_answered(&mut self, node: u8, reply: &Reply) -> Result<(), Objection> {
+    pub(super) fn get_is_answered(&mut self, node: u8, reply: &Reply) -> Result<(), BadAnswer> {
         let id = reply.id;
         if !(FIRST_GET..self.next_get).contains(&id) {
-            return Err(Objection::Senseless(format!("no request has the id {id}")));
+            return Err(BadAnswer::Senseless(format!("no request has the id {id}")));
         }
         // A client takes the first reply.
         let Some(get) = self.gets.remove(&id) else {
@@ -176,14 +176,14 @@ impl Judge {
                     .min_by_key(|seen| seen.index);
                 Ok(())
             }
-            (Outcome::Written, _) => Err(Objection::Senseless(format!(
+            (Outcome::Written, _) => Err(BadAnswer::Senseless(format!(
                 "request {id} is a get, and its reply is that of a put"
             ))),
             _ => Ok(()),
         }
     }
 
-    fn shows(&mut self, node: u8, get: &Get, found: Option<&str>, at: EntryId) -> Result<(), Objection> {
+    fn shows(&mut self, node: u8, get: &Get, found: Option<&str>, at: EntryId) -> Result<(), BadAnswer> {
         let key = &get.key;
         self.unread.remove(key);
         let read = Shown {
@@ -205,7 +205,7 @@ impl Judge {
                     "n{node} shows {key}={:?}, which no client has written",
                     printable(found)
                 );
-                return self.object(Guarantee::Agreement, why);
+                return self.broken(Guarantee::Agreement, why);
             };
             write = id;
             view.latest_write = view.latest_write.max(fate.write.id);
@@ -238,7 +238,7 @@ impl Judge {
     }
 
     /// Whether all that was said of `key` fits one order of writes.
-    pub(super) fn check_key(&self, key: &str) -> Result<(), Objection> {
+    pub(super) fn check_key(&self, key: &str) -> Result<(), BadAnswer> {
         let versions = self.versions(key);
         for fate in self.writes.values().filter(|fate| fate.write.key == key) {
             let Some((_, at)) = fate.acknowledged.filter(|_| self.must_survive(fate)) else {
@@ -255,7 +255,7 @@ impl Judge {
                     fate.told(),
                     older.told(older.shown[1])
                 );
-                self.object(Guarantee::Durability, why)?;
+                self.broken(Guarantee::Durability, why)?;
             }
             self.check_lost(fate)?;
         }
@@ -270,7 +270,7 @@ impl Judge {
                         newer.told(newer.shown[0]),
                         older.told(older.shown[1])
                     );
-                    self.object(Guarantee::Agreement, why)?;
+                    self.broken(Guarantee::Agreement, why)?;
                 }
             }
         }
@@ -278,7 +278,7 @@ impl Judge {
     }
 
     /// The session must not get a version from before what it has seen.
-    fn check_session(&mut self, get: &Get, found: Option<u16>, read: Shown) -> Result<(), Objection> {
+    fn check_session(&mut self, get: &Get, found: Option<u16>, read: Shown) -> Result<(), BadAnswer> {
         let versions = self.versions(&get.key);
         let version = versions.iter().find(|version| version.write == found);
         let version = version.expect("the read has shown it");
@@ -310,7 +310,7 @@ impl Judge {
         match missed {
             Some(missed) => {
                 let why = format!("{missed}, and {}, without LOST", version.told(read));
-                self.object(Guarantee::Sessions, why)
+                self.broken(Guarantee::Sessions, why)
             }
             None => Ok(()),
         }
@@ -324,7 +324,7 @@ impl Judge {
         index: u64,
         found: &Version,
         read: Shown,
-    ) -> Result<(), Objection> {
+    ) -> Result<(), BadAnswer> {
         self.judged[Guarantee::Linearizable as usize] += 1;
         if found.write == Some(id) || found.since >= index {
             return Ok(());
@@ -339,22 +339,22 @@ impl Judge {
             None => fate.told(),
         };
         let why = format!("{told}. Then a client reads the key, and {}", found.told(read));
-        self.object(Guarantee::Linearizable, why)
+        self.broken(Guarantee::Linearizable, why)
     }
 
-    fn says_lost(&mut self, node: u8, get: &Get, reply: &Reply) -> Result<(), Objection> {
+    fn says_lost(&mut self, node: u8, get: &Get, reply: &Reply) -> Result<(), BadAnswer> {
         self.judged[Guarantee::Sessions as usize] += 1;
         let own = match get.session {
             Session::Wrote(id, _) => id,
             Session::New | Session::After(..) => {
                 let why = format!("n{node} says LOST to a session that has seen nothing");
-                return self.object(Guarantee::Sessions, why);
+                return self.broken(Guarantee::Sessions, why);
             }
             Session::Read(at) => {
                 let why = format!(
                     "A read was answered at {at}, so that entry is final. But n{node} says that it is LOST"
                 );
-                return self.object(Guarantee::Sessions, why);
+                return self.broken(Guarantee::Sessions, why);
             }
         };
         let range = reply.first.zip(reply.last).map(|(first, last)| first..=last);
@@ -369,17 +369,17 @@ impl Judge {
         self.writes.values().try_for_each(|fate| self.check_lost(fate))
     }
 
-    fn check_lost(&self, fate: &Fate) -> Result<(), Objection> {
+    fn check_lost(&self, fate: &Fate) -> Result<(), BadAnswer> {
         let Some(node) = fate.lost.filter(|_| self.must_survive(fate)) else {
             return Ok(());
         };
         let said = format!("{}, and n{node} has said that it is LOST", fate.told());
         match Version::of(fate) {
-            Some(version) => self.object(
+            Some(version) => self.broken(
                 Guarantee::Sessions,
                 format!("{said}. But {}", version.told(version.shown[1])),
             ),
-            None => self.object(
+            None => self.broken(
                 Guarantee::Durability,
                 format!("{said}. No fault so far may lose it: either the write is gone, or that is not true"),
             ),

@@ -5,7 +5,7 @@ use crate::lines::Level::{self, All, Leader, Quorum};
 use crate::promises::action::Write;
 use crate::promises::alarm::Guarantee::{self, Agreement, Durability, Linearizable, OneLeader, Sessions};
 use crate::promises::answer::Answer;
-use crate::promises::judge::{Heard, Judge, Objection};
+use crate::promises::judge::{BadAnswer, Heard, Judge};
 use crate::promises::offers::{Offers, Reads, Setup};
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ const STEP: usize = 5;
 struct History {
     judge: Judge,
     durable: [Heard; 5],
-    /// The first objection. One without a promise is to a reply that makes no sense.
-    objection: Option<(Option<Guarantee>, String)>,
+    /// The first bad answer. One without a promise is a reply that makes no sense.
+    bad_answer: Option<(Option<Guarantee>, String)>,
 }
 
 fn history() -> History {
@@ -28,7 +28,7 @@ fn history_with(offers: Offers, without: &[Guarantee]) -> History {
     History {
         judge: Judge::new(&Arc::new(setup)),
         durable: [[STEP, 0, 0, 0, 0]; 5],
-        objection: None,
+        bad_answer: None,
     }
 }
 
@@ -38,17 +38,17 @@ fn at([epoch, index]: [u64; 2]) -> Value {
 
 impl History {
     fn says(mut self, node: u8, mut answer: Value) -> History {
-        assert_eq!(self.objection, None, "too early");
+        assert_eq!(self.bad_answer, None, "too early");
         answer["seq"] = 0.into();
         let answer = Answer::parse(answer.to_string().as_bytes(), 0, false).unwrap();
-        self.objection =
-            self.judge
-                .judge(node, &answer, &self.durable)
-                .err()
-                .map(|objection| match objection {
-                    Objection::Breaks(promise, why) => (Some(promise), why),
-                    Objection::Senseless(why) => (None, why),
-                });
+        self.bad_answer = self
+            .judge
+            .judge(node, &answer, &self.durable)
+            .err()
+            .map(|bad_answer| match bad_answer {
+                BadAnswer::Breaks(promise, why) => (Some(promise), why),
+                BadAnswer::Senseless(why) => (None, why),
+            });
         self
     }
 
@@ -103,13 +103,13 @@ impl History {
 
     #[track_caller]
     fn breaks(self, promise: impl Into<Option<Guarantee>>, words: &str) {
-        let (found, why) = self.objection.expect("nothing is objected");
+        let (found, why) = self.bad_answer.expect("no answer is bad");
         assert!(found == promise.into() && why.contains(words), "{found:?}: {why}");
     }
 
     #[track_caller]
     fn passes(self) {
-        assert_eq!(self.objection, None);
+        assert_eq!(self.bad_answer, None);
     }
 }
 

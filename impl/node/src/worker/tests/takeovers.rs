@@ -1,7 +1,8 @@
 //! To whom a leader transfers its leadership, and for how long its writes pause.
 
 use super::*;
-use katakv_policy::takeover::{MISSED_HEARTBEATS_MAX, Obstacle};
+use katakv_policy::takeover::MISSED_HEARTBEATS_MAX;
+use katakv_policy::takeover::TransferBlocker::{Behind, Silent};
 use katakv_wire::wire::HealthReport;
 
 const TO: NodeId = FOLLOWERS[1];
@@ -38,7 +39,7 @@ impl SingleWorker {
 async fn a_follower_that_has_missed_several_heartbeats_cannot_lead() {
     let mut single = SingleWorker::leading().await;
     for missed in 0..=MISSED_HEARTBEATS_MAX + 1 {
-        let can_lead = single.worker.obstacles(P, TO).is_empty();
+        let can_lead = single.worker.blockers(P, TO).is_empty();
         assert_eq!(can_lead, missed <= MISSED_HEARTBEATS_MAX, "{missed}");
         single.input(P, Input::Timeout(Timer::Heartbeat));
         single.acknowledge(P, &FOLLOWERS[..1]).await;
@@ -55,7 +56,7 @@ async fn no_transfer_begins_while_its_target_lacks_much_or_has_lacked_something_
         single.write_without_target(bytes).await;
         single.pass_heartbeats(heartbeats).await;
         let unfit = single.worker.unfit_followers(P).unwrap();
-        assert_eq!(matches!(unfit[..], [(TO, Obstacle::Behind { .. })]), is_behind);
+        assert_eq!(matches!(unfit[..], [(TO, Behind { .. })]), is_behind);
         let waits = single.ask_for_transfer() == Some(Refusal::NotCaughtUp { applied }.into());
         assert_eq!([waits, single.target(P).is_none()], [is_behind; 2]);
         single.hear_from(P, &[TO]);
@@ -135,7 +136,7 @@ async fn the_balancer_waits_until_its_target_has_reached_all_replicas_for_a_whil
                     single.worker.health.peer_reports.set(vec![HealthReport {
                         scrub: None,
                         node,
-                        peers: Vec::from_iter((report == 'x').then_some((other_end, Obstacle::Silent))),
+                        peers: Vec::from_iter((report == 'x').then_some((other_end, Silent))),
                         followers: Vec::new(),
                     }]);
                 }

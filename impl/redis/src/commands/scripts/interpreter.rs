@@ -7,7 +7,7 @@ use super::bounds::{
 };
 use super::cache::sha1;
 use super::channel::Channel;
-use super::process::{Obstacle, Process};
+use super::process::{Process, StartFailure};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Detail, Known, Stop, View};
 use crate::commands::{self, Access, Run};
@@ -42,7 +42,7 @@ struct Running<'a, 'b> {
 }
 
 /// Starts the interpreter of this thread.
-pub(super) fn start() -> Result<(), Obstacle> {
+pub(super) fn start() -> Result<(), StartFailure> {
     KEPT.set(Some(Process::start()?));
     Ok(())
 }

@@ -34,7 +34,7 @@ const PARTS: [(&str, &str); 3] = [
 
 /// Why no interpreter has started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Obstacle {
+pub(super) enum StartFailure {
     /// The system allows no further thread or process.
     Tasks,
     Files,
@@ -44,25 +44,25 @@ pub(super) enum Obstacle {
     NotReady,
 }
 
-impl Obstacle {
-    pub(super) fn of(error: &io::Error) -> Obstacle {
+impl StartFailure {
+    pub(super) fn of(error: &io::Error) -> StartFailure {
         match Errno::from_io_error(error) {
-            Some(Errno::AGAIN) => Obstacle::Tasks,
-            Some(Errno::MFILE | Errno::NFILE) => Obstacle::Files,
-            Some(Errno::NOMEM) => Obstacle::Memory,
-            _ => Obstacle::Forbidden,
+            Some(Errno::AGAIN) => StartFailure::Tasks,
+            Some(Errno::MFILE | Errno::NFILE) => StartFailure::Files,
+            Some(Errno::NOMEM) => StartFailure::Memory,
+            _ => StartFailure::Forbidden,
         }
     }
 
-    /// Writes the obstacle to the log, with the `error` that has shown it.
-    pub(super) fn noted(self, error: impl Display) -> Obstacle {
+    /// Writes the failure to the log, with the `error` that has shown it.
+    pub(super) fn noted(self, error: impl Display) -> StartFailure {
         static COUNTS: [AtomicU64; 5] = [const { AtomicU64::new(0) }; 5];
         let advice = match self {
-            Obstacle::Tasks => "raise the limit on tasks: `TasksMax`, `pids.max` or `ulimit -u`",
-            Obstacle::Files => "raise the limit on open files: `LimitNOFILE` or `ulimit -n`",
-            Obstacle::Memory => "give this process more memory",
-            Obstacle::Forbidden => "allow this process to execute a memfd, or a file in $TMPDIR",
-            Obstacle::NotReady => "see in the system's log what has ended or stopped it",
+            StartFailure::Tasks => "raise the limit on tasks: `TasksMax`, `pids.max` or `ulimit -u`",
+            StartFailure::Files => "raise the limit on open files: `LimitNOFILE` or `ulimit -n`",
+            StartFailure::Memory => "give this process more memory",
+            StartFailure::Forbidden => "allow this process to execute a memfd, or a file in $TMPDIR",
+            StartFailure::NotReady => "see in the system's log what has ended or stopped it",
         };
         if let Some(times) = count_for_log(&COUNTS[self as usize]) {
             tracing::error!(%error, advice, times, "cannot start the interpreter of scripts");
@@ -79,17 +79,17 @@ pub(super) struct Process {
 
 impl Process {
     /// Returns when the process is ready for a script. The log gets the cause of a failure.
-    pub(super) fn start() -> Result<Process, Obstacle> {
-        let spawned = Process::from_memory().or_else(|first| match Obstacle::of(&first) {
-            Obstacle::Forbidden => Process::from_temporary_file().map_err(|second| {
-                Obstacle::of(&second).noted(format_args!("from memory: {first}; from a file: {second}"))
+    pub(super) fn start() -> Result<Process, StartFailure> {
+        let spawned = Process::from_memory().or_else(|first| match StartFailure::of(&first) {
+            StartFailure::Forbidden => Process::from_temporary_file().map_err(|second| {
+                StartFailure::of(&second).noted(format_args!("from memory: {first}; from a file: {second}"))
             }),
-            obstacle => Err(obstacle.noted(first)),
+            failure => Err(failure.noted(first)),
         });
         let mut process = spawned?;
         let is_confined = process.load().map_err(|_| {
             let status = process.kill().map(|status| status.to_string());
-            Obstacle::NotReady.noted(status.unwrap_or_default())
+            StartFailure::NotReady.noted(status.unwrap_or_default())
         })?;
         if !is_confined {
             static ONCE: Once = Once::new();

@@ -8,7 +8,7 @@
 //! interpreter, and idle threads end when a script of another token needs their tasks.
 
 use super::interpreter;
-use super::process::Obstacle;
+use super::process::StartFailure;
 use crate::failure::{Code, Failure};
 use katakv_wire::wire::AccessToken;
 use parking_lot::Mutex;
@@ -32,7 +32,7 @@ pub(crate) struct Threads {
     idle: Arc<Mutex<Vec<Thread>>>,
     /// One thread starts at a time. Two could each take the task that the other's interpreter needs.
     starting: Semaphore,
-    start_interpreter: fn() -> Result<(), Obstacle>,
+    start_interpreter: fn() -> Result<(), StartFailure>,
 }
 
 /// The thread and its interpreter end when this is dropped.
@@ -122,19 +122,19 @@ impl Threads {
 }
 
 impl Thread {
-    /// `None` if the system allows no more tasks. Any other obstacle is for the script to report.
+    /// `None` if the system allows no more tasks. The script reports any other failure to start.
     async fn start(
         token: Option<AccessToken>,
-        start_interpreter: fn() -> Result<(), Obstacle>,
+        start_interpreter: fn() -> Result<(), StartFailure>,
     ) -> Option<Thread> {
         let (work, arrivals) = channel::<Box<dyn FnOnce() + Send>>();
         let (has_started, started) = oneshot::channel();
         let spawned = thread::Builder::new().name("script".into()).spawn(move || {
-            if start_interpreter() != Err(Obstacle::Tasks) && has_started.send(()).is_ok() {
+            if start_interpreter() != Err(StartFailure::Tasks) && has_started.send(()).is_ok() {
                 arrivals.into_iter().for_each(|work| work());
             }
         });
-        spawned.map_err(|error| Obstacle::Tasks.noted(error)).ok()?;
+        spawned.map_err(|error| StartFailure::Tasks.noted(error)).ok()?;
         started.await.ok()?;
         Some(Thread { token, work })
     }
@@ -161,7 +161,7 @@ mod tests {
         thread_local!(static TAKEN: Cell<Option<SemaphorePermit<'static>>> = const { Cell::new(None) });
         let threads = Threads {
             start_interpreter: || {
-                TAKEN.set(Some(TASKS.try_acquire().or(Err(Obstacle::Tasks))?));
+                TAKEN.set(Some(TASKS.try_acquire().or(Err(StartFailure::Tasks))?));
                 interpreter::start()
             },
             ..Threads::default()

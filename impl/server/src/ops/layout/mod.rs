@@ -1,8 +1,8 @@
 //! Changes the nodes and the placement of a running cluster, for the command line and for the simulation's operators.
-//! `work.rs` carries out the steps, and `obstacles.rs` says what stands in their way.
+//! `work.rs` carries out the steps, and `move_blockers.rs` says what stands in their way.
 
 mod command;
-mod obstacles;
+mod move_blockers;
 mod work;
 
 pub use command::{Command, Failure, Options};

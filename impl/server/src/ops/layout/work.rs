@@ -2,7 +2,7 @@
 
 use super::command::Failure::{self, Refused};
 use super::command::Options;
-use super::obstacles::Seen;
+use super::move_blockers::Seen;
 use crate::ops::status::size;
 use katakv_client::client::{Client, Error, LayoutChange};
 use katakv_core::{NodeId, Partition};

@@ -3,7 +3,7 @@
 use super::super::bounds::{BROKEN, TOO_LARGE_ANSWER, TOO_LARGE_COMMAND, TOO_LONG};
 use super::super::channel::Channel;
 use super::super::interpreter::KEPT;
-use super::super::process::{Obstacle, Process};
+use super::super::process::{Process, StartFailure};
 use super::libraries::answer;
 use super::*;
 use rustix::process::{Pid, Signal, kill_process};
@@ -51,13 +51,13 @@ fn a_program_that_is_still_open_for_writing_starts_once_it_is_closed() {
 #[test]
 fn a_lack_of_resources_is_not_taken_for_a_ban() {
     use rustix::io::Errno;
-    for (error, obstacle) in [
-        (Errno::AGAIN, Obstacle::Tasks),
-        (Errno::MFILE, Obstacle::Files),
-        (Errno::NOMEM, Obstacle::Memory),
-        (Errno::ACCESS, Obstacle::Forbidden),
+    for (error, failure) in [
+        (Errno::AGAIN, StartFailure::Tasks),
+        (Errno::MFILE, StartFailure::Files),
+        (Errno::NOMEM, StartFailure::Memory),
+        (Errno::ACCESS, StartFailure::Forbidden),
     ] {
-        assert_eq!(Obstacle::of(&error.into()), obstacle);
+        assert_eq!(StartFailure::of(&error.into()), failure);
     }
 }
 

@@ -129,8 +129,8 @@ async fn a_change_that_no_leader_makes_fails_in_the_end() {
 
 #[test]
 fn a_replica_does_not_leave_two_that_cannot_hear_each_other() {
-    use katakv_policy::takeover::Obstacle::{Lossy, Silent};
-    for (states, obstacle, is_needed) in [
+    use katakv_policy::takeover::TransferBlocker::{Lossy, Silent};
+    for (states, blocker, is_needed) in [
         ("++-+", Silent, true),
         ("++-+", Lossy, false),
         ("++++", Silent, false),
@@ -140,9 +140,9 @@ fn a_replica_does_not_leave_two_that_cannot_hear_each_other() {
         seen.health_reports.push(katakv_wire::wire::HealthReport {
             scrub: None,
             node: NodeId(0),
-            peers: vec![(MOVE.to, obstacle)],
+            peers: vec![(MOVE.to, blocker)],
             followers: Vec::new(),
         });
-        assert_eq!(seen.why_needed(MOVE).is_some(), is_needed, "{states} {obstacle}");
+        assert_eq!(seen.why_needed(MOVE).is_some(), is_needed, "{states} {blocker}");
     }
 }

@@ -11,7 +11,7 @@ use katakv_model_actors::{
 
 /// Why whole servers cannot follow a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-pub enum Obstacle {
+pub enum SkipReason {
     #[error("a server decides by itself when it takes such a step, for example when it expires keys")]
     OwnDecision,
     #[error(
@@ -40,11 +40,11 @@ pub enum Obstacle {
     EarlierRelease,
 }
 
-/// The obstacle of the first step that has one.
+/// Why whole servers cannot follow `steps`: the reason of the first step that they cannot take.
 ///
 /// # Errors
 /// If `steps` are no path of `model`.
-pub fn obstacle_of_trace(model: &ModelCluster, steps: &[Action]) -> anyhow::Result<Option<Obstacle>> {
+pub fn skip_reason_of_trace(model: &ModelCluster, steps: &[Action]) -> anyhow::Result<Option<SkipReason>> {
     let mut state = model.initial();
     let first = state.replica(MEMBERS[0]);
     let empty = recover(
@@ -55,7 +55,7 @@ pub fn obstacle_of_trace(model: &ModelCluster, steps: &[Action]) -> anyhow::Resu
         &mut Vec::new(),
     )?;
     if !first.first_inputs(&empty).contains(&StartFact::NameVotes) {
-        return Ok(Some(Obstacle::EarlierRelease));
+        return Ok(Some(SkipReason::EarlierRelease));
     }
     for (taken, action) in steps.iter().enumerate() {
         let mut enabled = Vec::new();
@@ -66,8 +66,8 @@ pub fn obstacle_of_trace(model: &ModelCluster, steps: &[Action]) -> anyhow::Resu
             .flatten();
         let next =
             next.with_context(|| format!("step {} is not possible in the model: {action}", taken + 1))?;
-        if let Some(obstacle) = obstacle_of_step(&steps[..taken], &state, action) {
-            return Ok(Some(obstacle));
+        if let Some(reason) = skip_reason_of_step(&steps[..taken], &state, action) {
+            return Ok(Some(reason));
         }
         state = next.state;
     }
@@ -75,7 +75,7 @@ pub fn obstacle_of_trace(model: &ModelCluster, steps: &[Action]) -> anyhow::Resu
 }
 
 /// Why servers cannot take `action` in the `state` to which the `earlier` steps have led.
-pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> Option<Obstacle> {
+pub fn skip_reason_of_step(earlier: &[Action], state: &State, action: &Action) -> Option<SkipReason> {
     let replica = state.find(action.node())?;
     let unsynced = replica.disk().unsynced().len();
     let limits = replica.node().config().limits;
@@ -83,11 +83,11 @@ pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> O
     let is_busy =
         matches!(replica.node().role(), Role::Leader(leader) if leader.reads.waiting.len() >= reads_max);
     match action {
-        _ if has_no_replica_yet(state, action) => Some(Obstacle::NoReplicaYet),
-        _ if is_busy && is_linearizable_read(action) => Some(Obstacle::QueuedRead),
+        _ if has_no_replica_yet(state, action) => Some(SkipReason::NoReplicaYet),
+        _ if is_busy && is_linearizable_read(action) => Some(SkipReason::QueuedRead),
         // The oldest record is a group of its own. All records behind it would form the next group.
-        Action::Sync { .. } => (unsynced > 2).then_some(Obstacle::GroupCommit),
-        Action::Crash { keep: 2.., .. } => Some(Obstacle::GroupCommit),
+        Action::Sync { .. } => (unsynced > 2).then_some(SkipReason::GroupCommit),
+        Action::Crash { keep: 2.., .. } => Some(SkipReason::GroupCommit),
         Action::Crash { node, store, .. } => {
             let flushes = |earlier: &Action| {
                 earlier.node() == *node
@@ -101,30 +101,32 @@ pub fn obstacle_of_step(earlier: &[Action], state: &State, action: &Action) -> O
             };
             let loses_data =
                 *store == StoreAfterCrash::Lost && *replica.node().store() != MemStore::default();
-            (loses_data && earlier.iter().any(flushes)).then_some(Obstacle::FlushedStore)
+            (loses_data && earlier.iter().any(flushes)).then_some(SkipReason::FlushedStore)
         }
         Action::Timeout { timer, .. } => {
-            (*timer == Timer::Election && unsynced > 0).then_some(Obstacle::StretchedTimer)
+            (*timer == Timer::Election && unsynced > 0).then_some(SkipReason::StretchedTimer)
         }
         Action::NoOp { input, .. } => {
-            (!matches!(input, Input::Requests(_))).then_some(Obstacle::NeedlessInput)
+            (!matches!(input, Input::Requests(_))).then_some(SkipReason::NeedlessInput)
         }
         Action::Register { .. } => {
             let registered = u32::from(state.history.idempotent_writes.registrations);
-            (registered >= limits.clients_max).then_some(Obstacle::ClientTable)
+            (registered >= limits.clients_max).then_some(SkipReason::ClientTable)
         }
         // A server does not begin a transfer again that is under way.
         Action::Transfer { to, .. } => {
-            (replica.node().transfer_target() == Some(*to)).then_some(Obstacle::OwnDecision)
+            (replica.node().transfer_target() == Some(*to)).then_some(SkipReason::OwnDecision)
         }
         Action::Ask { input, .. } => (!matches!(
             input,
             ControlInput::ChangeMembers(MembershipChange::Move { .. })
                 | ControlInput::ChangeMembers(MembershipChange::Undo)
         ))
-        .then_some(Obstacle::OwnDecision),
-        Action::Lose { loss, .. } => matches!(loss, Loss::Latest(_)).then_some(Obstacle::OldDisk),
-        Action::Tick { .. } | Action::Expire { .. } | Action::StepDown { .. } => Some(Obstacle::OwnDecision),
+        .then_some(SkipReason::OwnDecision),
+        Action::Lose { loss, .. } => matches!(loss, Loss::Latest(_)).then_some(SkipReason::OldDisk),
+        Action::Tick { .. } | Action::Expire { .. } | Action::StepDown { .. } => {
+            Some(SkipReason::OwnDecision)
+        }
         Action::Deliver { .. }
         | Action::Compact { .. }
         | Action::Write { .. }
