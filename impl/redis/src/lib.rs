@@ -28,7 +28,7 @@ pub use commands::topology::RedisNodes;
 pub use settings::{Reads, RedisSettings};
 
 use commands::info::Statistics;
-use commands::keyspace::Lanes;
+use commands::keyspace::WriteBatchers;
 use commands::listing::ToldAddresses;
 use commands::scripts::{Scripts, Threads};
 use cursors::Cursors;
@@ -58,7 +58,7 @@ pub struct Gateway {
     cursors: Cursors,
     scripts: Scripts,
     script_threads: Threads,
-    lanes: Lanes,
+    batchers: WriteBatchers,
     statistics: Statistics,
     told_addresses: ToldAddresses,
     clock: Arc<Clock>,
@@ -89,7 +89,7 @@ impl Gateway {
             cursors: Cursors::default(),
             scripts: Scripts::default(),
             script_threads: Threads::default(),
-            lanes: Lanes::default(),
+            batchers: WriteBatchers::default(),
             statistics: Statistics::default(),
             told_addresses: ToldAddresses::default(),
             clock,

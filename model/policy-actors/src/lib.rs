@@ -78,10 +78,11 @@ impl Subject {
             }
             Subject::Connection => {
                 "Ann sends her session token with each command, and Bob uses the connection's own session. e1:2 is the log \
-                 entry of epoch 1 at index 2. A read asks for a state that includes the entry that it has “seen”. The floor is \
-                 the oldest state that the connection's next read may return. A write at level leader is acknowledged before it \
-                 is committed. The partition has two followers, and one more key, b. The port also reads a for its own \
-                 ends: to learn how far the leader has committed, or whether an entry has survived a failover."
+                 entry of epoch 1 at index 2. A read asks for a state that includes the entry that it has \
+                 “seen”. The minimum read position is the oldest state that the connection's next read may \
+                 return. A write at level leader is acknowledged before it is committed. The partition has \
+                 two followers, and one more key, b. The port also reads a for its own ends: to learn how \
+                 far the leader has committed, or whether an entry has survived a failover."
             }
         }
     }

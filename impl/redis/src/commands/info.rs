@@ -138,7 +138,7 @@ async fn keyspace(connection: &Connection) -> Option<String> {
         let counting = Arc::clone(&figures.counting).lock_owned().await;
         if !figures.counted.lock().is_some_and(Counted::is_recent) {
             let mut fork = connection.fork();
-            // The count goes on in the background, so it must not raise the connection's floor.
+            // The count goes on in the background, so it must not raise the minimum read position.
             fork.positions = Arc::new(Mutex::new(connection.positions.lock().clone()));
             let count = async move {
                 let counted = count(&fork).await;

@@ -148,7 +148,8 @@ async fn page(
         return Ok(Vec::new());
     };
     // A page comes from any replica that has what the session has seen. And a cursor has to name its cluster.
-    let is_behind = user.in_partition(partition).seen.newest < connection.floor(user, partition, None);
+    let is_behind =
+        user.in_partition(partition).seen.newest < connection.min_read_position(user, partition, None);
     if reads == Reads::Leader || is_behind || user.history().is_none() {
         connection.get(user, partition, None, reads).await?;
     }

@@ -13,7 +13,7 @@ use katakv_client::client::{AckLevel, Client, Condition, Partition, Session};
 use katakv_core::{Bytes, PARTITIONS};
 use katakv_listener::capacity::budget::Share;
 use katakv_listener::handle::ConnectionHandle;
-use katakv_policy::connection::{Floor, Observation, Positions};
+use katakv_policy::connection::{MinReadPosition, Observation, Positions};
 use katakv_wire::wire::AccessToken;
 use parking_lot::Mutex;
 use std::mem;
@@ -200,16 +200,16 @@ impl Connection {
     /// when it is idle.
     pub(crate) fn has_something_to_lose(&self) -> bool {
         let settings = &self.gateway.settings;
-        let has_floor = || {
+        let has_min_read = || {
             self.positions
                 .lock()
                 .iter()
-                .any(|it| it.floor != Floor::default())
+                .any(|it| it.min_read != MinReadPosition::default())
         };
         (self.level, self.reads, self.splits_pipelines)
             != (settings.level, settings.reads, settings.split_pipelines)
             || (self.level == AckLevel::Leader || self.reads == Reads::Session)
-                && (self.user.session() != Session::default() || has_floor())
+                && (self.user.session() != Session::default() || has_min_read())
             || self.queue.is_some()
             || !self.watched.is_empty()
     }

@@ -129,7 +129,7 @@ impl Connection {
         key: Option<&Bytes>,
     ) -> (Partition, EntryId) {
         let seen = user.in_partition(partition).seen.newest;
-        (partition, seen.max(self.floor(user, partition, key)))
+        (partition, seen.max(self.min_read_position(user, partition, key)))
     }
 
     /// Whether the survey has found that one of these partitions would let such a command time out. Each comes with the

@@ -114,8 +114,13 @@ impl Connection {
     }
 
     /// The oldest state from which `user` may read `key`, or any key of the partition.
-    pub(crate) fn floor(&self, user: &User, partition: Partition, key: Option<&Bytes>) -> EntryId {
-        Correct.floor(&self.positions(partition), &user.in_partition(partition), key)
+    pub(crate) fn min_read_position(
+        &self,
+        user: &User,
+        partition: Partition,
+        key: Option<&Bytes>,
+    ) -> EntryId {
+        Correct.min_read_position(&self.positions(partition), &user.in_partition(partition), key)
     }
 
     /// Take this lock before that of a user's session, never after it.

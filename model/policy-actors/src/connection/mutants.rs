@@ -20,7 +20,8 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "token-read-ignores-watch",
         NO_LOST_UPDATE,
-        "a read does not raise the floor, so a read with a token may be older than the WATCH before it",
+        "a read does not raise the minimum read position, so a read with a token may be older than the \
+         WATCH before it",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             match observation {
                 Observation::Read(at) => user.seen.record_read(at),
@@ -31,10 +32,11 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "token-replaces-the-connection",
         READS_ITS_WRITES,
-        "a read with a token ignores the floor, so it misses the write before it in a pipeline",
-        fn floor(&self, positions: &Positions, user: &User, key: Option<&Bytes>) -> EntryId {
+        "a read with a token ignores the minimum read position, so it misses the write before it in a \
+         pipeline",
+        fn min_read_position(&self, positions: &Positions, user: &User, key: Option<&Bytes>) -> EntryId {
             match user.identity {
-                Identity::Connection => Correct.floor(positions, user, key),
+                Identity::Connection => Correct.min_read_position(positions, user, key),
                 _ => EntryId::ZERO,
             }
         }
@@ -43,14 +45,15 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         "floor-ignores-the-token",
         READS_ITS_WRITES,
         "a read with a token ignores that token's uncommitted writes to other keys",
-        fn floor(&self, positions: &Positions, _: &User, key: Option<&Bytes>) -> EntryId {
-            Correct.floor(positions, &User::default(), key)
+        fn min_read_position(&self, positions: &Positions, _: &User, key: Option<&Bytes>) -> EntryId {
+            Correct.min_read_position(positions, &User::default(), key)
         }
     ),
     mutant!(
         "floor-ignores-reads-with-tokens",
         MONOTONIC,
-        "a read with a token does not raise the floor, so a later read on the connection may return an older state",
+        "a read with a token does not raise the minimum read position, so a later read on the connection \
+         may return an older state",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             match observation {
                 Observation::Read(at) if user.identity != Identity::Connection => user.seen.record_read(at),
@@ -61,11 +64,12 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
     mutant!(
         "floor-enters-the-token",
         OWN_LOSS,
-        "a read copies the floor into its session, which then has another user's uncommitted write",
+        "a read copies the minimum read position into its session, which then has another user's \
+         uncommitted write",
         fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
             Correct.observe(positions, user, observation);
             if let Observation::Read(_) = observation {
-                user.seen.record_read(positions.floor.highest());
+                user.seen.record_read(positions.min_read.highest());
             }
         }
     ),
@@ -82,7 +86,7 @@ pub const MUTANTS: &[Mutant<dyn ConnectionRules + Sync>] = &[
         LOSS_IS_REPORTED,
         "a command uses a shared read from a later epoch, which lacks its session's lost write",
         fn may_share_read(&self, positions: &Positions, _: &User, at: EntryId) -> bool {
-            at >= positions.floor.highest()
+            at >= positions.min_read.highest()
         }
     ),
     mutant!(

@@ -137,7 +137,9 @@ impl Run<'_> {
         let mut answers = Vec::new();
         for (call, (found, seen)) in calls.iter().zip(fetched) {
             let is_lost = found.is_err();
-            let is_overtaken = found.as_ref().is_ok_and(|found| found.at < self.floor(call));
+            let is_overtaken = found
+                .as_ref()
+                .is_ok_and(|found| found.at < self.min_read_position(call));
             if !answers.is_empty() && (is_lost || is_overtaken && call.who == Who::Ann) {
                 break;
             }
@@ -166,7 +168,13 @@ impl Run<'_> {
             false => self.read_keys(&mut seen, &keys, Read::session())?,
         };
         let found = match found {
-            Ok(found) if calls.iter().any(|call| found[0].at < self.floor(call)) => return Ok(None),
+            Ok(found)
+                if calls
+                    .iter()
+                    .any(|call| found[0].at < self.min_read_position(call)) =>
+            {
+                return Ok(None);
+            }
             Ok(found) => Vec::from_iter(found.into_iter().map(Ok)),
             Err(lost) => vec![Err(lost); calls.len()],
         };
@@ -189,7 +197,8 @@ impl Run<'_> {
         }
     }
 
-    /// Reads under a copy of the user's session, and again for as long as the result is below the floor.
+    /// Reads under a copy of the user's session, and again for as long as the result is below the minimum
+    /// read position.
     fn fetch(&mut self, call: &Call, at_leader: bool) -> Waits<Fetched> {
         let mut seen = self.user(call).seen;
         let read = if at_leader {
@@ -198,12 +207,12 @@ impl Run<'_> {
             Read::session()
         };
         let mut found = self.session_read(&mut seen, call.key(), read)?;
-        while let floor = self.floor(call)
-            && found.as_ref().is_ok_and(|found| found.at < floor)
+        while let min_read = self.min_read_position(call)
+            && found.as_ref().is_ok_and(|found| found.at < min_read)
         {
-            match self.session_read(&mut Token::new(floor, None), call.key(), Read::session())? {
+            match self.session_read(&mut Token::new(min_read, None), call.key(), Read::session())? {
                 Ok(newer) => found = Ok(newer),
-                Err(range) => self.observe(call, Observation::FloorLost(range)),
+                Err(range) => self.observe(call, Observation::MinReadLost(range)),
             }
         }
         Ok((found, seen))
@@ -447,10 +456,10 @@ impl Run<'_> {
         }
     }
 
-    fn floor(&mut self, call: &Call) -> EntryId {
+    fn min_read_position(&mut self, call: &Call) -> EntryId {
         let user = *self.user(call);
         self.rules
-            .floor(&self.connection.positions, &user, Some(&call.key().into()))
+            .min_read_position(&self.connection.positions, &user, Some(&call.key().into()))
     }
 
     fn observe(&mut self, call: &Call, observation: Observation<'_>) {
@@ -483,15 +492,19 @@ impl Port {
     /// What the port remembers from the pipelines so far, in a clause for each thing.
     pub(super) fn memory(&self) -> [String; 3] {
         let Connection { positions, own, .. } = &self.connection;
-        let floor = match [A, B].map(|key| positions.floor.of(None, &key.into())) {
-            [of_a, EntryId::ZERO] if of_a != EntryId::ZERO => format!("has the floor {of_a} for a"),
-            [of_a, of_b] if of_a != of_b => format!("has the floor {of_a} for a, and {of_b} for b"),
-            [EntryId::ZERO, _] => "has no floor".to_owned(),
-            [floor, _] => format!("has the floor {floor}"),
+        let min_read = match [A, B].map(|key| positions.min_read.of(None, &key.into())) {
+            [of_a, EntryId::ZERO] if of_a != EntryId::ZERO => {
+                format!("has the minimum read position {of_a} for a")
+            }
+            [of_a, of_b] if of_a != of_b => {
+                format!("has the minimum read position {of_a} for a, and {of_b} for b")
+            }
+            [EntryId::ZERO, _] => "has no minimum read position".to_owned(),
+            [of_both, _] => format!("has the minimum read position {of_both}"),
         };
         let writes = list(positions.written.iter().chain(&positions.written_by_others));
         [
-            floor,
+            min_read,
             format!("has {:?} in Bob's session", Seen::of(own.seen)),
             format!("keeps {writes} for WAIT"),
         ]

@@ -9,11 +9,11 @@
 //! The server reports each reply of a node, and each `RESET`, to [`ConnectionRules::observe`]. Nothing else changes the
 //! positions.
 
-mod floor;
 mod log_end;
+mod min_read_position;
 
-pub use floor::{Floor, Name};
 pub use log_end::LogEnd;
+pub use min_read_position::{MinReadPosition, Name};
 
 use katakv_core::session::{Token, may_include};
 use katakv_core::{Bytes, Correct, EntryId, LostRange, REPLICAS};
@@ -49,7 +49,7 @@ pub struct User {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Positions {
     /// The oldest state that a read may return.
-    pub floor: Floor,
+    pub min_read: MinReadPosition,
     /// The last write without a token. If a deposed leader has acknowledged it, the newest write of each later epoch follows.
     pub written: Vec<EntryId>,
     /// The newest write with a token in each epoch, oldest first. A write says nothing about those of other epochs.
@@ -67,13 +67,15 @@ pub enum Observation<'a> {
     Uncommitted(EntryId, &'a [Name]),
     /// The user is told that these entries are lost.
     Lost(LostRange),
-    /// A read at the floor has found these entries lost. Nobody is told: the writer's own session will report them.
-    FloorLost(LostRange),
+    /// A read at the minimum read position has found these entries lost. Nobody is told: the writer's own
+    /// session will report them.
+    MinReadLost(LostRange),
     /// `WAIT` has found these entries lost.
     AwaitedLost(LostRange),
     /// `WAIT` has found all writes committed.
     AwaitedCommitted,
-    /// The cluster has never written the floor, so it was recreated while the connection stayed open.
+    /// The cluster has never reached the minimum read position, so it was recreated while the connection
+    /// stayed open.
     Recreated,
     /// After `RESET` the connection is like a new one, because a pool may give it to another user.
     Reset,
@@ -86,31 +88,31 @@ pub trait ConnectionRules {
         match observation {
             Observation::Read(at) => {
                 user.seen.record_read(at);
-                positions.floor.raise(at);
+                positions.min_read.raise(at);
             }
             Observation::Committed(at) => {
                 // No earlier write has a later position, unless the cluster was recreated. `WAIT` must not wait for that one.
                 positions.written.retain(|written| *written <= at);
                 positions.written_by_others.retain(|written| *written <= at);
                 positions.record_write(user, at);
-                positions.floor.raise(at);
+                positions.min_read.raise(at);
             }
             // The write may never commit, so other users wait for it only if they read its keys.
             Observation::Uncommitted(at, keys) => {
                 positions.record_write(user, at);
                 positions
-                    .floor
+                    .min_read
                     .raise_for(keys.iter().copied().chain(user.token_name()), at);
             }
             // `written_by_others` keeps the lost writes, because some may be those of other users.
             Observation::Lost(range) => {
                 user.seen.forget(&range);
-                positions.floor.forget(&range);
+                positions.min_read.forget(&range);
                 if user.identity == Identity::Connection {
                     positions.written.retain(|at| !range.contains(*at));
                 }
             }
-            Observation::FloorLost(range) => positions.floor.forget(&range),
+            Observation::MinReadLost(range) => positions.min_read.forget(&range),
             Observation::AwaitedLost(range) => {
                 positions.written_by_others.retain(|at| !range.contains(*at));
                 self.observe(positions, user, Observation::Lost(range));
@@ -119,17 +121,17 @@ pub trait ConnectionRules {
             Observation::AwaitedCommitted => {
                 positions.written_by_others = Vec::from_iter(positions.written_by_others.pop());
             }
-            Observation::Recreated => positions.floor = Floor::default(),
+            Observation::Recreated => positions.min_read = MinReadPosition::default(),
             Observation::Reset => (*positions, *user) = Default::default(),
         }
     }
 
     /// The oldest state from which `user` may read `key`. A scan has no `key`. The read must also include the user's
     /// session, which [`katakv_core::session`] ensures.
-    fn floor(&self, positions: &Positions, user: &User, key: Option<&Bytes>) -> EntryId {
+    fn min_read_position(&self, positions: &Positions, user: &User, key: Option<&Bytes>) -> EntryId {
         match key {
-            Some(key) => positions.floor.of(user.token_name(), key),
-            None => positions.floor.highest(),
+            Some(key) => positions.min_read.of(user.token_name(), key),
+            None => positions.min_read.highest(),
         }
     }
 
@@ -147,7 +149,7 @@ pub trait ConnectionRules {
 
     /// Whether a command of `user` may use what was read for a shared entry, without a session, from the state at `at`.
     fn may_share_read(&self, positions: &Positions, user: &User, at: EntryId) -> bool {
-        at >= self.floor(positions, user, None) && user.seen.is_included_in(at)
+        at >= self.min_read_position(positions, user, None) && user.seen.is_included_in(at)
     }
 
     /// Whether a read that was answered from a shared entry must still ask a replica. If the entry began a new epoch
@@ -180,7 +182,7 @@ pub trait ConnectionRules {
 impl ConnectionRules for Correct {}
 
 impl User {
-    /// The name of the user's token, which the floor treats as one more key.
+    /// The name of the user's token, which [`MinReadPosition`] treats as one more key.
     fn token_name(&self) -> Option<Name> {
         match self.identity {
             Identity::Token(name) => Some(name),

@@ -211,7 +211,7 @@ impl Connection {
             Ok(response) => {
                 let (at, uncommitted) = (response.at, keys.filter(|_| response.copies == 1));
                 self.gateway
-                    .lanes
+                    .batchers
                     .note_entry(partition, at, self.gateway.now_ms());
                 let answers = response.value.map_or(answers, |last| jobs::sums(jobs, last));
                 let written = Written {
@@ -238,7 +238,7 @@ impl Connection {
                 | Error::Overflow { at, .. },
             ) => {
                 self.gateway
-                    .lanes
+                    .batchers
                     .note_entry(partition, at, self.gateway.now_ms());
                 Outcome::MustRead
             }

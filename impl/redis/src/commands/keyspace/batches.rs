@@ -136,7 +136,7 @@ impl Connection {
                     let partition = next.partition();
                     let may_share = |call: &&Call| {
                         call.partition() == partition
-                            && partition.is_some_and(|it| self.may_join_lane(&call.user, it))
+                            && partition.is_some_and(|it| self.may_join_batcher(&call.user, it))
                     };
                     let count = 1 + left[1..].iter().take_while(may_share).count();
                     let jobs = first_jobs(&left[..count], self.level, self.gateway.now_ms());

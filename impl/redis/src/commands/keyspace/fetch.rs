@@ -14,9 +14,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// How long each replica may wait to reach the floor. One has just answered from an older state, and on a shared
-/// connection every user would wait for it in turn.
-const FLOOR_WAIT: Duration = Duration::from_millis(5);
+/// How long each replica may wait to reach the minimum read position. One has just answered from an older
+/// state, and on a shared connection every user would wait for it in turn.
+const MIN_READ_WAIT: Duration = Duration::from_millis(5);
 
 /// A key, how much is needed of it, and who reads it.
 pub(super) type Wanted<'a> = ((Bytes, Detail), &'a User);
@@ -111,12 +111,13 @@ impl Connection {
             Reads::Leader => client.get_newest_keys(session, partition, keys).await?,
             Reads::Session => client.get_keys(session, partition, keys).await?,
         };
-        let is_above_floor =
-            |(key, found): (_, &GetResponse)| found.at >= self.floor(user, partition, Some(key));
-        Ok(found.filter(|found| keys.iter().zip(found).all(is_above_floor)))
+        let is_new_enough =
+            |(key, found): (_, &GetResponse)| found.at >= self.min_read_position(user, partition, Some(key));
+        Ok(found.filter(|found| keys.iter().zip(found).all(is_new_enough)))
     }
 
-    /// Reads from a state that includes `session`, and is not below the floor of `user`. The read is not recorded.
+    /// Reads from a state that includes `session`, and is not below the minimum read position of `user`. The
+    /// read is not recorded.
     pub(crate) async fn fetch(
         &self,
         user: &User,
@@ -132,21 +133,21 @@ impl Connection {
             Reads::Session => client.get(session, key.clone()).await?,
         };
         // Replicas answer from committed states, so a newer answer also includes what the session has seen.
-        while let floor = self.floor(user, partition, wanted)
-            && found.at < floor
+        while let min_read = self.min_read_position(user, partition, wanted)
+            && found.at < min_read
         {
-            let at_floor = async {
+            let at_min_read = async {
                 let mut session = Session::default();
-                session.record_read(partition, floor);
+                session.record_read(partition, min_read);
                 client
-                    .waiting_at_most(FLOOR_WAIT)
+                    .waiting_at_most(MIN_READ_WAIT)
                     .get(&mut session, key.clone())
                     .await
             };
-            match Box::pin(at_floor).await {
+            match Box::pin(at_min_read).await {
                 Ok(newer) => found = newer,
-                Err(Error::Lost { range, .. }) if range.contains(floor) => {
-                    self.observe(user, partition, Observation::FloorLost(range));
+                Err(Error::Lost { range, .. }) if range.contains(min_read) => {
+                    self.observe(user, partition, Observation::MinReadLost(range));
                 }
                 Err(error) if error.known_cause() == Some(Cause::NeverWritten) => {
                     Partition::all().for_each(|of| self.observe(user, of, Observation::Recreated));

@@ -3,7 +3,7 @@
 //!
 //! - `view.rs`: what a command sees; `fetch.rs` and `reads.rs` get that as `known.rs`, and `moment.rs` as of one moment
 //! - `jobs.rs`: what several commands do together; `attempt.rs` makes one entry of it, for as long as `deadline.rs` allows
-//! - `lanes.rs`: connections share entries; `turns.rs`: servers share a hot slot
+//! - `write_batcher.rs`: connections share entries; `turns.rs`: servers share a hot slot
 //! - `batches.rs`: pipelines; `split.rs`: commands whose keys are in several partitions; `snapshot.rs`: `MGET`
 
 mod attempt;
@@ -12,20 +12,20 @@ pub(crate) mod deadline;
 mod fetch;
 mod jobs;
 mod known;
-mod lanes;
 mod moment;
 mod reads;
 mod snapshot;
 mod split;
 mod turns;
 mod view;
+mod write_batcher;
 
 pub(crate) use batches::SILENCE_MAX;
 pub(crate) use known::{Detail, Known, Value};
-pub(crate) use lanes::Lanes;
 pub(crate) use reads::READS_MAX;
 pub(crate) use split::Combine;
 pub(crate) use view::{Stop, View};
+pub(crate) use write_batcher::WriteBatchers;
 
 use super::scripts::Allowance;
 use super::user::User;
@@ -123,9 +123,9 @@ impl Connection {
         loop {
             let mut cause = None;
             if let Some(key) =
-                key.filter(|key| joins && self.may_join_lane(&first.user, Partition::of_key(key)))
+                key.filter(|key| joins && self.may_join_batcher(&first.user, Partition::of_key(key)))
             {
-                match self.join_lane(key, jobs, &mut deadline).await {
+                match self.join_batcher(key, jobs, &mut deadline).await {
                     Ok(answers) => return answers,
                     Err(failure) => cause = failure,
                 }
@@ -146,8 +146,9 @@ impl Connection {
         }
     }
 
-    /// A lane knows nothing of the session. So it cannot find out that this has lost a write, or is of another cluster.
-    fn may_join_lane(&self, user: &User, partition: Partition) -> bool {
+    /// A write batcher knows nothing of the session. So it cannot find out that the session has lost a write,
+    /// or is of another cluster.
+    fn may_join_batcher(&self, user: &User, partition: Partition) -> bool {
         Correct.may_share_entry(&user.in_partition(partition)) && self.is_known_cluster(user)
     }
 

@@ -92,7 +92,7 @@ async fn watched_keys_are_something_to_lose_and_so_is_a_session_that_the_setting
 
 /// The model has no read after `RESET`.
 #[tokio::test]
-async fn a_reset_forgets_the_floor_and_the_write_of_each_partition() {
+async fn a_reset_forgets_the_minimum_read_position_and_the_write_of_each_partition() {
     let (mut connection, _) = connect(None);
     let at = "e1:7".parse().unwrap();
     for partition in Partition::all() {

@@ -107,7 +107,7 @@ async fn commands_that_share_an_entry_are_answered_as_if_each_had_its_own() {
 }
 
 /// How many scripts are batched into one log entry depends on the scheduler, so this test does not assert it.
-/// The tests in `lanes.rs` cover the batching.
+/// The tests in `write_batcher.rs` cover the batching.
 #[tokio::test]
 async fn the_scripts_of_many_connections_run_once_each_in_the_order_of_their_entries() {
     let (_nodes, _router, address) = start("").await;

@@ -1,8 +1,8 @@
-//! Group commit: a lane has one entry on its way, and the jobs that arrive meanwhile share the next one.
+//! Group commit: a write batcher has one entry on its way. The jobs that arrive meanwhile share the next one.
 //!
-//! Blind writes have one lane for each partition. Other jobs have one for each hash slot, so that a conflict or a slow
-//! script holds up only its own slot. A lane exists while it has work. It has a task of its own, because any of its
-//! clients may leave.
+//! Blind writes have one batcher for each partition. Other jobs have one for each hash slot, so that a
+//! conflict or a slow script holds up only its own slot. A batcher exists while it has work. It has a task of
+//! its own, because any of its clients may leave.
 
 use super::attempt::{Outcome, Prepared, Written};
 use super::deadline::Deadline;
@@ -31,17 +31,17 @@ use tokio::time::sleep;
 const CONFLICTS_MAX: u32 = 2;
 
 #[derive(Default)]
-pub(crate) struct Lanes([Mutex<OfPartition>; PARTITIONS as usize]);
+pub(crate) struct WriteBatchers([Mutex<OfPartition>; PARTITIONS as usize]);
 
 #[derive(Default)]
 struct OfPartition {
-    /// The lanes, each with what has arrived since its last attempt began.
+    /// The write batchers, each with what has arrived since its last attempt began.
     open: Vec<(Name, Vec<Ticket>)>,
     turns: BTreeMap<u16, Turn>,
     traffic: Traffic,
 }
 
-/// What the jobs of a lane have in common. Nobody's write is sent with the access token of another.
+/// What the jobs of a write batcher have in common. Nobody's write is sent with the access token of another.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Name {
     slot: Option<u16>,
@@ -62,7 +62,7 @@ struct Ticket {
 /// The answers of the first jobs. Otherwise nothing was done, perhaps because of a failure.
 type Served = Result<Vec<Answer>, Option<Failure>>;
 
-impl Lanes {
+impl WriteBatchers {
     fn of(&self, partition: Partition) -> MutexGuard<'_, OfPartition> {
         self.0[usize::from(partition.0)].lock()
     }
@@ -87,7 +87,7 @@ impl OfPartition {
         turn.map_or(0, |turn| turn.pause_ms(&self.traffic, now_ms))
     }
 
-    /// Returns the name of the ticket's lane, if that is new.
+    /// Returns the name of the ticket's batcher, if that is new.
     fn enter(&mut self, ticket: Ticket, now_ms: u64) -> Option<Name> {
         let (slot, level, token) = (Some(ticket.slot), ticket.fork.level, ticket.fork.access_token);
         let mut name = Name { slot, level, token };
@@ -112,7 +112,7 @@ impl OfPartition {
 
 impl Connection {
     /// Has jobs executed together with those of other connections. `key` is their first one.
-    pub(super) async fn join_lane(
+    pub(super) async fn join_batcher(
         &mut self,
         key: &Bytes,
         jobs: &[Arc<Job>],
@@ -128,16 +128,16 @@ impl Connection {
             done,
         };
         let now_ms = self.gateway.now_ms();
-        let new = self.gateway.lanes.of(partition).enter(ticket, now_ms);
+        let new = self.gateway.batchers.of(partition).enter(ticket, now_ms);
         if let Some(name) = new {
-            let lane = Lane {
+            let batcher = WriteBatcher {
                 gateway: Arc::clone(&self.gateway),
                 partition,
                 name,
                 tickets: Vec::new(),
                 must_read: false,
             };
-            tokio::spawn(lane.run());
+            tokio::spawn(batcher.run());
         }
         let Ok((served, fork, left)) = served.await else {
             let unknown = Failure::new(Code::Unknown, "the server is stopping");
@@ -163,7 +163,7 @@ impl Ticket {
             .map(|jobs| &jobs[0].user)
     }
 
-    /// Whether the first `jobs` may use what the lane has read from the state at `at`.
+    /// Whether the first `jobs` may use what the batcher has read from the state at `at`.
     fn may_read(&self, partition: Partition, at: EntryId, jobs: usize) -> bool {
         let positions = self.fork.positions(partition);
         self.users(jobs)
@@ -175,7 +175,7 @@ impl Ticket {
     }
 }
 
-struct Lane {
+struct WriteBatcher {
     gateway: Arc<Gateway>,
     partition: Partition,
     name: Name,
@@ -184,7 +184,7 @@ struct Lane {
     must_read: bool,
 }
 
-impl Lane {
+impl WriteBatcher {
     async fn run(mut self) {
         let mut has_had_turn = true;
         while self.take_arrivals() {
@@ -198,13 +198,13 @@ impl Lane {
     }
 
     fn shared(&self) -> MutexGuard<'_, OfPartition> {
-        self.gateway.lanes.of(self.partition)
+        self.gateway.batchers.of(self.partition)
     }
 
-    /// Returns whether there is work. If not, the lane is closed.
+    /// Returns whether there is work. If not, the batcher is closed.
     fn take_arrivals(&mut self) -> bool {
-        let mut shared = self.gateway.lanes.of(self.partition);
-        let place = shared.find(self.name).expect("only its task closes a lane");
+        let mut shared = self.gateway.batchers.of(self.partition);
+        let place = shared.find(self.name).expect("only its task closes a batcher");
         self.tickets.append(&mut shared.open[place].1);
         if self.tickets.is_empty() {
             shared.open.swap_remove(place);
@@ -353,7 +353,7 @@ impl Lane {
             .sort_by_key(|ticket| ticket.jobs[0].is_slow.load(Ordering::Relaxed));
     }
 
-    /// Gives each connection its answers, and reports for each user what the lane has read and written.
+    /// Gives each connection its answers, and reports for each user what the batcher has read and written.
     fn answer(
         &mut self,
         answers: Vec<Answer>,

@@ -24,7 +24,7 @@ fn ticket(connection: &Connection, text: &str) -> (Ticket, Waiting) {
 }
 
 /// That of the key `a`, with a ticket for each text.
-fn lane(texts: &[&str]) -> (Lane, Vec<Waiting>) {
+fn batcher(texts: &[&str]) -> (WriteBatcher, Vec<Waiting>) {
     let (connection, _) = connect(None);
     let (tickets, waiting) = texts.iter().map(|text| ticket(&connection, text)).unzip();
     let name = Name {
@@ -34,7 +34,7 @@ fn lane(texts: &[&str]) -> (Lane, Vec<Waiting>) {
     };
     let (gateway, partition) = (connection.gateway, Partition::of_key(b"a"));
     (
-        Lane {
+        WriteBatcher {
             gateway,
             partition,
             name,
@@ -66,7 +66,7 @@ fn prepare(jobs: &[Arc<Job>]) -> Prepared {
 }
 
 #[tokio::test]
-async fn jobs_share_a_lane_only_with_the_same_level_and_access_token() {
+async fn jobs_share_a_batcher_only_with_the_same_level_and_access_token() {
     let ((mut connection, _), mut shared) = (connect(None), OfPartition::default());
     let token = Some("07".repeat(32).parse().unwrap());
     shared.turn(slot_of_key(b"paused")).win(id(1, 1), 0, 30);
@@ -102,34 +102,40 @@ async fn no_job_is_written_for_a_client_that_has_left_is_late_or_has_seen_more()
         (id(2, 5), true, 0, false),
         (id(2, 5), false, 5, false),
     ] {
-        let (mut lane, mut waiting) = lane(&["GETDEL a", "INCR a"]);
-        for ticket in &lane.tickets {
-            record_write(&ticket.jobs[0].user, lane.partition, seen);
+        let (mut batcher, mut waiting) = batcher(&["GETDEL a", "INCR a"]);
+        for ticket in &batcher.tickets {
+            record_write(&ticket.jobs[0].user, batcher.partition, seen);
         }
         waiting.retain(|_| !has_left);
         sleep(Duration::from_secs(seconds)).await;
         assert_eq!(
-            lane.admit(&prepare(&lane.first_jobs()[..1])),
+            batcher.admit(&prepare(&batcher.first_jobs()[..1])),
             is_admitted,
             "{seen} {has_left} {seconds}"
         );
-        let shares = Vec::from_iter(lane.tickets.iter().map(|ticket| ticket.fork.reply_memory.len()));
+        let shares = Vec::from_iter(
+            batcher
+                .tickets
+                .iter()
+                .map(|ticket| ticket.fork.reply_memory.len()),
+        );
         assert_eq!(shares, if is_admitted { &[1, 0][..] } else { &[0] });
     }
 }
 
 #[tokio::test]
 async fn each_connection_gets_its_own_answers_and_remembers_the_entry() {
-    let (mut lane, mut waiting) = lane(&["INCR a;INCR a", "INCR a;INCR a", "INCR a"]);
-    let partition = lane.partition;
+    let (mut batcher, mut waiting) = batcher(&["INCR a;INCR a", "INCR a;INCR a", "INCR a"]);
+    let partition = batcher.partition;
     let users = Vec::from_iter(
-        lane.tickets
+        batcher
+            .tickets
             .iter()
             .flat_map(|it| &it.jobs)
             .map(|job| job.user.clone()),
     );
     let answers = [1, 2, 3].map(Answer::Integer).into();
-    lane.answer(answers, None, id(1, 5), committed(partition, id(2, 7)), 0);
+    batcher.answer(answers, None, id(1, 5), committed(partition, id(2, 7)), 0);
     for (waiting, numbers) in waiting.iter_mut().zip([&[1, 2][..], &[3]]) {
         let (served, fork, _) = waiting.try_recv().unwrap();
         assert_eq!(served, Ok(numbers.iter().copied().map(Answer::Integer).collect()));
@@ -138,16 +144,16 @@ async fn each_connection_gets_its_own_answers_and_remembers_the_entry() {
     let tokens = Vec::from_iter(users.iter().map(|user| user.in_partition(partition).seen));
     assert_eq!(tokens[..3], [Token::new(id(2, 7), Some(id(1, 5))); 3]);
     assert_eq!(tokens[3..], [Token::default(); 2]);
-    assert_eq!(lane.tickets.len(), 1);
+    assert_eq!(batcher.tickets.len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_scripts_that_wait_in_a_lane_share_one_entry() {
+async fn the_scripts_that_wait_in_a_batcher_share_one_entry() {
     let script = "EVAL return(redis.call('incr',KEYS[1])) 1 a";
-    let (mut lane, _waiting) = lane(&[script; 50]);
-    let prepared = prepare(&lane.first_jobs());
+    let (mut batcher, _waiting) = batcher(&[script; 50]);
+    let prepared = prepare(&batcher.first_jobs());
     assert_eq!(prepared.plan.answers.len(), 50);
-    assert!(lane.admit(&prepared));
+    assert!(batcher.admit(&prepared));
     let counts = prepared.plan.answers.iter().map(|(answer, _)| match answer {
         Answer::Integer(count) => *count,
         other => panic!("{other:?}"),
@@ -157,12 +163,12 @@ async fn the_scripts_that_wait_in_a_lane_share_one_entry() {
 
 #[tokio::test]
 async fn a_contended_key_holds_up_only_the_jobs_that_depend_on_it() {
-    let (mut lane, _waiting) = lane(&["INCR a", "SET a 1", "DEL {a}b", "SET {a}b 1;DEL a"]);
+    let (mut batcher, _waiting) = batcher(&["INCR a", "SET a 1", "DEL {a}b", "SET {a}b 1;DEL a"]);
     for left in [4, 1, 1] {
-        lane.lose(&"a".into());
-        assert_eq!(lane.tickets.len(), left);
+        batcher.lose(&"a".into());
+        assert_eq!(batcher.tickets.len(), left);
     }
-    assert_eq!(lane.tickets[0].jobs.len(), 2);
+    assert_eq!(batcher.tickets[0].jobs.len(), 2);
 }
 
 #[tokio::test]
@@ -173,19 +179,19 @@ async fn only_a_job_that_has_to_read_has_rivals() {
         ("INCR a", false, false),
         ("INCR a", true, false),
     ] {
-        let ((mut lane, _waiting), slot) = (lane(&[text]), slot_of_key(b"a"));
-        let before_ms = lane.gateway.now_ms();
-        lane.shared().turn(slot).win(id(1, 2), 0, 0);
+        let ((mut batcher, _waiting), slot) = (batcher(&[text]), slot_of_key(b"a"));
+        let before_ms = batcher.gateway.now_ms();
+        batcher.shared().turn(slot).win(id(1, 2), 0, 0);
         match has_lost {
-            true => lane.lose(&"a".into()),
-            false => lane.look_for_rivals(&jobs(text), &prepare(&jobs(text))),
+            true => batcher.lose(&"a".into()),
+            false => batcher.look_for_rivals(&jobs(text), &prepare(&jobs(text))),
         }
         let pauses = |now_ms| {
-            lane.shared().turn(slot).win(id(1, now_ms), 0, now_ms);
-            lane.shared().pause_ms(slot, now_ms) > 0
+            batcher.shared().turn(slot).win(id(1, now_ms), 0, now_ms);
+            batcher.shared().pause_ms(slot, now_ms) > 0
         };
         assert_eq!(
-            (before_ms..=lane.gateway.now_ms()).any(pauses),
+            (before_ms..=batcher.gateway.now_ms()).any(pauses),
             has_rival,
             "{text} {has_lost}"
         );
@@ -195,19 +201,19 @@ async fn only_a_job_that_has_to_read_has_rivals() {
 #[tokio::test]
 async fn an_attempt_reads_no_more_keys_than_a_transaction_can_have() {
     for (keys, count) in [(999, 2), (1001, 1)] {
-        let (lane, _waiting) = lane(&[&format!("DEL{}", " a".repeat(keys)), "DEL a;DEL a"]);
-        assert_eq!(lane.first_jobs().len(), count);
+        let (batcher, _waiting) = batcher(&[&format!("DEL{}", " a".repeat(keys)), "DEL a;DEL a"]);
+        assert_eq!(batcher.first_jobs().len(), count);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn after_a_conflict_the_others_go_on_without_a_slow_script() {
-    let (mut lane, _waiting) = lane(&["EVAL return(7) 1 a", "DEL a"]);
-    let slow = Arc::clone(&lane.tickets[0].jobs[0]);
+    let (mut batcher, _waiting) = batcher(&["EVAL return(7) 1 a", "DEL a"]);
+    let slow = Arc::clone(&batcher.tickets[0].jobs[0]);
     slow.is_slow.store(true, Ordering::Relaxed);
-    lane.lose(&"a".into());
+    batcher.lose(&"a".into());
     assert_eq!(
-        prepare(&lane.first_jobs()).plan.answers,
+        prepare(&batcher.first_jobs()).plan.answers,
         [(Answer::Integer(1), 0)]
     );
     assert_eq!(prepare(std::slice::from_ref(&slow)).plan.answers.len(), 1);
@@ -216,13 +222,13 @@ async fn after_a_conflict_the_others_go_on_without_a_slow_script() {
 
 #[tokio::test]
 async fn a_slot_pauses_for_the_entries_of_others_unless_it_has_had_a_gap() {
-    let ((connection, _), lanes) = (connect(None), Lanes::default());
+    let ((connection, _), batchers) = (connect(None), WriteBatchers::default());
     // A break has begun.
     let (partition, slot, now_ms) = (Partition::of_key(b"a"), slot_of_key(b"a"), 480);
     for index in [5, 7] {
-        lanes.note_entry(partition, id(1, index), now_ms);
+        batchers.note_entry(partition, id(1, index), now_ms);
     }
-    let mut shared = lanes.of(partition);
+    let mut shared = batchers.of(partition);
     shared.turn(slot).arrive(0);
     assert_eq!(shared.pause_ms(slot, now_ms), 32);
     shared.enter(ticket(&connection, "INCR a").0, now_ms);
@@ -232,8 +238,8 @@ async fn a_slot_pauses_for_the_entries_of_others_unless_it_has_had_a_gap() {
 #[tokio::test(start_paused = true)]
 async fn only_an_attempt_that_is_answered_in_time_makes_a_client_more_patient() {
     for (text, is_contended) in [("SET a 1 NO", true), ("SET a 1", false)] {
-        let (mut lane, mut waiting) = lane(&[text]);
-        lane.attempt().await;
+        let (mut batcher, mut waiting) = batcher(&[text]);
+        batcher.attempt().await;
         assert_eq!(
             waiting[0].try_recv().unwrap().2.is_contended,
             is_contended,
@@ -244,9 +250,9 @@ async fn only_an_attempt_that_is_answered_in_time_makes_a_client_more_patient() 
 
 #[tokio::test]
 async fn an_answer_without_a_value_takes_no_memory() {
-    let (mut lane, _waiting) = lane(&["INCR a"]);
-    assert!(lane.admit(&prepare(&lane.first_jobs())));
-    assert!(lane.tickets[0].fork.reply_memory.is_empty());
+    let (mut batcher, _waiting) = batcher(&["INCR a"]);
+    assert!(batcher.admit(&prepare(&batcher.first_jobs())));
+    assert!(batcher.tickets[0].fork.reply_memory.is_empty());
 }
 
 #[tokio::test]
@@ -257,14 +263,14 @@ async fn after_large_values_were_read_in_vain_an_attempt_tries_as_many_jobs_as_d
         (300_000, [8, 3, 6, 3]),
         (600_000, [8, 1, 2, 1]),
     ] {
-        let (mut lane, _waiting) = lane(&[&text]);
+        let (mut batcher, _waiting) = batcher(&[&text]);
         let value = read(Some(&"x".repeat(bytes)), id(1, 5));
         let attempt = |_| {
-            let jobs = lane.first_jobs();
+            let jobs = batcher.first_jobs();
             let keys = jobs.iter().flat_map(|job| job.keys());
             let known = BTreeMap::from_iter(keys.map(|key| (key.clone(), value.clone())));
             let plan = run(&jobs, &known, false, 0).unwrap();
-            lane.adapt(jobs.len(), &Prepared::new(plan, known));
+            batcher.adapt(jobs.len(), &Prepared::new(plan, known));
             jobs.len()
         };
         assert_eq!(tried.map(attempt), tried, "{bytes}");
@@ -273,10 +279,10 @@ async fn after_large_values_were_read_in_vain_an_attempt_tries_as_many_jobs_as_d
 
 #[tokio::test]
 async fn a_write_in_a_later_epoch_puts_the_connections_earlier_write_in_doubt() {
-    let (mut lane, _waiting) = lane(&["SET a 1"]);
-    let (partition, user) = (lane.partition, lane.tickets[0].jobs[0].user.clone());
+    let (mut batcher, _waiting) = batcher(&["SET a 1"]);
+    let (partition, user) = (batcher.partition, batcher.tickets[0].jobs[0].user.clone());
     record_write(&user, partition, id(1, 5));
-    lane.answer(
+    batcher.answer(
         vec![Answer::OK],
         None,
         EntryId::ZERO,

@@ -1,13 +1,13 @@
-//! The oldest state that a connection's next read may return, whichever token it has.
+//! The minimum read position: the oldest state that a connection's next read may return, with any token.
 //!
-//! Only replies of nodes raise the floor, so a bad token cannot.
+//! Only replies of nodes raise this position, so a bad token cannot.
 
 use katakv_core::session::Token;
 use katakv_core::{Bytes, EntryId, LostRange};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher};
 
-/// How many names can have a floor of their own. Beyond that, the lowest of those floors holds for all.
+/// How many names can have a position of their own. Beyond that, the lowest of those positions holds for all.
 const NAMES_MAX: usize = 512;
 
 /// The hash of a key or of a token. A collision only makes a read wait longer.
@@ -25,20 +25,20 @@ impl Name {
 
 /// One position for all reads of a partition, and higher ones for the keys and tokens of uncommitted writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Floor {
+pub struct MinReadPosition {
     all: EntryId,
     names: BTreeMap<Name, EntryId>,
 }
 
-impl Floor {
-    /// The floor of a read of `key` with `token`.
+impl MinReadPosition {
+    /// The minimum position for a read of `key` with `token`.
     pub fn of(&self, token: Option<Name>, key: &Bytes) -> EntryId {
         let key = (!self.names.is_empty()).then(|| Name::of(key));
         let own = [token, key].map(|name| self.names.get(&name?).copied());
         own.into_iter().flatten().fold(self.all, EntryId::max)
     }
 
-    /// The floor of a read that may return any key.
+    /// The minimum position for a read that may return any key.
     pub fn highest(&self) -> EntryId {
         self.names.values().copied().fold(self.all, EntryId::max)
     }
@@ -80,20 +80,20 @@ mod tests {
     fn an_uncommitted_write_holds_for_its_key_however_many_follow() {
         let at = |index: usize| EntryId::new(Epoch(1), Index(index as u64));
         let key = |index: usize| Bytes::from(index.to_string());
-        let mut floor = Floor::default();
+        let mut min_read = MinReadPosition::default();
         for index in 1..=NAMES_MAX + 5 {
             for _twice in 0..2 {
-                floor.raise_for([Name::of(&key(index))].into_iter(), at(index));
+                min_read.raise_for([Name::of(&key(index))].into_iter(), at(index));
             }
         }
-        let of = |floor: &Floor| [0, 2, 9].map(|index| floor.of(None, &key(index)));
-        assert_eq!(of(&floor), [5, 5, 9].map(at));
-        assert_eq!(floor.highest(), at(NAMES_MAX + 5));
-        floor.forget(&LostRange {
+        let of = |min_read: &MinReadPosition| [0, 2, 9].map(|index| min_read.of(None, &key(index)));
+        assert_eq!(of(&min_read), [5, 5, 9].map(at));
+        assert_eq!(min_read.highest(), at(NAMES_MAX + 5));
+        min_read.forget(&LostRange {
             epoch: Epoch(1),
             first: Index(4),
             last: Index(9),
         });
-        assert_eq!(of(&floor), [3; 3].map(at));
+        assert_eq!(of(&min_read), [3; 3].map(at));
     }
 }
