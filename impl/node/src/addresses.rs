@@ -22,7 +22,7 @@ const LATER_COMPARED_EVERY: Duration = Duration::from_secs(5);
 /// nobody. Never returns.
 pub async fn find_peers(cluster: Cluster, health: Arc<Health>) {
     loop {
-        if health.peers().any(|(_, peer)| peer == PeerHealth::Silent) && !health.standing.knows_stranger() {
+        if health.peers().any(|(_, peer)| peer == PeerHealth::Silent) && !health.bootstrap.knows_stranger() {
             cluster.ask_join().await;
         }
         sleep(JOIN_ASKED_EVERY).await;

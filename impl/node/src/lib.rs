@@ -9,7 +9,7 @@
 //! - `event_log` records what the node does, and `recording` begins that; `metrics`, `worker_progress` and `gather` are for operators.
 //! - `health` knows whether this node and its peers are healthy, and `peer_reports` whom the peers reach.
 //! - `peers` follows the layout of the cluster, `addresses` finds peers that have other ones, and `rates` limits how fast a partition moves.
-//! - `standing` knows how its cluster was founded, and stops partitions that meet another history.
+//! - `bootstrap_state` knows how the cluster was founded, and stops partitions that meet another history.
 //! - `dir_lock` keeps the data directory locked until the node's last write has ended.
 //! - `directory_watch` keeps the data directory distinct from its copies, and notices if it is deleted.
 //! - `scrub` looks for damaged files in the background.
@@ -19,6 +19,7 @@
 #![allow(missing_docs, reason = "for the other crates of the store alone")]
 
 pub mod addresses;
+pub mod bootstrap_state;
 pub mod bounds;
 pub mod config;
 pub mod dial;
@@ -43,7 +44,6 @@ pub(crate) mod reply_slot;
 pub mod scrub;
 pub mod service;
 pub mod snapshots;
-pub mod standing;
 mod timing;
 pub mod upgrade;
 pub mod worker;

@@ -3,7 +3,7 @@
 //! Workers and the WAL thread feed the histograms. The gauges show the state of the partitions at the time of
 //! a scrape.
 
-use super::standing::Standing;
+use super::bootstrap_state::BootstrapState;
 use super::worker_progress::WorkerProgress;
 use katakv_core::Partition;
 use katakv_listener::capacity::counters::{BoundCounters, metrics_text};
@@ -210,8 +210,8 @@ impl Metrics {
     }
 
     /// Notes which partitions are stopped.
-    pub fn stands(&self, standing: &Standing) {
-        let stopped = Partition::all().filter(|partition| standing.stops(*partition));
+    pub fn note_stopped(&self, bootstrap: &BootstrapState) {
+        let stopped = Partition::all().filter(|partition| bootstrap.stops(*partition));
         self.other_history.set(stopped.count() as i64);
     }
 

@@ -5,6 +5,7 @@ mod delays;
 #[cfg(test)]
 mod tests;
 
+use super::bootstrap_state::BootstrapState;
 use super::bounds;
 use super::disk_space::DiskSpace;
 use super::metrics::Metrics;
@@ -12,7 +13,6 @@ pub use super::peer_connection::PeerHealth;
 use super::peer_reports::PeerReports;
 use super::peers::Peers;
 use super::scrub::Scrub;
-use super::standing::Standing;
 use katakv_core::NodeId;
 use katakv_platform::{self as platform, Mechanism};
 use katakv_policy::health::{Diagnosis, HealthFault, Vitals};
@@ -48,7 +48,7 @@ pub struct Health {
     pub clock: Arc<Clock>,
     pub leaders: Arc<LocalLeaders>,
     /// Whether its replicas may do their duty at all.
-    pub standing: Arc<Standing>,
+    pub bootstrap: Arc<BootstrapState>,
     pub peer_reports: Arc<PeerReports>,
     pub scrub: Arc<Scrub>,
     /// Of the log and the store, once they are open.

@@ -54,7 +54,7 @@ impl Shared {
     pub(crate) fn responder(&self) -> Responder {
         Responder {
             cluster: self.config.cluster,
-            bootstrap: self.health.standing.bootstrap(),
+            bootstrap: self.health.bootstrap.id(),
             node: self.config.id,
         }
     }
@@ -139,7 +139,7 @@ pub async fn serve(
                 () = seldom(shared.cluster.known.until(|layout| layout.is_removed(from))) => Ok(()),
                 () = seldom(shared.upgrade.outgrows(version)) => Ok(()),
             };
-            shared.health.standing.disconnect(from, connection.id).await?;
+            shared.health.bootstrap.disconnect(from, connection.id).await?;
             ended
         }
         Purpose::Client => {

@@ -23,7 +23,7 @@ pub(super) async fn layout(shared: &Shared, later_than: Option<u64>) -> UpgradeR
         () = shared.closing.begun() => {}
     }
     // A layout does not name its founding, so the caller could not tell this one from that of its cluster.
-    if shared.health.standing.is_outnumbered() {
+    if shared.health.bootstrap.is_outnumbered() {
         let why = "its peers have another history, so its layout may not be theirs";
         return UpgradeReply::Failed(Error::unanswered(why, false));
     }
@@ -48,7 +48,8 @@ pub(super) async fn tell_removed((mut reader, mut writer): (Reader, WriteHalf), 
     let Ok(Ok(Some(first))) = timeout(HELLO_TIMEOUT, FromPeer::read(&mut reader)).await else {
         return;
     };
-    if matches!(first, FromPeer::Introduction(theirs) if shared.health.standing.conflicts_with(&theirs.origin))
+    if let FromPeer::Introduction(theirs) = &first
+        && shared.health.bootstrap.conflicts_with(&theirs.origin)
     {
         return;
     }

@@ -125,7 +125,7 @@ impl Worker {
             self.disk_space.must_drop(&frame.message, epoch)
                 || self.backpressure.drops(self.driver.stores(), &frame.message)
         };
-        if connection.is_closed() || self.health.standing.stops(frame.partition) || must_drop(&frame) {
+        if connection.is_closed() || self.health.bootstrap.stops(frame.partition) || must_drop(&frame) {
             self.discard_snapshot(&frame);
             return Ok(());
         }
@@ -157,7 +157,7 @@ impl Worker {
             Err(HandleError::Store(error)) => Err(ServeError::Store(error)),
             // The connection stays: the next one would let the partition go on.
             Err(HandleError::Violation(Violation::ContradictsCommitted(_))) => {
-                self.health.standing.contradict(from, partition);
+                self.health.bootstrap.contradict(from, partition);
                 Ok(())
             }
             Err(error @ (HandleError::Violation(_) | HandleError::Limit(_))) => {
@@ -225,7 +225,7 @@ impl Worker {
         wait: Wait,
         reply_slot: ReplySlot,
     ) {
-        if self.health.standing.stops(partition) {
+        if self.health.bootstrap.stops(partition) {
             return reply_slot.reply(Refusal::NotLeader { leader: None });
         }
         if let Some(refusal) = self.refuses_ttl_keys(partition, &body) {

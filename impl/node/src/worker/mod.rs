@@ -131,7 +131,7 @@ impl Worker {
         let (index, metrics) = (self.index, Arc::clone(&self.metrics));
         // Empty between two iterations; it keeps its memory.
         let mut events = Vec::new();
-        self.follow_standing()?;
+        self.follow_bootstrap_state()?;
         loop {
             let received = self.wait_for_events(&mut events);
             metrics.progress.wait(index, received).await;
@@ -145,7 +145,7 @@ impl Worker {
     fn iterate(&mut self, events: impl Iterator<Item = Event>) -> Result<ControlFlow<()>, ServeError> {
         self.backpressure.begin_iteration();
         self.node_condition = self.health.condition();
-        self.follow_standing()?;
+        self.follow_bootstrap_state()?;
         // Messages and synced records are inputs at once, requests join a batch.
         for event in events {
             if let Event::Stop = event {

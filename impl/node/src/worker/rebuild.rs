@@ -1,5 +1,5 @@
-//! What a worker's replicas get from the node's [`Standing`](crate::standing::Standing), and what they report to it. The
-//! core's `rebuild/` says why.
+//! What a worker's replicas get from the node's [`BootstrapState`](crate::bootstrap_state::BootstrapState),
+//! and what they report to it. The core's `rebuild/` says why.
 
 use super::Worker;
 use crate::driver::Driver;
@@ -69,15 +69,15 @@ impl Worker {
     }
 
     /// Gives the replicas what the node has decided. It comes before the messages that the decision has let in.
-    pub(super) fn follow_standing(&mut self) -> Result<(), ServeError> {
+    pub(super) fn follow_bootstrap_state(&mut self) -> Result<(), ServeError> {
         if self.rebuild.joined == Joined::NotYet {
-            self.rebuild.joined = self.health.standing.joined();
-            self.rebuild.first_epoch = self.health.standing.first_epoch();
+            self.rebuild.joined = self.health.bootstrap.joined();
+            self.rebuild.first_epoch = self.health.bootstrap.first_epoch();
         }
         for partition in self.driver.partitions() {
             self.start_replica(partition, false)?;
             let replica = self.driver.node(partition);
-            if self.health.standing.stops(partition) && replica.leader() == Some(replica.id()) {
+            if self.health.bootstrap.stops(partition) && replica.leader() == Some(replica.id()) {
                 self.handle(partition, Input::StepDown)?;
             }
         }
@@ -102,12 +102,12 @@ impl Worker {
 
     /// A timer has fired. A replica that must not go on only asks again, if it has a question.
     pub(super) fn fire(&mut self, partition: Partition, timer: Timer) -> Result<(), ServeError> {
-        let (standing, replica) = (&self.health.standing, self.driver.node(partition));
+        let (bootstrap, replica) = (&self.health.bootstrap, self.driver.node(partition));
         let missing: Vec<NodeId> = match () {
-            () if standing.stops(partition) => Vec::new(),
-            () if replica.is_new() && !standing.lets_new_replicas_go_on() => replica.unanswered().collect(),
+            () if bootstrap.stops(partition) => Vec::new(),
+            () if replica.is_new() && !bootstrap.lets_new_replicas_go_on() => replica.unanswered().collect(),
             // A restored replica must not enter an epoch before it knows whether it is a founder's.
-            () if self.rebuild.joined == Joined::NotYet && standing.is_restored() => Vec::new(),
+            () if self.rebuild.joined == Joined::NotYet && bootstrap.is_restored() => Vec::new(),
             () => {
                 let input = self.timers.input(partition, replica, timer, &self.health);
                 input.map_or(Ok(()), |input| self.handle(partition, input))?;
@@ -123,7 +123,7 @@ impl Worker {
     pub(super) fn report_rollback_checks(&mut self) {
         let mut is_late = false;
         self.rebuild.checking.retain(|(partition, was_new)| {
-            let (replica, mut awaited) = (self.driver.node(*partition), self.health.standing.awaited.lock());
+            let (replica, mut awaited) = (self.driver.node(*partition), self.health.bootstrap.awaited.lock());
             is_late |= *was_new && !replica.membership().is_voter();
             match replica.checks_rollback() && self.moves.layout.now().holds(replica.id(), *partition) {
                 true => awaited.insert(*partition, replica.unanswered().collect()),

@@ -180,7 +180,7 @@ pub(super) fn open(
     let lock = DirLock::new(config.data.clone(), wal.share_lock());
     driver.stores().hold(lock.share());
     let links = (inbox.clone(), peer_connections.clone(), layout.clone());
-    health.standing.open(&config, lock.writer(), origin, links);
+    health.bootstrap.open(&config, lock.writer(), origin, links);
     let synced_file = Arc::new(SyncedFile::create(&config.data, wal.synced_through()));
     let directory = DirectoryWatch::begin(config.data.clone(), lock.writer());
     let directory = Arc::new(directory.syncing(Arc::clone(&synced_file)));

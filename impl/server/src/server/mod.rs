@@ -224,7 +224,7 @@ async fn run(
     let state = version_file::read(&config.data)?;
     let upgrade = Upgrade::new(dir.clone(), config.driver().identity(), state);
     tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));
-    tasks.spawn(Arc::clone(&health.standing).count_time());
+    tasks.spawn(Arc::clone(&health.bootstrap).count_time());
     let connect = {
         let (own, credentials, inbox) = ((config.cluster, config.id), credentials.clone(), inbox.clone());
         let node = (Arc::clone(&upgrade), Arc::clone(&health), cluster.known.clone());
@@ -250,8 +250,8 @@ async fn run(
     if !config.join.is_empty() {
         tasks.spawn(addresses::find_peers(cluster.clone(), Arc::clone(&health)));
     }
-    let standing = Arc::clone(&health.standing);
-    let forget = move |peer| standing.forget(peer);
+    let bootstrap = Arc::clone(&health.bootstrap);
+    let forget = move |peer| bootstrap.forget(peer);
     let followed =
         peer_connections
             .clone()

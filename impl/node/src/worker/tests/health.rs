@@ -173,11 +173,11 @@ async fn between_two_clocks_that_disagree_a_key_ends_late_and_never_early() {
 #[tokio::test(start_paused = true)]
 async fn a_partition_that_meets_another_history_neither_leads_nor_follows_nor_answers() {
     let (mut single, other) = (SingleWorker::leading().await, Partition(4));
-    let standing = Arc::clone(&single.worker.health.standing);
-    standing.contradict(FOLLOWERS[0], P);
-    standing.contradict(FOLLOWERS[0], other);
+    let bootstrap = Arc::clone(&single.worker.health.bootstrap);
+    bootstrap.contradict(FOLLOWERS[0], P);
+    bootstrap.contradict(FOLLOWERS[0], other);
     assert!(
-        standing
+        bootstrap
             .stopped()
             .unwrap()
             .contains("p3, p4 and keeps its data, because n1")
@@ -260,7 +260,7 @@ async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_an
     use katakv_core::Joined;
     use katakv_policy::founding::{Bootstrap, Founding, Origin, Pending};
     let single = SingleWorker::leading().await;
-    let (standing, [one, other]) = (&single.worker.health.standing, FOLLOWERS);
+    let (bootstrap, [one, other]) = (&single.worker.health.bootstrap, FOLLOWERS);
     // The followers found a cluster without this node. The id of the founding is `id`.
     let founded = |id| {
         let mut nodes = FOLLOWERS.map(|node| {
@@ -274,8 +274,8 @@ async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_an
         }
         nodes[0].origin().clone()
     };
-    assert!(!standing.admits(one) && standing.waits().unwrap().contains("when n1, n2 can be reached"));
-    standing.hear(one, 0, founded(1)).await.unwrap();
+    assert!(!bootstrap.admits(one) && bootstrap.waits().unwrap().contains("when n1, n2 can be reached"));
+    bootstrap.hear(one, 0, founded(1)).await.unwrap();
     let stored = crate::driver::founding_file::read(single.data_dir.path());
     assert_matches!(
         stored,
@@ -284,21 +284,21 @@ async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_an
             ..
         }))
     );
-    assert!(standing.joined() == Joined::Later && !standing.lets_new_replicas_go_on());
+    assert!(bootstrap.joined() == Joined::Later && !bootstrap.lets_new_replicas_go_on());
     for (id, is_stranger) in [(2, true), (1, false)] {
-        standing.hear(other, 0, founded(id)).await.unwrap();
+        bootstrap.hear(other, 0, founded(id)).await.unwrap();
         assert_eq!(
             [
-                standing.is_stranger(other),
-                !standing.admits(other),
-                standing
+                bootstrap.is_stranger(other),
+                !bootstrap.admits(other),
+                bootstrap
                     .hindrances(one)
                     .waits
                     .is_some_and(|why| why.contains("refuses n2"))
             ],
             [is_stranger; 3]
         );
-        assert!(!standing.stops(P));
-        assert!(standing.admits(one) && !standing.is_stranger(one));
+        assert!(!bootstrap.stops(P));
+        assert!(bootstrap.admits(one) && !bootstrap.is_stranger(one));
     }
 }

@@ -20,7 +20,7 @@ fn a_move(partition: Partition) -> LayoutChange {
 async fn moving() -> SingleWorker {
     let mut single =
         SingleWorker::leading_with(|config| config.nodes.addresses.extend_from_within(..1)).await;
-    single.worker.follow_standing().unwrap();
+    single.worker.follow_bootstrap_state().unwrap();
     single.write(put(P, 1)).await;
     assert_eq!(single.worker.change_layout(P, a_move(P)).unwrap(), Ok(()));
     single.iterate([]);
@@ -128,7 +128,7 @@ async fn no_move_begins_to_a_node_that_is_sick_or_that_the_log_marks_as_leaving(
     for is_sick in [true, false] {
         let mut single =
             SingleWorker::leading_with(|config| config.nodes.addresses.extend_from_within(..1)).await;
-        single.worker.follow_standing().unwrap();
+        single.worker.follow_bootstrap_state().unwrap();
         let peers = [Arc::new(PeerConnection::connected(JOINING, is_sick))]
             .into_iter()
             .collect();

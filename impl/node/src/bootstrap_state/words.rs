@@ -1,13 +1,13 @@
 //! What keeps a node from its work, for the log, `/readyz` and `katakv status`. The subject of each sentence is the node.
 
-use super::Standing;
+use super::BootstrapState;
 use katakv_core::{NodeId, Partition};
 use katakv_policy::founding::{Founding, Origin};
 use katakv_wire::wire::Hindrances;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-impl Standing {
+impl BootstrapState {
     /// For `katakv status`.
     pub(crate) fn hindrances(&self, node: NodeId) -> Hindrances {
         let stopped = self.stopped();

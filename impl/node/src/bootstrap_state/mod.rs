@@ -1,6 +1,6 @@
-//! Where this node stands in its cluster: of which founding it is, whom its replicas wait for, and whether it has met another
-//! history. The core's [`Founding`] decides. This makes that durable and tells the peers, and `words.rs` explains it to the
-//! operator.
+//! The node's bootstrap state: which founding it belongs to, whom its replicas wait for, and whether it has
+//! met another history. [`Founding`] decides. This module makes the decisions durable and tells the peers,
+//! and `words.rs` explains them to the operator.
 
 mod words;
 
@@ -30,12 +30,12 @@ const TICKS_UNTIL_WARNING: u32 = 16;
 
 /// See the module. Before the node has opened its data, nothing is stopped or held back.
 #[derive(Debug, Default)]
-pub struct Standing {
+pub struct BootstrapState {
     opened: OnceLock<Opened>,
     /// Whether any partition is stopped. Each message and request asks.
     is_stopped: AtomicBool,
     /// Set once the founding is decided. Each request asks.
-    bootstrap: OnceLock<Option<BootstrapId>>,
+    id: OnceLock<Option<BootstrapId>>,
     /// For each replica in its rollback check: the peers that have not answered.
     pub(crate) awaited: Mutex<BTreeMap<Partition, Vec<NodeId>>>,
 }
@@ -52,7 +52,7 @@ struct Opened {
     changing: tokio::sync::Mutex<()>,
 }
 
-impl Standing {
+impl BootstrapState {
     /// The node has opened its data.
     pub(crate) fn open(
         &self,
@@ -127,9 +127,9 @@ impl Standing {
     }
 
     /// What tokens call the founding, if anything.
-    pub(crate) fn bootstrap(&self) -> Option<BootstrapId> {
-        if let Some(bootstrap) = self.bootstrap.get() {
-            return *bootstrap;
+    pub(crate) fn id(&self) -> Option<BootstrapId> {
+        if let Some(id) = self.id.get() {
+            return *id;
         }
         let name = |founding: &Founding| {
             founding
@@ -138,7 +138,7 @@ impl Standing {
                 .then(|| founding.origin().name_in_tokens())
         };
         let name = self.ask(name)??;
-        *self.bootstrap.get_or_init(|| name.map(BootstrapId))
+        *self.id.get_or_init(|| name.map(BootstrapId))
     }
 
     /// Whether the directory has the data of a backup, and belongs to no founding yet.
@@ -197,10 +197,10 @@ impl Standing {
 
     /// Makes the next origin durable, then tells the peers, and only then acts on it. After an error all is as it was.
     async fn change(self: &Arc<Self>, change: impl Fn(&mut Founding) + Send + 'static) -> io::Result<()> {
-        let standing = Arc::clone(self);
+        let state = Arc::clone(self);
         // It runs to its end, even if the connection that has caused it is closed.
         let changed = tokio::spawn(async move {
-            let Some(opened) = standing.opened.get() else {
+            let Some(opened) = state.opened.get() else {
                 return Ok(());
             };
             let _one_at_a_time = opened.changing.lock().await;
@@ -214,7 +214,7 @@ impl Standing {
                     .write(move |dir| founding_file::write(dir, &origin))
                     .await?;
             }
-            standing.update(change);
+            state.update(change);
             if before.origin().is_decided() != next.origin().is_decided() {
                 tracing::info!(origin = ?next.origin(), "this node knows how its cluster was founded");
                 // The questions that peers have asked until now were dropped.
