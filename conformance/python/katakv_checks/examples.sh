@@ -98,7 +98,7 @@ config() {
 }
 
 # Starts the initial node $1 in the background, with the other arguments as options.
-founder() {
+bootstrap_member() {
     quietly katakv init --id "$1" --data "node$1"
     katakv serve --id "$1" --data "node$1" "${nodes[@]}" "${@:2}" > "node$1.log" 2>&1 &
 }

@@ -30,7 +30,7 @@ REDIS_PORT = 7300
 #: So many values of 64 KiB keep a joining replica busy for some seconds.
 BALLAST = 64
 RELEASES = Path(__file__).resolve().parents[2] / "releases"
-#: The commits of 0.1.0 and 0.3.0. Their samples use wire version 12, without and with a list of founders.
+#: The commits of 0.1.0 and 0.3.0. Their samples use wire version 12, without and with a list of bootstrap members.
 UNFINISHED = ("8eb902ca", "d16d5332")
 
 
@@ -146,8 +146,8 @@ class Upgrade:
     def replace_and_return(self) -> None:
         """All partitions leave n2, and come back."""
         self.cluster.katakv = self.new
-        for partition, founder in (0, 2), (1, 2), (6, 1):
-            run(*self.move(partition, 3, founder))
+        for partition, member in (0, 2), (1, 2), (6, 1):
+            run(*self.move(partition, 3, member))
         for giver, taker in (2, 3), (3, 2):
             for partition in range(10):
                 run(*self.move(partition, giver, taker))

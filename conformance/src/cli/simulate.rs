@@ -99,7 +99,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         headline += &format!("; {warning}");
         brief += &format!("; {warning}");
     };
-    // Each run begins with an election among the founders, whose steps refine the proved protocol.
+    // Each run begins with an election among the bootstrap members, whose steps refine the proved protocol.
     let has_checked = findings.refined > 0 && findings.operations > 0;
     if !has_checked {
         warn("NOTHING CHECKED: no step was compared with the proof, or no client has done anything");

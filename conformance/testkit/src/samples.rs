@@ -91,7 +91,7 @@ pub fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 
 /// Nodes in this process. They end when it is dropped.
 pub struct Nodes {
-    /// Of the founders.
+    /// Of the bootstrap members.
     pub addresses: [SocketAddr; 3],
     _tasks: JoinSet<()>,
 }

@@ -12,10 +12,10 @@
 //! Two files are easy to confuse:
 //!
 //! - `origin` (`Part::Origin`) records its own inode and creation time, which reveals a copied directory.
-//! - `founding` (`Part::Founding`) records the node's part in the *founding*: the cluster's bootstrap.
+//! - `founding` (`Part::Bootstrap`) records the node's part in the cluster's bootstrap.
 //!   Despite its name, the type `Origin` is the content of this file.
 
-use crate::founding::Origin;
+use crate::bootstrap::Origin;
 use std::collections::BTreeSet;
 
 /// A file or subdirectory of a data directory. If several are missing, the first in this order is reported.
@@ -28,7 +28,7 @@ pub enum Part {
     /// The tables of the storage engine.
     Store,
     /// The file `founding`: what the node knows about its cluster's bootstrap, stored as an [`Origin`].
-    Founding,
+    Bootstrap,
     /// The file with the node's copy of the layout: the cluster's nodes, and the partitions that each holds.
     Layout,
     /// The file with the node's [`UpgradeState`](crate::upgrade::UpgradeState).
@@ -56,10 +56,10 @@ pub struct Survey {
     /// rebuild has moved out of the way.
     pub is_copy: bool,
     /// The content of the file `founding`: what the node knows about its cluster's bootstrap.
-    pub founding: Option<Origin>,
+    pub bootstrap: Option<Origin>,
     /// Whether the file `version` rules out a downgrade below 0.3.0 (wire version 14).
     /// Every release from 0.3.0 on writes the file `founding`, so that file must exist.
-    pub has_promised_foundings: bool,
+    pub has_promised_bootstrap_file: bool,
     /// Whether the file `version` rules out a downgrade below 0.4.0 (wire version 15). Every release from
     /// 0.4.0 on rewrites the file `origin` at startup, so `origin` then shows which release ran last.
     pub has_promised_bootstraps: bool,
@@ -132,10 +132,10 @@ impl Survey {
     /// bootstrap. The marker `unfinished` does not settle the question, because 0.4.0 could leave the marker
     /// behind in a finished directory.
     fn may_have_run(&self) -> bool {
-        let has_taken_part = match &self.founding {
+        let has_taken_part = match &self.bootstrap {
             Some(Origin::Pending(pending)) => pending.is_bound(),
             Some(origin) => origin.is_decided(),
-            None => self.has(Part::Founding),
+            None => self.has(Part::Bootstrap),
         };
         self.has(Part::Origin) || has_taken_part
     }
@@ -145,21 +145,21 @@ impl Survey {
         let mut expected = BTreeSet::from([Part::Origin]);
         expected.extend(&self.damaged);
         expected.extend(self.listed.iter().flatten());
-        if [Part::Origin, Part::Founding, Part::Layout, Part::Version]
+        if [Part::Origin, Part::Bootstrap, Part::Layout, Part::Version]
             .into_iter()
             .any(|part| self.has(part))
         {
             expected.extend([Part::Log, Part::Store]);
         }
-        if self.has_promised_foundings {
-            expected.insert(Part::Founding);
+        if self.has_promised_bootstrap_file {
+            expected.insert(Part::Bootstrap);
         }
-        if let Some(Origin::Committed { .. }) = self.founding {
+        if let Some(Origin::Committed { .. }) = self.bootstrap {
             expected.insert(Part::Version);
         }
         // `WaitsForAll` only affects the bootstrap. Once the node knows the bootstrap's outcome, losing the
         // file is harmless.
-        if self.founding.as_ref().is_some_and(Origin::is_decided) {
+        if self.bootstrap.as_ref().is_some_and(Origin::is_decided) {
             expected.remove(&Part::WaitsForAll);
         }
         expected
@@ -169,15 +169,15 @@ impl Survey {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::bootstrap::Pending;
+    use crate::bootstrap::tests::{committed, half_accepted};
     use crate::data_dir::Condition::*;
-    use crate::founding::Pending;
-    use crate::founding::tests::{committed, half_accepted};
 
     const ALL: [Part; 8] = [
         Part::Log,
         Part::NewestSegment,
         Part::Store,
-        Part::Founding,
+        Part::Bootstrap,
         Part::Layout,
         Part::Version,
         Part::WaitsForAll,
@@ -217,9 +217,9 @@ mod tests {
         let mut survey = with(&ALL);
         survey.listed = Some(ALL.into());
         survey.intact.remove(&Part::WaitsForAll);
-        survey.founding = Some(Origin::Pending(Pending::new(1, 7, false)));
+        survey.bootstrap = Some(Origin::Pending(Pending::new(1, 7, false)));
         assert_eq!(survey.condition(), lacks(Part::WaitsForAll));
-        survey.founding = Some(committed());
+        survey.bootstrap = Some(committed());
         assert_eq!(survey.condition(), Whole);
     }
 
@@ -234,8 +234,8 @@ mod tests {
     fn the_list_shows_which_release_has_run_last() {
         for (listed, has_promised_bootstraps, expected) in [
             (None, true, (false, false)),
-            (Some(Part::Founding), false, (false, false)),
-            (Some(Part::Founding), true, (true, false)),
+            (Some(Part::Bootstrap), false, (false, false)),
+            (Some(Part::Bootstrap), true, (true, false)),
             (Some(Part::NewestSegment), true, (false, true)),
         ] {
             let survey = Survey {
@@ -251,11 +251,11 @@ mod tests {
     fn an_older_directory_needs_what_its_other_parts_show_to_have_existed() {
         let first = || with(&[Part::Log, Part::Store, Part::Origin]);
         let promised = Survey {
-            has_promised_foundings: true,
+            has_promised_bootstrap_file: true,
             ..first()
         };
-        let founded = Survey {
-            founding: Some(committed()),
+        let bootstrapped = Survey {
+            bootstrap: Some(committed()),
             ..first()
         };
         let damaged = Survey {
@@ -264,11 +264,11 @@ mod tests {
         };
         for (survey, expected) in [
             (first(), Whole),
-            (promised, lacks(Part::Founding)),
-            (founded, lacks(Part::Version)),
+            (promised, lacks(Part::Bootstrap)),
+            (bootstrapped, lacks(Part::Version)),
             (damaged, lacks(Part::Layout)),
             (with(&[Part::Store, Part::Origin]), lacks(Part::Log)),
-            (with(&[Part::Log, Part::Founding]), lacks(Part::Store)),
+            (with(&[Part::Log, Part::Bootstrap]), lacks(Part::Store)),
             (with(&[Part::Log]), lacks(Part::Origin)),
         ] {
             assert_eq!(survey.condition(), expected, "{survey:?}");
@@ -279,18 +279,18 @@ mod tests {
     fn an_unfinished_directory_is_unused_only_if_no_node_can_have_run_there() {
         assert_eq!(Survey::default().condition(), Unused);
         let [_, bound, _] = half_accepted();
-        for (founding, damaged, is_unused) in [
+        for (bootstrap, damaged, is_unused) in [
             (None, None, true),
             (Some(Origin::Joining), None, true),
             (Some(Origin::Pending(Pending::new(1, 7, false))), None, true),
             (Some(bound.origin().clone()), None, false),
             (Some(committed()), None, false),
-            (None, Some(Part::Founding), false),
+            (None, Some(Part::Bootstrap), false),
             (None, Some(Part::Origin), false),
         ] {
             let survey = Survey {
                 is_unfinished: true,
-                founding,
+                bootstrap,
                 damaged: damaged.into_iter().collect(),
                 ..with(&[Part::Log])
             };

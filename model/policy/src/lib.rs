@@ -10,7 +10,7 @@
 //! | [`health`], [`clocks`] | when a node is too sick to lead, and which time counts if clocks disagree |
 //! | [`delays`] | how long the timeouts are while disks or links are slow |
 //! | [`takeover`] | whether the other replicas can do without one of them |
-//! | [`founding`] | how new nodes agree on one bootstrap |
+//! | [`bootstrap`] | how new nodes agree on one bootstrap |
 //! | [`data_dir`] | whether a node may start from its directory |
 //! | [`incarnation`] | which late messages of a node's earlier start are dropped |
 //! | [`faults`] | which faults a partition survives |
@@ -20,12 +20,12 @@
 //! `katakv-model-policy` checks the first two exhaustively. Each of them is a trait whose default methods are the correct
 //! rules, so that a mutant overrides one method. [`katakv_core::Correct`] overrides none.
 
+pub mod bootstrap;
 pub mod clocks;
 pub mod connection;
 pub mod data_dir;
 pub mod delays;
 pub mod faults;
-pub mod founding;
 pub mod health;
 pub mod incarnation;
 pub mod node_list;

@@ -174,9 +174,8 @@ questions! {
           what it had promised");
     admits_stale_answer() -> bool = yes,
         ("whether it accepts a peer's report of its claims that was meant for an earlier start");
-    trusts_founder() -> bool = yes,
-        ("whether, as one of the nodes that have founded the cluster, it may stay a voter with a disk that \
-          is still empty");
+    trusts_bootstrap_member() -> bool = yes,
+        ("whether, as a bootstrap member, it may stay a voter with a disk that is still empty");
     rebuild_id(unused: Option<u64>, by_logs: u64) -> u64 =
         |id: &u64| if unused == Some(*id) { "a new, random one" } else { "one that can repeat" }.to_owned(),
         ("which id its rebuild gets");

@@ -36,7 +36,7 @@ fn number(input: &ControlInput) -> isize {
         ControlInput::Start(StartFact::NameVotes) => 6,
         ControlInput::Start(StartFact::Begun) => 7,
         ControlInput::AskIfRemoved(_) => 8,
-        ControlInput::Start(StartFact::Founder) => 10,
+        ControlInput::Start(StartFact::BootstrapMember) => 10,
         ControlInput::Start(StartFact::Successor) => 11,
         ControlInput::Start(StartFact::FirstEpoch(_)) => 12,
     }

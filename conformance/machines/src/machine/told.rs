@@ -1,13 +1,14 @@
-//! What a node tells its peers about its founding and its version must already be on its disk. Otherwise a power failure could
-//! make the node forget what a peer relies on. The model checks that order only for the log.
+//! What a node tells its peers about its bootstrap and its version must already be on its disk. Otherwise a
+//! power failure could make the node forget what a peer relies on. The model checks that order only for the
+//! log.
 //!
 //! Each sync of the data directory notes what the small files hold. Each connection to a peer is read as that peer reads it.
 
 use crate::machine::current;
 use katakv_codec::decode;
-use katakv_node::driver::{founding_file, version_file};
+use katakv_node::driver::{bootstrap_file, version_file};
 use katakv_platform::tcp::WriteHalf;
-use katakv_policy::founding::Origin;
+use katakv_policy::bootstrap::Origin;
 use katakv_policy::upgrade::WireVersion;
 use katakv_wire::wire::greeting::{BOOTSTRAPS, FIRST, Greeting, UPGRADES};
 use katakv_wire::wire::{Hello, Introduction, PeerNews, frame};
@@ -59,7 +60,7 @@ impl Stored {
 pub(crate) fn note_sync(dir: &Path) {
     // A failing disk refuses only its own process.
     let failures = FsContext::current(|context| std::mem::take(&mut context.fs.io_error_probability));
-    let origin = founding_file::read(dir).ok().flatten();
+    let origin = bootstrap_file::read(dir).ok().flatten();
     let upgrade = version_file::read(dir).ok();
     FsContext::current(|context| context.fs.io_error_probability = failures);
     current(|machine| {

@@ -26,7 +26,7 @@ def fill(cluster, mib):
     cluster.ask("import", "-", text=lines)
 
 
-def test_every_founder_leaves_and_clients_notice_nothing(tmp_path):
+def test_every_bootstrap_member_leaves_and_clients_notice_nothing(tmp_path):
     record, session = ("--record", tmp_path / "record"), ("--session", tmp_path / "session")
     with Cluster(tmp_path / "cluster", KATAKV, "disk.reserve_bytes = 0\n") as cluster:
         for node in NODES:

@@ -36,12 +36,12 @@ def lose(cluster, process, *command):
     cluster.start(process)
 
 
-def move_away(cluster, *founders):
+def move_away(cluster, *members):
     """p6 goes from each of them to a new node."""
-    for founder in founders:
-        cluster.add(3 + founder)
-        ready(cluster, ADDED + 3 + founder)
-        cluster.ask("move", "p6", "--from", founder, "--to", 3 + founder)
+    for member in members:
+        cluster.add(3 + member)
+        ready(cluster, ADDED + 3 + member)
+        cluster.ask("move", "p6", "--from", member, "--to", 3 + member)
     until("they have left", lambda: len(replicas(cluster)) == 3)
 
 
@@ -61,8 +61,8 @@ def assert_kept(cluster, value="quorum"):
 
 def test_init_believes_no_former_member(cluster):
     move_away(cluster, 0, 1)
-    for founder in 0, 1:
-        lose(cluster, founder, "rebuild")
+    for member in 0, 1:
+        lose(cluster, member, "rebuild")
         ready(cluster, *NODES)
     cluster.stop(ADDED + 4, signal.SIGKILL)
     write(cluster)
@@ -76,11 +76,11 @@ def test_init_believes_no_former_member(cluster):
     assert_kept(cluster)
 
 
-def test_founders_do_not_found_a_partition_that_has_left_them(cluster):
+def test_a_partition_is_not_bootstrapped_again_by_the_members_that_it_has_left(cluster):
     write(cluster)
     move_away(cluster, *NODES)
-    for founder in *NODES, 0:
-        lose(cluster, founder, "init")
+    for member in *NODES, 0:
+        lose(cluster, member, "init")
         ready(cluster, *NODES)
     assert replicas(cluster).keys() == {"n3", "n4", "n5"}
     cluster.ask("move", "p6", "--from", 3, "--to", 0)
@@ -93,8 +93,8 @@ def test_a_copy_from_before_the_moves_is_found_out(cluster):
     shutil.copytree(cluster.folder / "node2", cluster.folder / "copy")
     cluster.start(2)
     move_away(cluster, 0, 1)
-    for founder in 0, 1:
-        lose(cluster, founder, "rebuild")
+    for member in 0, 1:
+        lose(cluster, member, "rebuild")
         ready(cluster, *NODES)
     write(cluster, "all")
     cluster.stop(2, signal.SIGKILL)
@@ -130,7 +130,7 @@ def test_added_nodes_with_another_placement_found_nothing(cluster):
     assert_kept(cluster)
 
 
-def test_a_second_founding_refuses_the_first_history_and_deletes_neither(cluster, tmp_path):
+def test_a_second_bootstrap_refuses_the_first_history_and_deletes_neither(cluster, tmp_path):
     write(cluster, "all")
     for node in 0, 1:
         cluster.stop(node, signal.SIGKILL)

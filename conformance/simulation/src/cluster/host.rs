@@ -3,8 +3,8 @@
 use super::process::Main;
 use crate::plan::{Fault, FaultKind};
 use katakv_machines::{DATA, Disk, DiskConditions, Machine, Power, Process};
-use katakv_node::driver::{Driver, Inspection, OpenError, founding_file, inspect};
-use katakv_policy::founding::Origin;
+use katakv_node::driver::{Driver, Inspection, OpenError, bootstrap_file, inspect};
+use katakv_policy::bootstrap::Origin;
 use katakv_server::server::{DISK_RESERVE_BYTES, ServeError, ServerConfig};
 use katakv_storage::disk::{Mode, disk};
 use std::path::Path;
@@ -121,10 +121,10 @@ impl Host {
         (self.is_damaged, self.may_be_damaged) = (false, false);
     }
 
-    /// Makes a new directory look as if a program that names no founding had run there.
-    pub fn forget_founding(&mut self) {
+    /// Makes a new directory look as if a program that names no bootstrap had run there.
+    pub fn forget_bootstrap(&mut self) {
         self.command(|| {
-            founding_file::write(DATA.as_ref(), &Origin::unnamed()).expect("the disk is healthy");
+            bootstrap_file::write(DATA.as_ref(), &Origin::unnamed()).expect("the disk is healthy");
             Ok(())
         });
     }

@@ -114,8 +114,8 @@ impl<'a> Cluster<'a> {
         for number in 0..plan.nodes {
             let config = cluster.node_config(number);
             cluster.hosts[number].initialize(config);
-            if plan.seed.has_former_founding() {
-                cluster.hosts[number].forget_founding();
+            if plan.seed.has_former_bootstrap() {
+                cluster.hosts[number].forget_bootstrap();
             }
         }
         cluster

@@ -11,7 +11,7 @@ use katakv_machines::{DATA, Machine, STEP, TcpStream};
 use katakv_model_actors::process::text::joined;
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
-use katakv_policy::founding::Origin;
+use katakv_policy::bootstrap::Origin;
 use katakv_server::router::{ConnectionBounds, Router, RouterConfig};
 use katakv_server::server::{RedisSettings, ServeError, ServerConfig, WORKERS_MAX, serve_with};
 use katakv_wire::placement::{Layout, Nodes, Placement};

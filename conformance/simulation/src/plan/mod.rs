@@ -156,7 +156,7 @@ impl Plan {
     pub fn manual(seed: u32, nodes: usize) -> Plan {
         let mut seeds = (u64::from(seed)..).map(Seed::new);
         let of_machines = seeds
-            .find(|seed| !seed.has_former_founding())
+            .find(|seed| !seed.has_former_bootstrap())
             .expect("most seeds bootstrap a new cluster");
         Plan {
             nodes,

@@ -66,8 +66,8 @@ impl Seed {
         !self.has_years() && !self.is_bootstrap()
     }
 
-    /// Whether the cluster looks as if an older program had founded it.
-    pub fn has_former_founding(&self) -> bool {
+    /// Whether the cluster looks as if an older program had bootstrapped it.
+    pub fn has_former_bootstrap(&self) -> bool {
         self.first() % 3 == 2 && !self.is_bootstrap()
     }
 

@@ -57,18 +57,19 @@ const TAKEOVERS: [Chapter; 10] = [
 /// Within so many syncs, or round trips, each partition has a leader again.
 const ELECTION_DELAYS_MAX: u32 = 20;
 
-/// Four chapters, between which all founders go, and then one about taking over.
+/// Four chapters, between which all bootstrap members go, and then one about taking over.
 pub fn draw(seed: u64) -> Vec<Chapter> {
     let mut rng = StdRng::seed_from_u64(!seed);
     let mut chapters = Vec::from_iter(CHAPTERS.sample(&mut rng, 4).copied());
-    chapters.extend([(FaultKind::Move, founder_goes as _); REPLICAS]);
+    chapters.extend([(FaultKind::Move, bootstrap_member_goes as _); REPLICAS]);
     chapters.shuffle(&mut rng);
     chapters.extend(TAKEOVERS.choose(&mut rng));
     chapters
 }
 
-/// The oldest founder is replaced, or removed if there are enough nodes. A dead one sleeps until the end of the years.
-fn founder_goes(world: &mut World<'_>) -> Lived {
+/// The oldest bootstrap member is replaced, or removed if there are enough nodes. A dead one sleeps until the
+/// end of the years.
+fn bootstrap_member_goes(world: &mut World<'_>) -> Lived {
     let node = world.members()[0];
     if usize::from(node.0) >= REPLICAS {
         return Ok(());
@@ -149,9 +150,9 @@ fn race(world: &mut World<'_>) -> Lived {
     world.see_off(node)
 }
 
-/// The address of a founder goes to a node of another cluster, which has the same number.
+/// The address of a bootstrap member goes to a node of another cluster, which has the same number.
 fn neighbour_moves_in(world: &mut World<'_>) -> Lived {
-    founder_goes(world)?;
+    bootstrap_member_goes(world)?;
     let free = world.free_machines();
     let machines = [0, 1, 2].map(|id| {
         if free.contains(&id) {

@@ -35,8 +35,8 @@ const DISTANCES: [Duration; 2] = [Duration::from_millis(180), Duration::from_mil
 pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
     let seed = plan.seed.first();
     let is_bootstrap = plan.seed.is_bootstrap();
-    let founders = REPLICAS + if is_bootstrap { seed as usize % 3 } else { 0 };
-    let mut world = World::new(plan, record, founders);
+    let bootstrap_members = REPLICAS + if is_bootstrap { seed as usize % 3 } else { 0 };
+    let mut world = World::new(plan, record, bootstrap_members);
     if seed % 7 == 6 && !left_out.contains(&Part::Kind(FaultKind::SlowNetwork)) {
         world.distance = DISTANCES[seed as usize / 7 % DISTANCES.len()];
         world.tell(format!(

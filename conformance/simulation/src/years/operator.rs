@@ -145,7 +145,7 @@ impl World<'_> {
     /// Makes the directory of `node`. One that the file does not name asks the cluster for the others.
     pub fn make(&mut self, node: NodeId, making: Making) -> Lived {
         let mut config = self.config(node);
-        let has_joined = usize::from(node.0) >= self.founders;
+        let has_joined = usize::from(node.0) >= self.bootstrap_members;
         if has_joined {
             config.nodes = self.layout()?.to_nodes();
         }

@@ -83,7 +83,7 @@ pub struct World<'a> {
     pub now: Duration,
     pub chapter: usize,
     /// How many nodes the first configuration has.
-    pub founders: usize,
+    pub bootstrap_members: usize,
     pub nodes: BTreeMap<NodeId, Node>,
     pub file: Arc<Mutex<File>>,
     /// When it has last converged, and to what.
@@ -104,11 +104,11 @@ pub struct World<'a> {
 }
 
 impl<'a> World<'a> {
-    /// So many `founders` with empty disks. Nothing runs yet.
-    pub fn new(plan: &'a mut Plan, record: &'a Path, founders: usize) -> World<'a> {
+    /// So many `bootstrap_members` with empty disks. Nothing runs yet.
+    pub fn new(plan: &'a mut Plan, record: &'a Path, bootstrap_members: usize) -> World<'a> {
         let mut rng = StdRng::seed_from_u64(plan.seed.first());
         let (network, machines) = Network::new((0..=INSPECTOR).map(|_| rng.random()), Network::SHORT_TIMEOUT);
-        let (nodes, join) = (process::nodes(&machines[..founders]), Vec::new());
+        let (nodes, join) = (process::nodes(&machines[..bootstrap_members]), Vec::new());
         let mut world = World {
             plan,
             record,
@@ -121,7 +121,7 @@ impl<'a> World<'a> {
             rng,
             now: Duration::ZERO,
             chapter: 0,
-            founders,
+            bootstrap_members,
             nodes: BTreeMap::new(),
             converged: (Duration::ZERO, Layout::of(&nodes)),
             file: Arc::new(Mutex::new(File { nodes, join })),
@@ -133,19 +133,19 @@ impl<'a> World<'a> {
             old_reads: Arc::default(),
             saved: None,
         };
-        for machine in 0..founders {
+        for machine in 0..bootstrap_members {
             world.place(machine);
         }
         world
     }
 
-    /// Starts the founders and their clients.
+    /// Starts the bootstrap members and their clients.
     pub fn found(&mut self) {
         for id in self.members() {
             let config = self.config(id);
             self.host(id).initialize(config);
-            if self.plan.seed.has_former_founding() {
-                self.host(id).forget_founding();
+            if self.plan.seed.has_former_bootstrap() {
+                self.host(id).forget_bootstrap();
             }
             self.start(id);
         }

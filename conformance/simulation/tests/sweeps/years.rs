@@ -10,7 +10,7 @@ use katakv_simulation::years::{detours, files, kubernetes, links, takeovers};
 use katakv_wire::placement::{Layout, PlannedMove};
 
 #[test]
-fn five_nodes_found_a_cluster_although_disks_are_lost_and_ports_close_connections() {
+fn five_nodes_bootstrap_a_cluster_although_disks_are_lost_and_ports_close_connections() {
     let run = run(&"B2".parse().unwrap(), &LeftOut::new()).unwrap();
     assert_eq!(run.violations, [""; 0]);
     assert!(run.operations > 0);
@@ -36,7 +36,7 @@ fn nodes_that_are_far_apart_survive_the_same_faults() {
 }
 
 #[test]
-fn a_cluster_outlives_its_founders_slow_disks_and_wrong_clocks() {
+fn a_cluster_outlives_its_bootstrap_members_slow_disks_and_wrong_clocks() {
     let run = run(&"Y1".parse().unwrap(), &LeftOut::new()).unwrap();
     assert_eq!(run.violations, [""; 0]);
     let story = story(&run, &LeftOut::new());

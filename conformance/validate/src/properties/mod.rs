@@ -83,7 +83,8 @@ impl Before {
             epoch: node.epoch(),
             is_transferring: node.transfer_target().is_some(),
             membership: node.membership(),
-            // A restored directory that the founding does not name may stand for a lost one, as an empty one may.
+            // A restored directory that the bootstrap does not name may replace a lost one, like an empty
+            // one.
             is_new: node.is_new() || matches!(input, Input::Start(StartFact::Successor)),
             compacted: node.log().compacted(),
             receives_message: matches!(input, Input::Receive { .. }),

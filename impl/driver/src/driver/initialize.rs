@@ -7,13 +7,13 @@
 //! operator takes a lost disk for a new one, the node finds out from its peers.
 
 use super::{
-    Driver, DriverConfig, OpenError, Output, data_dir, founding_file, layout_file, origin, survey,
+    Driver, DriverConfig, OpenError, Output, bootstrap_file, data_dir, layout_file, origin, survey,
     version_file,
 };
 use katakv_codec as codec;
 use katakv_core::rebuild;
+use katakv_policy::bootstrap::Origin;
 use katakv_policy::data_dir::{Condition, Flaw, Part};
-use katakv_policy::founding::Origin;
 use katakv_storage::disk::{directory, disk};
 use katakv_storage::store::Stores;
 use katakv_storage::wal::Wal;
@@ -71,16 +71,16 @@ impl Driver {
         // it lacks the row that marks it as complete. `origin::renew` below marks the directory as written by
         // this release, so after a crash the next start would refuse to install that snapshot again.
         driver.stores().flush()?;
-        let founding = founding_file::open(dir, &driver)?;
+        let stored_origin = bootstrap_file::open(dir, &driver)?;
         version_file::create(dir)
             .and_then(|()| data_dir::finish(dir))
             .map_err(OpenError::directory(dir))?;
         origin::renew(dir);
-        Ok((driver, wal, founding))
+        Ok((driver, wal, stored_origin))
     }
 
-    /// Makes `dir` the directory of a node that has never run. It founds a cluster only together with all its peers, and
-    /// that cluster begins in epoch 1, as the model does.
+    /// Makes `dir` the directory of a node that has never run. It bootstraps a cluster only together with all
+    /// its peers, and that cluster begins in epoch 1, as the model does.
     ///
     /// # Errors
     /// [`OpenError::AlreadyInitialized`], if it is not empty. Then nothing is changed. What an earlier attempt has left
@@ -114,7 +114,7 @@ impl Driver {
         }
         // A node without a partition was added to a cluster that has begun.
         let is_added = config.partitions().next().is_none();
-        let origin = founding_file::new_origin(config.placement.checksum(), is_added, options.skips_epochs);
+        let origin = bootstrap_file::new_origin(config.placement.checksum(), is_added, options.skips_epochs);
         data_dir::make(dir, &origin, || {
             Driver::open(dir, config, &mut Vec::new())?;
             if options.waits_for_all {
@@ -145,7 +145,7 @@ impl Driver {
     ) -> Result<Option<PathBuf>, OpenError> {
         config.check()?;
         let old_dir = data_dir::set_aside(dir)?;
-        let origin = founding_file::new_origin(config.placement.checksum(), true, false);
+        let origin = bootstrap_file::new_origin(config.placement.checksum(), true, false);
         data_dir::make(dir, &origin, || {
             let (mut wal, _) = Wal::open(&dir.join("wal"), config.identity(), config.wal, |_, _, _| Ok(()))?;
             let record = codec::encode(&rebuild(rebuild_id));

@@ -56,11 +56,11 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+pub mod bootstrap_file;
 pub(crate) mod checkpoint;
 pub mod data_dir;
 pub(crate) mod error;
 pub(crate) mod follower_lag;
-pub mod founding_file;
 pub(crate) mod initialize;
 pub(crate) mod inspect;
 pub mod layout_file;

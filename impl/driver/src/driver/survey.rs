@@ -5,7 +5,7 @@
 //! This module does the I/O. From its findings, the core's [`Survey::condition`] decides whether the
 //! directory is unused, is complete, or must be rebuilt from the node's peers.
 
-use super::{OpenError, data_dir, founding_file, layout_file, origin, version_file};
+use super::{OpenError, bootstrap_file, data_dir, layout_file, origin, version_file};
 use katakv_policy::data_dir::{Condition, Flaw, Part, Survey};
 use katakv_storage::disk::{Depth, directory, disk};
 use katakv_storage::store::Stores;
@@ -16,7 +16,7 @@ use std::path::Path;
 /// The metadata files whose existence is recorded in the file `origin`, so that losing one is noticed.
 pub(super) const LISTED: [Part; 5] = [
     Part::NewestSegment,
-    Part::Founding,
+    Part::Bootstrap,
     Part::Layout,
     Part::Version,
     Part::WaitsForAll,
@@ -28,7 +28,7 @@ pub(super) fn name(part: Part) -> &'static str {
         Part::Log => "wal",
         Part::NewestSegment => "wal/newest",
         Part::Store => "store",
-        Part::Founding => founding_file::FILE,
+        Part::Bootstrap => bootstrap_file::FILE,
         Part::Layout => layout_file::FILE,
         Part::Version => version_file::FILE,
         Part::WaitsForAll => "waits-for-all",
@@ -57,7 +57,8 @@ pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     // files this program might mistake for damaged ones.
     let version = version_file::read(dir).map(|state| exists(Part::Version).then_some(state));
     let version = note(&mut survey, Part::Version, version.map_err(OpenError::from))?;
-    survey.has_promised_foundings = version.is_some_and(|state| state.promised >= version_file::FOUNDINGS);
+    survey.has_promised_bootstrap_file =
+        version.is_some_and(|state| state.promised >= version_file::BOOTSTRAP_FILE);
     survey.has_promised_bootstraps = version.is_some_and(|state| state.promised >= BOOTSTRAPS);
     // Check only that these parts exist. `stopped.rs` validates the contents of the log and the store.
     for (part, is_there) in [
@@ -68,7 +69,7 @@ pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     ] {
         survey.intact.extend(is_there.then_some(part));
     }
-    survey.founding = note(&mut survey, Part::Founding, founding_file::read(dir))?;
+    survey.bootstrap = note(&mut survey, Part::Bootstrap, bootstrap_file::read(dir))?;
     note(&mut survey, Part::Layout, layout_file::read(dir))?;
     let mark = origin::read(dir).map_err(|error| WalError::io("read", &dir.join(origin::FILE))(error).into());
     if let Some(mark) = note(&mut survey, Part::Origin, mark)? {

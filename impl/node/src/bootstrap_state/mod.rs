@@ -1,18 +1,18 @@
-//! The node's bootstrap state: which founding it belongs to, whom its replicas wait for, and whether it has
-//! met another history. [`Founding`] decides. This module makes the decisions durable and tells the peers,
+//! The node's bootstrap state: which bootstrap it belongs to, whom its replicas wait for, and whether it has
+//! met another history. [`Bootstrap`] decides. This module makes the decisions durable and tells the peers,
 //! and `words.rs` explains them to the operator.
 
 mod words;
 
 use crate::config::ServerConfig;
 use crate::dir_lock::DirWriter;
-use crate::driver::{Driver, founding_file};
+use crate::driver::{Driver, bootstrap_file};
 use crate::inbox::Inbox;
 use crate::peer_connection::PeerConnection;
 use crate::peers::Peers;
 use katakv_core::{Epoch, Joined, NodeId, Partition};
 use katakv_platform::Watched;
-use katakv_policy::founding::{Bootstrap, Founding, Origin};
+use katakv_policy::bootstrap::{Bootstrap, Origin, Participant};
 use katakv_wire::placement::KnownLayout;
 use katakv_wire::wire::{BootstrapId, Introduction};
 use parking_lot::Mutex;
@@ -34,7 +34,7 @@ pub struct BootstrapState {
     opened: OnceLock<Opened>,
     /// Whether any partition is stopped. Each message and request asks.
     is_stopped: AtomicBool,
-    /// Set once the founding is decided. Each request asks.
+    /// Set once the bootstrap is decided. Each request asks.
     id: OnceLock<Option<BootstrapId>>,
     /// For each replica in its rollback check: the peers that have not answered.
     pub(crate) awaited: Mutex<BTreeMap<Partition, Vec<NodeId>>>,
@@ -47,7 +47,7 @@ struct Opened {
     inbox: Inbox,
     peers: Peers,
     layout: KnownLayout,
-    founding: Watched<Founding>,
+    bootstrap: Watched<Bootstrap>,
     /// Locked from reading the state until the new one is there.
     changing: tokio::sync::Mutex<()>,
 }
@@ -65,96 +65,96 @@ impl BootstrapState {
         let groups = Partition::all().map(|partition| placement.replicas(partition));
         let waits_for_all = Driver::waits_for_all(&config.data);
         let random = katakv_platform::rng().random();
-        let bootstrap = Bootstrap::new(config.id, groups, placement.checksum(), waits_for_all, random);
-        let founding = Founding::new(origin, bootstrap);
+        let participant = Participant::new(config.id, groups, placement.checksum(), waits_for_all, random);
+        let bootstrap = Bootstrap::new(origin, participant);
         self.opened.get_or_init(|| Opened {
             own: config.id,
             dir,
             inbox,
             peers,
             layout,
-            founding: Watched::new(founding),
+            bootstrap: Watched::new(bootstrap),
             changing: Default::default(),
         });
     }
 
-    fn ask<T>(&self, question: impl FnOnce(&Founding) -> T) -> Option<T> {
-        self.opened.get().map(|opened| question(&opened.founding.now()))
+    fn ask<T>(&self, question: impl FnOnce(&Bootstrap) -> T) -> Option<T> {
+        self.opened.get().map(|opened| question(&opened.bootstrap.now()))
     }
 
     /// What a connection to a peer begins with.
     pub(crate) fn introduce_to(&self, peer: &PeerConnection) {
         if let Some(opened) = self.opened.get() {
-            let founding = opened.founding.now();
-            peer.introduce(&opened.introduction(&founding));
+            let bootstrap = opened.bootstrap.now();
+            peer.introduce(&opened.introduction(&bootstrap));
         }
     }
 
     /// Whether the messages of `peer` are taken.
     pub(crate) fn admits(&self, peer: NodeId) -> bool {
-        self.ask(|founding| founding.admits(peer)).unwrap_or(true)
+        self.ask(|bootstrap| bootstrap.admits(peer)).unwrap_or(true)
     }
 
-    /// Whether `peer` is of another founding.
+    /// Whether `peer` is of another bootstrap.
     pub(crate) fn is_stranger(&self, peer: NodeId) -> bool {
-        self.ask(|founding| founding.strangers().any(|stranger| stranger == peer)) == Some(true)
+        self.ask(|bootstrap| bootstrap.strangers().any(|stranger| stranger == peer)) == Some(true)
     }
 
-    /// Whether the node has met a peer of another founding.
+    /// Whether the node has met a peer of another bootstrap.
     pub(crate) fn knows_stranger(&self) -> bool {
-        self.ask(|founding| founding.strangers().next().is_some()) == Some(true)
+        self.ask(|bootstrap| bootstrap.strangers().next().is_some()) == Some(true)
     }
 
-    /// Whether a directory with this `origin` is of another founding.
+    /// Whether a directory with this `origin` is of another bootstrap.
     pub(crate) fn conflicts_with(&self, origin: &Origin) -> bool {
-        self.ask(|founding| founding.origin().conflicts_with(origin)) == Some(true)
+        self.ask(|bootstrap| bootstrap.origin().conflicts_with(origin)) == Some(true)
     }
 
-    /// See [`Founding::is_outnumbered`].
+    /// See [`Bootstrap::is_outnumbered`].
     pub(crate) fn is_outnumbered(&self) -> bool {
-        self.ask(Founding::is_outnumbered) == Some(true)
+        self.ask(Bootstrap::is_outnumbered) == Some(true)
     }
 
     /// How the directory has come to its cluster.
     pub(crate) fn joined(&self) -> Joined {
-        self.ask(Founding::joined).unwrap_or(Joined::NotYet)
+        self.ask(Bootstrap::joined).unwrap_or(Joined::NotYet)
     }
 
     /// See [`Origin::first_epoch`].
     pub(crate) fn first_epoch(&self) -> Epoch {
-        self.ask(|founding| founding.origin().first_epoch())
+        self.ask(|bootstrap| bootstrap.origin().first_epoch())
             .unwrap_or(Epoch::ZERO)
     }
 
-    /// What tokens call the founding, if anything.
+    /// What tokens call the bootstrap, if anything.
     pub(crate) fn id(&self) -> Option<BootstrapId> {
         if let Some(id) = self.id.get() {
             return *id;
         }
-        let name = |founding: &Founding| {
-            founding
+        let name = |bootstrap: &Bootstrap| {
+            bootstrap
                 .origin()
                 .is_decided()
-                .then(|| founding.origin().name_in_tokens())
+                .then(|| bootstrap.origin().name_in_tokens())
         };
         let name = self.ask(name)??;
         *self.id.get_or_init(|| name.map(BootstrapId))
     }
 
-    /// Whether the directory has the data of a backup, and belongs to no founding yet.
+    /// Whether the directory has the data of a backup, and belongs to no bootstrap yet.
     pub(crate) fn is_restored(&self) -> bool {
-        self.ask(Founding::is_restored) == Some(true)
+        self.ask(Bootstrap::is_restored) == Some(true)
     }
 
     /// Whether replicas with an empty disk get election timeouts.
     pub(crate) fn lets_new_replicas_go_on(&self) -> bool {
-        self.ask(Founding::lets_new_replicas_go_on).unwrap_or(true)
+        self.ask(Bootstrap::lets_new_replicas_go_on).unwrap_or(true)
     }
 
     /// Whether the replica of `partition` must do nothing.
     pub(crate) fn stops(&self, partition: Partition) -> bool {
         self.is_stopped.load(Ordering::Acquire)
-            && self.ask(|founding| founding.stops(partition)) == Some(true)
+            && self.ask(|bootstrap| bootstrap.stops(partition)) == Some(true)
     }
 
     /// A peer has introduced itself on `connection`.
@@ -164,7 +164,7 @@ impl BootstrapState {
         connection: u64,
         origin: Origin,
     ) -> io::Result<()> {
-        self.change(move |founding| founding.hear(peer, connection, origin.clone()))
+        self.change(move |bootstrap| bootstrap.hear(peer, connection, origin.clone()))
             .await
     }
 
@@ -172,31 +172,31 @@ impl BootstrapState {
     pub(crate) async fn dial(self: &Arc<Self>, peer: NodeId, is_listening: bool) {
         if self.joined() == Joined::NotYet
             && let Err(error) = self
-                .change(move |founding| founding.dial(peer, is_listening))
+                .change(move |bootstrap| bootstrap.dial(peer, is_listening))
                 .await
         {
-            tracing::warn!(%error, "cannot found the cluster yet");
+            tracing::warn!(%error, "cannot bootstrap the cluster yet");
         }
     }
 
     /// A connection of `peer` has ended.
     pub(crate) async fn disconnect(self: &Arc<Self>, peer: NodeId, connection: u64) -> io::Result<()> {
-        self.change(move |founding| founding.disconnect(peer, connection))
+        self.change(move |bootstrap| bootstrap.disconnect(peer, connection))
             .await
     }
 
     /// A message of `peer` contradicts what is committed in `partition`.
     pub(crate) fn contradict(&self, peer: NodeId, partition: Partition) {
-        self.update(|founding| founding.contradict(peer, partition));
+        self.update(|bootstrap| bootstrap.contradict(peer, partition));
     }
 
     /// `peer` was removed from the cluster.
     pub fn forget(&self, peer: NodeId) {
-        self.update(|founding| founding.forget(peer));
+        self.update(|bootstrap| bootstrap.forget(peer));
     }
 
     /// Makes the next origin durable, then tells the peers, and only then acts on it. After an error all is as it was.
-    async fn change(self: &Arc<Self>, change: impl Fn(&mut Founding) + Send + 'static) -> io::Result<()> {
+    async fn change(self: &Arc<Self>, change: impl Fn(&mut Bootstrap) + Send + 'static) -> io::Result<()> {
         let state = Arc::clone(self);
         // It runs to its end, even if the connection that has caused it is closed.
         let changed = tokio::spawn(async move {
@@ -204,19 +204,19 @@ impl BootstrapState {
                 return Ok(());
             };
             let _one_at_a_time = opened.changing.lock().await;
-            let before = opened.founding.now().clone();
+            let before = opened.bootstrap.now().clone();
             let mut next = before.clone();
             change(&mut next);
             if next.origin() != before.origin() {
                 let origin = next.origin().clone();
                 opened
                     .dir
-                    .write(move |dir| founding_file::write(dir, &origin))
+                    .write(move |dir| bootstrap_file::write(dir, &origin))
                     .await?;
             }
             state.update(change);
             if before.origin().is_decided() != next.origin().is_decided() {
-                tracing::info!(origin = ?next.origin(), "this node knows how its cluster was founded");
+                tracing::info!(origin = ?next.origin(), "this node knows how its cluster was bootstrapped");
                 // The questions that peers have asked until now were dropped.
                 opened
                     .peers
@@ -229,21 +229,21 @@ impl BootstrapState {
         changed.await?
     }
 
-    fn update(&self, change: impl FnOnce(&mut Founding)) {
+    fn update(&self, change: impl FnOnce(&mut Bootstrap)) {
         let Some(opened) = self.opened.get() else { return };
         let before = self.stopped().or_else(|| self.refuses());
-        opened.founding.change(|founding| {
-            let origin = founding.origin().clone();
-            change(founding);
-            if *founding.origin() != origin {
-                let introduction = opened.introduction(founding);
+        opened.bootstrap.change(|bootstrap| {
+            let origin = bootstrap.origin().clone();
+            change(bootstrap);
+            if *bootstrap.origin() != origin {
+                let introduction = opened.introduction(bootstrap);
                 opened
                     .peers
                     .all()
                     .iter()
                     .for_each(|peer| peer.introduce(&introduction));
             }
-            let is_stopped = Partition::all().any(|partition| founding.stops(partition));
+            let is_stopped = Partition::all().any(|partition| bootstrap.stops(partition));
             self.is_stopped.store(is_stopped, Ordering::Release);
             true
         });
@@ -256,19 +256,19 @@ impl BootstrapState {
 
     /// Counts the bootstrap timeout. Returns when time changes nothing any more.
     pub async fn count_time(self: Arc<Self>) {
-        // The node knows its founding, and time changes nothing any more.
-        let is_over = |founding: &Founding| {
-            let mut later = founding.clone();
+        // The node knows its bootstrap, and time changes nothing any more.
+        let is_over = |bootstrap: &Bootstrap| {
+            let mut later = bootstrap.clone();
             later.wait(u64::MAX);
-            founding.origin().is_decided() && later == *founding
+            bootstrap.origin().is_decided() && later == *bootstrap
         };
         for tick in 1.. {
             tokio::time::sleep(TICK).await;
             if let Err(error) = self
-                .change(|founding| founding.wait(TICK.as_millis() as u64))
+                .change(|bootstrap| bootstrap.wait(TICK.as_millis() as u64))
                 .await
             {
-                tracing::warn!(%error, "cannot found the cluster yet");
+                tracing::warn!(%error, "cannot bootstrap the cluster yet");
             }
             if tick == TICKS_UNTIL_WARNING
                 && let Some(why) = self.waits()
@@ -283,9 +283,9 @@ impl BootstrapState {
 }
 
 impl Opened {
-    fn introduction(&self, founding: &Founding) -> Introduction {
+    fn introduction(&self, bootstrap: &Bootstrap) -> Introduction {
         Introduction {
-            origin: founding.origin().clone(),
+            origin: bootstrap.origin().clone(),
             has_changed: self.layout.now().version() > 0,
         }
     }

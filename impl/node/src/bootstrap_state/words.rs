@@ -2,7 +2,7 @@
 
 use super::BootstrapState;
 use katakv_core::{NodeId, Partition};
-use katakv_policy::founding::{Founding, Origin};
+use katakv_policy::bootstrap::{Bootstrap, Origin};
 use katakv_wire::wire::Hindrances;
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -20,10 +20,10 @@ impl BootstrapState {
     /// Whom the node or its replicas wait for, if anybody.
     pub fn waits(&self) -> Option<String> {
         let opened = self.opened.get()?;
-        let founding = opened.founding.now();
-        if !founding.origin().is_decided() {
-            let is_stopped = founding.strangers().next().is_some();
-            return (!is_stopped).then(|| waits_for_founding(&founding, opened.own));
+        let bootstrap = opened.bootstrap.now();
+        if !bootstrap.origin().is_decided() {
+            let is_stopped = bootstrap.strangers().next().is_some();
+            return (!is_stopped).then(|| waits_for_bootstrap(&bootstrap, opened.own));
         }
         let awaited = self.awaited.lock();
         let peers = list(BTreeSet::from_iter(awaited.values().flatten().copied()))?;
@@ -36,7 +36,7 @@ impl BootstrapState {
 
     /// Which peers have another history, if any.
     pub(super) fn refuses(&self) -> Option<String> {
-        let strangers = self.ask(|founding| list(founding.strangers()))??;
+        let strangers = self.ask(|bootstrap| list(bootstrap.strangers()))??;
         Some(format!(
             "refuses {strangers}, which has another history. Keep a copy of that directory: it may have the only copy of \
              earlier writes, and `katakv recover` reads it. Then rebuild {strangers}"
@@ -46,12 +46,12 @@ impl BootstrapState {
     /// Which partitions it has stopped and why, if any.
     pub fn stopped(&self) -> Option<String> {
         let opened = self.opened.get()?;
-        let founding = opened.founding.now();
-        let peers = Partition::all().flat_map(|partition| founding.stopped_by(partition));
+        let bootstrap = opened.bootstrap.now();
+        let peers = Partition::all().flat_map(|partition| bootstrap.stopped_by(partition));
         let peers = list(BTreeSet::from_iter(peers))?;
-        let partitions = list(Partition::all().filter(|partition| founding.stops(*partition)))?;
+        let partitions = list(Partition::all().filter(|partition| bootstrap.stops(*partition)))?;
         let own = opened.own;
-        let why = if founding.is_restored() {
+        let why = if bootstrap.is_restored() {
             format!(
                 "the cluster of {peers} has begun, and is not known to have begun with the backup of {own}. To replace \
                  one node while all others are up, use `katakv rebuild`"
@@ -68,39 +68,41 @@ impl BootstrapState {
     }
 }
 
-/// Why the node `own` knows no founding yet.
-fn waits_for_founding(founding: &Founding, own: NodeId) -> String {
-    if founding.origin().in_version_14() == Some(Origin::Joining) {
+/// Why the node `own` knows no bootstrap yet.
+fn waits_for_bootstrap(bootstrap: &Bootstrap, own: NodeId) -> String {
+    if bootstrap.origin().in_version_14() == Some(Origin::Joining) {
         return "has no data, and waits to be reached by a node that has. Start the other nodes".to_owned();
     }
-    let is = if founding.is_restored() {
+    let is = if bootstrap.is_restored() {
         "is restored"
     } else {
         "is new"
     };
-    if let Some(misplaced) = list(founding.misplaced()) {
+    if let Some(misplaced) = list(bootstrap.misplaced()) {
         return format!(
             "{is}, and {misplaced} has another placement than {own}, or another backup. Give all nodes the same \
              configuration, and restore all or none of them"
         );
     }
-    if let Some(joining) = list(founding.joining()) {
+    if let Some(joining) = list(bootstrap.joining()) {
         return format!(
             "{is}, but {joining} says that the cluster has begun. Start a node that has its data. If there is none, \
              empty all directories and run `katakv init` or `katakv restore` on each"
         );
     }
-    if let Some(mute) = list(founding.mute()) {
+    if let Some(mute) = list(bootstrap.mute()) {
         return format!(
-            "{is}, and founds no cluster, because {mute} accepts connections and has not said that it is new. If that node \
-             has the cluster's data, tell it the address of {own} with `katakv node address`"
+            "{is}, and bootstraps no cluster, because {mute} accepts connections and has not said that it \
+             is new. If that node has the cluster's data, tell it the address of {own} with \
+             `katakv node address`"
         );
     }
-    match list(founding.silent()) {
+    match list(bootstrap.silent()) {
         Some(silent) => format!(
-            "{is}, and founds a cluster when {silent} can be reached, unless there is one already. Start the missing nodes"
+            "{is}, and bootstraps a cluster when {silent} can be reached, unless there is one already. \
+             Start the missing nodes"
         ),
-        None => format!("{is}, and founds a cluster as soon as all nodes can reach each other"),
+        None => format!("{is}, and bootstraps a cluster as soon as all nodes can reach each other"),
     }
 }
 

@@ -158,7 +158,7 @@ fn each_input_keeps_the_bytes_that_the_releases_have_recorded() {
         (Input::Start(StartFact::Begun), &[9, 7]),
         (Input::AskIfRemoved(to), &[9, 8, 3]),
         (Input::UncountedHeartbeat, &[9, 9]),
-        (Input::Start(StartFact::Founder), &[9, 10]),
+        (Input::Start(StartFact::BootstrapMember), &[9, 10]),
         (Input::Start(StartFact::Successor), &[9, 11]),
         (Input::Start(StartFact::FirstEpoch(Epoch(5))), &[9, 12, 5]),
     ];

@@ -22,7 +22,7 @@ pub(super) async fn layout(shared: &Shared, later_than: Option<u64>) -> UpgradeR
         _ = timeout(LAYOUT_WAIT, news) => {}
         () = shared.closing.begun() => {}
     }
-    // A layout does not name its founding, so the caller could not tell this one from that of its cluster.
+    // A layout does not name its bootstrap, so the caller could not tell this one from that of its cluster.
     if shared.health.bootstrap.is_outnumbered() {
         let why = "its peers have another history, so its layout may not be theirs";
         return UpgradeReply::Failed(Error::unanswered(why, false));

@@ -52,7 +52,7 @@ impl Worker {
         let node = self.driver.node(partition);
         !node.members().contains(peer) && node.group().is_none() && {
             let layout = self.moves.layout.now();
-            layout.is_as_founded(partition) && !layout.holds(peer, partition)
+            layout.is_as_bootstrapped(partition) && !layout.holds(peer, partition)
         }
     }
 

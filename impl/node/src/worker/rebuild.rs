@@ -94,7 +94,7 @@ impl Worker {
             joined: self.rebuild.joined,
             first_epoch: self.rebuild.first_epoch,
             // Only a new replica needs this, so other iterations are spared the lock.
-            has_changed: replica.is_new() && !self.moves.layout.now().is_as_founded(partition),
+            has_changed: replica.is_new() && !self.moves.layout.now().is_as_bootstrapped(partition),
         };
         let mut inputs = startup.inputs(replica);
         inputs.try_for_each(|input| self.handle(partition, Input::Start(input)))
@@ -106,7 +106,7 @@ impl Worker {
         let missing: Vec<NodeId> = match () {
             () if bootstrap.stops(partition) => Vec::new(),
             () if replica.is_new() && !bootstrap.lets_new_replicas_go_on() => replica.unanswered().collect(),
-            // A restored replica must not enter an epoch before it knows whether it is a founder's.
+            // A restored replica must not enter an epoch before it knows whether it is a bootstrap member.
             () if self.rebuild.joined == Joined::NotYet && bootstrap.is_restored() => Vec::new(),
             () => {
                 let input = self.timers.input(partition, replica, timer, &self.health);

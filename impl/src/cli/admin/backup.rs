@@ -81,9 +81,9 @@ pub(crate) struct RecoverArgs {
 /// Create a node's data directory from a backup, or verify a backup
 ///
 /// To restore a cluster, run this once for each node, with the same backup and the same new cluster id,
-/// before you start any of them. The nodes then found their cluster, as new nodes do. A node that is restored later
-/// begins as a learner. The command checks the checksums of the backup, and of the new directory. Without --data, it only
-/// checks the backup.
+/// before you start any of them. The nodes then bootstrap their cluster, as new nodes do. A node that is
+/// restored later begins as a learner. The command checks the checksums of the backup, and of the new
+/// directory. Without --data, it only checks the backup.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

@@ -6,7 +6,7 @@ use crate::cli::print;
 use clap::Subcommand;
 use katakv_client::client::{Client, Error, Reapplied, Reapply, Session, any_key_in};
 use katakv_core::{Entry, EntryId, Epoch, NodeId, Partition, Payload};
-use katakv_policy::founding::epochs::is_after_restore;
+use katakv_policy::bootstrap::epochs::is_after_restore;
 use katakv_storage::disk::directory;
 use katakv_wire::text::{self, Lines};
 use katakv_wire::wire::HistoryId;

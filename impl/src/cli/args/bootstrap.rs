@@ -1,11 +1,11 @@
-//! Whom a new or restored node waits for before it founds a cluster.
+//! Whom a new or restored node waits for before it bootstraps a cluster.
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct BootstrapArgs {
-    /// Found a cluster only when all other nodes have said that they are new, too. This is the default
+    /// Bootstrap a cluster only when all other nodes have said that they are new, too. This is the default
     #[arg(long)]
     wait_for_all: bool,
-    /// Found a cluster without the nodes that cannot be reached for five seconds
+    /// Bootstrap a cluster without the nodes that cannot be reached for five seconds
     ///
     /// The others must have two replicas of every partition, and all of them need this flag. If a missing node has the only
     /// data that is left, a second cluster begins beside it. So keep this flag out of start scripts.

@@ -1,6 +1,6 @@
 //! Addresses change, and go to others.
 
-use crate::support::cluster::{FOUNDERS, settled, status, until};
+use crate::support::cluster::{BOOTSTRAP_MEMBERS, settled, status, until};
 use crate::unused_address;
 use katakv_core::NodeId;
 use katakv_testkit::cli::Cli;
@@ -34,12 +34,12 @@ async fn a_node_gets_another_address_by_a_command_and_all_get_one_by_the_file() 
         fs::read_to_string(nodes.file()).unwrap(),
         katakv_platform::loopback::unused_addresses::<3>().unwrap(),
     );
-    for (node, new) in FOUNDERS.into_iter().zip(all_new) {
+    for (node, new) in BOOTSTRAP_MEMBERS.into_iter().zip(all_new) {
         nodes.kill(node);
         file = file.replace(&format!("\"{}\"", nodes.address(node)), &format!("\"{new}\""));
     }
     fs::write(nodes.file(), file).unwrap();
-    let _all = FOUNDERS.map(|node| Process::start(&nodes.command("serve", node)));
+    let _all = BOOTSTRAP_MEMBERS.map(|node| Process::start(&nodes.command("serve", node)));
     for (node, new) in all_new.iter().enumerate() {
         until("the list follows", async || {
             listed(&nodes, node).await == json!(new)

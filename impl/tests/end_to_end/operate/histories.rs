@@ -2,7 +2,7 @@
 
 use crate::long_timeout;
 use crate::route::router::route_for_redis;
-use crate::support::cluster::{FOUNDERS, settled};
+use crate::support::cluster::{BOOTSTRAP_MEMBERS, settled};
 use katakv::client::{ClusterId, Error, Session};
 use katakv_core::{AckLevel, Limits, NodeId};
 use katakv_node::driver::{Driver, DriverConfig};
@@ -27,8 +27,8 @@ pub async fn start_anew(nodes: &mut Nodes, which: &[NodeId]) {
 
 /// Replaces the cluster by one that begins in epoch 1, as that of `katakv dev` does. Two such clusters have the same entry ids.
 fn replace_from_epoch_1(nodes: &mut Nodes) {
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
-    for id in FOUNDERS {
+    BOOTSTRAP_MEMBERS.into_iter().for_each(|node| nodes.kill(node));
+    for id in BOOTSTRAP_MEMBERS {
         let config = DriverConfig {
             cluster: ClusterId(1),
             id,
@@ -43,11 +43,11 @@ fn replace_from_epoch_1(nodes: &mut Nodes) {
 }
 
 #[tokio::test]
-async fn two_empty_disks_found_no_cluster_while_the_third_node_is_down() {
+async fn two_empty_disks_bootstrap_no_cluster_while_the_third_node_is_down() {
     let mut nodes = settled().await;
     nodes.put("k", "v").await;
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
-    start_anew(&mut nodes, &FOUNDERS[..2]).await;
+    BOOTSTRAP_MEMBERS.into_iter().for_each(|node| nodes.kill(node));
+    start_anew(&mut nodes, &BOOTSTRAP_MEMBERS[..2]).await;
     // With --wait-for-quorum they would begin after five seconds.
     nodes.cli_with("--timeout-ms 9000").run("put k other", 5).await;
 }
@@ -180,8 +180,8 @@ async fn a_redis_connection_does_not_outlive_its_cluster() {
 async fn a_cluster_that_is_made_anew_issues_no_version_of_the_earlier_one() {
     let mut nodes = settled().await;
     let held = nodes.put("k", "seen").await.at;
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
-    start_anew(&mut nodes, &FOUNDERS).await;
+    BOOTSTRAP_MEMBERS.into_iter().for_each(|node| nodes.kill(node));
+    start_anew(&mut nodes, &BOOTSTRAP_MEMBERS).await;
     let issued = nodes.put("k", "never seen").await.at;
     assert_ne!(issued.epoch, held.epoch);
     nodes.cli().run(&format!("cas k lost --expect {held}"), 8).await;

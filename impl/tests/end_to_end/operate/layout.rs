@@ -1,6 +1,6 @@
 //! Nodes come and go, and partitions move.
 
-use crate::support::cluster::{FOUNDERS, key_in, settled, status, until};
+use crate::support::cluster::{BOOTSTRAP_MEMBERS, key_in, settled, status, until};
 use crate::unused_address;
 use katakv_core::{Index, NodeId};
 use katakv_node::driver::{origin, version_file};
@@ -48,16 +48,16 @@ async fn assert_kept(nodes: &Nodes) {
 async fn stopped_at_first_version() -> Nodes {
     let mut nodes = settled().await;
     // A node whose log is empty would take the missing files for a lost disk.
-    for node in FOUNDERS {
+    for node in BOOTSTRAP_MEMBERS {
         let has_entries = |of: &PartitionStatus| of.applied.index > Index::ZERO;
         nodes
             .wait_for(node, |partitions| partitions.iter().all(has_entries))
             .await;
     }
-    for node in FOUNDERS {
+    for node in BOOTSTRAP_MEMBERS {
         nodes.kill(node);
     }
-    for node in FOUNDERS {
+    for node in BOOTSTRAP_MEMBERS {
         for file in ["founding", "version", "origin"] {
             std::fs::remove_file(nodes.data(node).join(file)).unwrap();
         }
@@ -67,11 +67,11 @@ async fn stopped_at_first_version() -> Nodes {
     nodes
 }
 
-async fn start_founders(nodes: &mut Nodes, stopped: &[NodeId]) {
+async fn start_bootstrap_members(nodes: &mut Nodes, stopped: &[NodeId]) {
     for node in stopped {
         nodes.restart(*node);
     }
-    for node in FOUNDERS {
+    for node in BOOTSTRAP_MEMBERS {
         nodes.wait_for_voter(node).await;
     }
 }
@@ -113,7 +113,7 @@ async fn what_is_not_possible_is_refused_and_a_dry_run_changes_nothing() {
 #[tokio::test]
 async fn a_node_is_added_gets_its_share_and_another_one_leaves() {
     let (mut nodes, new) = (stopped_at_first_version().await, unused_address());
-    start_founders(&mut nodes, &FOUNDERS).await;
+    start_bootstrap_members(&mut nodes, &BOOTSTRAP_MEMBERS).await;
     let cli = nodes.cli();
     fill(&nodes).await;
     let added = cli.run(&format!("node add {new}"), 0).await;
@@ -188,7 +188,7 @@ async fn a_dead_node_is_replaced_and_its_disk_is_no_part_of_a_majority() {
     assert_kept(&nodes).await;
 
     drop(heir);
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    BOOTSTRAP_MEMBERS.into_iter().for_each(|node| nodes.kill(node));
     for (other, missing) in [(2, "levels leader and quorum"), (3, "level leader")] {
         let ([one, other], dir) = (
             [0, other].map(|id| nodes.data(NodeId(id))),
@@ -317,7 +317,7 @@ async fn status_says_what_an_upgrade_waits_for_until_it_is_finished() {
         "nothing was changed"
     );
 
-    start_founders(&mut nodes, &FOUNDERS[1..]).await;
+    start_bootstrap_members(&mut nodes, &BOOTSTRAP_MEMBERS[1..]).await;
     for _ in 0..2 {
         let finished = nodes.cli().ask_all("upgrade finish").await.stdout;
         assert!(
@@ -366,6 +366,6 @@ async fn a_node_that_was_away_during_its_removal_hears_of_it_and_stops() {
 
     let client = katakv::client::Cluster::new(nodes.placed(), Default::default());
     assert!(client.refresh_layout().await.unwrap().is_removed(NodeId(3)));
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    BOOTSTRAP_MEMBERS.into_iter().for_each(|node| nodes.kill(node));
     assert!(client.refresh_layout().await.is_err(), "nobody has answered");
 }

@@ -1,7 +1,7 @@
 //! A failover truncates writes that only the old leader had. It comes back and keeps them in quarantine.
 
 use super::histories::start_anew;
-use crate::support::cluster::{FOUNDERS, settled};
+use crate::support::cluster::{BOOTSTRAP_MEMBERS, settled};
 use crate::{id, k, key_elsewhere, long_timeout, short_timeout};
 use katakv::client::{Client, Reapplied, Reapply};
 use katakv::session::Session;
@@ -144,8 +144,8 @@ async fn a_cluster_that_was_made_anew_refuses_the_operations_of_the_former_one()
     let file = nodes.file().with_file_name("lost.jsonl");
     std::fs::write(&file, nodes.cli().ask_all("quarantine export").await.stdout).unwrap();
 
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
-    start_anew(&mut nodes, &FOUNDERS).await;
+    BOOTSTRAP_MEMBERS.into_iter().for_each(|node| nodes.kill(node));
+    start_anew(&mut nodes, &BOOTSTRAP_MEMBERS).await;
     // Its version is below that of the lost write.
     nodes.put("k", "newer").await;
     let apply = format!("quarantine apply {}", file.display());

@@ -1,6 +1,6 @@
 //! `recover`: from the disks that are left to a new cluster.
 
-use crate::support::cluster::{FOUNDERS, key_in, settled, until};
+use crate::support::cluster::{BOOTSTRAP_MEMBERS, key_in, settled, until};
 use katakv::client::{ClusterId, Session};
 use katakv_core::NodeId;
 use katakv_testkit::cli::{Cli, Output};
@@ -42,8 +42,8 @@ async fn the_backup_has_the_writes_that_its_disks_promise_and_says_which_may_be_
     }
     nodes.kill(NodeId(0));
     nodes.put("late", "yes").await;
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
-    let [behind, one, other] = FOUNDERS.map(|node| nodes.data(node));
+    BOOTSTRAP_MEMBERS.into_iter().for_each(|node| nodes.kill(node));
+    let [behind, one, other] = BOOTSTRAP_MEMBERS.map(|node| nodes.data(node));
     let before = files(&behind);
     for (name, dirs, missing, late) in [
         ("alone", vec![behind.clone()], "levels leader and quorum", None),
@@ -74,9 +74,9 @@ async fn directories_that_rebuilds_have_set_aside_give_their_writes_but_are_no_m
     let (mut nodes, dir) = (settled().await, tempfile::tempdir().unwrap());
     nodes.kill(NodeId(0));
     nodes.put("late", "yes").await;
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    BOOTSTRAP_MEMBERS.into_iter().for_each(|node| nodes.kill(node));
     std::fs::remove_file(nodes.data(NodeId(2)).join("origin")).unwrap();
-    let mut dirs = Vec::from(FOUNDERS.map(|node| nodes.data(node)));
+    let mut dirs = Vec::from(BOOTSTRAP_MEMBERS.map(|node| nodes.data(node)));
     for node in Nodes::others(NodeId(0)) {
         Cli::new("").run(&nodes.command("rebuild", node), 0).await;
         dirs.push(nodes.data(node).with_extension("lost-1"));
@@ -101,7 +101,7 @@ async fn what_cannot_be_recovered_is_refused_and_leaves_nothing() {
     let (data, backup) = (nodes.data(NodeId(0)), dir.path().join("backup"));
     let only = std::slice::from_ref(&data);
     recover(only, &backup, 1).await.notes("in use");
-    FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+    BOOTSTRAP_MEMBERS.into_iter().for_each(|node| nodes.kill(node));
     recover(only, &data.join("a/b"), 2).await.notes("somewhere else");
     recover(only, &nodes.data(NodeId(1)), 1).await.notes("not empty");
 
@@ -189,11 +189,11 @@ async fn a_disk_with_some_of_the_partitions_is_recovered_after_a_checkpoint() {
 }
 
 #[tokio::test]
-async fn directories_of_two_foundings_are_listed_and_not_mixed() {
+async fn directories_of_two_bootstraps_are_listed_and_not_mixed() {
     let (mut clusters, dir) = ([settled().await, settled().await], tempfile::tempdir().unwrap());
     for nodes in &mut clusters {
         nodes.cli().write("put k v --level all").await;
-        FOUNDERS.into_iter().for_each(|node| nodes.kill(node));
+        BOOTSTRAP_MEMBERS.into_iter().for_each(|node| nodes.kill(node));
     }
     let [kept, one, other] =
         [(0, 0), (1, 1), (1, 2)].map(|(cluster, node)| clusters[cluster].data(NodeId(node)));

@@ -1,6 +1,6 @@
 //! Commands honour their timeout, and say which stage has failed.
 
-use crate::support::cluster::{FOUNDERS, settled};
+use crate::support::cluster::{BOOTSTRAP_MEMBERS, settled};
 use katakv_testkit::cli::Cli;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -31,7 +31,7 @@ async fn slow_way_to(node: SocketAddr, tasks: &mut JoinSet<()>) -> SocketAddr {
 async fn commands_wait_for_slow_nodes_as_long_as_they_are_told_to() {
     let (nodes, mut tasks) = (settled().await, JoinSet::new());
     let mut slow = Vec::new();
-    for node in FOUNDERS {
+    for node in BOOTSTRAP_MEMBERS {
         slow.push(slow_way_to(nodes.address(node), &mut tasks).await);
     }
     let join = Cli::new(&format!("--join {}", slow[0]));

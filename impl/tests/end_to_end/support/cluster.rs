@@ -6,12 +6,12 @@ use katakv_testkit::nodes::Nodes;
 use serde_json::Value;
 use std::time::Duration;
 
-pub(crate) const FOUNDERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
+pub(crate) const BOOTSTRAP_MEMBERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
 /// Three nodes whose replicas all count.
 pub(crate) async fn settled() -> Nodes {
     let nodes = Nodes::start().await;
-    for node in FOUNDERS {
+    for node in BOOTSTRAP_MEMBERS {
         nodes.wait_for_voter(node).await;
     }
     nodes

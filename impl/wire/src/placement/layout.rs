@@ -195,7 +195,7 @@ impl Layout {
     }
 
     /// Whether the members of `partition` are still those of the configuration.
-    pub fn is_as_founded(&self, partition: Partition) -> bool {
+    pub fn is_as_bootstrapped(&self, partition: Partition) -> bool {
         self.changed_at(partition) == Index::ZERO
     }
 
@@ -249,7 +249,7 @@ mod tests {
         format!("db:{}", node + 1).parse().unwrap()
     }
 
-    fn founded() -> KnownLayout {
+    fn bootstrapped() -> KnownLayout {
         let (addresses, placement) = ((0..3).map(address).collect(), Placement::THREE_NODES);
         KnownLayout::new(&Nodes { addresses, placement })
     }
@@ -273,7 +273,7 @@ mod tests {
 
     #[test]
     fn only_later_and_valid_members_are_taken() {
-        let (known, partition) = (founded(), Partition(3));
+        let (known, partition) = (bootstrapped(), Partition(3));
         for (at, replicas, is_taken) in [
             (5, [0, 1, 3], true),
             (4, [0, 1, 2], false),
@@ -288,7 +288,7 @@ mod tests {
             assert_eq!(known.now().holders(partition) == replicas.map(NodeId), is_taken);
         }
         let layout = known.now();
-        assert!(!layout.is_as_founded(partition) && layout.is_as_founded(LISTING));
+        assert!(!layout.is_as_bootstrapped(partition) && layout.is_as_bootstrapped(LISTING));
         assert!(layout.holds(NodeId(4), partition) && !layout.holds(NodeId(2), partition));
         assert_eq!(
             (layout.nodes().count(), layout.placement().nodes().count()),
@@ -298,7 +298,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn who_waits_hears_of_new_members_and_of_a_new_list() {
-        let known = founded();
+        let known = bootstrapped();
         for (at, list) in [(5, 0), (5, 1)] {
             let news = async {
                 known.until(|layout| layout.version() == at + list).await;
@@ -315,7 +315,7 @@ mod tests {
     #[test]
     fn marks_travel_with_a_whole_layout_and_older_programs_read_the_rest() {
         use katakv_codec::{decode, encode};
-        let (known, node, other) = (founded(), NodeId(3), Partition(4));
+        let (known, node, other) = (bootstrapped(), NodeId(3), Partition(4));
         let commit = |partition, change| {
             let katakv_core::MembershipChange::Note(note) = change else {
                 panic!("{change}")
@@ -356,13 +356,13 @@ mod tests {
 
     #[test]
     fn a_removed_node_stays_so_and_its_id_is_not_given_again() {
-        let known = founded();
+        let known = bootstrapped();
         Partition::all().for_each(|partition| known.committed(partition, &group(5, [0, 2, 3], 2)));
         for (at, not_later) in [(6, 1), (7, 2)] {
             known.committed(LISTING, &group(at, [0, 2, 3], not_later));
             assert_eq!(known.now().redis_address(NodeId(3)), Some(&address(5)));
         }
-        let mut merged = founded().now().clone();
+        let mut merged = bootstrapped().now().clone();
         merged.merge(&known.now());
         for mut layout in [Layout::of(&merged.to_nodes()), merged] {
             let removed = [0, 1, 3, 4].map(|node| layout.is_removed(NodeId(node)));
@@ -374,7 +374,7 @@ mod tests {
 
     #[test]
     fn two_copies_that_differ_under_one_version_are_disputed() {
-        let (known, other) = (founded(), founded());
+        let (known, other) = (bootstrapped(), bootstrapped());
         let disputed = || (known.disputed().list, known.disputed().partitions[0]);
         known.committed(LISTING, &group(5, [0, 2, 3], 2));
         other.committed(LISTING, &group(4, [0, 1, 2], 1));

@@ -163,7 +163,7 @@ mod tests {
     use crate::placement::{KnownLayout, Nodes, Placement};
     use katakv_core::{Group, Index, Move};
 
-    /// Three founders, and more nodes that hold nothing.
+    /// Three bootstrap members, and more nodes that hold nothing.
     fn layout(nodes: u16) -> KnownLayout {
         let address = |port: u16| format!("db:{}", port + 1).parse().unwrap();
         KnownLayout::new(&Nodes {

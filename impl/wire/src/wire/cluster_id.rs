@@ -17,7 +17,7 @@ pub struct BootstrapId(pub u32);
 pub struct HistoryId {
     /// The cluster.
     pub cluster: ClusterId,
-    /// `None` if 0.9.0 or an earlier release has founded the cluster, or has made the token.
+    /// `None` if 0.9.0 or an earlier release has bootstrapped the cluster, or has made the token.
     pub bootstrap: Option<BootstrapId>,
 }
 

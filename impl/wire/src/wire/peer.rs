@@ -3,7 +3,7 @@
 use super::Items;
 use crate::span::{PARENTS_MAX, ParentSpan};
 use katakv_core::{Epoch, EpochHistory, Message, Partition, bounded_list};
-use katakv_policy::founding::Origin;
+use katakv_policy::bootstrap::Origin;
 use katakv_policy::incarnation::Incarnation;
 use serde::{Deserialize, Deserializer, Serialize};
 

@@ -72,8 +72,8 @@ pub struct Cluster {
 #[derive(Clone, Copy, Default)]
 pub struct Release {
     pub(crate) starts: Starts,
-    /// Whether nodes are like those of 0.3.0, whatever the rules say: they refuse no late message, and know of no founders.
-    /// A rollback also ends as early as in the model of that release.
+    /// Whether nodes are like those of 0.3.0, whatever the rules say: they refuse no late message, and know
+    /// no bootstrap members. A rollback also ends as early as in the model of that release.
     pub(crate) has_former_nodes: bool,
     /// Whether a replaced, empty disk may restart while another disk is lost, as in the models up to 0.6.0.
     /// Those models also let a merge of three epochs fail.

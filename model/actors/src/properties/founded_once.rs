@@ -18,22 +18,23 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
             && node.log().last() == EntryId::ZERO
             && !node.checks_rollback()
     };
-    // One founder may lag with an empty log, because the other two are a quorum. In a scope that begins with a leader, that
-    // founder must still have its first directory, and every claim that a peer remembers. A rollback can
+    // One bootstrap member may lag with an empty log, because the other two are a quorum. In a scope that
+    // begins with a leader, that member must still have its first directory, and every claim that a peer
+    // remembers. A rollback can
     // leave the first leader so, as a crash before its barrier is synced does.
     let may_lag = |id| {
         cluster.scope.start == Start::Fresh
-            || (state.replica(id).past().is_founder && !has_forgotten(state, id))
+            || (state.replica(id).past().is_bootstrap_member && !has_forgotten(state, id))
     };
-    let founds = |node: &&MemNode| {
+    let begins_again = |node: &&MemNode| {
         state.history.has_lost_disk(node.id())
             && is_empty(node)
             && (!may_lag(node.id()) || nodes(state).filter(is_empty).count() > 1)
     };
     let witness = nodes(state).find(|node| node.committed_group().is_some())?;
-    let founder = nodes(state).find(founds)?.id();
+    let member = nodes(state).find(begins_again)?.id();
     Some(format!(
-        "{founder} has lost its disk and takes itself for a voter of a new partition, although {} has \
+        "{member} has lost its disk and takes itself for a voter of a new partition, although {} has \
          committed the members {}",
         witness.id(),
         witness.committed_members()

@@ -7,7 +7,8 @@ use katakv_core::Message;
 pub(super) const PROPERTY: StepProperty = StepProperty {
     name: "a whole disk needs no rebuild",
     description: "A voter becomes a learner only if its disk has lost synced records, or is empty in a directory that is \
-        not known as a founder's, or if it is removed. A crash is no reason, unless it loses a promotion.",
+        not known as a bootstrap member, or if it is removed. A crash is no reason, unless it loses a \
+        promotion.",
     source: "each learner brings the group nearer to the loss of its quorum",
     why,
     holds: |_, step| {

@@ -33,7 +33,7 @@ impl Cluster {
             if self.scope.losses.0 > 0 {
                 actions.extend(
                     replica
-                        .learns_founding()
+                        .learns_bootstrap()
                         .map(ControlInput::Start)
                         .map(|input| Action::Ask { node, input }),
                 );

@@ -16,7 +16,7 @@ const ONE_DISK: &str =
     "no disk is lost or goes back until the replica that lost the last one is a voter again";
 const PEERS_RUN: &str = "while a disk has gone back unnoticed, no other replica restarts";
 const PEERS_ANSWER: &str = "while a disk has gone back unnoticed, every other replica answers";
-const NO_FOUNDER: &str = "a node that has lost its disk does not found its cluster again";
+const ONE_BOOTSTRAP: &str = "a node that has lost its disk does not bootstrap its cluster again";
 
 impl Cluster {
     /// Whether `action` is within the assumptions about faults in `state`, and befalls a replica that the scope lets it befall.
@@ -73,9 +73,9 @@ impl Cluster {
                 timer: Timer::Election,
             } => {
                 let replica = state.replica(node).node();
-                // In the server, too, such a replica gets no timeouts: `Founding::lets_new_replicas_go_on`.
+                // In the server, too, such a replica gets no timeouts: `Bootstrap::lets_new_replicas_go_on`.
                 if replica.is_new() && state.history.has_lost_disk(node) {
-                    return Some(NO_FOUNDER);
+                    return Some(ONE_BOOTSTRAP);
                 }
                 let mut silent = replica.unanswered().filter(|_| replica.checks_rollback());
                 silent
@@ -88,12 +88,12 @@ impl Cluster {
 }
 
 /// Whether `node` has a new directory in place of a lost one, and has synced nothing there. Before the first
-/// election of a cluster that an older release has founded, such a replica goes on as a voter, but only in its
-/// memory. A restart makes it a lost disk again.
+/// election of a cluster that an older release has bootstrapped, such a replica goes on as a voter, but only
+/// in its memory. A restart makes it a lost disk again.
 fn is_replaced_and_empty(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node);
     state.history.has_gone_back(node)
-        && !replica.past().is_founder
+        && !replica.past().is_bootstrap_member
         && replica.disk().hard() == HardState::default()
 }
 
@@ -169,7 +169,7 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
     let (hard, log) = (replica.disk().hard(), replica.disk().log());
     if state.history.has_gone_back(id) && hard.membership.is_voter() {
         // An empty disk that nobody vouches for is found out by any peer's log.
-        let looks_whole = hard != HardState::default() || replica.past().is_founder;
+        let looks_whole = hard != HardState::default() || replica.past().is_bootstrap_member;
         if looks_whole && lacks_claim(state, id, hard, log) {
             return Some(Mishap::OldDisk);
         } else if node.checks_rollback() {

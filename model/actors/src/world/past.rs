@@ -21,8 +21,8 @@ pub(crate) struct Past {
     pub(super) forgotten: Option<(Index, Members)>,
     /// The entries that a leader has replaced, until the disk has one of a later epoch.
     pub(crate) replaced: Vec<EntryId>,
-    /// Whether its node knows that the replica is still in the directory that has founded the cluster.
-    pub(crate) is_founder: bool,
+    /// Whether its node knows that the replica is still in the directory of a bootstrap member.
+    pub(crate) is_bootstrap_member: bool,
 }
 
 fn lacks(log: &MemLog, id: &EntryId) -> bool {

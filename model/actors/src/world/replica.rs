@@ -76,7 +76,7 @@ impl Replica {
             let answer = Input::Receive { from, message };
             step(&Correct, &mut node, answer, &mut effects);
         }
-        let is_founder = starts.knows_founders() && MEMBERS.contains(&config.id);
+        let is_named = starts.knows_bootstrap() && MEMBERS.contains(&config.id);
         Replica {
             node,
             disk: Disk::new(config.limits.quarantine, corruptible),
@@ -87,7 +87,7 @@ impl Replica {
             clock_ms: 0,
             past: Past {
                 starts,
-                is_founder: is_founder && config.limits.recall_attempts > 0,
+                is_bootstrap_member: is_named && config.limits.recall_attempts > 0,
                 ..Past::default()
             },
             digests: [0; 2],
@@ -329,7 +329,7 @@ impl Replica {
             Loss::Disk => None,
         };
         // The next directory has another id.
-        self.past.is_founder &= cut.is_some() && loss != Loss::ALL_RECORDS;
+        self.past.is_bootstrap_member &= cut.is_some() && loss != Loss::ALL_RECORDS;
         let mut found = cut.unwrap_or_else(|| {
             self.disk = Disk::new(config.limits.quarantine, self.disk.is_corruptible());
             self.disk.append(rebuild(rebuild_id));

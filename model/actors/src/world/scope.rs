@@ -119,7 +119,7 @@ pub struct Scope {
     /// Whether the two clients take turns: two writes in two epochs, a read in the third, and then the handover.
     #[serde(default)]
     pub takes_turns: bool,
-    /// Whether the cluster has a node of an older release, so that no bootstrap names its founders.
+    /// Whether the cluster has a node of an older release, so that no bootstrap names its members.
     #[serde(default)]
     pub older_cluster: bool,
     /// Whether a person plays in it. Then it may have more writes, and its session reads may carry any position.

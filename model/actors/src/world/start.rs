@@ -17,7 +17,7 @@ pub fn first_start_id(node: NodeId) -> u64 {
 pub(crate) struct Starts {
     /// Whether the scope has moves. Without them no id depends on the name of a replica, so replicas can change places.
     pub(crate) has_moves: bool,
-    /// Whether the servers run in a cluster that an older release has founded, and whose upgrade is not finished.
+    /// Whether an older release has bootstrapped the cluster, and the upgrade is not finished.
     is_older_cluster: bool,
     /// Set if the replicas start as in the model of an earlier release.
     former: Option<FormerStarts>,
@@ -27,7 +27,7 @@ pub(crate) struct Starts {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct FormerStarts {
     names_votes: bool,
-    knows_founders: bool,
+    knows_bootstrap: bool,
 }
 
 impl Starts {
@@ -40,12 +40,12 @@ impl Starts {
         }
     }
 
-    /// As in the model of 0.4.0. Without `knows_founders`, as in that of 0.3.0.
-    pub(crate) fn former(scope: &Scope, knows_founders: bool) -> Starts {
+    /// As in the model of 0.4.0. Without `knows_bootstrap`, as in that of 0.3.0.
+    pub(crate) fn former(scope: &Scope, knows_bootstrap: bool) -> Starts {
         let has_losses = scope.losses.0 > 0;
         let former = FormerStarts {
             names_votes: scope.moves > 0 && has_losses,
-            knows_founders: knows_founders && has_losses,
+            knows_bootstrap: knows_bootstrap && has_losses,
         };
         Starts {
             former: Some(former),
@@ -53,10 +53,10 @@ impl Starts {
         }
     }
 
-    /// Whether the first directories are a committed founding's.
-    pub(crate) fn knows_founders(self) -> bool {
+    /// Whether a committed bootstrap names the first directories.
+    pub(crate) fn knows_bootstrap(self) -> bool {
         self.former
-            .map_or(!self.is_older_cluster, |former| former.knows_founders)
+            .map_or(!self.is_older_cluster, |former| former.knows_bootstrap)
     }
 }
 
@@ -74,9 +74,9 @@ impl Replica {
             is_added: !MEMBERS.contains(&id) && past.rebuild_ids.is_empty(),
             names_votes: !past.starts.is_older_cluster,
             first_epoch: Epoch::ZERO,
-            // Any other directory starts with what a node knows at least. It may learn more: see `Replica::learns_founding`.
-            joined: if past.is_founder {
-                Joined::AsFounder
+            // Any other directory starts with the least that a node knows. `learns_bootstrap` may add more.
+            joined: if past.is_bootstrap_member {
+                Joined::AsBootstrapMember
             } else {
                 Joined::Former(Arrival::Late)
             },
@@ -92,16 +92,16 @@ impl Replica {
         }
     }
 
-    /// What a replica with an empty disk is told in a cluster of today, whose founding does not name its directory. In a cluster
-    /// that an older program has founded it is told nothing, so a search takes both ways.
-    pub(crate) fn learns_founding(&self) -> impl Iterator<Item = StartFact> {
+    /// What a replica with an empty disk is told if the bootstrap does not name its directory. If an older
+    /// program has bootstrapped the cluster, the replica is told nothing, so a search takes both ways.
+    pub(crate) fn learns_bootstrap(&self) -> impl Iterator<Item = StartFact> {
         let startup = Startup {
             joined: Joined::Later,
             ..self.startup()
         };
         let past = self.past();
-        let has_founding = past.starts.former.is_none() && past.starts.knows_founders();
-        let is_told = self.node().is_new() && !past.is_founder && has_founding;
+        let has_bootstrap = past.starts.former.is_none() && past.starts.knows_bootstrap();
+        let is_told = self.node().is_new() && !past.is_bootstrap_member && has_bootstrap;
         startup.inputs(self.node()).filter(move |_| is_told)
     }
 
@@ -128,7 +128,8 @@ impl Replica {
             inputs.push(StartFact::Seed(startup.start_id));
         }
         inputs.extend(former.names_votes.then_some(StartFact::NameVotes));
-        inputs.extend((past.is_founder && node.hard() == HardState::default()).then_some(StartFact::Founder));
+        let is_empty_member = past.is_bootstrap_member && node.hard() == HardState::default();
+        inputs.extend(is_empty_member.then_some(StartFact::BootstrapMember));
         inputs
     }
 }

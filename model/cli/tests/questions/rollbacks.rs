@@ -1,4 +1,4 @@
-//! When a founder whose disk has gone back to an empty log violates “a partition is founded once”.
+//! When a bootstrap member whose disk has gone back to an empty log violates “a partition is founded once”.
 
 use crate::{in_file, run};
 
@@ -25,7 +25,7 @@ fn annotated(bounds: &str, steps: &str) -> String {
 }
 
 #[test]
-fn a_founder_that_lacks_only_a_vote_of_an_earlier_epoch_may_lag() {
+fn a_bootstrap_member_that_lacks_only_a_vote_of_an_earlier_epoch_may_lag() {
     let crash = "n0 crashes, with nothing unsynced, and restarts";
     let rollback_of_learner = "n0 → n2: Restarted e0
         n2 → n0: Promised e1: in e1 a vote, durable up to e0:0, last e1:1
@@ -56,7 +56,7 @@ fn a_founder_that_lacks_only_a_vote_of_an_earlier_epoch_may_lag() {
 }
 
 #[test]
-fn a_founder_that_lacks_an_acknowledged_entry_may_not_lag() {
+fn a_bootstrap_member_that_lacks_an_acknowledged_entry_may_not_lag() {
     let steps = "
         n0 is asked to move from n2 to n4
         n0 → n1: Append e1 prev e1:1 commit 1 entries [e1:2] durable 1: members n0 n1 n2, n4 catches up for n2
@@ -70,7 +70,7 @@ fn a_founder_that_lacks_an_acknowledged_entry_may_not_lag() {
 }
 
 #[test]
-fn two_founders_may_not_lag_although_no_peer_remembers_a_claim() {
+fn two_bootstrap_members_may_not_lag_although_no_peer_remembers_a_claim() {
     let steps = "
         n0 hears no leader and campaigns
         n0 → n2: RequestVote e1 last e0:0

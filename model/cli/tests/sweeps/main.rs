@@ -2,8 +2,8 @@
 //! models beside the main one.
 
 mod actors;
+mod bootstrap;
 mod caches;
-mod founding;
 mod games;
 mod guarantees;
 mod keys;

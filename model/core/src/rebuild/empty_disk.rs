@@ -1,7 +1,9 @@
-//! A replica whose disk is empty, and whose node has not said that the directory is a founder's. The disk may be a lost one.
+//! A replica whose disk is empty, and whose node has not said that the directory is a bootstrap member. The
+//! disk may be a lost one.
 //!
-//! After a committed founding the node knows, and tells the replica before any message arrives (`startup.rs`). In a cluster that an
-//! older program has founded, the replica has to ask. Peers that have restarted do not remember its claims
+//! After a committed bootstrap the node knows, and tells the replica before any message arrives
+//! (`startup.rs`). In a cluster that an older program has bootstrapped, the replica has to ask. Peers that
+//! have restarted do not remember its claims
 //! (`rollback_check.rs`), but they have their logs.
 //!
 //! - A new replica takes only questions and answers while it waits, and afterwards nothing else from a peer that has not
@@ -10,7 +12,7 @@
 //! - Without such a sign, the replica has acknowledged nothing that counts. It may have voted, but in no later epoch than its
 //!   peers are in, because a candidate syncs its epoch before it asks. So it enters the latest of these, with its vote spent.
 //! - To go on without an answer is wrong if two disks are lost. So the replica gets no election timeouts unless its node
-//!   allows that (`Founding::lets_new_replicas_go_on` in `katakv_policy`).
+//!   allows that (`Bootstrap::lets_new_replicas_go_on` in `katakv_policy`).
 
 use crate::rebuild::rollback_check::Phase;
 use crate::step::Step;

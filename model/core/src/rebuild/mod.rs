@@ -20,7 +20,8 @@
 //!   rollback
 //! - `promotion.rs`: how a learner becomes a voter
 //! - `startup.rs`: what a node tells a replica that starts
-//! - `empty_disk.rs`: how empty replicas begin in a cluster that a program before wire version 15 has founded
+//! - `empty_disk.rs`: how empty replicas begin in a cluster that a program before wire version 15 has
+//!   bootstrapped
 //!
 //! `katakv_policy` has the rules of the node around the replica: its bootstrap, its data directory, and its late messages.
 
@@ -40,8 +41,9 @@ pub(crate) struct RebuildState {
     pub(crate) next_id: Option<u64>,
     /// Whether its peers understand a vote that names a log.
     pub(crate) names_votes: bool,
-    /// Whether its data directory is a founder's, so that an empty disk is no sign of a lost one.
-    pub(crate) is_founder: bool,
+    /// Whether its data directory is a bootstrap member, so that an empty disk is no sign of a lost one.
+    #[serde(rename = "is_founder")]
+    pub(crate) is_bootstrap_member: bool,
     /// The earliest epoch in which it campaigns.
     pub(crate) first_epoch: Epoch,
 }

@@ -134,7 +134,7 @@ impl<L, S> Node<L, S> {
         let Some(check) = &self.rollback_check else {
             return Phase::Over;
         };
-        let is_new = self.hard == HardState::default() && !self.rebuild.is_founder;
+        let is_new = self.hard == HardState::default() && !self.rebuild.is_bootstrap_member;
         // A learner waits for as long as it takes: without a peer, nobody could promote it.
         if check.attempts >= self.config.limits.recall_attempts && self.membership().is_voter() {
             return Phase::GoesOn { is_new };

@@ -28,11 +28,13 @@ pub enum StartFact {
     /// The cluster was bootstrapped without this disk. If the replica is still [new](Node::is_new), it
     /// becomes a learner.
     Begun,
-    /// The counterpart of [`StartFact::Begun`]: the replica's data directory has founded the cluster, so an empty disk is no lost
-    /// one. The replica is no longer [new](Node::is_new). This is needed at each start.
-    Founder,
-    /// The replica's data directory has not founded the cluster. Unless the replica has been a learner before, it becomes one.
-    /// Unlike [`StartFact::Begun`], this also holds for a replica with the data of a backup.
+    /// The counterpart of [`StartFact::Begun`]: the replica's data directory is a bootstrap member, so an
+    /// empty disk is not a lost one. The replica is no longer [new](Node::is_new). This is needed at each
+    /// start.
+    #[serde(rename = "Founder")]
+    BootstrapMember,
+    /// The replica's data directory is not a bootstrap member. Unless the replica has been a learner before,
+    /// it becomes one. Unlike [`StartFact::Begun`], this also holds for a replica with the data of a backup.
     Successor,
     /// The replica campaigns in no earlier epoch, so that its entries get other ids than those of an earlier cluster. Raft allows a
     /// candidate to skip epochs. This is needed at each start until the replica has reached that epoch.
@@ -48,7 +50,7 @@ impl fmt::Display for StartFact {
             StartFact::Seed(_) => "take a random number",
             StartFact::NameVotes => "name the log in each vote",
             StartFact::Begun => "believe that the cluster has begun",
-            StartFact::Founder => "trust the empty disk of a founder",
+            StartFact::BootstrapMember => "trust the empty disk of a founder",
             StartFact::Successor => "wait for a promotion, because its directory is no founder",
             StartFact::FirstEpoch(_) => "skip the epochs of earlier clusters",
         })
@@ -58,21 +60,23 @@ impl fmt::Display for StartFact {
 /// How a data directory has come to its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Joined {
-    /// The directory belongs to no founding yet.
+    /// The directory belongs to no bootstrap yet.
     NotYet,
-    /// The committed founding names the directory as a voter.
-    AsFounder,
-    /// The founding was committed without the directory.
+    /// The committed bootstrap names the directory as a voter.
+    AsBootstrapMember,
+    /// The bootstrap was committed without the directory.
     Later,
-    /// A program before version 15 has founded the cluster.
+    /// A program before version 15 has bootstrapped the cluster.
     Former(Arrival),
 }
 
-/// When a directory has come to a cluster that a program before wire version 15 has founded. That decides what its empty replicas do.
+/// When a directory has come to a cluster that a program before wire version 15 has bootstrapped. That
+/// decides what its empty replicas do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Arrival {
-    /// At the founding. The replicas may begin with a quorum.
-    Founder,
+    /// At the bootstrap. The replicas may begin with a quorum.
+    #[serde(rename = "Founder")]
+    BootstrapMember,
     /// Later, perhaps for the first time. The replicas begin only if all their peers are empty, too.
     Late,
     /// After the cluster had begun without this directory. The replicas are learners.
@@ -121,8 +125,8 @@ impl Startup {
         }
         match self.joined {
             Joined::NotYet => None,
-            // A founder has forgotten nothing, whatever has happened to the partition while it was away.
-            Joined::AsFounder => replica.is_new().then_some(StartFact::Founder),
+            // A bootstrap member has forgotten nothing, whatever has happened while it was away.
+            Joined::AsBootstrapMember => replica.is_new().then_some(StartFact::BootstrapMember),
             // The directory may be empty, or restored from a backup. Either way it may stand for one that was lost.
             Joined::Later => Some(StartFact::Successor),
             Joined::Former(arrival) => {
@@ -142,18 +146,20 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             StartFact::Seed(random) => self.node.rebuild.next_id = Some(random),
             StartFact::NameVotes => self.node.rebuild.names_votes = true,
             StartFact::Begun => self.on_begun(),
-            StartFact::Founder => self.on_founder(),
+            StartFact::BootstrapMember => self.on_bootstrap_member(),
             StartFact::Successor => self.on_successor(),
             StartFact::FirstEpoch(epoch) => self.node.rebuild.first_epoch = epoch,
         }
     }
 
-    /// The node knows that this directory is a founder's. If the disk is empty, the replica has simply not been asked yet.
-    fn on_founder(&mut self) {
-        self.node.rebuild.is_founder = self.rules.trusts_founder();
+    /// The node knows that this directory is a bootstrap member. If the disk is empty, the replica has simply
+    /// not been asked yet.
+    fn on_bootstrap_member(&mut self) {
+        self.node.rebuild.is_bootstrap_member = self.rules.trusts_bootstrap_member();
     }
 
-    /// The node knows that this directory is no founder's, so only a promotion makes the replica a voter.
+    /// The node knows that this directory is not a bootstrap member, so only a promotion makes the replica a
+    /// voter.
     fn on_successor(&mut self) {
         if self.node.membership() == Membership::Original {
             self.has_forgotten(EntryId::ZERO);
@@ -250,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_founder_stays_a_voter_without_a_promotion() {
+    fn only_a_bootstrap_member_stays_a_voter_without_a_promotion() {
         let hard = HardState {
             epoch: Epoch(3),
             ..HardState::default()
@@ -259,11 +265,11 @@ mod tests {
             hard: Some(hard),
             ..Record::default()
         };
-        let (founder, successor, begun) = (StartFact::Founder, StartFact::Successor, StartFact::Begun);
+        let (member, successor, begun) = (StartFact::BootstrapMember, StartFact::Successor, StartFact::Begun);
         for (joined, has_changed, record, expected) in [
             (Joined::NotYet, true, None, None),
-            (Joined::AsFounder, true, None, Some(&founder)),
-            (Joined::AsFounder, true, Some(&used), None),
+            (Joined::AsBootstrapMember, true, None, Some(&member)),
+            (Joined::AsBootstrapMember, true, Some(&used), None),
             (Joined::Later, false, None, Some(&successor)),
             (Joined::Later, false, Some(&used), Some(&successor)),
             (Joined::Later, false, Some(&rebuild(4)), None),

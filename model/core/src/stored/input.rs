@@ -56,7 +56,7 @@ stored_as! {
     [Input::Start(StartFact::Seed(random))]                      [Stored::Regroup(Regroup::Seed(random))]
     [Input::Start(StartFact::NameVotes)]                         [Stored::Regroup(Regroup::NameVotes)]
     [Input::Start(StartFact::Begun)]                             [Stored::Regroup(Regroup::Begun)]
-    [Input::Start(StartFact::Founder)]                           [Stored::Regroup(Regroup::Founder)]
+    [Input::Start(StartFact::BootstrapMember)]                   [Stored::Regroup(Regroup::Founder)]
     [Input::Start(StartFact::Successor)]                         [Stored::Regroup(Regroup::Successor)]
     [Input::Start(StartFact::FirstEpoch(epoch))]                 [Stored::Regroup(Regroup::FirstEpoch(epoch))]
     [Input::AskIfRemoved(member)]                                [Stored::Regroup(Regroup::AskIfDismissed(member))]

@@ -227,7 +227,7 @@ pub enum Command {
 
     /// A replica is told that its cluster has begun without its disk.
     Begun(Name),
-    /// A replica is told that its directory is a founder's.
+    /// A replica is told that its directory is a bootstrap member.
     Founder(Name),
     /// A replica asks another node whether it is still a member: `ask n2 n3`.
     Ask(Name, Name),

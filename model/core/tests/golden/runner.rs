@@ -258,7 +258,7 @@ impl goldenscript::Runner for Runner {
                 .ids()
                 .for_each(|at| self.tell(at, Input::Start(StartFact::NameVotes))),
             Command::Begun(Name(at)) => self.tell(*at, Input::Start(StartFact::Begun)),
-            Command::Founder(Name(at)) => self.tell(*at, Input::Start(StartFact::Founder)),
+            Command::Founder(Name(at)) => self.tell(*at, Input::Start(StartFact::BootstrapMember)),
             Command::Ask(Name(at), Name(member)) => self.tell(*at, Input::AskIfRemoved(*member)),
             Command::Uncounted(Name(at)) => self.tell(*at, Input::UncountedHeartbeat),
             Command::Undo(Name(at)) => self.tell(*at, Input::ChangeMembers(MembershipChange::Undo)),

@@ -177,7 +177,7 @@ impl Rules for Former {
         true
     }
 
-    fn trusts_founder(&self) -> bool {
+    fn trusts_bootstrap_member(&self) -> bool {
         false
     }
 }

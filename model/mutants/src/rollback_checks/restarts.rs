@@ -52,7 +52,7 @@ pub(crate) const FOUNDER_IS_DOUBTED: Mutant = Mutant {
 };
 
 impl Rules for FounderIsDoubted {
-    fn trusts_founder(&self) -> bool {
+    fn trusts_bootstrap_member(&self) -> bool {
         false
     }
 }

@@ -164,7 +164,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         disks: _,
         epochs: _,
         heartbeats: _,
-        // An answer that comes late is part of the rollback check, and so is a start without founders.
+        // An answer that comes late is part of the rollback check, and so is a start without bootstrap members.
         unanswered: _,
         older_cluster: _,
         pre_votes: _,

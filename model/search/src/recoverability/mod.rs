@@ -183,7 +183,7 @@ mod tests {
 
     /// Its peers have left, too, and know nothing of the partition.
     #[test]
-    fn a_new_founder_learns_from_the_layout_that_its_partition_has_moved() {
+    fn a_new_bootstrap_member_learns_from_the_layout_that_its_partition_has_moved() {
         let scope = scopes::find("moved-away with recoverability=true").unwrap();
         let cluster = Cluster::new(scope, &Correct);
         let lose = |state, (node, loss)| {

@@ -12,8 +12,8 @@ mod steps;
 
 use katakv_core::NodeId;
 use katakv_machines::branching::BirthTimes;
-use katakv_policy::founding::Origin;
-use node::{ADDED, FOUNDER};
+use katakv_policy::bootstrap::Origin;
+use node::{ADDED, BOOTSTRAP_MEMBER};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::Write;
 use steps::{End, Operator, State};
@@ -24,7 +24,7 @@ const NEVER_STUCK: &str =
     "after a crash of `init` or `restore`, the node starts or the command can be repeated";
 const WHOLE_STARTS: &str = "a whole directory always starts";
 const VOTER_STAYS: &str = "a whole directory that was a voter stays one";
-const NO_OLD_FOUNDING: &str = "no directory of today takes itself for one of an older release";
+const NO_OLD_BOOTSTRAP: &str = "no directory of today takes itself for one of an older release";
 
 /// What is wrong with the way in which a node starts in `state`, if anything is.
 fn judge(operator: &Operator, state: &State) -> Option<&'static str> {
@@ -35,7 +35,7 @@ fn judge(operator: &Operator, state: &State) -> Option<&'static str> {
         match node.votes_with() {
             Some(last) if last < state.cluster.promised => Some(FORGETFUL_VOTER),
             _ if !state.acknowledged.iter().all(is_kept) => Some(NOTHING_LOST),
-            _ if matches!(node.origin(), Origin::Known(..)) => Some(NO_OLD_FOUNDING),
+            _ if matches!(node.origin(), Origin::Known(..)) => Some(NO_OLD_BOOTSTRAP),
             None if counts => Some(VOTER_STAYS),
             _ => None,
         }
@@ -132,7 +132,7 @@ fn a_directory_that_lacks_a_promise_never_starts_as_a_voter_and_a_whole_one_alwa
     } else {
         &[(5, 0), (3, 1)]
     };
-    assert_holds(FOUNDER, BirthTimes::Kept, bounds);
+    assert_holds(BOOTSTRAP_MEMBER, BirthTimes::Kept, bounds);
 }
 
 #[test]
@@ -153,6 +153,6 @@ fn that_also_holds_where_files_have_no_time_of_creation_or_lose_it() {
         } else {
             &[(4, 0), (2, 1)]
         };
-        assert_holds(FOUNDER, birth_times, bounds);
+        assert_holds(BOOTSTRAP_MEMBER, birth_times, bounds);
     }
 }

@@ -6,8 +6,8 @@ use katakv_core::{
     PeerClaim, Startup,
 };
 use katakv_machines::DATA;
-use katakv_node::driver::{Driver, DriverConfig, Output, founding_file, version_file};
-use katakv_policy::founding::{Bootstrap, Founding, Origin, Pending};
+use katakv_node::driver::{Driver, DriverConfig, Output, bootstrap_file, version_file};
+use katakv_policy::bootstrap::{Bootstrap, Origin, Participant, Pending};
 use katakv_policy::upgrade::UpgradeState;
 use katakv_server::server::{ServeError, ServerConfig};
 use katakv_simulation::CLUSTER;
@@ -19,7 +19,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 /// One of the three nodes that the configuration file names.
-pub const FOUNDER: NodeId = NodeId(2);
+pub const BOOTSTRAP_MEMBER: NodeId = NodeId(2);
 /// A node that was added later. Only its file `layout` names it.
 pub const ADDED: NodeId = NodeId(3);
 const PEERS: [NodeId; 2] = [NodeId(0), NodeId(1)];
@@ -89,11 +89,11 @@ impl Replica {
 /// What the rest of the cluster relies on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Cluster {
-    /// The origin of the peers, once they have committed a founding.
+    /// The origin of the peers, once they have committed a bootstrap.
     pub origin: Option<Origin>,
     /// The node has acknowledged an entry of this epoch.
     pub promised: Epoch,
-    /// Whether the node's latest directory is a founder's, or was promoted.
+    /// Whether the node's latest directory is a bootstrap member, or was promoted.
     pub counts_on_directory: bool,
 }
 
@@ -101,22 +101,22 @@ pub struct Node {
     config: DriverConfig,
     driver: Driver,
     wal: Wal,
-    founding: Founding,
+    bootstrap: Bootstrap,
     /// Another one at each start.
     time: u64,
 }
 
-fn founding_of(node: NodeId, origin: Origin, placement: Placement, time: u64) -> Founding {
+fn bootstrap_of(node: NodeId, origin: Origin, placement: Placement, time: u64) -> Bootstrap {
     let groups = [placement.replicas(PARTITION)];
-    Founding::new(
+    Bootstrap::new(
         origin,
-        Bootstrap::new(node, groups, placement.checksum(), true, time),
+        Participant::new(node, groups, placement.checksum(), true, time),
     )
 }
 
 impl Node {
-    /// `katakv serve`, until the node knows its founding and its replica has the answers of its peers. `tell` gets each change of
-    /// `cluster` at the moment at which it happens.
+    /// `katakv serve`, until the node knows its bootstrap and its replica has the answers of its peers.
+    /// `tell` gets each change of `cluster` at the moment at which it happens.
     pub fn start(
         id: NodeId,
         time: u64,
@@ -133,7 +133,7 @@ impl Node {
             config,
             driver,
             wal,
-            founding: founding_of(id, origin, config.placement, time),
+            bootstrap: bootstrap_of(id, origin, config.placement, time),
             time,
         };
         let origin = cluster.origin.clone().or_else(|| node.found(&mut tell));
@@ -146,20 +146,21 @@ impl Node {
         Ok(node)
     }
 
-    /// The peers are new, and have what this directory has. Returns their origin, if they commit a founding with it.
+    /// The peers are new, and have what this directory has. Returns their origin, if they commit a bootstrap
+    /// with it.
     fn found(&mut self, tell: &mut impl FnMut(Cluster)) -> Option<Origin> {
-        let (basis, is_voter) = match self.founding.origin().in_version_14()? {
+        let (basis, is_voter) = match self.bootstrap.origin().in_version_14()? {
             Origin::New { basis, .. } => (basis, true),
             _ => (Placement::THREE_NODES.checksum(), false),
         };
         let new = |peer: NodeId| Origin::Pending(Pending::new(peer.0.into(), basis, false));
-        let mut peers = PEERS.map(|peer| founding_of(peer, new(peer), Placement::THREE_NODES, self.time));
+        let mut peers = PEERS.map(|peer| bootstrap_of(peer, new(peer), Placement::THREE_NODES, self.time));
         // The nodes hear of each other, then accept the proposal, and then the coordinator hears of that.
         for _ in 0..3 {
             let [first, second] = peers.each_ref().map(|peer| peer.origin().clone());
             for (peer, (other, origin)) in peers.iter_mut().zip([(PEERS[1], &second), (PEERS[0], &first)]) {
                 peer.hear(other, 0, origin.clone());
-                peer.hear(FOUNDER, 0, self.founding.origin().clone());
+                peer.hear(BOOTSTRAP_MEMBER, 0, self.bootstrap.origin().clone());
             }
             if peers[0].origin().is_decided() {
                 break;
@@ -179,15 +180,15 @@ impl Node {
 
     /// As the server does it: the version is raised first, and a new origin is on the disk before the node tells or acts on it.
     fn hear(&mut self, peer: NodeId, origin: Origin) {
-        let (dir, before) = (Path::new(DATA), self.founding.origin().clone());
+        let (dir, before) = (Path::new(DATA), self.bootstrap.origin().clone());
         let spoken = UpgradeState::at(SPOKEN.oldest);
         if version_file::read(dir).unwrap() != spoken {
             version_file::write(dir, self.config.identity(), spoken).unwrap();
         }
-        self.founding.hear(peer, 0, origin);
-        let origin = self.founding.origin();
+        self.bootstrap.hear(peer, 0, origin);
+        let origin = self.bootstrap.origin();
         if *origin != before {
-            founding_file::write(dir, origin).unwrap();
+            bootstrap_file::write(dir, origin).unwrap();
         }
     }
 
@@ -198,9 +199,9 @@ impl Node {
             start_id: self.time * 100,
             is_added: self.driver.add(PARTITION, &mut Vec::new()),
             names_votes: true,
-            joined: self.founding.joined(),
+            joined: self.bootstrap.joined(),
             has_changed: true,
-            first_epoch: self.founding.origin().first_epoch(),
+            first_epoch: self.bootstrap.origin().first_epoch(),
         };
         for input in startup.inputs(self.driver.node(PARTITION)) {
             self.handle(Input::Start(input));
@@ -230,11 +231,11 @@ impl Node {
     }
 
     pub fn origin(&self) -> &Origin {
-        self.founding.origin()
+        self.bootstrap.origin()
     }
 
     pub fn is_admitted(&self) -> bool {
-        PEERS.iter().all(|peer| self.founding.admits(*peer))
+        PEERS.iter().all(|peer| self.bootstrap.admits(*peer))
     }
 
     /// Reads every key of every partition.

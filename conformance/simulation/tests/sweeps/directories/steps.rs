@@ -1,6 +1,6 @@
 //! What can happen to a data directory, and the states that each step can end in.
 
-use super::node::{self, ADDED, Cluster, FOUNDER, Node, Replica, Replicas};
+use super::node::{self, ADDED, BOOTSTRAP_MEMBER, Cluster, Node, Replica, Replicas};
 use katakv_core::{NodeId, Partition};
 use katakv_machines::branching::{BirthTimes, Files, Subtree};
 use katakv_machines::{DATA, Machine, Network};
@@ -63,7 +63,7 @@ pub struct State {
 impl State {
     fn new(birth_times: BirthTimes) -> State {
         State {
-            id: FOUNDER,
+            id: BOOTSTRAP_MEMBER,
             files: Files::new(birth_times),
             cluster: Cluster::default(),
             is_whole: false,

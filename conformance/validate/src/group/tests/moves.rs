@@ -127,14 +127,17 @@ fn the_old_group_commits_without_the_new_one() {
     );
 }
 
-/// A node that was added begins without its partitions when it has lost its disk. A founder never does.
+/// A node that was added begins without its partitions when it has lost its disk. A bootstrap member never
+/// does.
 #[test]
 fn only_a_partition_that_came_later_may_be_missing_after_a_restart() {
-    let founder = Disk::new(1, &[1, 1], 2);
-    let learner = founder.clone().with(Membership::Learner { rebuild_id: 7 });
+    let bootstrap_member = Disk::new(1, &[1, 1], 2);
+    let learner = bootstrap_member
+        .clone()
+        .with(Membership::Learner { rebuild_id: 7 });
     let empty = Disk::new(0, &[], 0);
     for (disk, is_added, may_be_missing) in [
-        (&founder, false, false),
+        (&bootstrap_member, false, false),
         (&empty, false, false),
         (&learner, false, true),
         (&empty, true, true),
@@ -153,7 +156,7 @@ fn only_a_partition_that_came_later_may_be_missing_after_a_restart() {
         );
     }
     assert!(
-        Group::default().add(&founder.recorded(0)).is_err(),
+        Group::default().add(&bootstrap_member.recorded(0)).is_err(),
         "it comes with nothing"
     );
 }

@@ -423,7 +423,7 @@ fn a_removed_replica_comes_back_without_its_data() {
 }
 
 #[test]
-fn founders_must_agree_on_the_members_but_a_learner_need_not() {
+fn bootstrap_members_must_agree_on_the_group_but_a_learner_need_not() {
     for (membership, is_accepted) in [
         (Membership::Original, false),
         (Membership::Learner { rebuild_id: 7 }, true),

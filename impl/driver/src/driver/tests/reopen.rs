@@ -245,7 +245,7 @@ fn a_rebuild_keeps_the_old_data_each_time_and_refuses_that_of_a_running_node() {
     }
 }
 
-/// Without some of them the node would claim a founding of its own, and stop its cluster.
+/// Without some of them the node would claim a bootstrap of its own, and stop its cluster.
 #[test]
 fn damage_to_the_records_of_a_rebuild_is_no_torn_tail() {
     let data_dir = tempfile::tempdir().unwrap();

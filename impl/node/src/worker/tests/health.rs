@@ -256,16 +256,17 @@ async fn a_replica_gets_nothing_from_or_for_an_earlier_start() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_another_founding() {
+async fn a_node_admits_no_peer_before_its_bootstrap_is_on_the_disk_and_none_of_another_bootstrap() {
     use katakv_core::Joined;
-    use katakv_policy::founding::{Bootstrap, Founding, Origin, Pending};
+    use katakv_policy::bootstrap::{Bootstrap, Origin, Participant, Pending};
     let single = SingleWorker::leading().await;
     let (bootstrap, [one, other]) = (&single.worker.health.bootstrap, FOLLOWERS);
-    // The followers found a cluster without this node. The id of the founding is `id`.
-    let founded = |id| {
+    // The followers bootstrap a cluster without this node. The id of the bootstrap is `id`.
+    let bootstrapped = |id| {
         let mut nodes = FOLLOWERS.map(|node| {
-            let bootstrap = Bootstrap::new(node, [[0, 1, 2].map(NodeId)], 7, false, id);
-            Founding::new(Origin::Pending(Pending::new(node.0.into(), 7, false)), bootstrap)
+            let participant = Participant::new(node, [[0, 1, 2].map(NodeId)], 7, false, id);
+            let origin = Origin::Pending(Pending::new(node.0.into(), 7, false));
+            Bootstrap::new(origin, participant)
         });
         for (from, to) in [(1, 0), (0, 1), (1, 0)] {
             let origin = nodes[from].origin().clone();
@@ -275,18 +276,18 @@ async fn a_node_admits_no_peer_before_its_founding_is_on_the_disk_and_none_of_an
         nodes[0].origin().clone()
     };
     assert!(!bootstrap.admits(one) && bootstrap.waits().unwrap().contains("when n1, n2 can be reached"));
-    bootstrap.hear(one, 0, founded(1)).await.unwrap();
-    let stored = crate::driver::founding_file::read(single.data_dir.path());
+    bootstrap.hear(one, 0, bootstrapped(1)).await.unwrap();
+    let stored = crate::driver::bootstrap_file::read(single.data_dir.path());
     assert_matches!(
         stored,
         Ok(Some(Origin::Committed {
-            is_founder: false,
+            is_bootstrap_member: false,
             ..
         }))
     );
     assert!(bootstrap.joined() == Joined::Later && !bootstrap.lets_new_replicas_go_on());
     for (id, is_stranger) in [(2, true), (1, false)] {
-        bootstrap.hear(other, 0, founded(id)).await.unwrap();
+        bootstrap.hear(other, 0, bootstrapped(id)).await.unwrap();
         assert_eq!(
             [
                 bootstrap.is_stranger(other),

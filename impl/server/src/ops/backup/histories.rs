@@ -1,10 +1,10 @@
-//! Which data directories are of one history. Two foundings under one cluster id have unrelated logs, and the log that would win
-//! an election may be that of the empty one. So `recover` takes no mixture.
+//! Which data directories are of one history. Two bootstraps under one cluster id have unrelated logs, and
+//! the log that would win an election may be that of the empty one. So `recover` takes no mixture.
 
 use super::RecoverError;
 use katakv_node::driver::{OpenError, StoppedNode, survey};
+use katakv_policy::bootstrap::{Logs, Origin};
 use katakv_policy::data_dir::{Condition, Flaw, Part};
-use katakv_policy::founding::{Logs, Origin};
 use std::path::Path;
 
 /// A directory that has entries.
@@ -23,8 +23,8 @@ impl Directory {
             return Ok(None);
         };
         let survey = survey::of(data)?;
-        let is_lost = survey.condition() == Condition::NeedsRebuild(Flaw::Lacks(Part::Founding));
-        let origin = Origin::at_start(survey.founding, Logs::WithEntries, node.placement_checksum(), 0);
+        let is_lost = survey.condition() == Condition::NeedsRebuild(Flaw::Lacks(Part::Bootstrap));
+        let origin = Origin::at_start(survey.bootstrap, Logs::WithEntries, node.placement_checksum(), 0);
         let remark = match &origin {
             _ if is_lost => {
                 "; its file `founding` is missing or damaged, so its history is unknown. If you know it, \

@@ -4,8 +4,8 @@ use super::manifest::{FORMAT, Stored};
 use super::{BackupError, Manifest, PartitionManifest, files, repartition};
 use katakv_codec as codec;
 use katakv_core::{Base, Epoch, HardState, Record, Snapshot, SnapshotData};
-use katakv_node::driver::{Driver, DriverConfig, OpenError, data_dir, founding_file};
-use katakv_policy::founding::epochs::RESTORE_JUMP;
+use katakv_node::driver::{Driver, DriverConfig, OpenError, bootstrap_file, data_dir};
+use katakv_policy::bootstrap::epochs::RESTORE_JUMP;
 use katakv_storage::disk::directory;
 use katakv_storage::store::Stores;
 use katakv_storage::wal::Wal;
@@ -32,7 +32,8 @@ pub fn verify_against(backup: &Path, manifest: Manifest) -> Result<Manifest, Bac
 /// or not exist. Restore all nodes of a cluster from the same backup. The cluster may get a new id: then
 /// sessions of the old cluster get an error instead of wrong answers.
 ///
-/// The restored nodes found their cluster as new nodes do. A directory that is restored after that begins as a learner.
+/// The restored nodes bootstrap their cluster as new nodes do. A directory that is restored after that begins
+/// as a learner.
 ///
 /// A backup from before 0.1.0 is converted first, which needs as much space again in `data`. The result is the
 /// manifest of the converted one.
@@ -44,7 +45,8 @@ pub fn restore(backup: &Path, data: &Path, config: DriverConfig) -> Result<Manif
     restore_with(backup, data, config, true)
 }
 
-/// As [`restore`], also from a partial backup. Without `waits_for_all`, a quorum of the nodes may found the cluster.
+/// As [`restore`], also from a partial backup. Without `waits_for_all`, a quorum of the nodes may bootstrap
+/// the cluster.
 pub fn restore_with(
     backup: &Path,
     data: &Path,
@@ -66,7 +68,7 @@ pub fn restore_with(
         }
         Ok(manifest)
     };
-    let origin = founding_file::new_origin(manifest.basis(config.placement.checksum()), false, false);
+    let origin = bootstrap_file::new_origin(manifest.basis(config.placement.checksum()), false, false);
     data_dir::make(data, &origin, || {
         if !is_former {
             return fill(backup, manifest);

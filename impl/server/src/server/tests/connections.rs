@@ -17,7 +17,7 @@ use katakv_node::service::connection::{self, Shared};
 use katakv_node::service::peer::InboundPeers;
 use katakv_node::snapshots;
 use katakv_node::upgrade::Upgrade;
-use katakv_policy::founding::Origin;
+use katakv_policy::bootstrap::Origin;
 use katakv_wire::stream::Socket;
 use katakv_wire::wire::frame::FrameError;
 use katakv_wire::wire::greeting::{BOOTSTRAPS, Greeting, SPOKEN, UPGRADES};

@@ -23,9 +23,9 @@ mod workers;
 use super::{ServeError, ServerConfig, serve_on};
 use client::{Client, closed, connect, delete, framed, protocol, put, read, value, write, written};
 use katakv_core::{AckLevel, EntryId, NodeId, Partition, Reply};
-use katakv_node::driver::{Driver, founding_file};
+use katakv_node::driver::{Driver, bootstrap_file};
 use katakv_platform::loopback::unused_addresses;
-use katakv_policy::founding::Origin;
+use katakv_policy::bootstrap::Origin;
 use katakv_wire::options::ClientOptions;
 use katakv_wire::wire::ClusterId;
 use std::io::Sink;
@@ -91,7 +91,8 @@ impl Cluster {
         Cluster::start_with(|_| {}).await
     }
 
-    /// A cluster as 0.1.0 has founded it. That founding has no id, so a test can speak as one of its peers.
+    /// A cluster as 0.1.0 has bootstrapped it. That bootstrap has no id, so a test can speak as one of its
+    /// peers.
     async fn start_former() -> Cluster {
         Cluster::start_with(found_as_first_release).await
     }
@@ -213,11 +214,11 @@ impl Cluster {
     }
 }
 
-/// Makes the directory of a node that has none yet, as a program that names no founding would have left it.
+/// Makes the directory of a node that has none yet, as a program that names no bootstrap would have left it.
 fn found_as_first_release(config: &mut ServerConfig) {
     if !config.data.exists() {
         Driver::init(&config.data, config.driver()).unwrap();
-        founding_file::write(&config.data, &Origin::unnamed()).unwrap();
+        bootstrap_file::write(&config.data, &Origin::unnamed()).unwrap();
     }
 }
 

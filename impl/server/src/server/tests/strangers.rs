@@ -1,11 +1,11 @@
-//! A peer of another founding changes nothing, whatever it sends.
+//! A peer of another bootstrap changes nothing, whatever it sends.
 
 use super::{CLUSTER, Cluster, P, client_options, connect, framed, guarded};
 use crate::ops::layout::{self, Command, Options};
 use katakv_client::client::Client;
 use katakv_core::{AckLevel, EntryId, Epoch, EpochHistory, Index, Message, NodeId};
-use katakv_node::driver::founding_file;
-use katakv_policy::founding::Origin;
+use katakv_node::driver::bootstrap_file;
+use katakv_policy::bootstrap::Origin;
 use katakv_wire::placement::{Layout, WholeLayout};
 use katakv_wire::wire::greeting::{BOOTSTRAPS, Greeting, OPENING_BYTES_MAX, UPGRADES};
 use katakv_wire::wire::health::{ANSWER_FOLLOWS, HealthQuestion};
@@ -53,11 +53,11 @@ fn every_frame(origin: Origin, mut layout: Layout) -> Vec<u8> {
     bytes
 }
 
-/// A founding of 0.3.0, which lists the directories of n0 and n1.
+/// A bootstrap of 0.3.0, which lists the directories of n0 and n1.
 fn listed() -> Origin {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("founding"), "0202000a010b0700004a1101a7\n").unwrap();
-    founding_file::read(dir.path()).unwrap().unwrap()
+    bootstrap_file::read(dir.path()).unwrap().unwrap()
 }
 
 /// Sends every frame to n0, in the name of the node `id`.
@@ -101,7 +101,7 @@ async fn a_node_gives_its_layout_neither_to_a_stranger_nor_to_the_clients_of_str
             .await
             .unwrap();
     }
-    let own = founding_file::read(&cluster.data_dir.path().join("0"))
+    let own = bootstrap_file::read(&cluster.data_dir.path().join("0"))
         .unwrap()
         .unwrap();
     let is_told = async |origin| {

@@ -8,7 +8,7 @@ use crate::server::ServerConfig;
 use katakv_client::client::{Client, Error, Session, UpgradeStep};
 use katakv_core::{AckLevel, EntryId, Epoch, Index, Message, NodeId};
 use katakv_node::driver::{Driver, version_file};
-use katakv_policy::founding::Origin;
+use katakv_policy::bootstrap::Origin;
 use katakv_policy::upgrade::{UpgradeState, WireVersion, WireVersions};
 use katakv_wire::timeout::Timeout;
 use katakv_wire::wire::greeting::{BOOTSTRAPS, FIRST, Greeting, Release, SPOKEN, UPGRADES};

@@ -1,6 +1,6 @@
 //! Commands without a key, where each node has its own slots.
 
-use crate::support::cluster::{FOUNDERS, settled, until};
+use crate::support::cluster::{BOOTSTRAP_MEMBERS, settled, until};
 use crate::{long_timeout, unused_address};
 use katakv_core::{NodeId, Partition};
 use katakv_testkit::cli::Cli;
@@ -55,7 +55,7 @@ async fn each_key_is_listed_and_counted_in_a_redis_cluster_also_across_a_change_
     let file = std::fs::read_to_string(nodes.file()).unwrap();
     std::fs::write(nodes.file(), format!("redis_nodes = {addresses:?}\n{file}")).unwrap();
     let mut clients = Vec::new();
-    for node in FOUNDERS {
+    for node in BOOTSTRAP_MEMBERS {
         nodes.restart_with(node, &format!("--redis {}", address(node)));
         nodes.wait_for_voter(node).await;
         clients.push(RedisClient::connect(address(node)).await);

@@ -1,42 +1,45 @@
-//! Clusters that a program before version 15 has founded. They keep that kind of founding after an upgrade.
+//! Clusters that a program before version 15 has bootstrapped. They keep that kind of bootstrap after an
+//! upgrade.
 //!
-//! This program never makes such a founding. It joins one, and tells two of them apart:
+//! This program never makes such a bootstrap. It joins one, and tells two of them apart:
 //!
-//! - Version 14 lists the directories of the founders. Each founder may have another part of the list, so lists that agree are
-//!   merged. Two lists that name different directories for one node are two histories.
-//! - Earlier versions have no list, nor have the clusters that a release up to 0.4.0 has restored. Their founding is *unnamed*. A node that
-//!   has once met such a program believes any unnamed founding.
+//! - Version 14 lists the directories of the bootstrap members. Each member may have another part of the
+//!   list, so lists that agree are merged. Two lists that name different directories for one node are two
+//!   histories.
+//! - Earlier versions have no list, nor have the clusters that a release up to 0.4.0 has restored. Their
+//!   bootstrap is *unnamed*. A node that has once met such a program believes any unnamed bootstrap.
 //!
-//! A directory that joins such a cluster begins as a learner, unless the list names it. An empty directory that has such a founding
-//! already may be a lost one, so its replicas ask their peers (`empty_disk.rs`).
+//! A directory that joins such a cluster begins as a learner, unless the list names it. An empty directory
+//! that has such a bootstrap already may be a lost one, so its replicas ask their peers (`empty_disk.rs`).
 
-use super::bootstrap::TIMEOUT_MS;
-use super::{Founding, Origin, Pending};
+use super::two_phase_commit::TIMEOUT_MS;
+use super::{Bootstrap, Origin, Pending};
 use katakv_core::Arrival;
 use katakv_core::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Who has founded a cluster.
+/// The nodes that have bootstrapped a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Founders {
-    /// The directory of each founder. Empty if the founding is unnamed.
+#[serde(rename = "Founders")]
+pub struct BootstrapMembers {
+    /// The directory of each bootstrap member. Empty if the bootstrap is unnamed.
     pub(super) directories: BTreeMap<NodeId, u64>,
     /// The checksum of their placement.
     pub(super) placement: u32,
-    /// Whether a program that names no founding has taken part.
+    /// Whether a program that names no bootstrap has taken part.
     pub(super) has_unnamed: bool,
 }
 
-impl Founders {
-    fn unnamed() -> Founders {
-        Founders {
+impl BootstrapMembers {
+    fn unnamed() -> BootstrapMembers {
+        BootstrapMembers {
             has_unnamed: true,
-            ..Founders::default()
+            ..BootstrapMembers::default()
         }
     }
 
-    pub(super) fn agree(&self, other: &Founders) -> bool {
+    pub(super) fn agree(&self, other: &BootstrapMembers) -> bool {
         if self.directories.is_empty() || other.directories.is_empty() {
             return self.has_unnamed && other.has_unnamed;
         }
@@ -44,8 +47,8 @@ impl Founders {
         self.placement == other.placement && self.directories.iter().all(agrees)
     }
 
-    /// An unnamed founding stays unnamed, because its nodes cannot tell whose list is their own.
-    fn merge(&mut self, other: &Founders) {
+    /// An unnamed bootstrap stays unnamed, because its nodes cannot tell whose list is their own.
+    fn merge(&mut self, other: &BootstrapMembers) {
         self.has_unnamed |= other.has_unnamed;
         if !self.directories.is_empty() {
             self.directories.extend(&other.directories);
@@ -86,12 +89,13 @@ impl Origin {
         Origin::Pending(pending)
     }
 
-    /// The origin of a directory that has data, and has not recorded its founding.
+    /// The origin of a directory that has data, and has not recorded its bootstrap.
     pub fn unnamed() -> Origin {
-        Origin::Known(Founders::unnamed(), Arrival::Late)
+        Origin::Known(BootstrapMembers::unnamed(), Arrival::Late)
     }
 
-    /// The same origin as version 14 has stored it. `None` for a committed founding, which that version does not have.
+    /// The same origin as version 14 has stored it. `None` for a committed bootstrap, which that version does
+    /// not have.
     pub fn in_version_14(&self) -> Option<Origin> {
         match *self {
             Origin::Pending(Pending { is_rebuilt: true, .. }) => Some(Origin::Joining),
@@ -102,15 +106,15 @@ impl Origin {
     }
 }
 
-impl Founding {
-    /// Joins the founding of a peer, or merges its list.
-    pub(super) fn hear_of_former_founding(&mut self, theirs: &Founders) {
+impl Bootstrap {
+    /// Joins the bootstrap of a peer, or merges its list.
+    pub(super) fn hear_of_former_bootstrap(&mut self, theirs: &BootstrapMembers) {
         match &mut self.origin {
             Origin::Known(own, _) if own.agree(theirs) => own.merge(theirs),
             Origin::Pending(own) => {
-                let is_listed = theirs.directories.get(&self.bootstrap.own) == Some(&own.directory);
+                let is_listed = theirs.directories.get(&self.participant.own) == Some(&own.directory);
                 let arrival = if is_listed && !own.is_rebuilt {
-                    Arrival::Founder
+                    Arrival::BootstrapMember
                 } else {
                     Arrival::Successor
                 };
@@ -122,7 +126,7 @@ impl Founding {
 
     /// Whether an empty replica gets election timeouts, after which it goes on without the answer of a silent peer.
     pub fn lets_new_replicas_go_on(&self) -> bool {
-        let is_founder = matches!(self.origin, Origin::Known(_, Arrival::Founder));
-        is_founder && !self.bootstrap.waits_for_all && self.bootstrap.waited_ms == TIMEOUT_MS
+        let is_bootstrap_member = matches!(self.origin, Origin::Known(_, Arrival::BootstrapMember));
+        is_bootstrap_member && !self.participant.waits_for_all && self.participant.waited_ms == TIMEOUT_MS
     }
 }

@@ -14,7 +14,7 @@ const FIRST: Range<u64> = 1 << 12..1 << 19;
 /// from the same backup before.
 pub const RESTORE_JUMP: Range<u64> = 1 << 20..1 << 21;
 
-/// The first epoch of the founding with this random `id`.
+/// The first epoch of the bootstrap with this random `id`.
 pub(super) fn first(id: u64) -> Epoch {
     Epoch(FIRST.start + id % (FIRST.end - FIRST.start))
 }

@@ -4,9 +4,9 @@ use super::*;
 use std::assert_matches;
 
 #[test]
-fn the_first_former_founding_that_a_node_hears_of_decides_what_it_is() {
+fn the_first_former_bootstrap_that_a_node_hears_of_decides_what_it_is() {
     for (mut node, heard, expected) in [
-        (new(1, 11), listed(N0_AND_N1), Founder),
+        (new(1, 11), listed(N0_AND_N1), BootstrapMember),
         (rebuilt(1, 11), listed(N0_AND_N1), Successor),
         (new(1, 21), listed(N0_AND_N1), Successor),
         (new(2, 12), listed(N0_AND_N1), Successor),
@@ -19,7 +19,7 @@ fn the_first_former_founding_that_a_node_hears_of_decides_what_it_is() {
         assert_matches!(node.origin, Origin::Known(_, arrival) if arrival == expected);
         assert_eq!(node.strangers().next(), None);
         assert_eq!(node.is_successor(), expected == Successor);
-        assert_eq!(node.lets_new_replicas_go_on(), expected == Founder);
+        assert_eq!(node.lets_new_replicas_go_on(), expected == BootstrapMember);
     }
     let mut waits_for_all = start(0, listed(N0_AND_N1), THREE, true);
     waits_for_all.wait(TIMEOUT_MS);
@@ -40,8 +40,8 @@ fn a_peer_that_has_run_an_older_program_is_no_stranger_after_its_upgrade() {
     let [mut n0, mut n1] = [0, 1].map(|id| former(id, N0_AND_N1));
     let mut n2 = start(2, Origin::unnamed(), THREE, false);
     // n0 has stored that it has met the older program.
-    if let Origin::Known(founders, _) = &mut n0.origin {
-        founders.has_unnamed = true;
+    if let Origin::Known(members, _) = &mut n0.origin {
+        members.has_unnamed = true;
     }
     meet(&mut [&mut n0, &mut n1, &mut n2]);
     assert_eq!([&n0, &n1, &n2].map(|node| node.strangers().next()), [None; 3]);
@@ -49,7 +49,7 @@ fn a_peer_that_has_run_an_older_program_is_no_stranger_after_its_upgrade() {
 }
 
 #[test]
-fn version_14_has_a_form_of_everything_but_a_committed_founding() {
+fn version_14_has_a_form_of_everything_but_a_committed_bootstrap() {
     let new_in_14 = Origin::New {
         directory: 10,
         basis: PLACEMENT,
@@ -58,7 +58,7 @@ fn version_14_has_a_form_of_everything_but_a_committed_founding() {
         (empty(10), Some(new_in_14)),
         (rebuilt(0, 10).origin, Some(Origin::Joining)),
         (listed(N0_AND_N1), Some(listed(N0_AND_N1))),
-        (founded(new(0, 10), new(1, 11)).origin, None),
+        (bootstrapped(new(0, 10), new(1, 11)).origin, None),
     ] {
         assert_eq!(origin.in_version_14(), expected);
     }

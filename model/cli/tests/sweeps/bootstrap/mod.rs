@@ -27,7 +27,7 @@ fn is_long() -> bool {
 }
 
 #[test]
-fn three_nodes_found_one_cluster_in_every_order() {
+fn three_nodes_bootstrap_one_cluster_in_every_order() {
     // With the timeout, one loss at any time makes three million states.
     let long = is_long().into();
     for (is_restored, waits_for_all, losses_max) in
@@ -48,7 +48,7 @@ fn three_nodes_found_one_cluster_in_every_order() {
 }
 
 #[test]
-fn up_to_five_nodes_found_one_cluster_in_random_orders_with_restarts_and_three_losses() {
+fn up_to_five_nodes_bootstrap_one_cluster_in_random_orders_with_restarts_and_three_losses() {
     let names = [&GUARANTEES[..], &[REFILLED]].concat();
     for groups in [THREE, FOUR, FIVE] {
         for (is_restored, waits_for_all) in [(false, true), (false, false), (true, true), (true, false)] {
@@ -67,7 +67,7 @@ fn up_to_five_nodes_found_one_cluster_in_random_orders_with_restarts_and_three_l
 }
 
 #[test]
-fn beyond_the_fault_model_two_foundings_do_not_mix_and_begin_only_beside_a_node_that_cannot_be_reached() {
+fn beyond_the_fault_model_two_bootstraps_do_not_mix_and_begin_only_beside_a_node_that_cannot_be_reached() {
     let names = [NEVER_MIX, QUORUM_GOES_ON, LISTENERS, TWICE];
     assert_eq!(Cluster::of(THREE, false).walk(2000, &names), Ok([TWICE].into()));
     assert_eq!(listening().walk(2000, &names), Ok([].into()));
@@ -91,7 +91,7 @@ fn each_mistake_is_caught_by_a_search_that_knows_nothing_of_it() {
     };
     for (mistake, cluster, broken) in [
         (Mistake::QuorumOfOnePartition, Cluster::of(FOUR, false), ONCE),
-        (Mistake::AnyFoundingIsAdmitted, three, NEVER_MIX),
+        (Mistake::AnyBootstrapIsAdmitted, three, NEVER_MIX),
         (Mistake::ListenersAreIgnored, listening(), LISTENERS),
         (Mistake::BackupsAreNotCompared, restored, ONE_BACKUP),
     ] {
@@ -100,7 +100,7 @@ fn each_mistake_is_caught_by_a_search_that_knows_nothing_of_it() {
         assert!(walked.is_err(), "{mistake:?}");
     }
     for (mistake, broken) in [
-        (Mistake::FoundersWaitForAll, PROGRESS),
+        (Mistake::MembersWaitForAll, PROGRESS),
         (Mistake::DirectoriesByName, NO_EMPTY_VOTER),
         (Mistake::ConnectionsAreNotOrdered, ONCE),
     ] {

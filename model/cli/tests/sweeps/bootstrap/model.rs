@@ -1,24 +1,24 @@
 //! A model of the bootstrap. Nodes hear each other, time out, restart and lose their disks, in any order and at any time. The
-//! decisions are those of [`Founding`]. A replica is reduced to the history that it has, if any.
+//! decisions are those of [`Bootstrap`]. A replica is reduced to the history that it has, if any.
 
 use katakv_core::{Joined, NodeId, Partition};
+use katakv_policy::bootstrap::{Bootstrap, Origin, Participant, Pending};
 use katakv_policy::faults::{Mishap, survives};
-use katakv_policy::founding::{Bootstrap, Founding, Origin, Pending};
 use stateright::{Model, Property};
 use std::sync::Arc;
 
-pub const ONCE: &str = "within the fault model there is one founding, and no node is a stranger";
+pub const ONCE: &str = "within the fault model there is one bootstrap, and no node is a stranger";
 pub const NO_EMPTY_VOTER: &str =
-    "within the fault model no directory is a founder after an earlier one of its node has had data";
+    "within the fault model no directory is a bootstrap member after an earlier one of its node has had data";
 pub const PROGRESS: &str =
-    "within the fault model, once all nodes run, they commit a founding with a quorum of founders";
+    "within the fault model, once all nodes run, they commit a bootstrap with a quorum of members";
 pub const LISTENERS: &str =
-    "if every node accepts connections, there is one founding for as long as one node has it";
+    "if every node accepts connections, there is one bootstrap for as long as one node has it";
 pub const QUORUM_GOES_ON: &str = "one node stops no other";
 pub const ONE_BACKUP: &str = "a node serves only with the backup that its cluster began with";
 pub const NEVER_MIX: &str = "no node admits a peer that has another history";
 pub const REFILLED: &str = "a node that has lost its disk has the history again";
-pub const TWICE: &str = "beyond the fault model, a second founding is begun and refused";
+pub const TWICE: &str = "beyond the fault model, a second bootstrap is begun and refused";
 
 pub type Group = [u8; 3];
 pub const THREE: &[Group] = &[[0, 1, 2]];
@@ -28,12 +28,12 @@ pub const FIVE: &[Group] = &[[0, 1, 2], [1, 2, 3], [2, 3, 4], [0, 3, 4], [0, 1, 
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Mistake {
-    /// As in 0.3.0: any two new nodes of a partition found a cluster.
+    /// As in 0.3.0: any two new nodes of a partition bootstrap a cluster.
     QuorumOfOnePartition,
-    /// As in 0.3.0: with `--wait-for-all`, a partition begins only if all its replicas are founders.
-    FoundersWaitForAll,
-    /// As in 0.3.0: a node believes any founding after a connection was closed during its greeting.
-    AnyFoundingIsAdmitted,
+    /// As in 0.3.0: with `--wait-for-all`, a partition begins only if all its replicas are bootstrap members.
+    MembersWaitForAll,
+    /// As in 0.3.0: a node believes any bootstrap after a connection was closed during its greeting.
+    AnyBootstrapIsAdmitted,
     DirectoriesByName,
     /// A word from a lost disk counts although the next directory has spoken.
     ConnectionsAreNotOrdered,
@@ -59,8 +59,8 @@ pub struct Cluster {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Node {
-    founding: Founding,
-    /// The founding under which its replicas have data.
+    bootstrap: Bootstrap,
+    /// The bootstrap under which its replicas have data.
     history: Option<Arc<Origin>>,
     /// Which backup its directory was restored from, counted from 1, or 0.
     backup: u32,
@@ -85,7 +85,8 @@ pub struct State {
     /// Whether some partition has had two replicas that were lost or missed the bootstrap, at the same time.
     is_beyond: bool,
     has_mixed: bool,
-    /// Whether a node was restored from the other backup. It waits for its operator, and before a founding so do the others.
+    /// Whether a node was restored from the other backup. It waits for its operator, and before a bootstrap
+    /// so do the others.
     has_wrong_backup: bool,
 }
 
@@ -97,7 +98,7 @@ pub enum Action {
     Disconnect(u8, u8),
     TimeOut(u8),
     Restart(u8),
-    /// Two founders of a partition elect a leader.
+    /// Two bootstrap members of a partition elect a leader.
     Begin(u8, u8),
     Lose {
         node: u8,
@@ -106,20 +107,20 @@ pub enum Action {
     },
 }
 
-/// An origin without what differs between the nodes of one founding.
-fn founding_of(node: &Node) -> Option<Origin> {
-    match node.founding.origin().clone() {
-        Origin::Committed { founding, .. } => Some(Origin::Committed {
-            founding,
-            is_founder: true,
+/// An origin without what differs between the nodes of one bootstrap.
+fn bootstrap_of(node: &Node) -> Option<Origin> {
+    match node.bootstrap.origin().clone() {
+        Origin::Committed { bootstrap, .. } => Some(Origin::Committed {
+            bootstrap,
+            is_bootstrap_member: true,
         }),
         _ => None,
     }
 }
 
 impl Node {
-    fn is_founder(&self) -> bool {
-        self.founding.joined() == Joined::AsFounder
+    fn is_bootstrap_member(&self) -> bool {
+        self.bootstrap.joined() == Joined::AsBootstrapMember
     }
 }
 
@@ -131,15 +132,15 @@ impl State {
     fn has_strangers(&self) -> bool {
         self.nodes
             .iter()
-            .any(|node| node.founding.strangers().next().is_some())
+            .any(|node| node.bootstrap.strangers().next().is_some())
     }
 
-    /// Whether the node is a voter, or would be one if it heard of `founding`.
-    fn counts(&self, node: u8, founding: &Origin) -> bool {
+    /// Whether the node is a voter, or would be one if it heard of `bootstrap`.
+    fn counts(&self, node: u8, bootstrap: &Origin) -> bool {
         let own = &self.nodes[usize::from(node)];
-        let mut informed = own.founding.clone();
-        informed.hear(NodeId(u8::MAX), 0, founding.clone());
-        own.history.is_some() || informed.joined() == Joined::AsFounder
+        let mut informed = own.bootstrap.clone();
+        informed.hear(NodeId(u8::MAX), 0, bootstrap.clone());
+        own.history.is_some() || informed.joined() == Joined::AsBootstrapMember
     }
 }
 
@@ -169,7 +170,7 @@ impl Cluster {
     }
 
     /// `faults` makes the ids of proposals differ from those of every earlier start.
-    fn start(&self, node: u8, origin: Origin, faults: u8) -> Founding {
+    fn start(&self, node: u8, origin: Origin, faults: u8) -> Bootstrap {
         let mut groups = self.groups.to_vec();
         if self.mistake == Some(Mistake::QuorumOfOnePartition) {
             groups = Vec::from_iter(
@@ -180,12 +181,12 @@ impl Cluster {
         }
         let groups = groups.into_iter().map(|group| group.map(NodeId));
         let random = 1000 * (10 * u64::from(faults) + u64::from(node));
-        let bootstrap = Bootstrap::new(NodeId(node), groups, 0, self.waits_for_all, random);
-        let mut founding = Founding::new(origin, bootstrap);
+        let participant = Participant::new(NodeId(node), groups, 0, self.waits_for_all, random);
+        let mut bootstrap = Bootstrap::new(origin, participant);
         if self.all_listen && self.mistake != Some(Mistake::ListenersAreIgnored) {
-            self.ids().for_each(|peer| founding.dial(NodeId(peer), true));
+            self.ids().for_each(|peer| bootstrap.dial(NodeId(peer), true));
         }
-        founding
+        bootstrap
     }
 
     fn made(&self, node: u8, directory: u8, is_rebuilt: bool, backup: u32) -> Origin {
@@ -213,13 +214,13 @@ impl Cluster {
     fn tell(&self, state: &mut State, from: u8, to: u8) {
         let sender = Arc::clone(&state.nodes[usize::from(from)]);
         let receiver = state.node(to);
-        let origin = sender.founding.origin().clone();
+        let origin = sender.bootstrap.origin().clone();
         receiver
-            .founding
+            .bootstrap
             .hear(NodeId(from), self.connection(sender.directory), origin);
-        let is_admitted = receiver.founding.admits(NodeId(from))
-            || (self.mistake == Some(Mistake::AnyFoundingIsAdmitted)
-                && receiver.founding.origin().is_decided());
+        let is_admitted = receiver.bootstrap.admits(NodeId(from))
+            || (self.mistake == Some(Mistake::AnyBootstrapIsAdmitted)
+                && receiver.bootstrap.origin().is_decided());
         if let Some(history) = sender.history.as_ref().filter(|_| is_admitted) {
             let has_mixed = receiver.history.get_or_insert_with(|| Arc::clone(history)) != history;
             receiver.has_had_data = true;
@@ -230,15 +231,16 @@ impl Cluster {
 
     fn may_begin(&self, state: &State, one: u8, other: u8) -> bool {
         let node = |id: u8| &state.nodes[usize::from(id)];
-        let is_founder = |id: u8| node(id).is_founder() && founding_of(node(id)) == founding_of(node(one));
-        let waits = self.waits_for_all && self.mistake == Some(Mistake::FoundersWaitForAll);
+        let is_bootstrap_member =
+            |id: u8| node(id).is_bootstrap_member() && bootstrap_of(node(id)) == bootstrap_of(node(one));
+        let waits = self.waits_for_all && self.mistake == Some(Mistake::MembersWaitForAll);
         let mut shared = self
             .groups
             .iter()
             .filter(|group| group.contains(&one) && group.contains(&other));
-        is_founder(one)
-            && is_founder(other)
-            && shared.any(|group| !waits || group.iter().all(|id| is_founder(*id)))
+        is_bootstrap_member(one)
+            && is_bootstrap_member(other)
+            && shared.any(|group| !waits || group.iter().all(|id| is_bootstrap_member(*id)))
     }
 
     /// Whether a replica has lost its disk while another one of its partition has, too, or has missed the bootstrap.
@@ -246,7 +248,7 @@ impl Cluster {
         let words = state
             .nodes
             .iter()
-            .flat_map(|node| [Some(node.founding.origin()), node.last_word.as_ref()]);
+            .flat_map(|node| [Some(node.bootstrap.origin()), node.last_word.as_ref()]);
         let committed = Vec::from_iter(words.flatten().filter(|origin| origin.is_decided()));
         let has_lost = |node: &u8| state.nodes[usize::from(*node)].is_lacking;
         let has_missed = |node: &u8| committed.first().is_some_and(|first| !state.counts(*node, first));
@@ -272,7 +274,11 @@ impl Cluster {
         for _ in 0..6 {
             self.pairs()
                 .for_each(|(from, to)| self.tell(&mut state, from, to));
-            if state.nodes.iter().all(|node| node.founding.origin().is_decided()) {
+            if state
+                .nodes
+                .iter()
+                .all(|node| node.bootstrap.origin().is_decided())
+            {
                 break;
             }
         }
@@ -295,7 +301,7 @@ impl Model for Cluster {
 
     fn init_states(&self) -> Vec<State> {
         let new = |node| Node {
-            founding: self.start(node, self.made(node, 0, false, self.is_restored.into()), 0),
+            bootstrap: self.start(node, self.made(node, 0, false, self.is_restored.into()), 0),
             backup: self.is_restored.into(),
             history: None,
             directory: 0,
@@ -328,7 +334,7 @@ impl Model for Cluster {
             actions.extend(begins.then_some(Action::Begin(one, other)));
         }
         for node in self.ids() {
-            let is_pending = !state.nodes[usize::from(node)].founding.origin().is_decided();
+            let is_pending = !state.nodes[usize::from(node)].bootstrap.origin().is_decided();
             actions.extend((is_pending && !self.waits_for_all).then_some(Action::TimeOut(node)));
             actions.extend(may_upset.then_some(Action::Restart(node)));
             if state.losses < self.losses_max {
@@ -353,7 +359,7 @@ impl Model for Cluster {
             Action::TellLate(from, to) => {
                 let sender = &before.nodes[usize::from(from)];
                 let connection = self.connection(sender.directory - 1);
-                state.node(to).founding.hear(
+                state.node(to).bootstrap.hear(
                     NodeId(from),
                     connection,
                     sender.last_word.clone().expect("only a last word comes late"),
@@ -361,19 +367,19 @@ impl Model for Cluster {
             }
             Action::Disconnect(from, to) => {
                 let connection = self.connection(before.nodes[usize::from(from)].directory);
-                state.node(to).founding.disconnect(NodeId(from), connection);
+                state.node(to).bootstrap.disconnect(NodeId(from), connection);
                 (state != *before).then_some(())?;
                 state.upsets += 1;
             }
-            Action::TimeOut(node) => state.node(node).founding.wait(u64::MAX),
+            Action::TimeOut(node) => state.node(node).bootstrap.wait(u64::MAX),
             Action::Restart(node) => {
-                let origin = state.node(node).founding.origin().clone();
-                state.node(node).founding = self.start(node, origin, faults);
+                let origin = state.node(node).bootstrap.origin().clone();
+                state.node(node).bootstrap = self.start(node, origin, faults);
                 state.node(node).started_after = state.losses;
                 state.upsets += 1;
             }
             Action::Begin(one, other) => {
-                let history = founding_of(state.node(one)).map(Arc::new);
+                let history = bootstrap_of(state.node(one)).map(Arc::new);
                 for id in [one, other] {
                     let node = state.node(id);
                     node.history = history.clone();
@@ -387,12 +393,13 @@ impl Model for Cluster {
                 backup,
             } => {
                 let lost = state.node(node);
-                let last_word = lost.founding.origin().clone();
+                let last_word = lost.bootstrap.origin().clone();
                 let is_bound = !matches!(&last_word, Origin::Pending(pending) if !pending.is_bound());
                 lost.is_lacking |= is_bound || is_rebuilt || backup != u32::from(self.is_restored);
                 lost.backup = backup;
                 lost.directory += 1;
-                lost.founding = self.start(node, self.made(node, lost.directory, is_rebuilt, backup), faults);
+                lost.bootstrap =
+                    self.start(node, self.made(node, lost.directory, is_rebuilt, backup), faults);
                 lost.last_word = Some(last_word);
                 lost.history = None;
                 lost.lost_at = before.losses + 1;
@@ -406,40 +413,42 @@ impl Model for Cluster {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        fn foundings(state: &State) -> usize {
-            let mut all = Vec::from_iter(state.nodes.iter().filter_map(|node| founding_of(node)));
+        fn bootstraps(state: &State) -> usize {
+            let mut all = Vec::from_iter(state.nodes.iter().filter_map(|node| bootstrap_of(node)));
             all.dedup();
             all.len()
         }
         vec![
             Property::always(ONCE, |_, state: &State| {
                 state.is_beyond
-                    || (foundings(state) <= 1 && (!state.has_strangers() || state.has_wrong_backup))
+                    || (bootstraps(state) <= 1 && (!state.has_strangers() || state.has_wrong_backup))
             }),
             Property::always(LISTENERS, |cluster: &Cluster, state: &State| {
-                !cluster.all_listen || foundings(state) <= 1
+                !cluster.all_listen || bootstraps(state) <= 1
             }),
             Property::always(QUORUM_GOES_ON, |_, state: &State| {
                 let is_stopped_by_one = |node: &Arc<Node>| {
-                    let stops = node.founding.stops(Partition(0));
-                    node.founding.origin().is_decided() && stops && node.founding.strangers().count() == 1
+                    let stops = node.bootstrap.stops(Partition(0));
+                    node.bootstrap.origin().is_decided() && stops && node.bootstrap.strangers().count() == 1
                 };
                 !state.nodes.iter().any(is_stopped_by_one)
             }),
             Property::always(ONE_BACKUP, |_, state: &State| {
-                let fits = |node: &Node, founder: &Node| {
-                    let is_its_founder = founder.is_founder() && founding_of(node) == founding_of(founder);
-                    let may_be_empty = !node.is_founder() && node.backup == 0;
-                    !is_its_founder || node.backup == founder.backup || may_be_empty
+                let fits = |node: &Node, member: &Node| {
+                    let is_its_member =
+                        member.is_bootstrap_member() && bootstrap_of(node) == bootstrap_of(member);
+                    let may_be_empty = !node.is_bootstrap_member() && node.backup == 0;
+                    !is_its_member || node.backup == member.backup || may_be_empty
                 };
                 state
                     .nodes
                     .iter()
-                    .all(|node| state.nodes.iter().all(|founder| fits(node, founder)))
+                    .all(|node| state.nodes.iter().all(|member| fits(node, member)))
             }),
             Property::always(NO_EMPTY_VOTER, |_, state: &State| {
-                let is_empty_voter =
-                    |node: &Arc<Node>| node.has_had_data && node.history.is_none() && node.is_founder();
+                let is_empty_voter = |node: &Arc<Node>| {
+                    node.has_had_data && node.history.is_none() && node.is_bootstrap_member()
+                };
                 state.is_beyond || !state.nodes.iter().any(is_empty_voter)
             }),
             Property::always(PROGRESS, |cluster: &Cluster, state: &State| {
@@ -450,7 +459,7 @@ impl Model for Cluster {
                 !state.is_beyond && state.losses > 0 && state.nodes.iter().all(|node| node.history.is_some())
             }),
             Property::sometimes(TWICE, |_, state: &State| {
-                foundings(state) > 1 && state.has_strangers()
+                bootstraps(state) > 1 && state.has_strangers()
             }),
         ]
     }

@@ -1,22 +1,25 @@
-//! How new nodes commit one founding: a two-phase commit, carried by the origins that nodes tell each other.
+//! How new nodes commit one bootstrap: a two-phase commit, carried by the origins that nodes tell each other.
 //!
 //! 1. The new node with the lowest id is the *coordinator*. It proposes a random id, and the directories that it has heard of.
 //!    It waits for all nodes, or, after a timeout, for a quorum of every partition. The timeout is only for nodes that cannot be
 //!    reached: one that accepts connections, and has not said that it is new, may have the data of a cluster.
 //! 2. Each named node accepts the proposal, on its disk. A node holds one proposal at a time.
-//! 3. The coordinator commits when all named nodes have accepted. Any node that hears of a committed founding joins it.
+//! 3. The coordinator commits when all named nodes have accepted. Any node that hears of a committed
+//!    bootstrap joins it.
 //!
 //! Until step 3 the coordinator may withdraw, which releases the others. It does so whenever it would now propose something
-//! else. So a node that leaves, or comes back with a new disk, cannot block a founding that was never committed.
+//! else. So a node that leaves, or comes back with a new disk, cannot block a bootstrap that was never
+//! committed.
 //!
-//! Two foundings would share a node in every partition. That node accepts the second only after the first was withdrawn, unless
-//! it has lost its disk. A coordinator that has lost its disk cannot say whether it had committed. So the nodes that held its
-//! proposal accept only one that names *all* nodes from then on: a node that knows of a commit would refuse that.
+//! Two bootstraps would share a node in every partition. That node accepts the second only after the first
+//! was withdrawn, unless it has lost its disk. A coordinator that has lost its disk cannot say whether it had
+//! committed. So the nodes that held its proposal accept only one that names *all* nodes from then on: a node
+//! that knows of a commit would refuse that.
 //!
-//! Nodes that were restored from a backup found their cluster in the same way. Only directories with the coordinator's backup
-//! become voters, and an empty directory beside them takes part as a rebuilt one.
+//! Nodes that were restored from a backup bootstrap their cluster in the same way. Only directories with the
+//! coordinator's backup become voters, and an empty directory beside them takes part as a rebuilt one.
 
-use super::{Founding, Origin, epochs};
+use super::{Bootstrap, Origin, epochs};
 use katakv_core::{Epoch, NodeId, QUORUM, REPLICAS};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +30,7 @@ pub(super) const TIMEOUT_MS: u64 = 5000;
 /// The highest 16 bits of the id of each directory that a release after 0.9.0 has made. Earlier ones drew all bits at random.
 const AFTER_0_9_0: u64 = 0x4b56;
 
-/// The next bit is set if the directory asks for a random first epoch. So every founder learns that from the proposal.
+/// The next bit is set if the directory asks for a random first epoch. The proposal tells all members.
 const SKIPS_EPOCHS: u64 = 1 << 47;
 
 /// The id of a new directory.
@@ -35,11 +38,12 @@ pub fn directory_id(random: u64, skips_epochs: bool) -> u64 {
     AFTER_0_9_0 << 48 | (u64::from(skips_epochs) * SKIPS_EPOCHS) | random >> 17
 }
 
-/// A founding, before or after its coordinator has committed it.
+/// A bootstrap, before or after its coordinator has committed it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Proposal {
-    /// Random. Two foundings are the same one exactly if their ids are equal. If the founders are restored, the lower half is
-    /// their basis, so that a directory which comes later can compare its backup with theirs.
+    /// Random. Two bootstraps are the same one exactly if their ids are equal. If the members are restored,
+    /// the lower half is their basis, so that a directory which comes later can compare its backup with
+    /// theirs.
     pub(super) id: u64,
     coordinator: NodeId,
     /// The directory of each node that has to accept.
@@ -57,7 +61,7 @@ impl Proposal {
         are_all_later.then_some((self.id >> u32::BITS ^ self.id) as u32)
     }
 
-    /// See [`Origin::first_epoch`]. A founder of 0.9.0 would not skip, and sets the bit at random.
+    /// See [`Origin::first_epoch`]. A member of 0.9.0 would not skip, and sets the bit at random.
     pub(super) fn first_epoch(&self) -> Epoch {
         let is_asked = self
             .members
@@ -67,13 +71,13 @@ impl Proposal {
         name.map_or(Epoch::ZERO, |name| epochs::first(name.into()))
     }
 
-    /// Whether the founders were restored, and had this `basis`.
+    /// Whether the bootstrap members were restored, and had this `basis`.
     pub(super) fn began_with(&self, basis: u32) -> bool {
         self.id as u32 == basis
     }
 }
 
-/// The state of a directory that belongs to no founding yet.
+/// The state of a directory that belongs to no bootstrap yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Pending {
     /// The random id of the directory.
@@ -89,7 +93,7 @@ pub struct Pending {
 
 impl Pending {
     /// For a directory that has taken no part in a bootstrap. Its `basis` is the checksum of what it begins with: of the
-    /// placement, and of its backup if it was restored. All founders have the same basis.
+    /// placement, and of its backup if it was restored. All bootstrap members have the same basis.
     pub fn new(directory: u64, basis: u32, is_rebuilt: bool) -> Pending {
         Pending {
             directory,
@@ -105,18 +109,18 @@ impl Pending {
         self.accepted.is_some() || self.has_lost_coordinator
     }
 
-    /// The origin of this directory, on the node `own`, once `founding` is committed.
-    pub(super) fn joins(&self, own: NodeId, founding: &Proposal) -> Origin {
+    /// The origin of this directory, on the node `own`, once `bootstrap` is committed.
+    pub(super) fn joins(&self, own: NodeId, bootstrap: &Proposal) -> Origin {
         Origin::Committed {
-            founding: founding.clone(),
-            is_founder: !self.is_rebuilt && founding.members.get(&own) == Some(&self.directory),
+            bootstrap: bootstrap.clone(),
+            is_bootstrap_member: !self.is_rebuilt && bootstrap.members.get(&own) == Some(&self.directory),
         }
     }
 }
 
 /// What one start of a node brings to the bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Bootstrap {
+pub struct Participant {
     pub(super) own: NodeId,
     /// The replicas of the partitions, by the configuration.
     groups: BTreeSet<[NodeId; REPLICAS]>,
@@ -128,7 +132,7 @@ pub struct Bootstrap {
     pub(super) waited_ms: u64,
 }
 
-impl Bootstrap {
+impl Participant {
     /// For the node `own`, whose configuration places the partitions on `groups`. `placement` is the checksum of that. The ids
     /// of its proposals count up from `random`.
     pub fn new(
@@ -137,8 +141,8 @@ impl Bootstrap {
         placement: u32,
         waits_for_all: bool,
         random: u64,
-    ) -> Bootstrap {
-        Bootstrap {
+    ) -> Participant {
+        Participant {
             own,
             groups: groups.into_iter().collect(),
             placement,
@@ -162,20 +166,22 @@ impl Bootstrap {
     }
 }
 
-impl Founding {
+impl Bootstrap {
     /// Takes every step of the bootstrap that is due.
     pub(super) fn advance(&mut self) {
         let Origin::Pending(mut own) = self.origin.clone() else {
             return;
         };
-        if !self.bootstrap.has_quorums(&self.voters(&own)) {
-            self.bootstrap.waited_ms = 0;
+        if !self.participant.has_quorums(&self.voters(&own)) {
+            self.participant.waited_ms = 0;
         }
         let wanted = self.members_to_propose(&own);
         match &own.accepted {
-            Some(proposal) if proposal.coordinator != self.bootstrap.own => self.follow_coordinator(&mut own),
+            Some(proposal) if proposal.coordinator != self.participant.own => {
+                self.follow_coordinator(&mut own)
+            }
             Some(proposal) if self.is_accepted_by_all(proposal) => {
-                self.origin = own.joins(self.bootstrap.own, proposal);
+                self.origin = own.joins(self.participant.own, proposal);
                 return;
             }
             Some(proposal) if wanted.as_ref() != Some(&proposal.members) => own.accepted = None,
@@ -200,16 +206,20 @@ impl Founding {
     /// This node, and the peers of the placement that are pending with the same basis, or are empty.
     fn candidates<'a>(&'a self, own: &'a Pending) -> BTreeMap<NodeId, &'a Pending> {
         let candidate = |node: NodeId| {
-            let pending = if node == self.bootstrap.own {
+            let pending = if node == self.participant.own {
                 own
             } else {
                 self.pending(node)?
             };
-            [own.basis, self.bootstrap.placement]
+            [own.basis, self.participant.placement]
                 .contains(&pending.basis)
                 .then_some((node, pending))
         };
-        self.bootstrap.nodes().into_iter().filter_map(candidate).collect()
+        self.participant
+            .nodes()
+            .into_iter()
+            .filter_map(candidate)
+            .collect()
     }
 
     /// The candidates that would be voters.
@@ -219,18 +229,19 @@ impl Founding {
         voters.map(|(node, _)| node).collect()
     }
 
-    /// Whether a node with this state takes part only in a founding that names all nodes.
+    /// Whether a node with this state takes part only in a bootstrap that names all nodes.
     fn needs_all(&self, pending: &Pending) -> bool {
         let has_mute_peer = self.mute().next().is_some();
-        self.bootstrap.waits_for_all || has_mute_peer || pending.has_lost_coordinator || pending.is_rebuilt
+        self.participant.waits_for_all || has_mute_peer || pending.has_lost_coordinator || pending.is_rebuilt
     }
 
     /// The directories that this node proposes now. `None` if it waits, or if another node coordinates.
     fn members_to_propose(&self, own: &Pending) -> Option<BTreeMap<NodeId, u64>> {
         let candidates = self.candidates(own);
         let voters = self.voters(own);
-        let coordinates = voters.first() == Some(&self.bootstrap.own);
-        // Such a peer has a former founding, has another placement or backup, or was added to a cluster that has begun.
+        let coordinates = voters.first() == Some(&self.participant.own);
+        // Such a peer has a bootstrap from before version 15, has another placement or backup, or was added
+        // to a cluster that has begun.
         let has_outsider = self.heard.keys().any(|peer| !candidates.contains_key(peer));
         let directories = candidates
             .iter()
@@ -238,14 +249,15 @@ impl Founding {
         let members = directories.collect();
         let needs_all = candidates.values().any(|pending| self.needs_all(pending));
         let may_go_on =
-            self.bootstrap.names_all(&members) || (self.bootstrap.waited_ms == TIMEOUT_MS && !needs_all);
-        (coordinates && !has_outsider && self.bootstrap.has_quorums(&voters) && may_go_on).then_some(members)
+            self.participant.names_all(&members) || (self.participant.waited_ms == TIMEOUT_MS && !needs_all);
+        (coordinates && !has_outsider && self.participant.has_quorums(&voters) && may_go_on)
+            .then_some(members)
     }
 
     fn propose(&mut self, members: BTreeMap<NodeId, u64>, basis: u32) -> Proposal {
         // A withdrawn id never comes again, or an old acceptance would count for the new proposal.
-        let unused = self.bootstrap.next_id;
-        self.bootstrap.next_id = unused.wrapping_add(1);
+        let unused = self.participant.next_id;
+        self.participant.next_id = unused.wrapping_add(1);
         let id = if self.is_restored() {
             (unused << u32::BITS) + u64::from(basis)
         } else {
@@ -253,7 +265,7 @@ impl Founding {
         };
         Proposal {
             id,
-            coordinator: self.bootstrap.own,
+            coordinator: self.participant.own,
             members,
         }
     }
@@ -262,7 +274,7 @@ impl Founding {
     /// an earlier directory of those nodes can arrive here.
     fn accept_proposal(&self, own: &mut Pending) {
         let is_heard = |(node, directory): (&NodeId, &u64)| {
-            let pending = (*node == self.bootstrap.own)
+            let pending = (*node == self.participant.own)
                 .then_some(&*own)
                 .or(self.pending(*node));
             pending.is_some_and(|pending| pending.directory == *directory)
@@ -271,9 +283,9 @@ impl Founding {
             let coordinator = self.pending(*peer)?;
             let proposal = coordinator.accepted.as_ref()?;
             let is_acceptable = proposal.coordinator == *peer
-                && proposal.members.contains_key(&self.bootstrap.own)
+                && proposal.members.contains_key(&self.participant.own)
                 && proposal.members.iter().all(is_heard)
-                && (self.bootstrap.names_all(&proposal.members) || !self.needs_all(own));
+                && (self.participant.names_all(&proposal.members) || !self.needs_all(own));
             is_acceptable.then_some((proposal, coordinator.basis))
         });
         if let Some((proposal, basis)) = acceptable {
@@ -287,7 +299,7 @@ impl Founding {
         let mut others = proposal
             .members
             .keys()
-            .filter(|node| **node != self.bootstrap.own);
+            .filter(|node| **node != self.participant.own);
         others.all(|node| {
             self.pending(*node)
                 .is_some_and(|theirs| theirs.accepted.as_ref() == Some(proposal))
@@ -315,8 +327,8 @@ impl Founding {
 
     /// The other nodes of the placement that are not connected to this one.
     pub fn silent(&self) -> impl Iterator<Item = NodeId> {
-        let nodes = self.bootstrap.nodes().into_iter();
-        nodes.filter(|node| *node != self.bootstrap.own && !self.heard.contains_key(node))
+        let nodes = self.participant.nodes().into_iter();
+        nodes.filter(|node| *node != self.participant.own && !self.heard.contains_key(node))
     }
 
     /// The peers that accept connections, and have not said what they are.

@@ -3,7 +3,7 @@
 use super::{Driver, OpenError};
 use katakv_codec as codec;
 use katakv_core::{EntryId, HardState, Log};
-use katakv_policy::founding::{Logs, Origin, Pending, directory_id};
+use katakv_policy::bootstrap::{Logs, Origin, Pending, directory_id};
 use katakv_storage::disk::small_file;
 use katakv_storage::wal::WalError;
 use rand::RngExt;
@@ -79,16 +79,16 @@ pub fn write(dir: &Path, origin: &Origin) -> io::Result<()> {
 mod tests {
     use super::*;
     use katakv_core::NodeId;
-    use katakv_policy::founding::{Bootstrap, Founding};
+    use katakv_policy::bootstrap::{Bootstrap, Participant};
     use std::assert_matches;
 
-    /// The origins of n0 after it has proposed a founding, and after it has committed that.
+    /// The origins of n0 after it has proposed a bootstrap, and after it has committed that.
     fn proposed_and_committed() -> [Origin; 2] {
         let mut nodes = [0, 1, 2].map(|id| {
-            let bootstrap = Bootstrap::new(NodeId(id), [[0, 1, 2].map(NodeId)], 7, false, 99);
-            Founding::new(
+            let participant = Participant::new(NodeId(id), [[0, 1, 2].map(NodeId)], 7, false, 99);
+            Bootstrap::new(
                 Origin::Pending(Pending::new(10 + u64::from(id), 7, false)),
-                bootstrap,
+                participant,
             )
         });
         let mut tell = |pairs: &[(u8, usize)]| {
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_name_no_founding_of_directories_from_0_9_0() {
+    fn tokens_name_no_bootstrap_of_directories_from_0_9_0() {
         let [proposed, committed] = proposed_and_committed();
         assert_eq!(
             (proposed.name_in_tokens(), committed.name_in_tokens()),

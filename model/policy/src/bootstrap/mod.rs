@@ -1,29 +1,30 @@
 //! Which history a data directory belongs to, and whether it was there when that history began.
 //!
 //! An empty directory does not say why it is empty, and a restored one does not say how often it was restored. So the nodes of a
-//! new cluster agree on one *founding*: a random id, and the directories that take part. Those directories are voters. The
-//! replicas in any other directory begin as learners.
+//! new cluster agree on one *bootstrap*: a random id, and the directories that take part. Those *bootstrap
+//! members* are voters. The replicas in any other directory begin as learners.
 //!
 //! A connection between two nodes begins with the sender's [`Origin`], and repeats it when it changes. Two nodes exchange messages
-//! only if both know their founding, and it is the same one. A peer of another founding is a *stranger*. One stranger is only
-//! refused. Two may be a quorum, so a node that meets two stops its partitions, unless its own founding has more nodes.
+//! only if both know their bootstrap, and it is the same one. A peer of another bootstrap is a *stranger*.
+//! One stranger is only refused. Two may be a quorum, so a node that meets two stops its partitions, unless
+//! its own bootstrap has more nodes.
 //!
-//! - `bootstrap.rs`: how new nodes commit a founding
+//! - `two_phase_commit.rs`: how new nodes commit a bootstrap
 //! - `epochs.rs`: where the epochs of a new history begin
-//! - `former/`: the stored foundings of programs before version 15
+//! - `former/`: the stored bootstraps of programs before version 15
 
-mod bootstrap;
 pub mod epochs;
 mod former;
+mod two_phase_commit;
 
-pub use bootstrap::{Bootstrap, Pending, Proposal, directory_id};
-pub use former::{Founders, Logs};
+pub use former::{BootstrapMembers, Logs};
+pub use two_phase_commit::{Participant, Pending, Proposal, directory_id};
 
-use bootstrap::TIMEOUT_MS;
 use katakv_core::Arrival;
 use katakv_core::{Epoch, Joined, NodeId, Partition, QUORUM};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use two_phase_commit::TIMEOUT_MS;
 
 /// What a data directory knows about the beginning of its cluster. A node syncs this before it tells anybody.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -37,43 +38,47 @@ pub enum Origin {
     },
     /// [`Origin::Pending`] after `katakv rebuild`, as the file `founding` has it.
     Joining,
-    /// A program before version 15 has founded the cluster.
-    Known(Founders, Arrival),
-    /// The directory belongs to no founding yet.
+    /// A program before version 15 has bootstrapped the cluster.
+    Known(BootstrapMembers, Arrival),
+    /// The directory belongs to no bootstrap yet.
     Pending(Pending),
-    /// The directory belongs to this founding, for good.
+    /// The directory belongs to this bootstrap, for good.
     Committed {
         /// The proposal that its coordinator has committed.
-        founding: Proposal,
-        /// Whether the founding names this directory as a voter.
-        is_founder: bool,
+        #[serde(rename = "founding")]
+        bootstrap: Proposal,
+        /// Whether the bootstrap names this directory as a voter.
+        #[serde(rename = "is_founder")]
+        is_bootstrap_member: bool,
     },
 }
 
 impl Origin {
-    /// Whether the directory belongs to a founding.
+    /// Whether the directory belongs to a bootstrap.
     pub fn is_decided(&self) -> bool {
         matches!(self, Origin::Known(..) | Origin::Committed { .. })
     }
 
-    /// The number by which session tokens and cursors name the founding. `None` before there is one, and for a founding in
-    /// which 0.9.0 or an earlier release took part: such a program may still serve the cluster, and cannot read those tokens.
+    /// The number by which session tokens and cursors name the bootstrap. `None` before there is one, and for
+    /// a bootstrap in which 0.9.0 or an earlier release took part: such a program may still serve the
+    /// cluster, and cannot read those tokens.
     pub fn name_in_tokens(&self) -> Option<u32> {
         match self {
-            Origin::Committed { founding, .. } => founding.name_in_tokens(),
+            Origin::Committed { bootstrap, .. } => bootstrap.name_in_tokens(),
             _ => None,
         }
     }
 
-    /// The epoch in which the founding's first leaders campaign, or zero if they skip no epochs.
+    /// The epoch in which the bootstrap's first leaders campaign, or zero if they skip no epochs.
     pub fn first_epoch(&self) -> Epoch {
         match self {
-            Origin::Committed { founding, .. } => founding.first_epoch(),
+            Origin::Committed { bootstrap, .. } => bootstrap.first_epoch(),
             _ => Epoch::ZERO,
         }
     }
 
-    /// Whether the entries in both directories are of one history. Before a founding, the entries are those of a backup.
+    /// Whether the entries in both directories are of one history. Before a bootstrap, the entries are those
+    /// of a backup.
     pub fn shares_history_with(&self, other: &Origin) -> bool {
         match (self, other) {
             (Origin::Pending(own), Origin::Pending(theirs)) => own.basis == theirs.basis,
@@ -81,11 +86,11 @@ impl Origin {
         }
     }
 
-    /// Whether both directories belong to a founding, and not to the same one.
+    /// Whether both directories belong to a bootstrap, and not to the same one.
     pub fn conflicts_with(&self, other: &Origin) -> bool {
         match (self, other) {
-            (Origin::Committed { founding: own, .. }, Origin::Committed { founding, .. }) => {
-                own.id != founding.id
+            (Origin::Committed { bootstrap: own, .. }, Origin::Committed { bootstrap, .. }) => {
+                own.id != bootstrap.id
             }
             (Origin::Known(own, _), Origin::Known(theirs, _)) => !own.agree(theirs),
             _ => self.is_decided() && other.is_decided(),
@@ -93,10 +98,10 @@ impl Origin {
     }
 }
 
-/// What a node knows of its founding, and of those of its peers.
+/// What a node knows of its bootstrap, and of those of its peers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Founding {
-    bootstrap: Bootstrap,
+pub struct Bootstrap {
+    participant: Participant,
     origin: Origin,
     /// The origin that each peer has named last.
     heard: BTreeMap<NodeId, Origin>,
@@ -108,11 +113,11 @@ pub struct Founding {
     contradicted: BTreeMap<Partition, NodeId>,
 }
 
-impl Founding {
+impl Bootstrap {
     /// For a node that starts with `origin` on its disk.
-    pub fn new(origin: Origin, bootstrap: Bootstrap) -> Founding {
-        Founding {
-            bootstrap,
+    pub fn new(origin: Origin, participant: Participant) -> Bootstrap {
+        Bootstrap {
+            participant,
             origin,
             heard: BTreeMap::new(),
             connections: BTreeMap::new(),
@@ -129,16 +134,19 @@ impl Founding {
     /// How this directory has come to its cluster.
     pub fn joined(&self) -> Joined {
         match self.origin {
-            Origin::Committed { is_founder: true, .. } => Joined::AsFounder,
+            Origin::Committed {
+                is_bootstrap_member: true,
+                ..
+            } => Joined::AsBootstrapMember,
             Origin::Committed { .. } => Joined::Later,
             Origin::Known(_, arrival) => Joined::Former(arrival),
             _ => Joined::NotYet,
         }
     }
 
-    /// Whether this directory has the data of a backup, and belongs to no founding yet.
+    /// Whether this directory has the data of a backup, and belongs to no bootstrap yet.
     pub fn is_restored(&self) -> bool {
-        matches!(&self.origin, Origin::Pending(own) if own.basis != self.bootstrap.placement)
+        matches!(&self.origin, Origin::Pending(own) if own.basis != self.participant.placement)
     }
 
     /// A peer names its origin on `connection`.
@@ -150,10 +158,10 @@ impl Founding {
         self.connections.insert(peer, connection);
         if !self.is_other_backup(&heard) {
             if let Origin::Known(theirs, _) = &heard {
-                self.hear_of_former_founding(theirs);
+                self.hear_of_former_bootstrap(theirs);
             }
-            if let (Origin::Pending(own), Origin::Committed { founding, .. }) = (&self.origin, &heard) {
-                self.origin = own.joins(self.bootstrap.own, founding);
+            if let (Origin::Pending(own), Origin::Committed { bootstrap, .. }) = (&self.origin, &heard) {
+                self.origin = own.joins(self.participant.own, bootstrap);
             }
         }
         self.contradicted.retain(|_, by| *by != peer);
@@ -166,7 +174,9 @@ impl Founding {
     fn is_other_backup(&self, theirs: &Origin) -> bool {
         self.is_restored()
             && match (&self.origin, theirs) {
-                (Origin::Pending(own), Origin::Committed { founding, .. }) => !founding.began_with(own.basis),
+                (Origin::Pending(own), Origin::Committed { bootstrap, .. }) => {
+                    !bootstrap.began_with(own.basis)
+                }
                 _ => theirs.is_decided(),
             }
     }
@@ -192,7 +202,7 @@ impl Founding {
 
     /// Counts `ms` towards the bootstrap timeout.
     pub fn wait(&mut self, ms: u64) {
-        self.bootstrap.waited_ms = self.bootstrap.waited_ms.saturating_add(ms).min(TIMEOUT_MS);
+        self.participant.waited_ms = self.participant.waited_ms.saturating_add(ms).min(TIMEOUT_MS);
         self.advance();
     }
 
@@ -203,8 +213,8 @@ impl Founding {
         strangers.map(|(peer, _)| *peer)
     }
 
-    /// Whether this node has met at least as many strangers as nodes of its own founding, itself included. The cluster
-    /// may then be theirs.
+    /// Whether this node has met at least as many strangers as nodes of its own bootstrap, itself included.
+    /// The cluster may then be theirs.
     pub fn is_outnumbered(&self) -> bool {
         let own = self.heard.keys().filter(|peer| self.admits(**peer));
         self.strangers().count() > own.count()
@@ -231,7 +241,7 @@ impl Founding {
 
     /// The peers because of which the replica of `partition` does nothing, and so keeps its data. They stand for a quorum that has
     /// another history: two strangers that are no minority, or a leader that has contradicted the committed log.
-    /// A restored directory that no founding has taken in has no quorum of its own, so one stranger stops it.
+    /// A restored directory outside any bootstrap has no quorum of its own, so one stranger stops it.
     pub fn stopped_by(&self, partition: Partition) -> impl Iterator<Item = NodeId> {
         let are_enough = self.is_restored() || (self.strangers().count() >= QUORUM && self.is_outnumbered());
         let strangers = self.strangers().filter(move |_| are_enough);
