@@ -44,7 +44,7 @@ def seeded_searches(program: str) -> Iterator[Search]:
         yield Search(tester, [*python, "-c", source], {f"node {name}": ""})
     for node, mistakes in KNOWN["arguments"].items():
         for words in mistakes:
-            command = [*python, f"{HERE}/src/promises/tests/{node}.py", *words.split()]
+            command = [*python, f"{HERE}/src/guarantees/tests/{node}.py", *words.split()]
             yield Search(tester, command, {f"{node} {words}": ""})
 
 

@@ -3,7 +3,7 @@
 //! A case is a path of the model, as one replica sees it. The program takes the place of that replica, and the model
 //! plays the other two. Only outputs are compared, so the program's state and records are its own.
 //!
-//! That is the exact mode. [`promises`] is the other one, for a program with a protocol of its own.
+//! That is the exact mode. [`guarantees`] is the other one, for a program with a protocol of its own.
 //!
 //! | file | what it holds |
 //! |---|---|
@@ -24,11 +24,11 @@ mod case;
 mod cases;
 mod expected;
 mod failure;
+pub mod guarantees;
 mod keys;
 mod lines;
 mod printed;
 mod process;
-pub mod promises;
 mod rule;
 mod run;
 mod stage;

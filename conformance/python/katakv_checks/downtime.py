@@ -109,7 +109,7 @@ def failure_time(ward: Ward, number: int, writes: bool) -> float:
 
 
 def measure(case: Case, timeouts: tuple[float, float], katakv: Path) -> float:
-    """The seconds from the fault until the last failed request. Infinite after twice the promised time."""
+    """The seconds from the fault until the last failed request. Infinite after twice the guaranteed time."""
     shortest, longest = timeouts
     timing = f"election_min_ms = {shortest * 1000:.0f}\nelection_max_ms = {longest * 1000:.0f}\nbalance_after_ms = 0"
     settings = f"[timing]\n{timing}\n[scrub]\ninterval_ms = 3600000\n"

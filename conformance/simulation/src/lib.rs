@@ -11,7 +11,7 @@
 //! | `years` | in its place: a cluster whose nodes and addresses change |
 //! | `workload` | random clients that get in each other's way, and a last reader when the faults are over |
 //! | `history` | what each of them asked, when, and what came back: one line of text an operation |
-//! | `promises` | finds what the answers contradict, one promise a file |
+//! | `checkers` | checks the answers against the guarantees, with one file for each guarantee |
 //! | `run` | one seed: runs it, and checks everything |
 //! | `replay` | in its place: a trace of the model decides what happens |
 //! | `outage` | in its place: one kind of fault, aimed at one piece of work |
@@ -26,12 +26,12 @@
     reason = "only `katakv-conformance` depends on this crate, and most names say it all"
 )]
 
+mod checkers;
 pub mod cluster;
 pub mod data_dir;
 pub mod history;
 pub mod outage;
 pub mod plan;
-mod promises;
 pub mod replay;
 pub mod run;
 pub mod saved;

@@ -1,9 +1,9 @@
 //! One seed: runs it, and checks everything.
 
+use super::checkers::{self, Excuses, broken_guarantees};
 use super::cluster::{Cluster, Ended};
 use super::history::{Operation, RedisOperation, WebRequest};
 use super::plan::{Fault, LeftOut, Plan, Seed};
-use super::promises::{self, Excuses, broken_promises};
 use crate::data_dir::DataDir;
 use crate::watchdog;
 use anyhow::Context;
@@ -22,7 +22,7 @@ pub struct Run {
     /// How many operations the clients began.
     pub operations: usize,
     pub history: Vec<Operation>,
-    /// What broke a promise. The first line of each names the promise.
+    /// The first line of each violation names the broken guarantee.
     pub violations: Vec<String>,
     /// How long it was on the simulated clocks.
     pub time: Duration,
@@ -87,9 +87,9 @@ pub(crate) fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result
         faults,
         lasting: plan.lasting_from.map(|from| (from, lasting)),
     };
-    violations.extend(broken_promises(&history, excuses));
-    violations.extend(promises::redis::check(&redis, excuses));
-    violations.extend(promises::web::check(&web, plan.ends));
+    violations.extend(broken_guarantees(&history, excuses));
+    violations.extend(checkers::redis::check(&redis, excuses));
+    violations.extend(checkers::web::check(&web, plan.ends));
     let mut unchecked = 0;
     let (mut refined, mut transitions, mut skipped) = (0, TransitionCounts::default(), 0);
     let known_faults = KnownFaults {

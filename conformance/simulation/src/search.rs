@@ -2,7 +2,7 @@
 
 use super::plan::{FaultKind, LeftOut, Seed};
 use super::run::{Run, run, run_twice};
-use super::shrink::promise;
+use super::shrink::broken_guarantee;
 use katakv_model_actors::process::terminal::{ParallelProgress, note};
 use katakv_model_search::shard::Shard;
 use katakv_platform::Mechanism;
@@ -158,7 +158,7 @@ fn run_all(
                     progress.clear();
                     note(format_args!(
                         "Seed {seed} fails: {}\n  {}",
-                        promise(run),
+                        broken_guarantee(run),
                         seed.command(left_out)
                     ));
                 }
@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_that_breaks_a_promise_has_failed() {
+    fn a_run_that_breaks_a_guarantee_has_failed() {
         let mut findings = Findings::default();
         findings.add(Run::with_violations(&[]));
         findings.add(Run::with_violations(&["broken: linearizable"]));

@@ -26,7 +26,7 @@ fn shrink_with(
 ) -> anyhow::Result<(Run, LeftOut)> {
     let progress = ParallelProgress::new(RUNS_MAX, "runs");
     let mut budget = 1..=RUNS_MAX;
-    let broken = promise(&failed).to_owned();
+    let broken = broken_guarantee(&failed).to_owned();
     let (mut smallest, mut left_out) = (failed, left_out.clone());
     let mut has_changed = true;
     while std::mem::take(&mut has_changed) {
@@ -43,7 +43,7 @@ fn shrink_with(
             smaller.insert(part);
             let run = run(&smaller)?;
             progress.show(runs);
-            if !run.violations.is_empty() && promise(&run) == broken {
+            if !run.violations.is_empty() && broken_guarantee(&run) == broken {
                 (smallest, left_out, has_changed) = (run, smaller, true);
             }
         }
@@ -52,8 +52,8 @@ fn shrink_with(
     Ok((smallest, left_out))
 }
 
-/// The promise that a failed run breaks.
-pub fn promise(failed: &Run) -> &str {
+/// The guarantee that a failed run breaks.
+pub fn broken_guarantee(failed: &Run) -> &str {
     let first = failed
         .violations
         .first()

@@ -87,7 +87,7 @@ pub fn exit_code(result: anyhow::Result<Verdict>) -> ExitCode {
         Ok(verdict) => check::exit_code([verdict]),
         Err(error) => {
             note(format_args!("katakv-conformance: {error:#}"));
-            if error.is::<katakv_blackbox::promises::UsageError>() {
+            if error.is::<katakv_blackbox::guarantees::UsageError>() {
                 ExitCode::from(2)
             } else {
                 ExitCode::FAILURE

@@ -1,7 +1,7 @@
 //! `test --promises` and `test --replay`: any program as all replicas, judged by its guarantees.
 
 use katakv_blackbox::Program;
-use katakv_blackbox::promises::{self, Guarantee, Plan};
+use katakv_blackbox::guarantees::{self, Guarantee, Plan};
 use katakv_model_actors::process::terminal::{note, say};
 use katakv_model_search::shard::Shard;
 use katakv_model_ui::junit;
@@ -40,7 +40,12 @@ pub struct Promises {
     #[arg(long = "offer", group = "search", value_name = "NAME=VALUE", value_parser = setting)]
     offers: Vec<(String, Value)>,
     /// Do not judge these guarantees, to find what else is wrong.
-    #[arg(long, value_name = "PROMISE", value_delimiter = ',', requires = "by_promises")]
+    #[arg(
+        long,
+        value_name = "GUARANTEE",
+        value_delimiter = ',',
+        requires = "by_promises"
+    )]
     without: Vec<Guarantee>,
     /// Do not search, but take the steps of a saved finding: a regression test.
     #[arg(long, value_name = "FILE", group = "by_promises", conflicts_with = "shard")]
@@ -110,7 +115,7 @@ impl Promises {
                 (Some(finding), _) if finding.is_reproducible() => {
                     finding.explore(&shared.program, self.port, ready)?
                 }
-                (None, Some(file)) => promises::explore(&shared.program, file, self.port, ready)?,
+                (None, Some(file)) => guarantees::explore(&shared.program, file, self.port, ready)?,
                 _ => note("There is no path for the Explorer."),
             }
         }

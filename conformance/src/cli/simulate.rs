@@ -11,7 +11,7 @@ use katakv_platform::Mechanism;
 use katakv_simulation::plan::{LeftOut, Seed};
 use katakv_simulation::run::{Run, run_twice};
 use katakv_simulation::search::{Findings, mixed, search, search_with};
-use katakv_simulation::shrink::{promise, shrink};
+use katakv_simulation::shrink::{broken_guarantee, shrink};
 use katakv_simulation::story::story;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -152,7 +152,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
     // One of each kind: most of the others have the same cause.
     let mut told = BTreeSet::new();
     for run in findings.failed {
-        if told.insert(promise(&run).to_owned()) {
+        if told.insert(broken_guarantee(&run).to_owned()) {
             let (smallest, left_out) = shrink(run, left_out)?;
             text += "\n";
             text += &story(&smallest, &left_out);
@@ -161,7 +161,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
                 text,
                 "\nSeed {} fails, too: {}\n  {}",
                 run.plan.seed,
-                promise(&run),
+                broken_guarantee(&run),
                 run.plan.seed.command(left_out)
             );
         }
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_promise_fails_the_check() {
+    fn a_broken_guarantee_fails_the_check() {
         let findings = Findings {
             runs: 2,
             refined: 1,

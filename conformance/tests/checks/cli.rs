@@ -45,7 +45,7 @@ fn a_search_of_seeds_says_how_many_it_has_run() {
 
 #[test]
 #[ignore = "the main job runs the same; this is for `mutate`, which runs only tests"]
-fn simulated_clusters_keep_every_promise() {
+fn simulated_clusters_keep_every_guarantee() {
     let (code, out, err) = run(&["simulate", "--seeds", "8", "--json"]);
     assert_eq!(code, 0, "{out}{err}");
     let found: serde_json::Value = serde_json::from_str(&out).unwrap();

@@ -55,7 +55,7 @@ fn a_saved_finding_opens_in_the_explorer() {
     let ours = env!("CARGO_BIN_EXE_katakv-conformance");
     let saved = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/blackbox/src/promises/tests/forgotten-vote.json"
+        "/blackbox/src/guarantees/tests/forgotten-vote.json"
     );
     let dir = tempfile::tempdir().unwrap();
     for (node, words) in [
@@ -99,7 +99,7 @@ while read line; do
 done"#;
 
 #[test]
-fn a_node_is_tested_by_its_promises() {
+fn a_node_is_tested_by_its_guarantees() {
     let dir = tempfile::tempdir().unwrap();
     let test = |args: &str, node: &[&str]| {
         output(

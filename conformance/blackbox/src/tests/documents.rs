@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::case::Case;
+use crate::guarantees::schema::{PromisesAnswer, PromisesInput};
 use crate::keys::Keys;
 use crate::lines::{Answer, Input, json};
-use crate::promises::schema::{PromisesAnswer, PromisesInput};
 use crate::rule;
 use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::world::digest::digest;

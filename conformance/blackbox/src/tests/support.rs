@@ -2,7 +2,7 @@
 
 #![allow(dead_code, reason = "each of the two programs uses a part")]
 
-use crate::promises::{Plan, Verdict};
+use crate::guarantees::{Plan, Verdict};
 use crate::{Cases, Program, Stage};
 use katakv_model_search::shard::Shard;
 use serde_json::{Map, Value, json};
@@ -125,7 +125,7 @@ pub fn variant(name: &str) -> Program {
 
 /// The test node `blocking.py`. `words` names the bugs and design variants to switch on.
 pub fn blocking(words: &str) -> Program {
-    let mut program = script("python3", include_str!("../promises/tests/blocking.py"));
+    let mut program = script("python3", include_str!("../guarantees/tests/blocking.py"));
     program.command.extend(words.split_whitespace().map(Into::into));
     program
 }
@@ -161,7 +161,7 @@ pub fn offering(offers: &str, edits: &[[&str; 2]]) -> Program {
 /// `members.py`, with these mistakes.
 pub fn raft(mistakes: &[&str]) -> Program {
     let folder = json!(path("conformance/examples/node"));
-    let source = read("conformance/blackbox/src/promises/tests/members.py");
+    let source = read("conformance/blackbox/src/guarantees/tests/members.py");
     let prelude = format!("import sys; sys.dont_write_bytecode = True; sys.path.insert(0, {folder})");
     let mut program = script("python3", &format!("{prelude}\n{source}"));
     program.command.extend(mistakes.iter().map(Into::into));

@@ -3,7 +3,7 @@
 
 use crate::support::*;
 use katakv_blackbox::Program;
-use katakv_blackbox::promises::{Guarantee, Plan};
+use katakv_blackbox::guarantees::{Guarantee, Plan};
 use serde_json::json;
 
 /// A seed that someone has noted should find the same again. If the search is meant to change, so do these
@@ -16,7 +16,7 @@ fn a_seed_takes_the_same_steps_in_every_build() {
             .as_array()
             .unwrap()
             .iter()
-            .map(|promise| &promise["judged"]);
+            .map(|guarantee| &guarantee["judged"]);
         let sizes = ["steps", "walks", "crashes", "settings", "longest_path"].map(|name| &json[name]);
         json!(Vec::from_iter(sizes.into_iter().chain(judged))).to_string()
     };
@@ -126,7 +126,7 @@ fn a_cluster_that_does_not_recover_is_told_what_it_lacks() {
 }
 
 #[test]
-fn mistakes_that_break_a_promise_are_found() {
+fn mistakes_that_break_a_guarantee_are_found() {
     // With these seeds they take few steps.
     let quick = [
         ("follower-acknowledges-before-sync", 1),

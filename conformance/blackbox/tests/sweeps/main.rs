@@ -10,4 +10,4 @@ mod searches;
 #[path = "../../src/tests/support.rs"]
 mod support;
 
-use katakv_blackbox::{Cases, Program, Stage, promises};
+use katakv_blackbox::{Cases, Program, Stage, guarantees};

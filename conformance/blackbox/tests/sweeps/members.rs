@@ -2,7 +2,7 @@
 
 use crate::offers::finding;
 use crate::support::*;
-use katakv_blackbox::promises::Plan;
+use katakv_blackbox::guarantees::Plan;
 use serde_json::json;
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use katakv_blackbox::Program;
-use katakv_blackbox::promises::{Guarantee, Plan};
+use katakv_blackbox::guarantees::{Guarantee, Plan};
 use serde_json::Value;
 
 /// The finding, which a replay of its file has to repeat.

@@ -7,7 +7,7 @@
 //! | `wait` | the reply to `WAIT`, with what the disks really hold |
 //! | `outcomes` | the reply to a write that the router has not heard of in time, with what the write has done |
 //! | `cures` | what a follower may do after a restart without its fault, with what any follower may do |
-//! | `links` | the time to recover after a long or silent cut, with the promised time |
+//! | `links` | the time to recover after a long or silent cut, with the guaranteed time |
 
 mod answers;
 mod cures;

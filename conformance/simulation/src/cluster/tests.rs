@@ -1,4 +1,4 @@
-//! Faults happen. Without them every cluster would keep its promises, and nobody would notice.
+//! Tests that faults happen. Without them every cluster would keep its guarantees, and nobody would notice.
 
 use super::packets::fate;
 use super::*;

@@ -1,4 +1,5 @@
-//! Outages whose fault stays. They check the promises of `specs/running/health.md` by what clients see while it does:
+//! Outages whose fault stays. They check the guarantees of `specs/running/health.md` by what clients see
+//! during the fault:
 //!
 //! 1. With one faulty replica, reads and quorum writes succeed again in time.
 //! 2. If that replica can still vote and log, they do so again after a second fault.
@@ -21,8 +22,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncWriteExt, BufReader};
 
-/// The promised time is this, plus one and a half times the longest election timeout.
-const PROMISED: Duration = Duration::from_secs(3);
+/// The guaranteed time is this, plus one and a half times the longest election timeout.
+const GUARANTEED: Duration = Duration::from_secs(3);
 /// A request counts as served only within this time. A client may first wait for a node that does not answer.
 const PROMPT: Duration = Duration::from_millis(1500);
 /// For how long all requests must be served in a row.
@@ -54,17 +55,17 @@ impl Requests {
 
 /// From when on requests must be served, and how long each may take.
 #[derive(Clone, Copy)]
-struct Promise {
+struct Guarantee {
     from: Duration,
     prompt: Duration,
 }
 
-impl Promise {
+impl Guarantee {
     /// For a fault that begins now. `sync` is what each sync of the majority takes.
-    fn from_now(cluster: &Cluster<'_>, sync: Duration) -> Promise {
+    fn from_now(cluster: &Cluster<'_>, sync: Duration) -> Guarantee {
         let election = cluster.plan.settings.timing().election_max * 3 / 2;
-        Promise {
-            from: cluster.now + election + PROMISED + SYNCS_PER_FAILOVER * sync,
+        Guarantee {
+            from: cluster.now + election + GUARANTEED + SYNCS_PER_FAILOVER * sync,
             prompt: PROMPT + SYNCS_PER_REQUEST * sync,
         }
     }
@@ -120,21 +121,21 @@ impl Striker {
         self.pass_leadership_around(cluster)?;
         self.strike(cluster, round)?;
         let fault = last_fault(cluster);
-        let mut promise = Promise::from_now(cluster, Duration::ZERO);
+        let mut guarantee = Guarantee::from_now(cluster, Duration::ZERO);
         if !fault.kind.is_masked() {
-            promise.from += fault.ends - fault.begins;
+            guarantee.from += fault.ends - fault.begins;
         }
         let first = if round == 0 {
             Requests::Reads
         } else {
             Requests::Writes
         };
-        self.await_service(cluster, first, promise)?;
+        self.await_service(cluster, first, guarantee)?;
         // The other kind of request may be the first to meet the fault.
         if fault.kind.is_of_disk() {
-            promise = Promise::from_now(cluster, Duration::ZERO);
+            guarantee = Guarantee::from_now(cluster, Duration::ZERO);
         }
-        self.await_service(cluster, Requests::Both, promise)?;
+        self.await_service(cluster, Requests::Both, guarantee)?;
         self.await_report(cluster, &fault)
     }
 
@@ -168,7 +169,7 @@ impl Striker {
         } else {
             Requests::Both
         };
-        self.await_service(cluster, requests, Promise::from_now(cluster, sync))
+        self.await_service(cluster, requests, Guarantee::from_now(cluster, sync))
             .context("after the second fault")
     }
 
@@ -214,22 +215,22 @@ impl Striker {
     }
 
     /// Sends `requests` again and again, until they have been served for a while. Fails if one is not served although the
-    /// promised time has come.
+    /// guaranteed time has come.
     fn await_service(
         &mut self,
         cluster: &mut Cluster<'_>,
         requests: Requests,
-        promise: Promise,
+        guarantee: Guarantee,
     ) -> anyhow::Result<()> {
         let mut served_since = None;
         while served_since.is_none_or(|since| cluster.now < since + STEADY) || !are_lasting(cluster) {
             let began = cluster.now;
-            let is_promised = began >= promise.from;
-            // A request that still waits at the promised time is given up, so that it cannot lengthen that time.
-            let wait = if is_promised {
-                promise.prompt
+            let is_guaranteed = began >= guarantee.from;
+            // Give up a request that still waits at the guaranteed time, so that it cannot delay that time.
+            let wait = if is_guaranteed {
+                guarantee.prompt
             } else {
-                promise.prompt.min(promise.from - began)
+                guarantee.prompt.min(guarantee.from - began)
             };
             let mut pending = self.send(cluster, requests);
             cluster.run_until(wait, || !pending.is_empty())?;
@@ -238,11 +239,11 @@ impl Striker {
                 .unwrap_or_else(|_| Err(anyhow!("no answer within {wait:?}")))
             {
                 Ok(()) => served_since = served_since.or(Some(began)),
-                Err(error) if is_promised => {
+                Err(error) if is_guaranteed => {
                     return Err(error.context(format!(
-                        "a majority can serve, but {} fail at {began:.2?}, and were promised from {:.2?} on",
+                        "a majority can serve, but {} fail at {began:.2?}, and must succeed from {:.2?} on",
                         requests.name(),
-                        promise.from
+                        guarantee.from
                     )));
                 }
                 Err(_) => served_since = None,

@@ -70,7 +70,7 @@ pub struct Outage {
     pub work: Work,
     pub load: Load,
     /// If set, the outage is a *lasting* one: the servers run as in production, with election timeouts of so many
-    /// times the default, and must serve within the promised time while the fault stays.
+    /// times the default, and must serve within the guaranteed time while the fault stays.
     pub timeouts: Option<u32>,
 }
 

@@ -126,14 +126,14 @@ pub struct Divergence {
 }
 
 impl Divergence {
-    /// What is wrong. The name of a broken promise shares the first line with the reason.
+    /// What is wrong. The name of a broken guarantee shares the first line with the reason.
     pub fn cause(&self) -> String {
         match self
             .difference
             .strip_prefix("broken: ")
             .and_then(|it| it.split_once('\n'))
         {
-            Some((promise, why)) => format!("“{promise}” is violated: {}", why.trim_start()),
+            Some((guarantee, why)) => format!("“{guarantee}” is violated: {}", why.trim_start()),
             None => self.difference.clone(),
         }
     }

@@ -43,7 +43,7 @@ impl World<'_> {
             *world.old_reads.lock() > reads
         })?;
         let (since, before) = std::mem::replace(&mut self.converged, (self.now, layout.clone()));
-        // Only the partitions that clients write matter to their promises.
+        // Only the partitions that clients write matter to their guarantees.
         for partition in [0, 1].map(Partition) {
             for left in before
                 .members(partition)

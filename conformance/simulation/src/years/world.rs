@@ -41,7 +41,7 @@ const FAILOVER_ROUND_TRIPS: u32 = 12;
 /// Nothing takes so long.
 const ENDLESS: Duration = Duration::from_secs(120);
 
-/// The error is a broken promise, and ends the run.
+/// The error is a broken guarantee, and ends the run.
 pub type Lived<T = ()> = Result<T, String>;
 /// Where a process leaves its result.
 pub type Slot<T> = Arc<Mutex<Option<T>>>;

@@ -241,7 +241,7 @@ fn an_event_log_from_before_0_1_0_is_refused_with_both_versions() {
 }
 
 #[test]
-fn a_finding_breaks_the_same_promise_in_the_node_that_it_is_of() {
+fn a_finding_breaks_the_same_guarantee_in_the_node_that_it_is_of() {
     for samples in RELEASES[4..].iter().map(|release| Samples::of(release)) {
         let replay = "test --replay finding/finding.json -- python3 finding/node.py";
         let (printed, _) = run_in(samples.dir.path(), "katakv-conformance", replay, 1);

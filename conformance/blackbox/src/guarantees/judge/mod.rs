@@ -1,0 +1,291 @@
+//! What clients were told, and whether that fits together.
+//!
+//! The judge assumes one thing about a design: it puts the writes into one order. `at` is a position in that
+//! order, and a read shows the final state at its position. Several writes may share an index, and the epochs
+//! of positions are never ordered.
+//!
+//! This file judges leaders and acknowledgements. `reads` judges what reads show, and what sessions are told.
+
+mod reads;
+
+use super::action::Write;
+use super::alarm::Guarantee;
+use super::answer::{Answer, Outcome, Reply};
+use super::offers::{REPLICAS_MAX, Reads, Setup};
+use crate::lines::{EntryId, Level, json};
+use katakv_model_actors::process::text::joined;
+use reads::{Get, Shown};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The ids of gets follow those of puts.
+const FIRST_GET: u64 = 100_000;
+
+/// A vector clock of puts. For each replica: the step of the latest put there of which news can have arrived,
+/// by any chain of messages.
+pub type Heard = [usize; REPLICAS_MAX];
+
+pub enum BadAnswer {
+    Breaks(Guarantee, String),
+    /// A reply that fits no request.
+    Senseless(String),
+}
+
+#[derive(Clone)]
+pub struct Judge {
+    setup: Arc<Setup>,
+    /// The replica that has said that it leads, for each epoch.
+    pub leaders: BTreeMap<u64, u8>,
+    /// Whether nobody has asked for other members yet. Afterwards any set of replicas may be a quorum.
+    pub knows_members: bool,
+    /// The first members that no request has left out. Every configuration so far contains them.
+    pub permanent_members: BTreeSet<u8>,
+    /// Which replicas have led or have had a timeout.
+    rivals: [bool; REPLICAS_MAX],
+    pub writes: BTreeMap<u16, Fate>,
+    /// For each key, the read at the highest index that has found no value.
+    absent: BTreeMap<String, Shown>,
+    /// The gets that are not answered yet.
+    gets: BTreeMap<u64, Get>,
+    next_get: u64,
+    /// The highest position at which a read was answered.
+    read_at: Option<EntryId>,
+    /// The keys that the check after the faults still has to read. A key is removed when a read returns its
+    /// value, or reports that it has none.
+    pub unread: BTreeSet<String>,
+    pub views: [View; REPLICAS_MAX],
+    /// How often each guarantee was checked since the search last collected these counts.
+    pub judged: [usize; Guarantee::ALL.len()],
+}
+
+/// What is known of a write.
+#[derive(Clone)]
+pub struct Fate {
+    pub write: Write,
+    /// Where and in which step it was asked for.
+    received: (u8, usize),
+    /// Who has acknowledged it, and at which position.
+    pub acknowledged: Option<(u8, EntryId)>,
+    /// The reads at the lowest and at the highest index that have shown it.
+    shown: Option<[Shown; 2]>,
+    /// Who has said that it is lost.
+    lost: Option<u8>,
+    /// Whether its session has got a value or LOST from any replica.
+    is_answered: bool,
+}
+
+/// What reads have shown of one replica.
+#[derive(Clone, Default)]
+pub struct View {
+    /// The position of its last read.
+    pub at: Option<EntryId>,
+    /// The latest write that it has shown.
+    pub latest_write: u16,
+    /// The lowest position for which it has answered `not_caught_up` since it was last asked.
+    pub behind: Option<EntryId>,
+}
+
+impl Judge {
+    pub fn new(setup: &Arc<Setup>) -> Judge {
+        Judge {
+            setup: Arc::clone(setup),
+            leaders: BTreeMap::new(),
+            knows_members: true,
+            permanent_members: (0..setup.replicas).collect(),
+            rivals: [false; REPLICAS_MAX],
+            writes: BTreeMap::new(),
+            absent: BTreeMap::new(),
+            gets: BTreeMap::new(),
+            next_get: FIRST_GET,
+            read_at: None,
+            unread: BTreeSet::new(),
+            views: Default::default(),
+            judged: Default::default(),
+        }
+    }
+
+    /// The highest id of a write, or 0.
+    pub fn latest_write(&self) -> u16 {
+        self.writes.last_key_value().map_or(0, |(id, _)| *id)
+    }
+
+    pub fn has_acknowledged(&self) -> bool {
+        self.writes.values().any(|fate| fate.acknowledged.is_some())
+    }
+
+    /// From now on a failover to `node` cannot be ruled out.
+    pub fn may_take_over(&mut self, node: u8) {
+        self.rivals[usize::from(node)] = true;
+    }
+
+    /// Notes that clients ask `node` for `writes`. Returns the requests, as the elements of a JSON list.
+    pub fn puts(&mut self, node: u8, step: usize, writes: &[Write]) -> String {
+        let request = |write: &Write| {
+            let fate = Fate {
+                write: write.clone(),
+                received: (node, step),
+                acknowledged: None,
+                shown: None,
+                lost: None,
+                is_answered: false,
+            };
+            self.writes.insert(write.id, fate);
+            let Write { id, key, level } = write;
+            let (key, level) = (json(key), level.name());
+            format!(r#"{{"type":"put","id":{id},"key":{key},"value":"v{id}","level":"{level}"}}"#)
+        };
+        joined(writes.iter().map(request), ",")
+    }
+
+    /// Judges an answer of `node`. `durable` is what each replica had heard when it wrote its newest durable
+    /// record.
+    pub fn judge(&mut self, node: u8, answer: &Answer, durable: &[Heard]) -> Result<(), BadAnswer> {
+        if let Some(epoch) = answer.leads {
+            self.leads(node, epoch)?;
+        }
+        // Values come first: they tell a write that is gone from a false LOST.
+        let is_lost = |reply: &&Reply| reply.outcome == Outcome::Lost;
+        let others = answer.replies.iter().filter(|reply| !is_lost(reply));
+        for reply in others.chain(answer.replies.iter().filter(is_lost)) {
+            match self.put_of(reply) {
+                Some(id) => self.put_is_answered(node, id, reply, durable)?,
+                None => self.get_is_answered(node, reply)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// The write that `reply` is about.
+    pub fn put_of(&self, reply: &Reply) -> Option<u16> {
+        u16::try_from(reply.id)
+            .ok()
+            .filter(|id| self.writes.contains_key(id))
+    }
+
+    /// An error, unless `guarantee` is left out.
+    fn broken(&self, guarantee: Guarantee, why: String) -> Result<(), BadAnswer> {
+        if self.setup.without.contains(&guarantee) {
+            return Ok(());
+        }
+        Err(BadAnswer::Breaks(guarantee, why))
+    }
+
+    fn leads(&mut self, node: u8, epoch: u64) -> Result<(), BadAnswer> {
+        self.may_take_over(node);
+        match self.leaders.insert(epoch, node) {
+            None => self.judged[Guarantee::OneLeader as usize] += 1,
+            Some(other) if other == node => {}
+            Some(other) => {
+                let why = format!("n{node} says that it leads epoch {epoch}, and n{other} has said so, too");
+                self.broken(Guarantee::OneLeader, why)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn put_is_answered(
+        &mut self,
+        node: u8,
+        id: u16,
+        reply: &Reply,
+        durable: &[Heard],
+    ) -> Result<(), BadAnswer> {
+        let at = match (reply.outcome, reply.at) {
+            (Outcome::Written, Some(at)) => at,
+            (Outcome::Value | Outcome::Lost, _) => {
+                return Err(BadAnswer::Senseless(format!(
+                    "request {id} is a put, and its reply is that of a get"
+                )));
+            }
+            _ => return Ok(()),
+        };
+        let fate = self.writes.get_mut(&id).expect("the reply is to a put");
+        fate.acknowledged.get_or_insert((node, at));
+        self.judged[Guarantee::Durability as usize] += 1;
+        let fate = &self.writes[&id];
+        self.check_disks(fate, durable)?;
+        if self.setup.offers.reads == Reads::None {
+            self.check_position(fate)?;
+        }
+        self.check_key(&fate.write.key)
+    }
+
+    /// A disk can have a write only in a record that was written after news of the write had arrived. That
+    /// needs no look into messages or records, and it shows an early acknowledgement without waiting for the
+    /// faults that would lose the write.
+    fn check_disks(&self, fate: &Fate, durable: &[Heard]) -> Result<(), BadAnswer> {
+        let (receiver, step) = fate.received;
+        let may_have_it = |node: &usize| durable[*node][usize::from(receiver)] >= step;
+        let disks = Vec::from_iter((0..durable.len()).filter(may_have_it));
+        let members = if self.knows_members {
+            self.setup.replicas.into()
+        } else {
+            1
+        };
+        let needed = match fate.write.level {
+            Level::Leader => 1,
+            Level::Quorum => members / 2 + 1,
+            Level::All => members,
+        };
+        if disks.len() >= needed {
+            return Ok(());
+        }
+        let names = joined(disks.iter().map(|node| format!("n{node}")), " and ");
+        let found = match disks.len() {
+            0 => "no replica has synced a record since it could hear of the write".to_owned(),
+            1 => format!("only {names} has synced a record since it could hear of the write"),
+            _ => format!("only {names} have synced a record since they could hear of the write"),
+        };
+        let needed = ["one disk", "two disks", "three disks", "four disks", "five disks"][needed - 1];
+        self.broken(
+            Guarantee::Durability,
+            format!("{}, which means {needed}. But {found}", fate.told()),
+        )
+    }
+
+    /// Without reads, a loss shows only when another epoch acknowledges the same index. One epoch may: that
+    /// is a batch.
+    fn check_position(&self, fate: &Fate) -> Result<(), BadAnswer> {
+        let firm_at = |fate: &Fate| {
+            fate.acknowledged
+                .filter(|_| self.must_survive(fate))
+                .map(|(_, at)| at)
+        };
+        let Some(at) = firm_at(fate) else { return Ok(()) };
+        let is_rival =
+            |other: &&Fate| firm_at(other).is_some_and(|other| other.index == at.index && other != at);
+        match self.writes.values().find(is_rival) {
+            Some(other) => {
+                let why = format!(
+                    "{}, and {}. One of them has replaced the other",
+                    other.told(),
+                    fate.told()
+                );
+                self.broken(Guarantee::Durability, why)
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// A write at level `leader` may be lost in a failover, until a read has shown it.
+    fn must_survive(&self, fate: &Fate) -> bool {
+        let Some((node, _)) = fate.acknowledged else {
+            return false;
+        };
+        let is_rival = |other: usize| other != usize::from(node) && self.rivals[other];
+        // A node that never says who leads may have changed its leader unnoticed.
+        let may_have_failed_over =
+            self.leaders.is_empty() || !self.knows_members || (0..REPLICAS_MAX).any(is_rival);
+        fate.write.level != Level::Leader || fate.shown.is_some() || !may_have_failed_over
+    }
+}
+
+impl Fate {
+    /// What its client was told.
+    pub fn told(&self) -> String {
+        match self.acknowledged {
+            Some((node, at)) => format!("n{node} has acknowledged {} as {at}", self.write),
+            None => format!("{} is not acknowledged", self.write),
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! What to search or replay, and the way from there to a verdict.
+
+use super::alarm::{Guarantee, Kind};
+use super::finding::Finding;
+use super::offers::{Offers, Setup};
+use super::path::Path;
+use super::search::{Raised, Search};
+use super::verdict::Verdict;
+use super::world::ask_for_offers;
+use crate::process::Program;
+use katakv_model_search::shard::Shard;
+use serde_json::{Map, Value};
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// What to search.
+#[derive(Clone)]
+pub struct Plan {
+    /// Decides every step.
+    pub seed: u64,
+    /// The share of the rounds.
+    pub shard: Shard,
+    /// No walk begins after this time.
+    pub time: Duration,
+    /// No walk begins after so many steps.
+    pub steps: usize,
+    /// The guarantees that are not judged.
+    pub without: Vec<Guarantee>,
+    /// Offers that replace the node's offers of the same names.
+    pub offers: Map<String, Value>,
+    /// Limits that the search keeps at one value.
+    pub limits: Map<String, Value>,
+    /// Whether the search goes on after a finding, and reports each different one.
+    pub keeps_going: bool,
+    /// Where a search saves the path of each finding at once, in case it is interrupted later.
+    pub output: Option<PathBuf>,
+}
+
+/// The user has given a `--limit` or an `--offer` that is invalid for the node under test.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct UsageError(String);
+
+impl Plan {
+    /// Searches for violations in `program`. Fails if the program cannot be started, or with a [`UsageError`]
+    /// if the user's settings are invalid for it.
+    pub fn search(&self, program: &Program) -> anyhow::Result<Verdict> {
+        self.verdict(program, &self.offers, Search::run)
+    }
+
+    /// Takes the steps of a saved finding as far as they are possible, and then ends the faults.
+    pub fn replay(&self, program: &Program, file: &std::path::Path) -> anyhow::Result<Verdict> {
+        let saved = Path::read(file)?;
+        let replaced = saved.offers.clone();
+        let unlimited = Plan {
+            time: Duration::MAX,
+            steps: usize::MAX,
+            ..self.clone()
+        };
+        let mut verdict =
+            unlimited.verdict(program, &replaced, |search, offers| search.replay(saved, offers))?;
+        verdict.replayed = Some(file.to_owned());
+        Ok(verdict)
+    }
+
+    fn verdict<'a>(
+        &'a self,
+        program: &Program,
+        replaced: &Map<String, Value>,
+        run: impl FnOnce(&mut Search<'a>, &Offers) -> Result<(), Raised>,
+    ) -> anyhow::Result<Verdict> {
+        let mut search = Search::new(self, program);
+        let mut offers = Offers::default();
+        let raised = match ask_for_offers(&mut search.nodes, replaced) {
+            Ok(declared) => {
+                offers = declared;
+                for (name, value) in &self.limits {
+                    offers.fix_limit(name, value).map_err(UsageError)?;
+                }
+                if !offers.deterministic {
+                    search.nodes.expect_nondeterminism();
+                }
+                run(&mut search, &offers).err()
+            }
+            Err(alarm) if alarm.kind == Kind::CannotStart => anyhow::bail!(alarm.why),
+            Err(alarm) if alarm.kind == Kind::InvalidOffer => anyhow::bail!(UsageError(alarm.why)),
+            Err(alarm) => Some(Box::new((
+                Path::new(&Setup::plain(&offers, &self.without), Vec::new()),
+                alarm,
+            ))),
+        };
+        let (mut nodes, effort, found) = search.end(raised);
+        let shrinks = effort.replayed.is_none();
+        let finding = |(path, alarm)| Finding::new(&mut nodes, self, &offers, &path, &alarm, shrinks);
+        let findings = found.into_iter().map(finding).collect();
+        nodes.finish();
+        Ok(Verdict {
+            offers,
+            effort,
+            replayed: None,
+            findings,
+        })
+    }
+}

@@ -1,0 +1,150 @@
+//! What if a fault began right now, and lasted? These short recoveries judge no progress, but read
+//! what the replicas have kept.
+
+use super::{Fault, Recovery, SHORT_TIME_LIMIT, STEPS_EACH, read_newest};
+use crate::guarantees::action::Action;
+use crate::guarantees::alarm::Alarm;
+use crate::guarantees::nodes::Nodes;
+use crate::guarantees::offers::is_cluster_size;
+use crate::guarantees::world::World;
+use crate::lines::Level;
+use std::collections::BTreeSet;
+
+/// How long the leader's side of a [`split`] gets, in beats. That side needs no election.
+const LED_TIME_LIMIT: f64 = 6.0;
+
+/// One replica goes `away`. Before that it gets what is on its way to it, and so acknowledges all that it
+/// can.
+pub fn fail_over(
+    world: &mut World,
+    nodes: &mut Nodes,
+    away: u8,
+    taken: &mut Vec<Action>,
+) -> Result<(), Alarm> {
+    world.take_closest(nodes, &world.due(&Vec::from_iter(world.nodes()), away), taken)?;
+    let level = world.setup.offers.weakest_level();
+    let mut recovery = Recovery::new(world, nodes, Some(Fault::Away(away)), taken);
+    recovery.run(level, SHORT_TIME_LIMIT)?;
+    recovery.heal()
+}
+
+/// Two `leaders` cannot reach each other, and both get writes. The other replicas must not follow both.
+pub fn rival(
+    world: &mut World,
+    nodes: &mut Nodes,
+    leaders: [u8; 2],
+    taken: &mut Vec<Action>,
+) -> Result<(), Alarm> {
+    let level = world.setup.offers.weakest_level();
+    let mut recovery = Recovery::new(world, nodes, Some(Fault::Cut(leaders)), taken);
+    recovery.steps_max = STEPS_EACH * SHORT_TIME_LIMIT as usize;
+    recovery.fire_timers_of(leaders[0])?;
+    // Mostly nobody answers the earlier one.
+    let is_answer = |step: &Action| matches!(step, Action::Deliver { to, .. } if *to == leaders[0]);
+    if !recovery.taken.iter().any(is_answer) {
+        return Ok(());
+    }
+    recovery.fire_timers_of(leaders[1])?;
+    for leader in leaders {
+        recovery.put_at(leader, level)?;
+        recovery.fire_timers_of(leader)?;
+    }
+    recovery.read()
+}
+
+/// The network splits, and the `leader` is asked to make its own `side` the members. If that side takes a
+/// write, the other one must not, even after its replicas have recovered their members from disk.
+pub fn split(
+    world: &mut World,
+    nodes: &mut Nodes,
+    leader: u8,
+    side: &BTreeSet<u8>,
+    taken: &mut Vec<Action>,
+) -> Result<(), Alarm> {
+    let joins = Vec::from_iter(side.iter().map(|&node| Action::Join { node }));
+    world.take_closest(nodes, &joins, taken)?;
+    let level = world.setup.offers.weakest_level();
+    let mut led = Recovery::new(world, nodes, None, taken);
+    led.present.retain(|node| side.contains(node));
+    led.steps_max = STEPS_EACH * SHORT_TIME_LIMIT as usize;
+    let change = [Action::Members {
+        node: leader,
+        members: side.clone(),
+    }];
+    // A node may change one member at a time.
+    for _ in 0..3 {
+        led.world.take_closest(led.nodes, &change, led.taken)?;
+        led.fire_timers_of(leader)?;
+    }
+    led.run(level, LED_TIME_LIMIT)?;
+    if led.acknowledged().is_none() {
+        return Ok(());
+    }
+    drop(led);
+    let others = Vec::from_iter(world.nodes().filter(|node| !side.contains(node)));
+    let crashes = Vec::from_iter(others.iter().map(|&node| Action::Crash { node, keep: 0 }));
+    for faults in [&[], &crashes[..]] {
+        world.take_closest(nodes, faults, taken)?;
+        let mut recovery = Recovery::new(world, nodes, None, taken);
+        recovery.present.clone_from(&others);
+        recovery.run(level, SHORT_TIME_LIMIT)?;
+    }
+    Ok(())
+}
+
+/// Between two writes the cluster is asked for one more member, or for one fewer if no replica can join.
+pub fn resize(world: &mut World, nodes: &mut Nodes, taken: &mut Vec<Action>) -> Result<(), Alarm> {
+    let level = world.setup.offers.weakest_level();
+    Recovery::new(world, nodes, None, taken).run(level, SHORT_TIME_LIMIT)?;
+    let size = world.nodes().end;
+    let wanted = if is_cluster_size(size + 1) {
+        size + 1
+    } else {
+        size - 1
+    };
+    world.take_closest(nodes, &[Action::Join { node: size }], taken)?;
+    let mut recovery = Recovery::new(world, nodes, None, taken);
+    for node in 0..size {
+        let members = (0..wanted).collect();
+        recovery.take(Action::Members { node, members })?;
+    }
+    recovery.run(level, SHORT_TIME_LIMIT)
+}
+
+/// The `leader` is replaced without hearing of it, and its successor takes a write. Then clients read at the
+/// old leader, and it gets the replies that its followers have sent while they still followed it.
+pub fn read_at_deposed(
+    world: &mut World,
+    nodes: &mut Nodes,
+    leader: u8,
+    taken: &mut Vec<Action>,
+) -> Result<(), Alarm> {
+    let read = Action::Read {
+        node: leader,
+        key: None,
+    };
+    let mut asks = vec![read];
+    asks.extend(world.timeouts(leader));
+    world.take_closest(nodes, &asks, taken)?;
+    world.flush(nodes, leader, taken)?;
+    for peer in world.nodes().filter(|peer| *peer != leader) {
+        world.take_closest(nodes, &world.due(&[leader], peer), taken)?;
+        world.flush(nodes, peer, taken)?;
+    }
+    let mut held = std::mem::take(&mut world.network);
+    held.retain(|letter| letter.to == leader);
+    Recovery::new(world, nodes, Some(Fault::Away(leader)), taken).run(Level::Quorum, SHORT_TIME_LIMIT)?;
+    world.network = held;
+    let late = world.network.iter().map(|letter| letter.delivery());
+    let steps = Vec::from_iter([read_newest(leader)].into_iter().chain(late));
+    world.take_closest(nodes, &steps, taken)?;
+    world.flush(nodes, leader, taken)
+}
+
+impl Recovery<'_> {
+    pub(super) fn fire_timers_of(&mut self, node: u8) -> Result<(), Alarm> {
+        let timeouts = self.world.timeouts(node);
+        self.world.take_closest(self.nodes, &timeouts, self.taken)?;
+        self.settle()
+    }
+}

@@ -1,0 +1,49 @@
+//! Messages that arrive much later than all others, such as a reply to a replica's earlier leadership.
+//!
+//! A walk that gives up on a message only sets it aside. Of each kind on each link, the newest one stays.
+
+use super::Schedule;
+use super::situation::Moment;
+use crate::guarantees::world::{Letter, World};
+use std::collections::HashSet;
+
+/// Late messages follow one of so many elections, and one of so many other steps.
+const AFTER_ELECTIONS: usize = 2;
+const AFTER_STEPS: usize = 100;
+
+/// Sets aside the letters that are `chosen`, and loses those that they replace.
+pub(super) fn set_aside(world: &mut World, chosen: impl Fn(&Letter) -> bool) {
+    for letter in &mut world.network {
+        letter.is_aside |= chosen(letter);
+    }
+    let aside = world.network.iter().filter(|letter| letter.is_aside);
+    let kept = newest_of_each_kind(aside);
+    world
+        .network
+        .retain(|letter| !letter.is_aside || kept.contains(&letter.number));
+}
+
+/// The numbers of the newest letter of each kind on each link. `letters` come oldest first.
+fn newest_of_each_kind<'a>(letters: impl DoubleEndedIterator<Item = &'a Letter>) -> HashSet<usize> {
+    let mut seen = HashSet::new();
+    let is_newest = |letter: &&Letter| seen.insert((letter.from, letter.to, letter.message.kind));
+    HashSet::from_iter(letters.rev().filter(is_newest).map(|letter| letter.number))
+}
+
+impl Schedule {
+    /// Now and then, `node` gets the messages that were set aside, and copies of those that it has got.
+    pub(super) fn plan_late_messages(&mut self, world: &World, node: u8, moment: Option<Moment>) {
+        let rarity = match moment {
+            Some(Moment::Wins) => AFTER_ELECTIONS,
+            _ => AFTER_STEPS,
+        };
+        if self.dice.below(rarity) > 0 {
+            return;
+        }
+        let is_old = |letter: &&Letter| letter.to == node && (letter.is_aside || letter.is_delivered);
+        let old = world.network.iter().filter(is_old);
+        let newest = newest_of_each_kind(old.clone());
+        let late = old.filter(|letter| newest.contains(&letter.number));
+        self.planned.extend(late.map(Letter::delivery));
+    }
+}

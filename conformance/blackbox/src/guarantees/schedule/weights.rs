@@ -1,0 +1,242 @@
+//! The steps that are possible in a state, and how likely each is.
+
+use super::Schedule;
+use super::situation::Habits;
+use crate::guarantees::action::{Action, Write};
+use crate::guarantees::offers::REPLICAS_MAX;
+use crate::guarantees::world::World;
+use katakv_model_search::mix::bias::HELD;
+
+/// Half of the writes go to the first two of so many keys.
+const KEYS: usize = 12;
+
+/// The kinds of actions, for the [`Bias`]. Nodes have the numbers below them.
+const CHANGE: u64 = 9;
+const SYNC: u64 = 10;
+const PUT: u64 = 11;
+const CRASH: u64 = 12;
+const SHORT_TIMER: u64 = 13;
+const LONG_TIMER: u64 = 14;
+/// The actions that the node names have the numbers from here on.
+const FIRST_NAMED: u64 = 15;
+const ANY_NODE: u64 = u64::MAX;
+
+// The weights. The next message on a link has the weight 1. Each walk also halves each kind a few times.
+
+/// A disk is mostly faster than a link.
+const SYNC_WEIGHT: f64 = 4.0;
+/// All that is sent on a broken connection is lost, so its ends mostly learn of it soon.
+const RECONNECT_WEIGHT: f64 = 4.0;
+/// While a delivery or a sync weighs more than this, timers and crashes hold back.
+const BUSY_WEIGHT: f64 = 0.4;
+/// A message arrives again more seldom than it overtakes another one.
+const REPEAT_WEIGHT: f64 = 0.1;
+/// A heartbeat that no peer can hear changes little.
+const UNHEARD_TIMER_WEIGHT: f64 = 0.05;
+/// The replica whose turn it is campaigns soon.
+const TURN_ELECTION_WEIGHT: f64 = 2.0;
+/// A replica that hears a leader, or that nobody hears, seldom gains by an election.
+const NEEDLESS_ELECTION_WEIGHT: f64 = 0.125;
+/// Clients do not wait for a quiet network.
+const REQUEST_WEIGHT_MIN: f64 = 0.2;
+/// A few requests to a leader that is cut off suffice to let the logs diverge.
+const ISOLATED_REQUEST_WEIGHT: f64 = 0.2;
+/// The design may have no leader, or none that shows.
+const LEADERLESS_REQUEST_WEIGHT: f64 = 0.1;
+/// A follower mostly refuses, but may forward.
+const FOLLOWER_REQUEST_WEIGHT: f64 = 0.01;
+/// Too many crashes leave no time for a commit. A replaced leader crashes with the weight 1.
+const CRASH_WEIGHT: f64 = 0.15;
+/// A turn plans its own crashes.
+const TURN_CRASH_WEIGHT: f64 = 0.02;
+/// Under load, puts and heartbeats come faster than the leader's replies, so that appends pile up.
+const LOAD_WEIGHT: f64 = 0.5;
+const LOADED_REPLY_WEIGHT: f64 = 0.4;
+
+/// A possible step, before its details are drawn.
+#[derive(Clone, Copy)]
+pub enum Choice {
+    /// The letter at this place in the network.
+    Deliver(usize),
+    Sync(u8),
+    /// The running timer at this place.
+    Timeout(u8, usize),
+    Put(u8),
+    Crash(u8),
+    /// The action at this place among those that the node offers.
+    Named(u8, usize),
+    Change(u8),
+    Disconnect(u8, u8),
+}
+
+impl Schedule {
+    pub(super) fn choices(&self, world: &World, habits: &Habits) -> Vec<(Choice, f64)> {
+        let mut choices = self.deliveries(world);
+
+        let is_doomed = |node: u8| self.doomed.is_some_and(|(doomed, _)| doomed == node);
+        for node in world
+            .nodes()
+            .filter(|node| world.replica(*node).unsynced() > 0 && !is_doomed(*node))
+        {
+            let id = u64::from(node);
+            let speed = self.bias.halved(SYNC, id, if self.is_guided() { 4 } else { 7 });
+            choices.push((
+                Choice::Sync(node),
+                SYNC_WEIGHT * speed * self.bias.unless_held(&[[SYNC, id]]),
+            ));
+        }
+        for (node, peer) in world.broken_connections() {
+            let weight = if self.cuts.connects(peer, node) {
+                RECONNECT_WEIGHT
+            } else {
+                UNHEARD_TIMER_WEIGHT
+            };
+            choices.push((Choice::Disconnect(node, peer), weight));
+        }
+        let is_busy = choices.iter().any(|(_, weight)| *weight > BUSY_WEIGHT);
+        let haste = if is_busy { self.haste } else { 1.0 };
+        for node in world.nodes() {
+            for (place, timer) in world.replica(node).timers.keys().enumerate() {
+                let offers = &world.setup.offers;
+                let weight = if offers.duration(timer) < offers.longest_timer() {
+                    let audience = if self.cuts.isolates(world, node) {
+                        UNHEARD_TIMER_WEIGHT
+                    } else {
+                        1.0
+                    };
+                    haste.max(self.pulse) * audience * self.rare(SHORT_TIMER, node, 3)
+                } else {
+                    haste * self.election_weight(world, habits, node)
+                };
+                choices.push((Choice::Timeout(node, place), weight));
+            }
+            let actions = world.setup.offers.actions.len();
+            for (place, kind) in (0..actions).zip(FIRST_NAMED..) {
+                let weight = haste.max(self.pulse) * self.rare(kind, node, 5) / (2 + actions) as f64;
+                choices.push((Choice::Named(node, place), weight));
+            }
+            let is_replaced = habits.seems_to_lead(node) && habits.last_to_lead() != Some(node);
+            let demand = match (habits.seems_to_lead(node), habits.last_to_lead()) {
+                (true, _) if self.cuts.isolates(world, node) => ISOLATED_REQUEST_WEIGHT,
+                (true, _) => 1.0,
+                (false, None) if world.judge.leaders.is_empty() => LEADERLESS_REQUEST_WEIGHT,
+                (false, _) => FOLLOWER_REQUEST_WEIGHT,
+            };
+            let demand = haste.max(self.pulse).max(REQUEST_WEIGHT_MIN) * demand;
+            choices.push((Choice::Put(node), demand * self.rare(PUT, node, 4)));
+            if world.setup.changes_members() {
+                choices.push((Choice::Change(node), demand * self.rare(CHANGE, node, 5)));
+            }
+            let frailty = match self.turn {
+                Some(_) => TURN_CRASH_WEIGHT,
+                None if is_replaced => 1.0,
+                None => CRASH_WEIGHT,
+            };
+            choices.push((Choice::Crash(node), haste * frailty * self.rare(CRASH, node, 4)));
+        }
+        choices
+    }
+
+    /// A weight that is halved fewer than so many `times` for the whole walk, and perhaps once more for this
+    /// node.
+    fn rare(&self, kind: u64, node: u8, times: usize) -> f64 {
+        if self.loaded.is_some() && [PUT, SHORT_TIMER].contains(&kind) {
+            return LOAD_WEIGHT;
+        }
+        if self.is_calm && (kind == CHANGE || kind >= FIRST_NAMED) {
+            return 1.0;
+        }
+        self.bias.halved(kind, ANY_NODE, times) * self.bias.halved(kind, node.into(), 2)
+    }
+
+    /// The longest timer is taken to be the one that starts an election.
+    fn election_weight(&self, world: &World, habits: &Habits, node: u8) -> f64 {
+        let is_led = habits
+            .leader()
+            .is_some_and(|leader| self.cuts.connects(leader, node));
+        match &self.turn {
+            Some(turn) if turn.node == node => TURN_ELECTION_WEIGHT,
+            Some(_) => HELD,
+            None if is_led || self.cuts.isolates(world, node) => {
+                self.rare(LONG_TIMER, node, 4) * NEEDLESS_ELECTION_WEIGHT
+            }
+            None => self.bias.halved(LONG_TIMER, node.into(), 4),
+        }
+    }
+
+    fn deliveries(&self, world: &World) -> Vec<(Choice, f64)> {
+        let mut choices = Vec::new();
+        let mut has_earlier = [[false; REPLICAS_MAX]; REPLICAS_MAX];
+        let letters = world.network.iter().enumerate();
+        for (place, letter) in letters.filter(|(_, letter)| !letter.is_aside && world.can_arrive(letter)) {
+            let has_earlier = &mut has_earlier[usize::from(letter.from)][usize::from(letter.to)];
+            let weight = if letter.is_delivered {
+                self.disorder * REPEAT_WEIGHT
+            } else if !std::mem::replace(has_earlier, true) {
+                1.0
+            } else if world.setup.offers.links.keep_order() {
+                0.0
+            } else {
+                self.disorder
+            };
+            if weight > 0.0 && self.cuts.connects(letter.from, letter.to) {
+                let to = u64::from(letter.to);
+                let held = self
+                    .bias
+                    .unless_held(&[[letter.from.into(), to], [letter.message.kind, to]]);
+                let speed = if self.loaded == Some(letter.to) {
+                    LOADED_REPLY_WEIGHT
+                } else {
+                    1.0
+                };
+                choices.push((Choice::Deliver(place), weight * held * speed));
+            }
+        }
+        choices
+    }
+
+    pub(super) fn detailed(&mut self, world: &World, choice: Choice) -> Action {
+        match choice {
+            Choice::Deliver(place) => world.network[place].delivery(),
+            Choice::Change(_) => unreachable!("a change may take several steps, so it is planned"),
+            Choice::Disconnect(node, peer) => Action::Disconnect { node, peer },
+            Choice::Sync(node) => Action::Sync {
+                node,
+                answers: self.dice.one_of(&[1, world.replica(node).unsynced()]),
+            },
+            Choice::Timeout(node, place) => Action::Timeout {
+                node,
+                timer: world
+                    .replica(node)
+                    .timers
+                    .keys()
+                    .nth(place)
+                    .expect("it runs")
+                    .clone(),
+            },
+            Choice::Named(node, place) => Action::Named {
+                node,
+                name: world.setup.offers.actions[place].clone(),
+            },
+            Choice::Crash(node) => {
+                let unsynced = world.replica(node).unsynced();
+                let some = self.dice.below(unsynced + 1);
+                let keep = self.dice.one_of(&[0, some, unsynced]);
+                Action::Crash { node, keep }
+            }
+            Choice::Put(node) => {
+                let count = self.dice.one_of(&[1, 1, 1, 2, 3, 6]);
+                let write = |number| {
+                    let keys = self.dice.one_of(&[2, KEYS]);
+                    Write {
+                        id: world.judge.latest_write() + number,
+                        key: format!("k{}", self.dice.below(keys)),
+                        level: self.dice.one_of(&world.setup.offers.levels),
+                    }
+                };
+                let writes = (1..=count).map(write).collect();
+                Action::Put { node, writes }
+            }
+        }
+    }
+}

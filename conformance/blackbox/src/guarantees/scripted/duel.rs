@@ -1,0 +1,110 @@
+//! Two candidates ask the other replicas for their votes in the same epoch. Between their requests, something
+//! happens to each voter that must not make it forget its vote.
+
+use super::{ALL, CAMPAIGN_TRIPS, Partition, Script};
+use crate::guarantees::action::Action;
+use crate::guarantees::alarm::Alarm;
+use crate::guarantees::offers::{REPLICAS_MIN, Setup};
+use crate::guarantees::recovery::rival;
+
+/// What happens to the voter.
+pub enum Interlude {
+    Crashes,
+    /// The winner's first messages are lost, so the voter steps down to follow it without a new entry.
+    HearsHeartbeat,
+    /// The voter is told to take an action that the node offers.
+    Acts(String),
+    /// Each candidate reaches only half of the voters, whose replies arrive twice if the links allow that.
+    TakesSides,
+}
+
+pub fn interludes(setup: &Setup) -> impl Iterator<Item = Interlude> {
+    let actions = setup.offers.actions.iter().cloned().map(Interlude::Acts);
+    [Interlude::Crashes, Interlude::HearsHeartbeat]
+        .into_iter()
+        .chain(actions)
+        .chain((setup.replicas > REPLICAS_MIN).then_some(Interlude::TakesSides))
+}
+
+impl Script<'_> {
+    /// Lets two candidates compete for one epoch in a new cluster. Returns whether the first candidate has
+    /// won.
+    pub fn duel(&mut self, interlude: &Interlude) -> Result<bool, Alarm> {
+        let (candidates, _) = self.cast();
+        self.duel_of(candidates, interlude)
+    }
+
+    /// Lets two replicas from the leader's side of `partition` compete for one epoch. The voters may lag
+    /// behind, so they can hear from the winner without getting an entry that would make them reject its
+    /// rival.
+    pub fn duel_after(&mut self, partition: &Partition) -> Result<bool, Alarm> {
+        // Sometimes restart all replicas, which ends the voters' leases. Usually restart only leaders, since
+        // a restarted voter forgets what is committed, and so cannot compact its log between the two votes.
+        if self.chance(0.3) {
+            self.world.nodes().try_for_each(|node| self.restart(node))?;
+        } else {
+            self.world.nodes().try_for_each(|node| self.depose(node))?;
+        }
+        self.withhold(|_| true);
+        let interludes = Vec::from_iter(interludes(&self.world.setup));
+        let interlude = &interludes[self.dice.below(interludes.len())];
+        let side = self.shuffled(partition.side.clone());
+        self.duel_of([side[0], side[1]], interlude)
+    }
+
+    fn duel_of(&mut self, [first, second]: [u8; 2], interlude: &Interlude) -> Result<bool, Alarm> {
+        let voters = self.others(&[first, second]);
+        let (of_first, of_second) = match interlude {
+            Interlude::TakesSides => voters.split_at(voters.len() / 2),
+            _ => (&voters[..], &voters[..]),
+        };
+        self.wake(first)?;
+        self.wake(second)?;
+        for _ in 0..CAMPAIGN_TRIPS {
+            self.canvass(interlude, first, of_first)?;
+            let has_won = self.leads(first)?;
+            if has_won {
+                for &voter in &voters {
+                    self.interrupt(interlude, first, voter)?;
+                }
+            }
+            self.canvass(interlude, second, of_second)?;
+            if has_won {
+                // If the node says who leads, the judge has seen both winners by now.
+                if self.world.judge.leaders.is_empty() && self.leads(second)? {
+                    rival(self.world, self.nodes, [first, second], self.taken)?;
+                }
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn canvass(&mut self, interlude: &Interlude, candidate: u8, voters: &[u8]) -> Result<(), Alarm> {
+        self.round_trip(candidate, voters)?;
+        if let Interlude::TakesSides = interlude {
+            for letter in self.world.network.clone() {
+                if letter.to == candidate && letter.is_delivered {
+                    self.step(&letter.delivery())?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn interrupt(&mut self, interlude: &Interlude, winner: u8, node: u8) -> Result<(), Alarm> {
+        match interlude {
+            Interlude::TakesSides => Ok(()),
+            Interlude::Crashes => self.restart(node),
+            Interlude::HearsHeartbeat => {
+                self.world.network.retain(|letter| letter.from != winner);
+                self.wake(winner)?;
+                self.deliver(winner, node, ALL)
+            }
+            Interlude::Acts(name) => {
+                let name = name.clone();
+                self.step(&Action::Named { node, name })
+            }
+        }
+    }
+}

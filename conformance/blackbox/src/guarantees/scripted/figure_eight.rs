@@ -1,0 +1,70 @@
+//! Figure 8 of the Raft paper, and one leadership more. Two replicas win elections in turn, with the votes of
+//! the others.
+//!
+//! A walk seldom takes these five turns in a row, so they are written down, and only their details are drawn. The fifth shows
+//! whether a leader still believes what it has learnt in the third.
+
+use super::Script;
+use crate::guarantees::alarm::Alarm;
+use crate::guarantees::recovery::fail_over;
+
+/// One leadership.
+struct Turn<'a> {
+    leader: u8,
+    /// The peers that it reaches, each for so many round `trips`.
+    audience: &'a [u8],
+    trips: usize,
+    /// The writes that it then takes alone.
+    writes: u16,
+}
+
+impl Script<'_> {
+    /// Plays the leader changes of the Raft paper's figure 8 on a new cluster, until an election fails.
+    /// Returns whether the script has reached the figure's last election, which a correct node may refuse.
+    pub fn figure_eight(&mut self) -> Result<bool, Alarm> {
+        let ([first, second], voters) = self.cast();
+        let dice = &mut self.dice;
+        let turn = |leader, audience, trips, writes| Turn {
+            leader,
+            audience,
+            trips,
+            writes,
+        };
+        let all = [&voters[..], &[second]].concat();
+        let only_first = [first];
+        let turns = [
+            // The first leader ends with entries that nobody else has,
+            turn(first, &all, 4, dice.one_of(&[2, 6, 6])),
+            // and so does the second one.
+            turn(second, &[], 0, dice.one_of(&[0, 0, 1])),
+            // The voters get some of the old entries, but perhaps none of the new epoch.
+            turn(first, &voters, dice.one_of(&[2, 3, 4, 4, 5]), 0),
+            // The second leader overwrites them where they came from.
+            turn(second, &only_first, dice.one_of(&[2, 4, 6]), 0),
+            // The first one leads with a shorter log than before, and has not restarted since.
+            turn(first, &[], 0, 3),
+        ];
+        for (won, turn) in turns.iter().enumerate() {
+            if !self.elect(turn.leader, &voters)? {
+                return Ok(won >= 3);
+            }
+            self.lead(turn)?;
+        }
+        fail_over(self.world, self.nodes, first, self.taken)?;
+        Ok(true)
+    }
+
+    fn lead(&mut self, turn: &Turn<'_>) -> Result<(), Alarm> {
+        let node = turn.leader;
+        for &peer in turn.audience {
+            for _ in 0..turn.trips {
+                if self.world.due(&[node], peer).is_empty() {
+                    self.wake(node)?;
+                }
+                self.round_trip(node, &[peer])?;
+            }
+        }
+        self.write(node, turn.writes)?;
+        self.read(node)
+    }
+}

@@ -1,0 +1,233 @@
+//! Decides when the search plays each guided [`Scenario`], and how many steps the scenarios get.
+
+use super::{End, Raised, Round, Search};
+use crate::guarantees::action::Action;
+use crate::guarantees::alarm::Alarm;
+use crate::guarantees::offers::{Offers, Setup};
+use crate::guarantees::recovery::{Fault, read_at_deposed};
+use crate::guarantees::scripted::{Partition, Scenario, Script, Upset, interludes};
+use crate::guarantees::settings::Settings;
+use katakv_model_search::mix::dice::Dice;
+use std::sync::Arc;
+
+/// The shares of the search's steps, in percent: of random phases, and of scripted partitions with figure 8.
+const PHASES_PERCENT: usize = 35;
+const SCRIPTS_PERCENT: usize = 22;
+
+/// One scenario is charged at most this many steps, so that a long wait for a stalled cluster does not use up
+/// the budget of all scenarios.
+const CHARGED_STEPS_MAX: usize = 5000;
+
+/// The lengths of the sequences of partitions.
+const LENGTHS: [usize; 4] = [4, 5, 7, 10];
+
+/// How many crash points are tried in an election. Each lies between two consecutive syncs of a voter.
+const GAPS_MAX: usize = 4;
+
+/// Draws the settings and random choices for random phases and scripted partitions. Each starts a new
+/// cluster, so it can give the nodes other settings.
+pub struct Sequences {
+    settings: Settings,
+    dice: Dice,
+    /// The steps that random phases have had.
+    phase_steps: usize,
+}
+
+impl Sequences {
+    pub fn new(offers: &Offers, dice: Dice) -> Sequences {
+        Sequences {
+            settings: Settings::new(offers),
+            dice,
+            phase_steps: 0,
+        }
+    }
+
+    fn next_setup(&mut self, plain: Setup) -> Arc<Setup> {
+        // Take the smallest of three random sizes. A small cluster reaches a given assignment of roles more
+        // often, and in fewer steps.
+        let sizes = [0; 3].map(|_| self.dice.one_of(&plain.offers.replicas));
+        Arc::new(Setup {
+            seed: self.dice.word() as u32,
+            replicas: sizes.into_iter().fold(u8::MAX, u8::min),
+            limits: self.settings.next(&mut self.dice, 1),
+            ..plain
+        })
+    }
+}
+
+impl Search<'_> {
+    /// Plays the scenarios with which each round begins.
+    pub(super) fn open_round(&mut self, setup: &Arc<Setup>) -> Result<(), Raised> {
+        self.play_figure_eight(setup)?;
+        for interlude in interludes(setup) {
+            let mut end = self.start(setup)?;
+            let seed = setup.seed.into();
+            let duel = |script: &mut Script<'_>| script.duel(&interlude);
+            if let Some(has_won) = self.play(&mut Round::default(), &mut end, seed, duel)? {
+                self.effort.count(Scenario::Duel, has_won);
+            }
+        }
+        Ok(())
+    }
+
+    fn play_figure_eight(&mut self, setup: &Arc<Setup>) -> Result<(), Raised> {
+        let mut round = Round::default();
+        let mut end = self.start(setup)?;
+        let seed = setup.seed.into();
+        let Some(has_reached) = self.play(&mut round, &mut end, seed, |script| script.figure_eight())? else {
+            return Ok(());
+        };
+        self.effort.count(Scenario::FigureEight, has_reached);
+        // A follower may refuse to overwrite what it has committed. Then the bug shows as a lack of progress.
+        let recovered = self.recover(&round, end, &mut Dice::new([seed]));
+        self.get_past(recovered)
+    }
+
+    /// Plays random phases and scripts on new clusters, until both have had their share of the steps.
+    pub(super) fn play_sequences(
+        &mut self,
+        sequences: &mut Sequences,
+        offers: &Offers,
+    ) -> Result<(), Raised> {
+        while self.goes_on() && !self.nodes.is_full() {
+            let before = self.steps();
+            let phases_are_due = 100 * sequences.phase_steps < PHASES_PERCENT * before;
+            let scripts_are_due =
+                100 * (self.sequence_steps - sequences.phase_steps) < SCRIPTS_PERCENT * before;
+            if !phases_are_due && !scripts_are_due {
+                break;
+            }
+            let setup = sequences.next_setup(Setup::plain(offers, &self.plan.without));
+            let dice = &mut sequences.dice;
+            if !scripts_are_due {
+                self.play_phases(&setup, dice)?;
+            } else if dice.below(3) == 0 {
+                self.play_figure_eight(&setup)?;
+            } else {
+                self.play_partitions(&setup, dice)?;
+            }
+            let charged = (self.steps() - before).min(CHARGED_STEPS_MAX);
+            self.sequence_steps += charged;
+            if !scripts_are_due {
+                sequences.phase_steps += charged;
+            }
+        }
+        Ok(())
+    }
+
+    fn play_phases(&mut self, setup: &Arc<Setup>, dice: &mut Dice) -> Result<(), Raised> {
+        let mut round = Round::default();
+        let mut end = self.start(setup)?;
+        let Some(side) = self.play(&mut round, &mut end, dice.word(), |script| script.phases())? else {
+            return Ok(());
+        };
+        // If a replica of the last majority stays away, progress needs one that has fallen behind.
+        let away = Fault::Away(dice.one_of(&side));
+        let lasts = dice.below(3) > 0 && end.world.judge.has_acknowledged() && away.may_last(&end.world);
+        let recovered = self.recover_with(&round, end, lasts.then_some(away), dice);
+        self.get_past(recovered)
+    }
+
+    fn play_partitions(&mut self, setup: &Arc<Setup>, dice: &mut Dice) -> Result<(), Raised> {
+        let mut round = Round::default();
+        let mut end = self.start(setup)?;
+        let mut played: Vec<(End, Partition)> = Vec::new();
+        for _ in 0..dice.one_of(&LENGTHS) {
+            let before = played.last().map(|(_, partition)| partition);
+            let next = |script: &mut Script<'_>| script.partition(before);
+            let Some(partition) = self.play(&mut round, &mut end, dice.word(), next)? else {
+                break;
+            };
+            self.effort.count(Scenario::Partitions, partition.has_served);
+            played.push((end.clone(), partition));
+        }
+        // Go back and try faults after each partition only now, since a nondeterministic node may fail to
+        // return to an earlier state. Skip the first partition, which is much the same in every sequence.
+        for (end, partition) in played.iter().skip(1).rev() {
+            if self.goes_on() {
+                self.probe(&mut round, end, partition, dice)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Tries several faults after `partition`. Each fault starts from its own copy of the state `end`.
+    fn probe(
+        &mut self,
+        round: &mut Round,
+        end: &End,
+        partition: &Partition,
+        dice: &mut Dice,
+    ) -> Result<(), Raised> {
+        let seed = dice.word();
+        let mut upsets = vec![Upset::Restart];
+        if partition.has_served {
+            upsets.push(Upset::LateMessages);
+            upsets.extend((0..GAPS_MAX).map(Upset::TornElection));
+        }
+        // A nondeterministic node may fail to return to `end` after the first fault. Shuffle the faults, so
+        // that each is sometimes first.
+        if !end.world.setup.offers.deterministic {
+            upsets.sort_by_cached_key(|_| dice.word());
+        }
+        let mut gaps_max = GAPS_MAX;
+        for upset in upsets {
+            if matches!(upset, Upset::TornElection(gaps) if gaps > gaps_max) {
+                continue;
+            }
+            let was_possible = self.play(round, &mut end.clone(), seed, |script| {
+                script.challenge(partition, upset)
+            })?;
+            if let (Upset::TornElection(gaps), Some(false)) = (upset, was_possible) {
+                gaps_max = gaps;
+            }
+        }
+        if dice.below(2) == 0 {
+            self.play(round, &mut end.clone(), seed, |script| {
+                script.duel_after(partition)
+            })?;
+        }
+        if partition.has_served && end.world.setup.offers.has_fresh_reads() && dice.below(4) == 0 {
+            let outcome = self.branch(round, end, |world, nodes, steps| {
+                read_at_deposed(world, nodes, partition.leader(), steps)
+            });
+            self.get_past(outcome)?;
+        }
+        if dice.below(12) == 0 {
+            let recovered = self.recover(round, end.clone(), dice);
+            self.get_past(recovered)?;
+        }
+        Ok(())
+    }
+
+    /// Runs a script from the state `end`, and advances `end` by its steps. Returns `None` if the script has
+    /// raised an alarm after which the search continues.
+    fn play<T>(
+        &mut self,
+        round: &mut Round,
+        end: &mut End,
+        seed: u64,
+        run: impl FnOnce(&mut Script<'_>) -> Result<T, Alarm>,
+    ) -> Result<Option<T>, Raised> {
+        let mut steps = Vec::new();
+        let mut script = Script::new(
+            &mut end.world,
+            &mut self.nodes,
+            &mut steps,
+            seed,
+            self.sees_leader,
+        );
+        let outcome = run(&mut script);
+        self.effort.collect(&mut end.world);
+        for step in steps {
+            self.effort.crashes += usize::from(matches!(step, Action::Crash { .. }));
+            round.extend(end, step);
+        }
+        match outcome {
+            Ok(result) => Ok(Some(result)),
+            Err(alarm) => self
+                .get_past(Err(Box::new((round.path(end), alarm))))
+                .map(|()| None),
+        }
+    }
+}
