@@ -21,7 +21,7 @@ mod network;
 use std::time::Duration;
 
 pub use machine::port::accept_and_close;
-pub use machine::{Disk, DiskConditions, Machine, Power, Process, Strike};
+pub use machine::{Disk, DiskConditions, Injection, Machine, Power, Process};
 pub use network::{Fate, Network};
 pub use turmoil_net::shim::tokio::net::TcpStream;
 

@@ -11,7 +11,7 @@ pub(crate) mod tree;
 pub use process::Process;
 
 use disk_faults::{Aim, DiskFaults};
-pub use disk_faults::{DiskConditions, Power, Strike};
+pub use disk_faults::{DiskConditions, Injection, Power};
 use files::{PageCache, SECTOR_BYTES, read, write};
 use katakv_platform::tcp::WriteHalf;
 use katakv_platform::{DiskWork, Mechanism};
@@ -238,15 +238,15 @@ impl Machine {
         self.0.state.lock().disk.power = power;
     }
 
-    /// Lets the disk strike when a process next reaches `mechanism`.
-    pub fn aim(&self, mechanism: Mechanism, strike: Strike) {
-        self.0.state.lock().disk.aim = Aim::Waiting(mechanism, strike);
+    /// Makes the disk inject a fault when a process next reaches `mechanism`.
+    pub fn aim(&self, mechanism: Mechanism, injection: Injection) {
+        self.0.state.lock().disk.aim = Aim::Waiting(mechanism, injection);
     }
 
-    pub fn has_struck(&self) -> bool {
+    pub fn has_injected(&self) -> bool {
         matches!(
             self.0.state.lock().disk.aim,
-            Aim::Struck | Aim::Reached(Strike::Stall)
+            Aim::Injected | Aim::Reached(Injection::Stall)
         )
     }
 

@@ -1,6 +1,6 @@
 """The checks that drive real processes and foreign clients. `conformance/python/run -m katakv_checks.NAME` starts one.
 
-- `cluster`: three nodes and a router; `ward`: the same, with faults
+- `cluster`: three nodes and a router; `faulty_cluster`: the same, with faults
 - `sick`, `power`, `moves`: sick nodes, power failures, and what a move costs
 - `defaults`: clients that use only defaults, and whether their history is linearizable
 - `soak`: an hour of load and faults on gigabytes of data

@@ -14,7 +14,7 @@ from pathlib import Path
 import redis
 
 from katakv_checks.cluster import NODES, check, until
-from katakv_checks.ward import Link, Ward, key
+from katakv_checks.faulty_cluster import FaultyCluster, Link, key
 
 #: The shortest and the longest election timeout in seconds: the default ones, and long ones.
 TIMEOUTS = ((0.2, 0.4), (6.0, 7.0))
@@ -34,72 +34,72 @@ EUCLEAN = 117
 class Case:
     name: str
     #: Begins the fault. n0 leads, and its peers reach it through the link.
-    strike: Callable[[Ward, Link], object]
+    inject: Callable[[FaultyCluster, Link], object]
     #: Without writes, only reads can show a node its fault.
     writes: bool = True
 
 
-def kill_leader(ward: Ward, _: Link) -> None:
-    ward.stop(0, signal.SIGKILL)
+def kill_leader(cluster: FaultyCluster, _: Link) -> None:
+    cluster.stop(0, signal.SIGKILL)
 
 
-def fail_one_read_on_each_node(ward: Ward, _: Link) -> None:
+def fail_one_read_on_each_node(cluster: FaultyCluster, _: Link) -> None:
     for node in NODES:
-        ward.give(node, "once", errno.EIO)
+        cluster.give(node, "once", errno.EIO)
 
 
-def kill_leader_beside_sick_follower(ward: Ward, link: Link) -> None:
-    ward.give(1, "slow", 50_000)
-    until("n1 is sick", lambda: ward.redis().incr(key(0, "counter")) and ward.health_fault(1))
-    kill_leader(ward, link)
+def kill_leader_beside_sick_follower(cluster: FaultyCluster, link: Link) -> None:
+    cluster.give(1, "slow", 50_000)
+    until("n1 is sick", lambda: cluster.redis().incr(key(0, "counter")) and cluster.health_fault(1))
+    kill_leader(cluster, link)
 
 
 CASES = (
     Case("leader_dies", kill_leader),
     Case("one_read_fails_on_each_node", fail_one_read_on_each_node),
-    Case("leader_cannot_read", lambda ward, _: ward.give(0, "unread", EUCLEAN), writes=False),
-    Case("leader_reads_take_0.3_s", lambda ward, _: ward.give(0, "crawl", 300_000), writes=False),
-    Case("leader_syncs_take_2_s", lambda ward, _: ward.give(0, "slow", 2_000_000)),
-    Case("leader_log_hangs", lambda ward, _: ward.give(0, "hang", "/wal/")),
+    Case("leader_cannot_read", lambda cluster, _: cluster.give(0, "unread", EUCLEAN), writes=False),
+    Case("leader_reads_take_0.3_s", lambda cluster, _: cluster.give(0, "crawl", 300_000), writes=False),
+    Case("leader_syncs_take_2_s", lambda cluster, _: cluster.give(0, "slow", 2_000_000)),
+    Case("leader_log_hangs", lambda cluster, _: cluster.give(0, "hang", "/wal/")),
     Case("leader_hears_no_peer", lambda _, link: link.is_cut.set()),
     Case("leader_dies_beside_sick_follower", kill_leader_beside_sick_follower),
 )
 
 
-def start_cluster(ward: Ward) -> Link:
-    link = Link(ward.host, 7100)
+def start_cluster(cluster: FaultyCluster) -> Link:
+    link = Link(cluster.host, 7100)
     for node in NODES[1:]:
-        ward.start_behind(node, {0: link})
-    ward.start_all(leader=None)
-    ward.lead(0, 0)
-    connection, last = ward.redis(), b"the last cold value"
+        cluster.start_behind(node, {0: link})
+    cluster.start_all(leader=None)
+    cluster.lead(0, 0)
+    connection, last = cluster.redis(), b"the last cold value"
     for number in range(COLD_KEYS):
         connection.set(key(0, str(number)), bytes(COLD_BYTES))
     connection.set(key(0, "last"), last)
 
     def is_flushed(node: int) -> bool:
         with suppress(FileNotFoundError):
-            return any(last in table.read_bytes() for table in (ward.data(node) / "store/tables").iterdir())
+            return any(last in table.read_bytes() for table in (cluster.data(node) / "store/tables").iterdir())
         return False
 
     until("the values are in tables", lambda: all(map(is_flushed, NODES)))
     # A node reads a new table back, and exits if that fails.
     time.sleep(1)
-    ward.lead(0, 0)
+    cluster.lead(0, 0)
     return link
 
 
-def supervise(ward: Ward) -> None:
+def supervise(cluster: FaultyCluster) -> None:
     """Starts each node again that has exited, as the systemd unit does."""
     for node in NODES:
-        if node in ward.processes and ward.processes[node].poll() not in (None, EXIT_DAMAGED):
+        if node in cluster.processes and cluster.processes[node].poll() not in (None, EXIT_DAMAGED):
             with suppress(RuntimeError):
-                ward.start_node(node)
+                cluster.start_node(node)
 
 
-def failure_time(ward: Ward, number: int, writes: bool) -> float:
+def failure_time(cluster: FaultyCluster, number: int, writes: bool) -> float:
     """Sends one request. Returns when that has failed, or 0 if it was served."""
-    connection, name = ward.redis(PROMPT_SECONDS), key(0, str(number % COLD_KEYS))
+    connection, name = cluster.redis(PROMPT_SECONDS), key(0, str(number % COLD_KEYS))
     try:
         length = connection.append(name, "x") if writes else len(connection.get(name))
     except redis.RedisError:
@@ -115,20 +115,20 @@ def measure(case: Case, timeouts: tuple[float, float], katakv: Path) -> float:
     settings = f"[timing]\n{timing}\n[scrub]\ninterval_ms = 3600000\n"
     with (
         tempfile.TemporaryDirectory() as folder,
-        Ward(Path(folder), katakv, settings) as ward,
+        FaultyCluster(Path(folder), katakv, settings) as cluster,
         ThreadPoolExecutor(CLIENTS) as clients,
     ):
-        case.strike(ward, start_cluster(ward))
-        struck = failed = time.monotonic()
+        case.inject(cluster, start_cluster(cluster))
+        injected = failed = time.monotonic()
         requests = list[Future[float]]()
         while time.monotonic() < failed + STEADY_SECONDS:
-            if failed > struck + 2 * (1.5 * longest + 3):
+            if failed > injected + 2 * (1.5 * longest + 3):
                 return math.inf
-            supervise(ward)
-            requests.append(clients.submit(failure_time, ward, len(requests), case.writes))
+            supervise(cluster)
+            requests.append(clients.submit(failure_time, cluster, len(requests), case.writes))
             time.sleep(PROMPT_SECONDS / CLIENTS)
             failed = max([failed, *(request.result() for request in requests if request.done())])
-        return failed - struck
+        return failed - injected
 
 
 def is_clearly_worse(today: float, earlier: list[float]) -> bool:

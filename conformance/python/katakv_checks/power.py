@@ -23,7 +23,7 @@ from pathlib import Path
 import redis
 
 from katakv_checks.cluster import NODES, check, run, until
-from katakv_checks.ward import Ward
+from katakv_checks.faulty_cluster import FaultyCluster
 
 EXT4_IOC_SHUTDOWN = 0x8004587D
 #: Neither data nor the journal is written.
@@ -62,14 +62,14 @@ class Disk:
         run("losetup", "--detach", self.device, code=None)
 
 
-class OnDisks(Ward):
+class OnDisks(FaultyCluster):
     def data(self, node: int) -> Path:
         return self.folder / f"disk{node}" / "data"
 
 
-def write(ward: Ward, prefix: str, acknowledged: list[str]) -> None:
+def write(cluster: FaultyCluster, prefix: str, acknowledged: list[str]) -> None:
     """Until the cluster is gone."""
-    connection = ward.redis()
+    connection = cluster.redis()
     for number in itertools.count():
         try:
             connection.set(f"{prefix}-{number}", value_of(f"{prefix}-{number}"))
@@ -78,8 +78,8 @@ def write(ward: Ward, prefix: str, acknowledged: list[str]) -> None:
         acknowledged.append(f"{prefix}-{number}")
 
 
-def fail_under_load(ward: Ward, disks: list[Disk], failure: int, acknowledged: list[str]) -> None:
-    writers = [threading.Thread(target=write, args=(ward, f"{failure}-{n}", acknowledged)) for n in range(WRITERS)]
+def fail_under_load(cluster: FaultyCluster, disks: list[Disk], failure: int, acknowledged: list[str]) -> None:
+    writers = [threading.Thread(target=write, args=(cluster, f"{failure}-{n}", acknowledged)) for n in range(WRITERS)]
     enough = len(acknowledged) + 1000
     for writer in writers:
         writer.start()
@@ -87,8 +87,8 @@ def fail_under_load(ward: Ward, disks: list[Disk], failure: int, acknowledged: l
     time.sleep(random.random())
     for disk in disks:
         disk.lose_power()
-    for process in list(ward.processes):
-        ward.stop(process, signal.SIGKILL)
+    for process in list(cluster.processes):
+        cluster.stop(process, signal.SIGKILL)
     for writer in writers:
         writer.join()
     for disk in disks:
@@ -96,13 +96,13 @@ def fail_under_load(ward: Ward, disks: list[Disk], failure: int, acknowledged: l
         disk.attach()
 
 
-def verify(ward: Ward, acknowledged: list[str]) -> None:
+def verify(cluster: FaultyCluster, acknowledged: list[str]) -> None:
     def has_applied_all() -> bool:
-        replicas = [partition["replicas"] for partition in ward.status()["partitions"]]
+        replicas = [partition["replicas"] for partition in cluster.status()["partitions"]]
         return all(len({of[end] for of in three for end in ("last", "applied")}) == 1 for three in replicas)
 
     until("every replica has applied its log", has_applied_all)
-    connection = ward.redis()
+    connection = cluster.redis()
     for first in range(0, len(acknowledged), 50):
         names = acknowledged[first : first + 50]
         check(connection.mget(names) == [value_of(name) for name in names], f"{names} are there")
@@ -115,15 +115,15 @@ def main(katakv: str, failures: str = "4") -> None:
         try:
             for disk in disks:
                 disk.attach()
-            with OnDisks(folder, Path(katakv).resolve(), SETTINGS) as ward:
+            with OnDisks(folder, Path(katakv).resolve(), SETTINGS) as cluster:
                 for failure in range(int(failures)):
-                    ward.start_all(leader=None)
-                    verify(ward, acknowledged)
-                    fail_under_load(ward, disks, failure, acknowledged)
+                    cluster.start_all(leader=None)
+                    verify(cluster, acknowledged)
+                    fail_under_load(cluster, disks, failure, acknowledged)
                     for node in NODES:
-                        run(ward.katakv, "check-data", ward.data(node))
-                ward.start_all(leader=None)
-                verify(ward, acknowledged)
+                        run(cluster.katakv, "check-data", cluster.data(node))
+                cluster.start_all(leader=None)
+                verify(cluster, acknowledged)
         finally:
             for disk in disks:
                 disk.detach()

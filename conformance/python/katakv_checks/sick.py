@@ -18,46 +18,46 @@ from pathlib import Path
 
 from katakv_checks import downtime
 from katakv_checks.cluster import NODES, ROUTER, check, run, until
-from katakv_checks.ward import PARTITIONS, REDIS_PORT, Link, Ward, key
+from katakv_checks.faulty_cluster import PARTITIONS, REDIS_PORT, FaultyCluster, Link, key
 
 DAY = 86_400
 
 
-def leads_nothing(ward: Ward, fault: str) -> None:
-    until("n0 leads nothing", lambda: all(leader in ("n1", "n2") for leader, _ in ward.leaders()))
-    check(ward.health_fault(0) == fault and ward.probe(0, "/readyz") == 503, f"n0 reports {fault}")
-    check(ward.probe(1, "/readyz") == 200 and ward.probe(1, "/stopz") == 503, "n1 is ready, and must not stop")
+def leads_nothing(cluster: FaultyCluster, fault: str) -> None:
+    until("n0 leads nothing", lambda: all(leader in ("n1", "n2") for leader, _ in cluster.leaders()))
+    check(cluster.health_fault(0) == fault and cluster.probe(0, "/readyz") == 503, f"n0 reports {fault}")
+    check(cluster.probe(1, "/readyz") == 200 and cluster.probe(1, "/stopz") == 503, "n1 is ready, and must not stop")
 
 
-def log_hangs(ward: Ward) -> str:
-    ward.start_all()
-    until("n1 may stop", lambda: ward.probe(1, "/stopz") == 200)
-    ward.give(0, "hang", "/wal/")
-    served = ward.until_service()
-    leads_nothing(ward, "log_hangs")
-    check("is sick" in ward.ask("transfer-leadership", "p0", "--to", 0, code=5).stderr, "it gets no partition")
-    ward.cure(0, "hang")
-    until("n0 is fit again", lambda: ward.probe(0, "/readyz") == 200)
+def log_hangs(cluster: FaultyCluster) -> str:
+    cluster.start_all()
+    until("n1 may stop", lambda: cluster.probe(1, "/stopz") == 200)
+    cluster.give(0, "hang", "/wal/")
+    served = cluster.until_service()
+    leads_nothing(cluster, "log_hangs")
+    check("is sick" in cluster.ask("transfer-leadership", "p0", "--to", 0, code=5).stderr, "it gets no partition")
+    cluster.cure(0, "hang")
+    until("n0 is fit again", lambda: cluster.probe(0, "/readyz") == 200)
     return served
 
 
-def store_hangs(ward: Ward) -> str:
-    ward.start_all()
-    ward.give(0, "hang", "/store")
-    longest, connection = 0.0, ward.redis()
+def store_hangs(cluster: FaultyCluster) -> str:
+    cluster.start_all()
+    cluster.give(0, "hang", "/store")
+    longest, connection = 0.0, cluster.redis()
     for number in range(80):
         began = time.monotonic()
         connection.set(key(0, str(number)), os.urandom(512 << 10))
         longest = max(longest, time.monotonic() - began)
-    ward.until_service()
-    leads_nothing(ward, "store_hangs")
-    until("n0 is not alive", lambda: ward.probe(0, "/livez") == 503)
+    cluster.until_service()
+    leads_nothing(cluster, "store_hangs")
+    until("n0 is not alive", lambda: cluster.probe(0, "/livez") == 503)
     return f"the longest write took {longest:.1f} s"
 
 
-def p99_ms(ward: Ward, seconds: float) -> float:
+def p99_ms(cluster: FaultyCluster, seconds: float) -> float:
     """Of a write and the read after it."""
-    times, connection, keys = list[float](), ward.redis(), [key(partition, "k") for partition in PARTITIONS]
+    times, connection, keys = list[float](), cluster.redis(), [key(partition, "k") for partition in PARTITIONS]
     end = time.monotonic() + seconds
     while (began := time.monotonic()) < end:
         connection.incr(keys[len(times) % len(keys)])
@@ -66,197 +66,197 @@ def p99_ms(ward: Ward, seconds: float) -> float:
     return sorted(times)[len(times) * 99 // 100] * 1000
 
 
-def log_is_slow(ward: Ward) -> str:
-    ward.start_all()
-    normal = p99_ms(ward, 2)
-    ward.give(0, "slow", 30_000)
+def log_is_slow(cluster: FaultyCluster) -> str:
+    cluster.start_all()
+    normal = p99_ms(cluster, 2)
+    cluster.give(0, "slow", 30_000)
     began = time.monotonic()
-    until("n0 leads nothing", lambda: p99_ms(ward, 0.5) and all(of[0] in ("n1", "n2") for of in ward.leaders()))
-    took, later = time.monotonic() - began, p99_ms(ward, 2)
-    leads_nothing(ward, "log_is_slow")
+    until("n0 leads nothing", lambda: p99_ms(cluster, 0.5) and all(of[0] in ("n1", "n2") for of in cluster.leaders()))
+    took, later = time.monotonic() - began, p99_ms(cluster, 2)
+    leads_nothing(cluster, "log_is_slow")
     return f"others lead after {took:.1f} s; p99 is then {later / normal:.2f} of the normal {normal:.1f} ms"
 
 
-def all_logs_are_slow(ward: Ward) -> str:
-    ward.start_all()
-    p99_ms(ward, 1)
+def all_logs_are_slow(cluster: FaultyCluster) -> str:
+    cluster.start_all()
+    p99_ms(cluster, 1)
     for node in NODES:
-        ward.give(node, "slow", 100_000)
-    p99_ms(ward, 4)
-    check(all(ward.health_fault(node) is None for node in NODES), "no node is sick")
+        cluster.give(node, "slow", 100_000)
+    p99_ms(cluster, 4)
+    check(all(cluster.health_fault(node) is None for node in NODES), "no node is sick")
     return "no node is sick"
 
 
-def log_fails(ward: Ward) -> str:
-    ward.start_all()
-    ward.give(0, "fail")
-    served = ward.until_service()
-    check(ward.processes[0].wait() == 1, "n0 has ended")
+def log_fails(cluster: FaultyCluster) -> str:
+    cluster.start_all()
+    cluster.give(0, "fail")
+    served = cluster.until_service()
+    check(cluster.processes[0].wait() == 1, "n0 has ended")
     return served
 
 
-def disk_is_full(ward: Ward) -> str:
-    ward.config.write_text(ward.config.read_text() + "[timing]\nbalance_after_ms = 200\n")
-    ward.start_node(0, "--disk-reserve-mib", max(600, shutil.disk_usage(ward.folder).free * 3 // 2 >> 20))
-    ward.start_all(leader=None)
-    served = ward.until_service()
+def disk_is_full(cluster: FaultyCluster) -> str:
+    cluster.config.write_text(cluster.config.read_text() + "[timing]\nbalance_after_ms = 200\n")
+    cluster.start_node(0, "--disk-reserve-mib", max(600, shutil.disk_usage(cluster.folder).free * 3 // 2 >> 20))
+    cluster.start_all(leader=None)
+    served = cluster.until_service()
     for _ in range(20):
         time.sleep(0.1)
-        ward.until_service()
-    leads_nothing(ward, "disk_is_full")
+        cluster.until_service()
+    leads_nothing(cluster, "disk_is_full")
     return served
 
 
-def process_stands_still(ward: Ward) -> str:
-    ward.start_all()
-    ward.processes[0].send_signal(signal.SIGSTOP)
-    return ward.until_service()
+def process_stands_still(cluster: FaultyCluster) -> str:
+    cluster.start_all()
+    cluster.processes[0].send_signal(signal.SIGSTOP)
+    return cluster.until_service()
 
 
-def peers_are_unreachable(ward: Ward) -> str:
-    links = [Link(ward.host, 7100 + node) for node in NODES]
+def peers_are_unreachable(cluster: FaultyCluster) -> str:
+    links = [Link(cluster.host, 7100 + node) for node in NODES]
     for node in NODES:
-        ward.start_behind(node, {peer: links[peer] for peer in NODES if (node == 0) != (peer == 0)})
-    ward.start_all(leader=1)
-    ward.until_service()
+        cluster.start_behind(node, {peer: links[peer] for peer in NODES if (node == 0) != (peer == 0)})
+    cluster.start_all(leader=1)
+    cluster.until_service()
     for link in links:
         link.is_cut.set()
-    return ward.until_service()
+    return cluster.until_service()
 
 
-def clock_is_wrong(ward: Ward) -> str:
-    ward.start_all()
-    ward.redis().set("session", "x", ex=3600)
+def clock_is_wrong(cluster: FaultyCluster) -> str:
+    cluster.start_all()
+    cluster.redis().set("session", "x", ex=3600)
     for seconds in (DAY, -DAY):
-        ward.give(0, "clock", seconds)
-        until("n0 notices it", lambda: "clock is wrong" in ward.log(0).read_text())
-        ward.redis().set("lock", "x", px=1500)
-        ward.redis().set("other session", "x", ex=3600)
-        until("the lock ends", lambda: ward.redis().get("lock") is None)
-    ward.cure(0, "clock")
-    left = [ward.redis().ttl(name) for name in ("session", "other session")]
+        cluster.give(0, "clock", seconds)
+        until("n0 notices it", lambda: "clock is wrong" in cluster.log(0).read_text())
+        cluster.redis().set("lock", "x", px=1500)
+        cluster.redis().set("other session", "x", ex=3600)
+        until("the lock ends", lambda: cluster.redis().get("lock") is None)
+    cluster.cure(0, "clock")
+    left = [cluster.redis().ttl(name) for name in ("session", "other session")]
     check(all(3000 < seconds <= 3600 for seconds in left), f"{left} is about an hour")
-    return ward.until_service()
+    return cluster.until_service()
 
 
-def all_clocks_were_wrong(ward: Ward) -> str:
+def all_clocks_were_wrong(cluster: FaultyCluster) -> str:
     for node in NODES:
-        ward.give(node, "clock", DAY)
-    ward.start_all()
-    ward.ask("put", "{a}earlier", "x", "--ttl", "1h")
+        cluster.give(node, "clock", DAY)
+    cluster.start_all()
+    cluster.ask("put", "{a}earlier", "x", "--ttl", "1h")
     for node in NODES:
-        ward.cure(node, "clock")
+        cluster.cure(node, "clock")
 
     def lock_ends() -> bool:
         """Not before the nodes have compared their clocks again."""
-        ward.ask("put", "{a}lock", "x", "--ttl", "100ms")
+        cluster.ask("put", "{a}lock", "x", "--ttl", "100ms")
         time.sleep(0.5)
-        return ward.ask("get", "{a}lock", "--linearizable", code=None).returncode == 3
+        return cluster.ask("get", "{a}lock", "--linearizable", code=None).returncode == 3
 
     until("a lock ends", lock_ends)
-    ward.ask("get", "{a}earlier", "--linearizable")
+    cluster.ask("get", "{a}earlier", "--linearizable")
     return "a later lock ends in time"
 
 
-def table_is_damaged(ward: Ward) -> str:
+def table_is_damaged(cluster: FaultyCluster) -> str:
     """Two nodes have a damaged block each. They serve on, and are rebuilt in turn."""
-    ward.start_all(leader=None)
+    cluster.start_all(leader=None)
     values = {node: os.urandom(50_000) for node in (0, 1)}
     for node, value in values.items():
         for number, written in enumerate([os.urandom(50_000), value, os.urandom(50_000)]):
-            ward.redis().set(key(node, str(number)), written)
+            cluster.redis().set(key(node, str(number)), written)
     for node, value in values.items():
-        damage(ward, node, value[100:200])
+        damage(cluster, node, value[100:200])
 
     def serves() -> None:
-        session = ward.redis()
+        session = cluster.redis()
         session.readonly()
         for turn in range(30):
             for partition, value in values.items():
                 session.set(key(partition, f"brief{turn}"), 1, px=1)
-                found = [connection.get(key(partition, "1")) for connection in (session, ward.redis())]
+                found = [connection.get(key(partition, "1")) for connection in (session, cluster.redis())]
                 check(found == [value, value], "another replica answers")
-        check(all(process.poll() is None for process in ward.processes.values()), "no node exits")
+        check(all(process.poll() is None for process in cluster.processes.values()), "no node exits")
 
     serves()
-    ward.ask("backup", ward.folder / "backup")
-    until("both are reported", lambda: ward.ask("status").stdout.count("DAMAGED") == 2)
+    cluster.ask("backup", cluster.folder / "backup")
+    until("both are reported", lambda: cluster.ask("status").stdout.count("DAMAGED") == 2)
     for node in values:
-        ward.stop(node)
+        cluster.stop(node)
         serves()
-        run(ward.katakv, "rebuild", *ward.options(node))
-        ward.start_all(leader=None)
+        run(cluster.katakv, "rebuild", *cluster.options(node))
+        cluster.start_all(leader=None)
         serves()
-    check("DAMAGED" not in ward.ask("status").stdout, "no damage is left")
-    return ward.until_service()
+    check("DAMAGED" not in cluster.ask("status").stdout, "no damage is left")
+    return cluster.until_service()
 
 
-def damage(ward: Ward, node: int, mark: bytes) -> None:
+def damage(cluster: FaultyCluster, node: int, mark: bytes) -> None:
     """Overwrites `mark` in the node's tables."""
-    tables = ward.folder / f"node{node}/store/tables"
+    tables = cluster.folder / f"node{node}/store/tables"
     until("it is in a table", lambda: any(mark in table.read_bytes() for table in tables.iterdir()))
-    ward.stop(node)
+    cluster.stop(node)
     for table in tables.iterdir():
         table.write_bytes(table.read_bytes().replace(mark, bytes(len(mark))))
     # A start would verify a table that is newer than its manifest. Damage by the disk itself changes no time.
     for manifest in tables.parent.glob("v*"):
         os.utime(manifest, (time.time() + DAY,) * 2)
-    ward.start_all(leader=None)
+    cluster.start_all(leader=None)
 
 
-def write_ruins_its_blocks(ward: Ward) -> str:
-    ward.start_all(leader=1)
-    ward.stop(2, signal.SIGKILL)
-    keys, connection = [key(0, str(number)) for number in range(30)], ward.redis()
+def write_ruins_its_blocks(cluster: FaultyCluster) -> str:
+    cluster.start_all(leader=1)
+    cluster.stop(2, signal.SIGKILL)
+    keys, connection = [key(0, str(number)) for number in range(30)], cluster.redis()
     for name in keys:
         connection.set(name, "x")
-    ward.give(0, "ruin")
-    ward.ask("put", key(0, "in flight"), "x", "--timeout-ms", 200, code=None)
-    ward.processes[0].wait()
+    cluster.give(0, "ruin")
+    cluster.ask("put", key(0, "in flight"), "x", "--timeout-ms", 200, code=None)
+    cluster.processes[0].wait()
     for node in (0, 1):
-        ward.stop(node, signal.SIGKILL)
-    ward.cure(0, "ruin")
+        cluster.stop(node, signal.SIGKILL)
+    cluster.cure(0, "ruin")
     for node in (0, 2):
-        ward.start_node(node)
-    ward.settle()
+        cluster.start_node(node)
+    cluster.settle()
     for name in keys:
-        ward.ask("get", name, "--linearizable")
+        cluster.ask("get", name, "--linearizable")
     return f"{len(keys)} of {len(keys)} writes are there"
 
 
-def log_is_not_read(ward: Ward) -> str:
+def log_is_not_read(cluster: FaultyCluster) -> str:
     _, output = os.pipe()
     os.write(output, bytes(fcntl.fcntl(output, fcntl.F_GETPIPE_SZ)))
-    ward.start(0, "--record", ward.folder / "record", output=output)
-    ward.start(ROUTER, "--redis", ward.address(REDIS_PORT), output=output)
-    ward.start_all()
+    cluster.start(0, "--record", cluster.folder / "record", output=output)
+    cluster.start(ROUTER, "--redis", cluster.address(REDIS_PORT), output=output)
+    cluster.start_all()
     # The pipe is full, and each of these costs a line.
     for port in [7100, 7100 + ROUTER] * 10:
-        with socket.create_connection((ward.host, port)) as stranger:
+        with socket.create_connection((cluster.host, port)) as stranger:
             stranger.sendall(b"GET / HTTP/1.1\r\n\r\n")
-    served = ward.until_service()
+    served = cluster.until_service()
     for process in (0, ROUTER):
-        stopped = ward.processes[process]
-        ward.stop(process)
+        stopped = cluster.processes[process]
+        cluster.stop(process)
         check(stopped.returncode == 0, "it stops in good order")
     return served
 
 
-def signals(ward: Ward) -> str:
-    ward.start_all()
+def signals(cluster: FaultyCluster) -> str:
+    cluster.start_all()
     for number in (signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2):
-        ward.processes[0].send_signal(number)
-    until("n0 has seen them", lambda: ward.log(0).read_text().count("ignoring a signal") == 3)
-    ward.give(0, "hang", "/")
-    ward.until_service()
+        cluster.processes[0].send_signal(number)
+    until("n0 has seen them", lambda: cluster.log(0).read_text().count("ignoring a signal") == 3)
+    cluster.give(0, "hang", "/")
+    cluster.until_service()
     began = time.monotonic()
-    ward.stop(0)
+    cluster.stop(0)
     return f"with a hung disk it ends {time.monotonic() - began:.0f} s after SIGTERM"
 
 
-def keys_are_deleted(ward: Ward) -> str:
-    ward.start_all(leader=None)
-    store, connection = ward.folder / "node0/store", ward.redis()
+def keys_are_deleted(cluster: FaultyCluster) -> str:
+    cluster.start_all(leader=None)
+    store, connection = cluster.folder / "node0/store", cluster.redis()
 
     def mib() -> int:
         return int(run("du", "-sm", store, code=None).stdout.split()[0])
@@ -272,7 +272,7 @@ def keys_are_deleted(ward: Ward) -> str:
     return f"an idle node has its space back after {time.monotonic() - began:.0f} s"
 
 
-CASES: list[Callable[[Ward], str]] = [
+CASES: list[Callable[[FaultyCluster], str]] = [
     log_hangs,
     store_hangs,
     log_is_slow,
@@ -301,9 +301,9 @@ def main() -> None:
     names, katakv = arguments.cases or known, arguments.katakv.resolve()
     check(set(names) <= set(known), f"each case is one of {', '.join(known)}")
     for case in (case for case in CASES if case.__name__ in names):
-        with tempfile.TemporaryDirectory() as folder, Ward(Path(folder), katakv) as ward:
+        with tempfile.TemporaryDirectory() as folder, FaultyCluster(Path(folder), katakv) as cluster:
             print(f"{case.__name__:<24}", end=" ", flush=True)
-            print(case(ward), flush=True)
+            print(case(cluster), flush=True)
     if measured := [case for case in downtime.CASES if case.name in names]:
         downtime.compare(measured, katakv, [release.resolve() for release in arguments.beside])
 

@@ -3,9 +3,9 @@
 
 use katakv_core::NodeId;
 
-/// A fault of one replica. The caller knows how long each lasts.
+/// The class of one replica's fault. The caller knows how long each fault lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mishap {
+pub enum FaultClass {
     /// The replica restarts, and so forgets what its peers have promised to it.
     Restart,
     /// The replica does not answer a restarted peer before that peer stops waiting.
@@ -13,21 +13,22 @@ pub enum Mishap {
     /// The replica has lost records, and knows that, or any peer's log shows it. The fault lasts until the replica is a voter
     /// again, or no member. A replica that was not there at the bootstrap begins with this fault.
     LostDisk,
-    /// A rollback: the replica has lost records, and only the memory of its peers shows that. The fault lasts from the first
-    /// of these records until the replica has found out and synced that. From then on it is a [`Mishap::LostDisk`].
+    /// A rollback: the replica has lost records, and only the memory of its peers shows that. The fault lasts
+    /// from the first of these records until the replica has found out and synced that. From then on it is a
+    /// [`FaultClass::LostDisk`].
     OldDisk,
 }
 
 /// Whether no write at level `quorum` is lost if both happen at the same time. Anything else may happen at any time.
-pub fn survives((node, one): (NodeId, Mishap), (other_node, other): (NodeId, Mishap)) -> bool {
-    use Mishap::{LostDisk, OldDisk};
+pub fn survives((node, one): (NodeId, FaultClass), (other_node, other): (NodeId, FaultClass)) -> bool {
+    use FaultClass::{LostDisk, OldDisk};
     node == other_node || !matches!((one, other), (OldDisk, _) | (_, OldDisk) | (LostDisk, LostDisk))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use Mishap::*;
+    use FaultClass::*;
 
     #[test]
     fn one_replica_may_forget_and_an_old_disk_needs_its_peers() {

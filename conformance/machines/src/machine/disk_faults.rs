@@ -58,9 +58,9 @@ pub enum Power {
     HasFailed,
 }
 
-/// What a disk does once its process has reached the mechanism that it is aimed at.
+/// The fault that a disk injects once its process has reached the mechanism that it is aimed at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Strike {
+pub enum Injection {
     /// The disk's operations outlast the step, so a fault that begins with the next step finds them unfinished.
     Stall,
     /// The disk takes so many more calls, refuses one, and then works again.
@@ -72,14 +72,14 @@ pub enum Strike {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Aim {
     None,
-    Waiting(Mechanism, Strike),
-    Reached(Strike),
-    Struck,
+    Waiting(Mechanism, Injection),
+    Reached(Injection),
+    Injected,
 }
 
 pub(crate) struct DiskFaults {
     pub(crate) aim: Aim,
-    /// Whether [`Strike::Error`] or a failed read has hit the process that runs.
+    /// Whether [`Injection::Error`] or a failed read has hit the process that runs.
     pub(crate) has_refused_call: bool,
     pub(crate) conditions: DiskConditions,
     pub(crate) power: Power,
@@ -115,7 +115,7 @@ impl DiskFaults {
             DiskWork::Tables => Duration::ZERO,
             DiskWork::Other => self.conditions.page_takes,
         };
-        let stall = 2 * STEP * u32::from(self.aim == Aim::Reached(Strike::Stall));
+        let stall = 2 * STEP * u32::from(self.aim == Aim::Reached(Injection::Stall));
         max.map_or(HANGS, |max| {
             stall + steady + max.mul_f64(rng.random::<f64>().powi(3))
         })
@@ -124,10 +124,10 @@ impl DiskFaults {
     pub(crate) fn reached(&mut self, mechanism: Mechanism) {
         self.hides_damage &= mechanism != Mechanism::DamageReported;
         self.reads_snapshot |= mechanism == Mechanism::SnapshotRead;
-        if let Aim::Waiting(aim, strike) = self.aim
+        if let Aim::Waiting(aim, injection) = self.aim
             && aim == mechanism
         {
-            self.aim = Aim::Reached(strike);
+            self.aim = Aim::Reached(injection);
         }
         if let Power::FailsAt(aim, calls) = self.power
             && aim == mechanism
@@ -142,11 +142,11 @@ impl DiskFaults {
             self.power = calls.checked_sub(1).map_or(Power::HasFailed, Power::FailsIn);
         }
         match &mut self.aim {
-            Aim::Reached(Strike::PowerFailure(0)) => {
-                self.aim = Aim::Struck;
+            Aim::Reached(Injection::PowerFailure(0)) => {
+                self.aim = Aim::Injected;
                 self.power = Power::HasFailed;
             }
-            Aim::Reached(Strike::PowerFailure(calls)) => *calls -= 1,
+            Aim::Reached(Injection::PowerFailure(calls)) => *calls -= 1,
             _ => {}
         }
         match self.power {
@@ -158,12 +158,12 @@ impl DiskFaults {
     /// Counts a call that changes the disk. Fails if an error is aimed at it.
     pub(crate) fn check_aim(&mut self) -> io::Result<()> {
         match &mut self.aim {
-            Aim::Reached(Strike::Error(0)) => {
-                self.aim = Aim::Struck;
+            Aim::Reached(Injection::Error(0)) => {
+                self.aim = Aim::Injected;
                 self.has_refused_call = true;
                 return Err(io::Error::other("the disk has refused one call"));
             }
-            Aim::Reached(Strike::Error(calls)) => *calls -= 1,
+            Aim::Reached(Injection::Error(calls)) => *calls -= 1,
             _ => {}
         }
         Ok(())

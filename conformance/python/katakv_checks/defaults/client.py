@@ -12,7 +12,7 @@ from redis.exceptions import ClusterCrossSlotError, ClusterDownError, ResponseEr
 
 from katakv_checks.cluster import TIMEOUT_SECONDS, check, run
 from katakv_checks.defaults.history import Operation, Values, expiry
-from katakv_checks.ward import REDIS_PORT, Ward
+from katakv_checks.faulty_cluster import REDIS_PORT, FaultyCluster
 
 #: Exit codes.
 FAILURE, NOT_FOUND, UNAVAILABLE, UNKNOWN = 1, 3, 5, 6
@@ -27,10 +27,10 @@ def fresh() -> str:
 class Client:
     """The `katakv` commands, and one connection to the router's Redis port. For one thread at a time."""
 
-    def __init__(self, ward: Ward, history: list[Operation]) -> None:
-        self.ward, self.history = ward, history
+    def __init__(self, cluster: FaultyCluster, history: list[Operation]) -> None:
+        self.cluster, self.history = cluster, history
         pool = redis.ConnectionPool(
-            host=ward.host, port=REDIS_PORT, socket_timeout=TIMEOUT_SECONDS, decode_responses=True
+            host=cluster.host, port=REDIS_PORT, socket_timeout=TIMEOUT_SECONDS, decode_responses=True
         )
         self.connection: Any = pool.make_connection()
 
@@ -41,7 +41,8 @@ class Client:
 
     def katakv(self, *words: str) -> tuple[int, str]:
         """Finds the cluster by the router or by the nodes, and returns the exit code and the output."""
-        ended = run(self.ward.katakv, *words, *random.choice([self.ward.by_router, self.ward.by_nodes]), code=None)
+        addresses = random.choice([self.cluster.by_router, self.cluster.by_nodes])
+        ended = run(self.cluster.katakv, *words, *addresses, code=None)
         others = {"get": [NOT_FOUND], "scan": []}.get(words[0], [FAILURE, UNKNOWN])
         check(ended.returncode in (0, UNAVAILABLE, *others), f"this is a documented end: {ended}")
         return ended.returncode, ended.stdout

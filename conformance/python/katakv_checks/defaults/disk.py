@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from katakv_checks.cluster import NODES, check, run
-from katakv_checks.ward import Ward
+from katakv_checks.faulty_cluster import FaultyCluster
 
 AMPLE_BYTES = 4 << 30
 #: Keeps the namespace until its input ends. It gives the file system each size that it reads, and repeats that size.
@@ -15,9 +15,9 @@ KEEPER = 'mount -t tmpfs tmpfs "$0"; while read -r size; do mount -o "remount,si
 
 
 @contextmanager
-def own_disk(ward: Ward) -> Iterator[Callable[[int], None]]:
+def own_disk(cluster: FaultyCluster) -> Iterator[Callable[[int], None]]:
     """Creates the nodes anew on one file system. Yields a function that sets how many of its bytes are free."""
-    place = ward.folder.resolve() / "disk"
+    place = cluster.folder.resolve() / "disk"
     place.mkdir()
     command = ["unshare", "--map-root-user", "--mount", "sh", "-ec", KEEPER, str(place)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as keeper:
@@ -29,8 +29,8 @@ def own_disk(ward: Ward) -> Iterator[Callable[[int], None]]:
 
         resize(AMPLE_BYTES)
         for node in NODES:
-            shutil.rmtree(ward.data(node))
+            shutil.rmtree(cluster.data(node))
             (disk / str(node)).mkdir()
-            ward.data(node).symlink_to(disk / str(node))
-            run(ward.katakv, "init", *ward.options(node))
+            cluster.data(node).symlink_to(disk / str(node))
+            run(cluster.katakv, "init", *cluster.options(node))
         yield lambda free: resize(shutil.disk_usage(disk).used + free)

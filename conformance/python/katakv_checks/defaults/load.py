@@ -13,7 +13,7 @@ from functools import partial
 from katakv_checks.cluster import TIMEOUT_SECONDS, check
 from katakv_checks.defaults.client import Client, fresh
 from katakv_checks.defaults.history import CLOCK_TOLERANCE, Operation, Outage
-from katakv_checks.ward import Ward, key
+from katakv_checks.faulty_cluster import FaultyCluster, key
 
 ONE_SLOT, ACROSS = "MGET in one slot", "MGET across partitions"
 MGETS = (ONE_SLOT, ACROSS, "MGET in MULTI")
@@ -99,14 +99,14 @@ def outlive_a_key(client: Client) -> None:
 class Load:
     """The clients of one cluster, and all that the checker needs to judge their answers."""
 
-    def __init__(self, ward: Ward) -> None:
-        self.ward = ward
+    def __init__(self, cluster: FaultyCluster) -> None:
+        self.cluster = cluster
         self.history: list[Operation] = []
         self.outages: list[Outage] = []
         self.threads: list[Future[None]] = []
 
     def client(self) -> Client:
-        return Client(self.ward, self.history)
+        return Client(self.cluster, self.history)
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -143,6 +143,6 @@ class Load:
         """Takes each step with a client of its own, so that their timeouts overlap. Returns what they add."""
         added: list[Operation] = []
         with ThreadPoolExecutor(len(steps)) as pool:
-            list(pool.map(lambda step: step(Client(self.ward, added)), steps))
+            list(pool.map(lambda step: step(Client(self.cluster, added)), steps))
         self.history += added
         return added

@@ -11,7 +11,7 @@ from katakv_checks.defaults.client import Client, fresh
 from katakv_checks.defaults.disk import AMPLE_BYTES, own_disk
 from katakv_checks.defaults.history import CLOCK_TOLERANCE, Outage
 from katakv_checks.defaults.load import PARTITIONS, Load, reads_of
-from katakv_checks.ward import Link, Ward, key
+from katakv_checks.faulty_cluster import FaultyCluster, Link, key
 
 #: Less than a quarter of the default reserve.
 SCARCE_BYTES = 100 << 20
@@ -27,11 +27,11 @@ class LateLink(Link):
 
 @contextmanager
 def killed(load: Load, node: int) -> Iterator[None]:
-    load.ward.stop(node, signal.SIGKILL)
+    load.cluster.stop(node, signal.SIGKILL)
     load.outages.append(outage := Outage(time.monotonic()))
     yield
     outage.ended = time.monotonic()
-    load.ward.start_node(node)
+    load.cluster.start_node(node)
 
 
 def copied_write(load: Load, partition: int) -> Client:
@@ -69,48 +69,48 @@ class Probe:
         until("all reads are answered", lambda: len(self.load.at_once(*reads)) == len(reads))
 
 
-def late_follower(ward: Ward, load: Load) -> None:
-    with closing(LateLink(ward.host, ward.port(2))) as link:
+def late_follower(cluster: FaultyCluster, load: Load) -> None:
+    with closing(LateLink(cluster.host, cluster.port(2))) as link:
         for node in (0, 1):
-            ward.start_behind(node, {2: link})
-        ward.start_all(leader=None)
+            cluster.start_behind(node, {2: link})
+        cluster.start_all(leader=None)
         for partition in PARTITIONS:
-            ward.lead(partition, partition % 2)
+            cluster.lead(partition, partition % 2)
         with load.running():
             for _ in range(2):
                 load.until_served()
 
 
-def lone_node(ward: Ward, load: Load) -> None:
-    ward.start_all(leader=None)
+def lone_node(cluster: FaultyCluster, load: Load) -> None:
+    cluster.start_all(leader=None)
     probe = Probe(load)
     with killed(load, 1), killed(load, 2):
-        ward.stop(0, signal.SIGKILL)
-        ward.start_node(0)
+        cluster.stop(0, signal.SIGKILL)
+        cluster.start_node(0)
         probe.during()
     with load.running():
         probe.after()
 
 
-def full_disks(ward: Ward, load: Load) -> None:
+def full_disks(cluster: FaultyCluster, load: Load) -> None:
     """The disk fills under the running leaders. Nodes that start on a full disk elect none."""
-    with own_disk(ward) as leave_free:
-        ward.start_all(leader=None)
+    with own_disk(cluster) as leave_free:
+        cluster.start_all(leader=None)
         probe = Probe(load)
         leave_free(SCARCE_BYTES)
-        until("all nodes report it", lambda: all(ward.health_fault(node) == "disk_is_full" for node in NODES))
+        until("all nodes report it", lambda: all(cluster.health_fault(node) == "disk_is_full" for node in NODES))
         probe.during()
         leave_free(AMPLE_BYTES)
         with load.running():
             probe.after()
 
 
-def changes_of_leader(ward: Ward, load: Load) -> None:
+def changes_of_leader(cluster: FaultyCluster, load: Load) -> None:
     def hand_over(node: int) -> None:
         for partition in PARTITIONS:
-            ward.lead(partition, node)
+            cluster.lead(partition, node)
 
-    ward.start_all(leader=1)
+    cluster.start_all(leader=1)
     with load.running():
         for node in (2, 1, 0):
             hand_over(node)

@@ -69,109 +69,109 @@ def parse() -> argparse.Namespace:
     return options
 
 
-def impossible_faults(ward: Watched) -> set[str]:
-    return set() if ward.disks else POWER_FAULTS
+def impossible_faults(cluster: Watched) -> set[str]:
+    return set() if cluster.disks else POWER_FAULTS
 
 
-def cause(ward: Watched, name: str, random: Random) -> None:
+def cause(cluster: Watched, name: str, random: Random) -> None:
     began = time.monotonic()
-    ward.say(f"{name}: begins")
-    has_happened = FAULTS[name](ward, Random(random.random()))
-    ward.placement()
-    ward.await_writes()
+    cluster.say(f"{name}: begins")
+    has_happened = FAULTS[name](cluster, Random(random.random()))
+    cluster.placement()
+    cluster.await_writes()
     outcome = name if has_happened else f"{name} (missed)"
-    ward.faults[outcome] += 1
-    ward.say(f"{outcome}: over after {time.monotonic() - began:.0f} s")
+    cluster.faults[outcome] += 1
+    cluster.say(f"{outcome}: over after {time.monotonic() - began:.0f} s")
 
 
-def load_with_faults(ward: Watched, pool: ThreadPoolExecutor, options: argparse.Namespace) -> None:
+def load_with_faults(cluster: Watched, pool: ThreadPoolExecutor, options: argparse.Namespace) -> None:
     is_over = threading.Event()
-    rate = options.mb_per_second * 1e6 / len(ward.writers)
+    rate = options.mb_per_second * 1e6 / len(cluster.writers)
     random = Random(options.seed)
-    faults = schedule(random, impossible_faults(ward))
+    faults = schedule(random, impossible_faults(cluster))
     try:
-        ward.tasks = [pool.submit(writer.run, rate, is_over, ward.redis()) for writer in ward.writers]
-        if ward.disks:
-            ward.await_writes()
-            cause(ward, BLACKOUT, random)
-        ward.load_began = time.monotonic()
-        end = ward.load_began + 60 * options.minutes
+        cluster.tasks = [pool.submit(writer.run, rate, is_over, cluster.redis()) for writer in cluster.writers]
+        if cluster.disks:
+            cluster.await_writes()
+            cause(cluster, BLACKOUT, random)
+        cluster.load_began = time.monotonic()
+        end = cluster.load_began + 60 * options.minutes
         while time.monotonic() + options.pause_seconds < end:
-            ward.pause(options.pause_seconds)
-            cause(ward, next(faults), random)
-        ward.pause(end - time.monotonic())
-        ward.load_began = None
-        if ward.disks:
-            cause(ward, BLACKOUT, random)
+            cluster.pause(options.pause_seconds)
+            cause(cluster, next(faults), random)
+        cluster.pause(end - time.monotonic())
+        cluster.load_began = None
+        if cluster.disks:
+            cause(cluster, BLACKOUT, random)
     finally:
         is_over.set()
-    ward.finish_tasks()
+    cluster.finish_tasks()
 
 
-def verify_every_replica(ward: Watched, pool: ThreadPoolExecutor) -> None:
+def verify_every_replica(cluster: Watched, pool: ThreadPoolExecutor) -> None:
     """A leader answers reads from its own store, so each replica leads in turn."""
     for node in ALL_NODES:
-        ward.stop(node, signal.SIGKILL)
+        cluster.stop(node, signal.SIGKILL)
     for node in ALL_NODES:
-        ward.say(f"check-data on n{node % ADDED}")
-        run(ward.katakv, "check-data", ward.data(node))
-    ward.config.write_text(ward.config.read_text() + "balance_after_ms = 0\n")
+        cluster.say(f"check-data on n{node % ADDED}")
+        run(cluster.katakv, "check-data", cluster.data(node))
+    cluster.config.write_text(cluster.config.read_text() + "balance_after_ms = 0\n")
     for node in ALL_NODES:
-        ward.start(node, *SCRUB)
+        cluster.start(node, *SCRUB)
 
     def leader(partition: int) -> object:
-        status = ward.status()
+        status = cluster.status()
         return status and status["partitions"][partition]["leader"]
 
     def is_verified(node: int, partition: int) -> bool:
         """Only a change of leaders is a reason to try again. A wrong read fails at once."""
-        if ward.ask("transfer-leadership", f"p{partition}", "--to", node, code=None).returncode != 0:
+        if cluster.ask("transfer-leadership", f"p{partition}", "--to", node, code=None).returncode != 0:
             return False
-        ward.tasks = [pool.submit(writer.verify_partition, partition) for writer in ward.writers]
-        ward.finish_tasks()
+        cluster.tasks = [pool.submit(writer.verify_partition, partition) for writer in cluster.writers]
+        cluster.finish_tasks()
         return leader(partition) == f"n{node}"
 
-    for node, partitions in ward.placement().items():
-        ward.say(f"reading every key of n{node % ADDED}")
+    for node, partitions in cluster.placement().items():
+        cluster.say(f"reading every key of n{node % ADDED}")
         for partition in partitions:
-            ward.wait(f"n{node % ADDED} leads p{partition}", partial(is_verified, node % ADDED, partition))
+            cluster.wait(f"n{node % ADDED} leads p{partition}", partial(is_verified, node % ADDED, partition))
 
 
-def soak(ward: Watched, options: argparse.Namespace) -> tuple[int, str]:
-    share = ward.partition_bytes / len(LEVELS)
-    ward.writers = [Writer(ward.redis(), number, options.seed, share) for number in range(len(LEVELS))]
-    sizes = [key.value_bytes for writer in ward.writers for key in writer.permanent]
+def soak(cluster: Watched, options: argparse.Namespace) -> tuple[int, str]:
+    share = cluster.partition_bytes / len(LEVELS)
+    cluster.writers = [Writer(cluster.redis(), number, options.seed, share) for number in range(len(LEVELS))]
+    sizes = [key.value_bytes for writer in cluster.writers for key in writer.permanent]
     # The processes end first, so that no writer waits for an answer.
-    with ThreadPoolExecutor(len(LEVELS)) as pool, ward:
+    with ThreadPoolExecutor(len(LEVELS)) as pool, cluster:
         try:
-            ward.found()
-            ward.say(f"filling {len(sizes):,} keys with {sum(sizes) / 1e6:,.0f} MB, on three of four nodes each")
-            ward.tasks = [pool.submit(writer.fill) for writer in ward.writers]
-            ward.finish_tasks()
-            ward.placement()
-            ward.say(f"load and faults for {options.minutes:g} minutes")
-            load_with_faults(ward, pool, options)
-            verify_every_replica(ward, pool)
+            cluster.found()
+            cluster.say(f"filling {len(sizes):,} keys with {sum(sizes) / 1e6:,.0f} MB, on three of four nodes each")
+            cluster.tasks = [pool.submit(writer.fill) for writer in cluster.writers]
+            cluster.finish_tasks()
+            cluster.placement()
+            cluster.say(f"load and faults for {options.minutes:g} minutes")
+            load_with_faults(cluster, pool, options)
+            verify_every_replica(cluster, pool)
         finally:
-            for writer in ward.writers:
+            for writer in cluster.writers:
                 writer.is_aborted.set()
-    return judge(ward.counts(), ward.resources, 60 * options.minutes, sum(sizes), impossible_faults(ward))
+    return judge(cluster.counts(), cluster.resources, 60 * options.minutes, sum(sizes), impossible_faults(cluster))
 
 
-def soak_and_report(ward: Watched, options: argparse.Namespace) -> tuple[int, str]:
+def soak_and_report(cluster: Watched, options: argparse.Namespace) -> tuple[int, str]:
     began = time.monotonic()
-    ward.say(f"{run(ward.katakv, '--version').stdout.strip()}, seed {options.seed}, in {ward.folder}")
+    cluster.say(f"{run(cluster.katakv, '--version').stdout.strip()}, seed {options.seed}, in {cluster.folder}")
     try:
-        code, verdict = soak(ward, options)
+        code, verdict = soak(cluster, options)
     except (Exception, KeyboardInterrupt) as error:  # noqa: BLE001 - The figures so far are printed in any case.
         traceback.print_exc()
         code, verdict = FAILS, f"FAILS: {str(error) or 'interrupted'}"
     print(f"\n{(time.monotonic() - began) / 60:.1f} minutes in all, {sum(os.times()[:4]) / 60:.1f} of processor time")
-    for name, count in sorted(ward.counts().items()):
+    for name, count in sorted(cluster.counts().items()):
         print(f"{count:>15,}  {name}")
-    if missing := [name for name in FAULTS if not ward.faults[name]]:
+    if missing := [name for name in FAULTS if not cluster.faults[name]]:
         print(f"Faults that were not exercised to their end: {'; '.join(missing)}")
-    print("The lower quartile in each third of the run:", *ward.resources, sep="\n  ")
+    print("The lower quartile in each third of the run:", *cluster.resources, sep="\n  ")
     return code, verdict
 
 
@@ -181,14 +181,14 @@ def main(options: argparse.Namespace) -> int:
             signal.signal(number, signal.default_int_handler)
     folder, node_bytes = Path(tempfile.mkdtemp(prefix="katakv-soak-")), options.node_mb * 1e6
     with mounted(folder, ALL_NODES, node_bytes) as disks:
-        ward = Watched(folder, options.katakv.resolve(), node_bytes, disks)
-        code, verdict = soak_and_report(ward, options)
+        cluster = Watched(folder, options.katakv.resolve(), node_bytes, disks)
+        code, verdict = soak_and_report(cluster, options)
     if code != FAILS:
         for node in ALL_NODES:
             if disks:
                 disks[node].image.unlink()
             else:
-                shutil.rmtree(ward.data(node))
+                shutil.rmtree(cluster.data(node))
     elif disks:
         print(f"To see the data of n0: mount -o loop {disks[0].image} {disks[0].place}")
     print(f"{'Data, logs' if code == FAILS else 'Logs'} and samples are in {folder}\n{verdict}")

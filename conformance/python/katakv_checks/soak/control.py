@@ -18,19 +18,19 @@ def loses_writes(katakv: Path, skips_syncs: bool) -> bool:
     with (
         tempfile.TemporaryDirectory() as folder,
         mounted(Path(folder), ALL_NODES, 0) as disks,
-        Watched(Path(folder), katakv, 0, disks) as ward,
+        Watched(Path(folder), katakv, 0, disks) as cluster,
     ):
         check(disks, "the disks are mounted")
-        ward.found()
+        cluster.found()
         if skips_syncs:
             for node in ALL_NODES:
-                ward.stop(node)
-                ward.start_node(node)
-            ward.placement()
+                cluster.stop(node)
+                cluster.start_node(node)
+            cluster.placement()
             for node in ALL_NODES:
-                ward.give(node, "skip", "/")
+                cluster.give(node, "skip", "/")
         try:
-            blackout(ward, Random(1))
+            blackout(cluster, Random(1))
         except LostWrites as error:
             print(f"{'without' if skips_syncs else 'with'} syncs, {error}")
             return True

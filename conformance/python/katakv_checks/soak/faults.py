@@ -17,8 +17,8 @@ from random import Random
 import redis
 
 from katakv_checks.cluster import ADDED, TIMEOUT_SECONDS, check, run
+from katakv_checks.faulty_cluster import PARTITIONS, key
 from katakv_checks.soak.watched import ALL_NODES, PARTITIONS_MIN, SCRUB, VICTIMS, Watched
-from katakv_checks.ward import PARTITIONS, key
 
 EXIT_DAMAGED = 7
 #: For the node that gets a flipped bit. At the default rate, a few flips would take the whole run.
@@ -39,65 +39,65 @@ def names(nodes: Sequence[int]) -> str:
     return " ".join(f"n{node % ADDED}" for node in nodes)
 
 
-def kill(ward: Watched, random: Random) -> bool:
+def kill(cluster: Watched, random: Random) -> bool:
     """The last node to be killed returns last, so that writes which only it has are truncated."""
     nodes = random.sample(VICTIMS, random.choice((1, 1, 2, 3)))
     for node in nodes:
-        ward.say(f"killing n{node % ADDED}")
-        ward.stop(node, signal.SIGKILL)
-        ward.faults["processes killed"] += 1
-        ward.pause(random.random())
+        cluster.say(f"killing n{node % ADDED}")
+        cluster.stop(node, signal.SIGKILL)
+        cluster.faults["processes killed"] += 1
+        cluster.pause(random.random())
     for node in nodes:
-        ward.pause(random.uniform(0, 6))
-        ward.start(node, *SCRUB)
+        cluster.pause(random.uniform(0, 6))
+        cluster.start(node, *SCRUB)
     return True
 
 
-def cycle_power(ward: Watched, nodes: Sequence[int]) -> None:
+def cycle_power(cluster: Watched, nodes: Sequence[int]) -> None:
     # The signals come first, so that no process reacts to the errors of its disk. They flush nothing.
     for node in nodes:
-        ward.processes[node].kill()
+        cluster.processes[node].kill()
     for node in nodes:
-        ward.disks[node].lose_power()
-    ward.say(f"the power has failed on {names(nodes)}")
+        cluster.disks[node].lose_power()
+    cluster.say(f"the power has failed on {names(nodes)}")
     for node in nodes:
-        ward.stop(node, signal.SIGKILL)
-        ward.disks[node].power_on()
+        cluster.stop(node, signal.SIGKILL)
+        cluster.disks[node].power_on()
     for node in nodes:
-        ward.start(node, *SCRUB)
+        cluster.start(node, *SCRUB)
 
 
-def power_failure(ward: Watched, random: Random) -> bool:
-    cycle_power(ward, random.sample(VICTIMS, random.randint(1, len(VICTIMS))))
+def power_failure(cluster: Watched, random: Random) -> bool:
+    cycle_power(cluster, random.sample(VICTIMS, random.randint(1, len(VICTIMS))))
     return True
 
 
-def blackout(ward: Watched, random: Random) -> bool:
+def blackout(cluster: Watched, random: Random) -> bool:
     """All nodes lose power right after each partition has acknowledged a write, so only a sync can have saved it."""
-    suffix = f"before-blackout-{ward.faults[BLACKOUT]}"
+    suffix = f"before-blackout-{cluster.faults[BLACKOUT]}"
     written = {key(partition, suffix): random.randbytes(100) for partition in PARTITIONS}
 
     def is_written() -> bool:
         with suppress(redis.RedisError):
-            return all(ward.redis().set(name, value) for name, value in written.items())
+            return all(cluster.redis().set(name, value) for name, value in written.items())
         return False
 
     def is_read() -> bool:
         try:
-            values = ward.redis().mget(list(written))
+            values = cluster.redis().mget(list(written))
         except redis.RedisError:
             return False
         if lost := [name for name, value in zip(written, values, strict=True) if value != written[name]]:
             raise LostWrites(f"a power failure has removed writes that were acknowledged at quorum: {' '.join(lost)}")
         return True
 
-    ward.wait("every partition takes a write", is_written)
-    cycle_power(ward, ALL_NODES)
-    ward.wait("every partition serves after the power failure", is_read, TIMEOUT_SECONDS)
+    cluster.wait("every partition takes a write", is_written)
+    cycle_power(cluster, ALL_NODES)
+    cluster.wait("every partition serves after the power failure", is_read, TIMEOUT_SECONDS)
     return True
 
 
-def cut(ward: Watched, random: Random, is_one_way: bool = False) -> bool:
+def cut(cluster: Watched, random: Random, is_one_way: bool = False) -> bool:
     """Cuts one or two nodes off from the others, for longer than an election timeout. Clients still reach all."""
     nodes = random.sample(ALL_NODES, len(ALL_NODES))
     count = random.choice((1, 1, 2, 3, 3))
@@ -105,82 +105,82 @@ def cut(ward: Watched, random: Random, is_one_way: bool = False) -> bool:
     pairs = {(sender % ADDED, receiver % ADDED) for sender in senders for receiver in receivers}
     if not is_one_way:
         pairs |= {(receiver, sender) for sender, receiver in pairs}
-    ward.say(f"cutting the network from {names(senders)} to {names(receivers)}{'' if is_one_way else ', and back'}")
-    with ward.cuts.of(pairs):
-        ward.pause(random.uniform(3, 12))
-    return ward.cuts.blocked >= pairs
+    cluster.say(f"cutting the network from {names(senders)} to {names(receivers)}{'' if is_one_way else ', and back'}")
+    with cluster.cuts.of(pairs):
+        cluster.pause(random.uniform(3, 12))
+    return cluster.cuts.blocked >= pairs
 
 
-def interrupt_copy(ward: Watched, random: Random, node: int, partitions: set[int], fault: Fault) -> bool:
+def interrupt_copy(cluster: Watched, random: Random, node: int, partitions: set[int], fault: Fault) -> bool:
     """Lets `node` receive a part of `partitions`, and causes `fault` unless it has become a voter of all by then."""
-    link = ward.links[node]
-    enough = link.forwarded_bytes + random.uniform(0, 0.5) * len(partitions) * ward.partition_bytes
+    link = cluster.links[node]
+    enough = link.forwarded_bytes + random.uniform(0, 0.5) * len(partitions) * cluster.partition_bytes
     end = time.monotonic() + SLOW_MOVE_SECONDS
     while link.forwarded_bytes < enough and time.monotonic() < end:
         time.sleep(0.005)
-    metrics = ward.metrics(node)
+    metrics = cluster.metrics(node)
     is_voter = all(metrics.get(f'katakv_voter{{partition="{partition}"}}') for partition in partitions)
-    return bool(metrics) and not is_voter and fault(ward, random)
+    return bool(metrics) and not is_voter and fault(cluster, random)
 
 
-def rebuild(ward: Watched, random: Random, meanwhile: Fault | None = None) -> bool:
+def rebuild(cluster: Watched, random: Random, meanwhile: Fault | None = None) -> bool:
     node = random.choice(VICTIMS)
-    partitions = ward.placement()[node]
-    begin_rebuild(ward, node)
-    has_happened = not meanwhile or interrupt_copy(ward, random, node, partitions, meanwhile)
-    finish_rebuild(ward, node)
+    partitions = cluster.placement()[node]
+    begin_rebuild(cluster, node)
+    has_happened = not meanwhile or interrupt_copy(cluster, random, node, partitions, meanwhile)
+    finish_rebuild(cluster, node)
     return has_happened
 
 
-def begin_rebuild(ward: Watched, node: int) -> None:
-    ward.say(f"rebuilding n{node % ADDED}")
-    ward.stop(node, signal.SIGKILL)
-    run(ward.katakv, "rebuild", *ward.options(node))
-    ward.damaged = None
-    ward.start(node, *SCRUB)
+def begin_rebuild(cluster: Watched, node: int) -> None:
+    cluster.say(f"rebuilding n{node % ADDED}")
+    cluster.stop(node, signal.SIGKILL)
+    run(cluster.katakv, "rebuild", *cluster.options(node))
+    cluster.damaged = None
+    cluster.start(node, *SCRUB)
 
 
-def finish_rebuild(ward: Watched, node: int) -> None:
-    ward.placement()
+def finish_rebuild(cluster: Watched, node: int) -> None:
+    cluster.placement()
     # A power failure can bring back a directory that was removed here before.
-    for set_aside in ward.data(node).parent.glob(f"{ward.data(node).name}.lost-*"):
+    for set_aside in cluster.data(node).parent.glob(f"{cluster.data(node).name}.lost-*"):
         shutil.rmtree(set_aside)
 
 
-def move(ward: Watched, random: Random, meanwhile: Fault | None = None) -> bool:
-    held = ward.placement()
+def move(cluster: Watched, random: Random, meanwhile: Fault | None = None) -> bool:
+    held = cluster.placement()
     source = random.choice([node for node in ALL_NODES if len(held[node]) > PARTITIONS_MIN])
     target = random.choice([node for node in ALL_NODES if len(held[node]) == PARTITIONS_MIN])
     partition = random.choice(sorted(held[source] - held[target]))
-    ward.say(f"moving p{partition} from n{source % ADDED} to n{target % ADDED}")
+    cluster.say(f"moving p{partition} from n{source % ADDED} to n{target % ADDED}")
     words = ["move", f"p{partition}", "--from", str(source % ADDED), "--to", str(target % ADDED)]
     has_happened = not meanwhile
     if meanwhile:
-        rate_mib = max(1, int(ward.partition_bytes / SLOW_MOVE_SECONDS) >> 20)
-        is_under_way = begin_move(ward, words, rate_mib)
-        has_happened = is_under_way and interrupt_copy(ward, random, target, {partition}, meanwhile)
+        rate_mib = max(1, int(cluster.partition_bytes / SLOW_MOVE_SECONDS) >> 20)
+        is_under_way = begin_move(cluster, words, rate_mib)
+        has_happened = is_under_way and interrupt_copy(cluster, random, target, {partition}, meanwhile)
 
     def has_moved() -> bool:
         """A move is refused while its target is sick, as it may be on a busy machine."""
-        if partition in ward.placement()[target]:
+        if partition in cluster.placement()[target]:
             return True
-        ended = ward.ask(*words, code=None)
+        ended = cluster.ask(*words, code=None)
         if ended.returncode != 0:
-            ward.say(ended.stderr.strip())
-        return partition in ward.placement()[target]
+            cluster.say(ended.stderr.strip())
+        return partition in cluster.placement()[target]
 
-    ward.wait(f"p{partition} moves", has_moved)
+    cluster.wait(f"p{partition} moves", has_moved)
     return has_happened
 
 
-def begin_move(ward: Watched, words: list[str], rate_mib: int) -> bool:
+def begin_move(cluster: Watched, words: list[str], rate_mib: int) -> bool:
     """Returns whether the move is under way. The cluster then has to finish it without the command."""
-    line = [str(ward.katakv), *words, "--rate-mib", str(rate_mib), *ward.by_nodes]
+    line = [str(cluster.katakv), *words, "--rate-mib", str(rate_mib), *cluster.by_nodes]
     end = time.monotonic() + TIMEOUT_SECONDS
     with subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as command:
         try:
             while command.poll() is None and time.monotonic() < end:
-                if (status := ward.status()) and status["moves"]:
+                if (status := cluster.status()) and status["moves"]:
                     return True
             return False
         finally:
@@ -211,17 +211,17 @@ def flip_in_a_value(files: list[Path], random: Random) -> tuple[Path, int] | Non
     return None
 
 
-def await_detection(ward: Watched, node: int, path: Path) -> str:
+def await_detection(cluster: Watched, node: int, path: Path) -> str:
     """Fails if a whole pass of the scrub misses the damage in `path`."""
     passes: list[float] = []
     outcome = ""
 
     def is_decided() -> bool:
         nonlocal outcome
-        metrics = ward.metrics(node)
+        metrics = cluster.metrics(node)
         if metrics.get("katakv_scrub_damaged_files"):
             outcome = FOUND
-        elif (code := ward.processes[node].poll()) is not None:
+        elif (code := cluster.processes[node].poll()) is not None:
             check(code == EXIT_DAMAGED, f"the exit code {code} is that for damage")
             outcome = EXITED
         elif not path.exists():
@@ -232,39 +232,39 @@ def await_detection(ward: Watched, node: int, path: Path) -> str:
             check(passes[-1] < passes[0] + 2, f"a whole pass of the scrub finds the flipped bit in {path}")
         return bool(outcome)
 
-    ward.wait("the scrub completes a pass", is_decided)
+    cluster.wait("the scrub completes a pass", is_decided)
     return outcome
 
 
-def flip(ward: Watched, random: Random, files: Callable[[Path], list[Path]]) -> bool:
+def flip(cluster: Watched, random: Random, files: Callable[[Path], list[Path]]) -> bool:
     """Flips bits under a running node until the node notices one, and then rebuilds it."""
     node = random.choice(VICTIMS)
-    ward.stop(node)
-    ward.start(node, *FAST_SCRUB)
-    ward.placement()
+    cluster.stop(node)
+    cluster.start(node, *FAST_SCRUB)
+    cluster.placement()
 
     def is_noticed() -> bool:
-        flipped = flip_in_a_value(files(ward.data(node)), random)
+        flipped = flip_in_a_value(files(cluster.data(node)), random)
         if flipped is None:
             return False
-        ward.damaged = node
+        cluster.damaged = node
         path, offset = flipped
-        ward.say(f"flipped a bit at byte {offset} of {path.relative_to(ward.folder)}")
-        outcome = await_detection(ward, node, path)
-        ward.say(f"the bit was {outcome}")
-        ward.faults[f"flipped bits {outcome}"] += 1
+        cluster.say(f"flipped a bit at byte {offset} of {path.relative_to(cluster.folder)}")
+        outcome = await_detection(cluster, node, path)
+        cluster.say(f"the bit was {outcome}")
+        cluster.faults[f"flipped bits {outcome}"] += 1
         if outcome == FOUND:
             # Any two of the four nodes share a partition.
             peers = set(ALL_NODES) - {node}
-            ward.wait(
+            cluster.wait(
                 "/stopz protects the good copies",
-                lambda: all(ward.probe(peer, "/stopz") == 503 for peer in peers) or not path.exists(),
+                lambda: all(cluster.probe(peer, "/stopz") == 503 for peer in peers) or not path.exists(),
             )
         return outcome != DELETED
 
-    ward.wait("a bit is flipped and noticed", is_noticed)
-    begin_rebuild(ward, node)
-    finish_rebuild(ward, node)
+    cluster.wait("a bit is flipped and noticed", is_noticed)
+    begin_rebuild(cluster, node)
+    finish_rebuild(cluster, node)
     return True
 
 

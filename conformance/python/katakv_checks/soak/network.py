@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from katakv_checks.ward import Link
+from katakv_checks.faulty_cluster import Link
 
 #: The frame `Hello::Peer { cluster, from, to }` of specs/wire.md, for a cluster id of one byte.
 PEER_HELLO = re.compile(rb"\x05\0\0\0\x0c\0.(.)(.)", re.DOTALL)

@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Any
 
 from katakv_checks.cluster import ADDED, NODES, ROUTER, check
+from katakv_checks.faulty_cluster import PARTITIONS, REDIS_PORT, FaultyCluster
 from katakv_checks.soak.disks import Disks
 from katakv_checks.soak.network import Cuts, PeerLink
 from katakv_checks.soak.resources import DISK_PERCENT_BEFORE_REWRITE, Series, descriptors, disk_bytes, memory_mb
 from katakv_checks.soak.writer import TIMEOUT_SECONDS, Writer
-from katakv_checks.ward import PARTITIONS, REDIS_PORT, Ward
 
 #: A restart would hide a leak. So this node and the router run as long as the resources are sampled.
 SURVIVOR = 0
@@ -30,7 +30,7 @@ SAMPLE_SECONDS = 3
 PROGRESS_SECONDS = 60
 
 
-class Watched(Ward):
+class Watched(FaultyCluster):
     def __init__(self, folder: Path, katakv: Path, node_bytes: float, disks: Disks) -> None:
         self.disks = disks
         super().__init__(folder, katakv, SETTINGS)

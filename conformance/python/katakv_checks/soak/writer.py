@@ -15,8 +15,8 @@ from typing import Any
 import redis
 
 from katakv_checks.cluster import check
+from katakv_checks.faulty_cluster import PARTITIONS, key
 from katakv_checks.soak.oracle import Key, Write, checksum
-from katakv_checks.ward import PARTITIONS, key
 
 #: Ends what hangs, also on a slow machine with gigabytes to copy.
 TIMEOUT_SECONDS = 900

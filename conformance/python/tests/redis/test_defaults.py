@@ -9,14 +9,14 @@ from katakv_checks.defaults.checker import wrong_answers
 from katakv_checks.defaults.history import Operation, Outage, expiry
 from katakv_checks.defaults.load import Load
 from katakv_checks.defaults.situations import SITUATIONS
-from katakv_checks.ward import Ward
+from katakv_checks.faulty_cluster import FaultyCluster
 
 
 @pytest.mark.parametrize("situation", SITUATIONS)
 def test_answers_are_right(situation, tmp_path):
-    with Ward(tmp_path, Path(KATAKV)) as ward:
-        load = Load(ward)
-        situation(ward, load)
+    with FaultyCluster(tmp_path, Path(KATAKV)) as cluster:
+        load = Load(cluster)
+        situation(cluster, load)
     if wrong := wrong_answers(load.history, load.outages):
         (tmp_path / "history").write_text("".join(f"{of}\n" for of in [*load.outages, *load.history]))
         lines = [f"{what}, {len(found)} times. The first: {found[0]!s:.300}" for what, found in wrong.items()]

@@ -128,12 +128,12 @@ def test_a_cut_that_holds_nothing_back_does_not_count():
 
 @pytest.mark.parametrize("is_voter", [0, 1])
 def test_a_fault_after_the_end_of_a_copy_does_not_count(is_voter):
-    ward = SimpleNamespace(
+    cluster = SimpleNamespace(
         links={1: SimpleNamespace(forwarded_bytes=0)},
         partition_bytes=0,
         metrics=lambda _: {'katakv_voter{partition="3"}': 1, 'katakv_voter{partition="4"}': is_voter},
     )
-    assert faults.interrupt_copy(ward, Random(1), 1, {3, 4}, lambda *_: True) == (not is_voter)
+    assert faults.interrupt_copy(cluster, Random(1), 1, {3, 4}, lambda *_: True) == (not is_voter)
 
 
 @pytest.mark.parametrize("impossible", [set(), faults.POWER_FAULTS])

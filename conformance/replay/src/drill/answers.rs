@@ -39,7 +39,7 @@ pub(super) fn check(
         }
     }
     match event {
-        Event::Strike(node, Fault::Unreadable) => check_lost_write(node, cluster, probe),
+        Event::Inject(node, Fault::Unreadable) => check_lost_write(node, cluster, probe),
         Event::Die(dead) => {
             living(settled).try_for_each(|(node, _)| check_transfer(node, dead, cluster, probe))
         }

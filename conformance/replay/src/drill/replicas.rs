@@ -30,8 +30,8 @@ struct Seen {
 
 pub(super) fn name(path: &[Event]) -> String {
     let word = |event: &Event| match event {
-        Event::Strike(node, fault) => format!("{node} {fault:?}"),
-        Event::StrikeAll(fault) => format!("all {fault:?}"),
+        Event::Inject(node, fault) => format!("{node} {fault:?}"),
+        Event::InjectAll(fault) => format!("all {fault:?}"),
         Event::Recover(node) => format!("{node} recovers"),
         Event::Accept(node) => format!("{node} accepted"),
         Event::Rebuild(node) => format!("{node} rebuilt"),
@@ -79,8 +79,8 @@ fn cause(event: Event, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Resu
     let number = |node: NodeId| usize::from(node.0);
     match event {
         Event::Tick(_) => {}
-        Event::Strike(node, fault) => strike(number(node), fault, cluster),
-        Event::StrikeAll(fault) => (0..REPLICAS).for_each(|node| strike(node, fault, cluster)),
+        Event::Inject(node, fault) => inject(number(node), fault, cluster),
+        Event::InjectAll(fault) => (0..REPLICAS).for_each(|node| inject(node, fault, cluster)),
         Event::Die(node) => cluster.add_fault(lasting(FaultKind::Kill, number(node))),
         Event::Recover(node) => end_faults(number(node), cluster),
         Event::RecoverAll => cluster.end_faults(|_| true),
@@ -99,7 +99,7 @@ fn cause(event: Event, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Resu
         }
     }
     cluster.run_until(STEP, || false)?;
-    if let Event::Strike(_, model::Fault::Halted) | Event::StrikeAll(model::Fault::Halted) = event {
+    if let Event::Inject(_, model::Fault::Halted) | Event::InjectAll(model::Fault::Halted) = event {
         let key = probe.key("halt", cluster.now.as_millis() as u32);
         let increment = Transaction {
             conditions: Vec::new(),
@@ -115,7 +115,7 @@ fn cause(event: Event, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Resu
     Ok(())
 }
 
-fn strike(node: usize, fault: model::Fault, cluster: &mut Cluster<'_>) {
+fn inject(node: usize, fault: model::Fault, cluster: &mut Cluster<'_>) {
     // The second variants are syncs of 300 ms, and `EIO`. The first one of a hung disk is a hung log.
     let (kind, severity) = match fault {
         model::Fault::Slow => (FaultKind::CrawlingSyncs, SECOND_VARIANT),

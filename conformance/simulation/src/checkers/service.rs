@@ -49,7 +49,7 @@ fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
     let faults = evidence.excuses.lasting.map_or(&[][..], |(_, faults)| faults);
     let began = operation.began.time;
     let is_given_up_at_once = operation.ended.is_some_and(|ended| ended.time < began + BOUND);
-    let may_strike = |fault: &&Fault| {
+    let may_interfere = |fault: &&Fault| {
         // These end their node at any time, again and again.
         let recurs = matches!(fault.kind, FaultKind::FailingDisk | FaultKind::DamagedTable);
         fault.begins.abs_diff(began) < BOUND || (recurs && fault.is_active(began) && is_given_up_at_once)
@@ -63,7 +63,7 @@ fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
     ) && operation.has_unknown_outcome()
         && faults
             .iter()
-            .filter(may_strike)
+            .filter(may_interfere)
             .any(|fault| fault.kind != FaultKind::Move)
 }
 

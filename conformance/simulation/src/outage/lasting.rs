@@ -5,9 +5,9 @@
 //! 2. If that replica can still vote and log, they do so again after a second fault.
 //! 3. When all faults have ended, every replica serves again, without an operator.
 
+use super::inject::{BULK_BYTES, UNTIL_HEALED};
 use super::probe::{Pending, RECOVERY_MAX, finish};
-use super::strike::{BULK_BYTES, UNTIL_HEALED};
-use super::{Load, Outage, Striker, Work};
+use super::{Injector, Load, Outage, Work};
 use crate::cluster::Cluster;
 use crate::cluster::process::{self, Target};
 use crate::plan::{Fault, FaultKind, Settings};
@@ -115,11 +115,11 @@ impl Outage {
     }
 }
 
-impl Striker {
+impl Injector {
     /// Begins the fault of `round`, and waits until clients are served in spite of it.
-    pub fn strike_for_good(&mut self, cluster: &mut Cluster<'_>, round: u32) -> anyhow::Result<()> {
+    pub fn inject_lasting(&mut self, cluster: &mut Cluster<'_>, round: u32) -> anyhow::Result<()> {
         self.pass_leadership_around(cluster)?;
-        self.strike(cluster, round)?;
+        self.inject(cluster, round)?;
         let fault = last_fault(cluster);
         let mut guarantee = Guarantee::from_now(cluster, Duration::ZERO);
         if !fault.kind.is_masked() {
@@ -335,7 +335,7 @@ impl Striker {
 }
 
 fn last_fault(cluster: &Cluster<'_>) -> Fault {
-    cluster.plan.faults.last().expect("a fault has struck").clone()
+    cluster.plan.faults.last().expect("a fault was injected").clone()
 }
 
 /// Whether the errors that pass are over, so that only faults are left that stay.

@@ -3,18 +3,18 @@
 //! | file | what it does |
 //! |---|---|
 //! | this one | says which combinations are feasible, and names them |
-//! | `strike` | provokes the work, waits for its [`Mechanism`], and begins the fault |
+//! | `inject` | provokes the work, waits for its [`Mechanism`], and begins the fault |
 //! | `probe` | a client that makes that work due, and checks that the cluster serves and recovers |
 //! | `lasting` | keeps a fault, adds a second one, and judges meanwhile how soon clients are served |
 //! | `random` | runs an outage under the simulation's clients. `replay` has the scripted ones |
 
+mod inject;
 mod lasting;
 pub mod probe;
 pub(crate) mod random;
-mod strike;
 
-pub(crate) use strike::Striker;
-pub use strike::{BULK_BYTES, UNTIL_HEALED};
+pub(crate) use inject::Injector;
+pub use inject::{BULK_BYTES, UNTIL_HEALED};
 
 use crate::plan::FaultKind;
 use anyhow::Context;
@@ -23,7 +23,7 @@ use katakv_core::REPLICAS;
 use katakv_platform::Mechanism;
 use std::fmt;
 
-/// What a node is doing when the fault strikes.
+/// What a node is doing when the fault is injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Work {
     Flush,
@@ -149,7 +149,8 @@ impl Outage {
         REPLICAS + usize::from(self.kind == FaultKind::Move || self.work == Work::Move)
     }
 
-    /// How often the fault strikes. It hits a leader and a follower in turn, and each time a later disk call.
+    /// How often the fault is injected. It hits a leader and a follower in turn, and each time a later disk
+    /// call.
     pub(crate) fn rounds(self) -> u32 {
         match self.kind {
             kind if self.timeouts.is_some() => 2 + u32::from(kind.fails_reads() || kind.slows_disk()),

@@ -1,6 +1,6 @@
 //! An outage under the simulation's random clients, with all of the simulation's checks.
 
-use super::{Load, Outage, Striker, Work};
+use super::{Injector, Load, Outage, Work};
 use crate::cluster::Cluster;
 use crate::plan::{BALANCE_AFTER, Plan, WEB_CLIENTS};
 use crate::run::examine;
@@ -25,7 +25,7 @@ pub(crate) fn run(outage: Outage, seed: u32, record: &Path) -> (anyhow::Result<(
     };
     plan.settings = outage.settings(seed).unwrap_or(plan.settings);
     let mut cluster = Cluster::new(&plan, record);
-    if let Err(error) = strike_all_rounds(&mut cluster, outage) {
+    if let Err(error) = inject_all_rounds(&mut cluster, outage) {
         return (Err(error), cluster.timeline());
     }
     cluster.history.close();
@@ -39,31 +39,31 @@ pub(crate) fn run(outage: Outage, seed: u32, record: &Path) -> (anyhow::Result<(
     }
 }
 
-fn strike_all_rounds(cluster: &mut Cluster<'_>, outage: Outage) -> anyhow::Result<()> {
-    let mut striker = Striker::new(cluster, outage, partition(outage.load))?;
+fn inject_all_rounds(cluster: &mut Cluster<'_>, outage: Outage) -> anyhow::Result<()> {
+    let mut injector = Injector::new(cluster, outage, partition(outage.load))?;
     if outage.work != Work::Idleness {
         start_clients(cluster, outage.load);
         cluster.run_until(Duration::from_millis(300), || false)?;
     }
     for round in 0..outage.rounds() {
         if outage.timeouts.is_some() {
-            striker.strike_for_good(cluster, round)?;
+            injector.inject_lasting(cluster, round)?;
             // Until then, nothing but the probe's own requests may show the fault to an idle cluster.
             if outage.work == Work::Idleness && round + 1 == outage.rounds() {
                 start_clients(cluster, outage.load);
             }
-            striker.add_second_fault(cluster, round)?;
-            striker.await_wholeness(cluster)?;
+            injector.add_second_fault(cluster, round)?;
+            injector.await_wholeness(cluster)?;
             continue;
         }
-        striker.strike(cluster, round)?;
+        injector.inject(cluster, round)?;
         if outage.work == Work::Idleness {
             start_clients(cluster, outage.load);
         }
-        striker.endure(cluster)?;
-        striker.heal(cluster)?;
+        injector.endure(cluster)?;
+        injector.heal(cluster)?;
     }
-    striker.end(cluster)
+    injector.end(cluster)
 }
 
 /// The clients run until the history is closed.
@@ -97,17 +97,17 @@ mod tests {
     fn a_fault_follows_its_mechanism_and_a_run_without_that_mechanism_fails() {
         let record = tempfile::tempdir().unwrap();
         let cluster = &mut Cluster::new(&Plan::manual(1, katakv_core::REPLICAS), record.path());
-        let mut strike = |name| {
-            let mut striker = Striker::new(cluster, Outage::named(name)?, Partition(0))?;
-            striker.strike(cluster, 0).map(|()| cluster.timeline())
+        let mut inject = |name| {
+            let mut injector = Injector::new(cluster, Outage::named(name)?, Partition(0))?;
+            injector.inject(cluster, 0).map(|()| cluster.timeline())
         };
         // Three nodes leave none to move to.
-        let missed = strike("kill during move with scans").unwrap_err();
+        let missed = inject("kill during move with scans").unwrap_err();
         assert!(
             missed.to_string().contains("no longer reaches its pair"),
             "{missed}"
         );
-        let timeline = strike("kill during election with scans").unwrap();
+        let timeline = inject("kill during election with scans").unwrap();
         let last = Vec::from_iter(timeline.lines().rev().take(8)).join("\n");
         assert!(
             last.contains("is killed") && last.contains("asked for its vote"),

@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 use katakv_core::{NodeId, REPLICAS};
 use katakv_platform::{DiskWork, Mechanism};
-use katakv_policy::faults::{Mishap, survives};
+use katakv_policy::faults::{FaultClass, survives};
 use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
@@ -249,7 +249,7 @@ impl Fault {
     }
 
     /// What it may do to each node, and from when until when. Nobody knows beforehand when a rebuild is over.
-    fn mishaps(&self) -> Vec<(NodeId, Mishap, Range<Duration>)> {
+    fn classes(&self) -> Vec<(NodeId, FaultClass, Range<Duration>)> {
         let (own, during) = (NodeId(self.machine as u8), self.begins..self.ends);
         // These happen to their machine alone. The others may hold up anybody.
         let is_alone = matches!(
@@ -257,21 +257,21 @@ impl Fault {
             FaultKind::Kill | FaultKind::PowerFailure | FaultKind::Stop
         );
         let mut all = vec![match is_alone {
-            true => (own, Mishap::Restart, during),
-            false => (ANYBODY, Mishap::Silence, during),
+            true => (own, FaultClass::Restart, during),
+            false => (ANYBODY, FaultClass::Silence, during),
         }];
         all.extend(
             self.needs_peers()
-                .map(|(from, until)| (own, Mishap::OldDisk, from..until)),
+                .map(|(from, until)| (own, FaultClass::OldDisk, from..until)),
         );
-        all.extend((self.kind.loses_data()).then_some((own, Mishap::LostDisk, self.ends..Duration::MAX)));
+        all.extend((self.kind.loses_data()).then_some((own, FaultClass::LostDisk, self.ends..Duration::MAX)));
         all
     }
 
     /// Whether the store promises to survive both in one run.
     pub(super) fn goes_with(&self, other: &Fault) -> bool {
-        let others = other.mishaps();
-        self.mishaps().into_iter().all(|(node, one, during)| {
+        let others = other.classes();
+        self.classes().into_iter().all(|(node, one, during)| {
             let mut meanwhile = others
                 .iter()
                 .filter(|(.., then)| then.start < during.end && during.start < then.end);

@@ -12,7 +12,7 @@ use crate::saved::Saved;
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterStatus, Session};
 use katakv_core::{Index, NodeId, Partition};
 use katakv_machines::{STEP, accept_and_close};
-use katakv_policy::faults::{Mishap, survives};
+use katakv_policy::faults::{FaultClass, survives};
 use katakv_wire::placement::Placement;
 use rand::RngExt;
 use std::collections::BTreeSet;
@@ -178,7 +178,7 @@ impl Beginning<'_, '_> {
         let held = Partition::all().filter(|partition| self.placement.holds(node, *partition));
         let replicas = held.flat_map(|partition| self.placement.replicas(partition));
         let mut lacking = replicas.filter(|other| self.lacking.contains(other));
-        lacking.all(|other| survives((other, Mishap::LostDisk), (node, Mishap::LostDisk)))
+        lacking.all(|other| survives((other, FaultClass::LostDisk), (node, FaultClass::LostDisk)))
     }
 
     fn lose_disk(&mut self, node: NodeId) -> Lived {

@@ -69,14 +69,14 @@ impl World<'_> {
     /// Runs a command until it succeeds. Sometimes it is interrupted, or a node is away for a moment.
     pub fn run(&mut self, command: &Command) -> Lived {
         let mut slot = self.type_in(0, command);
-        let mishap = self.rng.random_range(0..6);
-        if mishap < 2 {
+        let interruption = self.rng.random_range(0..6);
+        if interruption < 2 {
             let time = self.one_of(&[SECOND / 2, 4 * SECOND]);
             let moment = self.now + time.mul_f64(self.rng.random());
             self.until("time passes", |world| {
                 world.now >= moment || slot.lock().is_some()
             })?;
-            match mishap {
+            match interruption {
                 0 => slot = self.type_in(0, command),
                 _ => self.disturb()?,
             }

@@ -28,7 +28,7 @@ fn fault(kind: FaultKind, machine: usize, begins: Duration) -> Fault {
     }
 }
 
-/// Runs a `client` of the router's Redis port. Each of the `faults` strikes its node before that, and stays.
+/// Runs a `client` of the router's Redis port. The `faults` are injected before that, and stay.
 fn run_against<F: Future<Output = ()> + Send + 'static>(
     nodes: usize,
     faults: &[(FaultKind, usize)],

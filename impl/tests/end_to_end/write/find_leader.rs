@@ -71,7 +71,7 @@ async fn a_write_that_every_node_rejected_was_not_applied() {
 }
 
 /// What can go wrong after a write was sent, so that its outcome is unknown.
-const MISHAPS: [fn() -> Reaction; 8] = [
+const FAULTS: [fn() -> Reaction; 8] = [
     || Reaction::Close,
     || Reaction::Silence,
     // Another protocol. As a frame, it would have 1.2 GB.
@@ -91,9 +91,9 @@ const MISHAPS: [fn() -> Reaction; 8] = [
 /// The client sends exactly the same request to the new leader, whose reply counts.
 #[tokio::test]
 async fn a_write_without_a_reply_is_sent_again_under_the_same_id() {
-    for mishap in MISHAPS {
+    for fault in FAULTS {
         let n0 = FakeNode::start(0, move |_, count| match count {
-            0 => mishap(),
+            0 => fault(),
             _ => Reaction::Reply(not_leader(Some(1))),
         })
         .await;
@@ -114,8 +114,8 @@ async fn a_write_without_a_reply_is_sent_again_under_the_same_id() {
 
 #[tokio::test]
 async fn a_write_without_any_reply_has_an_unknown_outcome() {
-    for mishap in MISHAPS {
-        let n0 = FakeNode::start(0, move |_, _| mishap()).await;
+    for fault in FAULTS {
+        let n0 = FakeNode::start(0, move |_, _| fault()).await;
         let mut session = Session::default();
         session.record_read(k(), id(1, 4));
         let client = n0.client(short_timeout());
@@ -173,8 +173,8 @@ async fn an_entry_is_named_only_if_no_other_attempt_can_have_left_one() {
 /// A second copy could overwrite what another client wrote in between.
 #[tokio::test]
 async fn a_write_without_an_id_is_never_sent_again() {
-    for mishap in MISHAPS {
-        let n0 = FakeNode::start(0, move |_, _| mishap()).await;
+    for fault in FAULTS {
+        let n0 = FakeNode::start(0, move |_, _| fault()).await;
         let n1 = FakeNode::replying(1, [written(2, 2)]).await;
         let cluster = Cluster::new([n0.address, n1.address, n1.address], short_timeout());
         let (key, value) = ("k".into(), "v".into());

@@ -10,7 +10,7 @@ use crate::world::network::Msg;
 use crate::world::nodes::JOINING;
 use crate::world::replica::Replica;
 use katakv_core::{EntryId, Epoch, HardState, Index, Log, MemStore, NodeId, Timer};
-use katakv_policy::faults::{Mishap, survives};
+use katakv_policy::faults::{FaultClass, survives};
 
 const ONE_DISK: &str =
     "no disk is lost or goes back until the replica that lost the last one is a voter again";
@@ -44,11 +44,12 @@ impl Cluster {
 
     /// The assumption about faults that `action` is beyond in `state`, if there is one.
     pub fn beyond(&self, state: &State, action: &Action) -> Option<&'static str> {
-        let overlaps = |node: NodeId, next: Mishap| {
+        let overlaps = |node: NodeId, next: FaultClass| {
             state.all().any(|replica| {
                 // The traces of earlier releases are from a model in which a rollback ended sooner.
                 let is_open = || !self.release.has_former_nodes && may_find_out(state, replica, node);
-                let lasting = mishap(state, replica).or_else(|| is_open().then_some(Mishap::LostDisk));
+                let lasting =
+                    fault_class(state, replica).or_else(|| is_open().then_some(FaultClass::LostDisk));
                 lasting.is_some_and(|lasting| !survives((replica.node().id(), lasting), (node, next)))
             })
         };
@@ -56,16 +57,16 @@ impl Cluster {
             Action::Crash { node, keep: 0, .. }
                 if !self.release.has_former_crashes
                     && is_replaced_and_empty(state, node)
-                    && overlaps(node, Mishap::LostDisk) =>
+                    && overlaps(node, FaultClass::LostDisk) =>
             {
                 Some(ONE_DISK)
             }
-            Action::Crash { node, .. } => overlaps(node, Mishap::Restart).then_some(PEERS_RUN),
+            Action::Crash { node, .. } => overlaps(node, FaultClass::Restart).then_some(PEERS_RUN),
             Action::Lose { node, loss } => match loss {
                 Loss::Disk | Loss::Record | Loss::ALL_RECORDS => {
-                    overlaps(node, Mishap::LostDisk).then_some(ONE_DISK)
+                    overlaps(node, FaultClass::LostDisk).then_some(ONE_DISK)
                 }
-                Loss::Latest(_) if overlaps(node, Mishap::OldDisk) => Some(ONE_DISK),
+                Loss::Latest(_) if overlaps(node, FaultClass::OldDisk) => Some(ONE_DISK),
                 Loss::Latest(records) => (!had_its_peers(state, node, records)).then_some(PEERS_RUN),
             },
             Action::Timeout {
@@ -79,7 +80,9 @@ impl Cluster {
                 }
                 let mut silent = replica.unanswered().filter(|_| replica.checks_rollback());
                 silent
-                    .any(|peer| overlaps(peer, Mishap::Silence) || may_get_forgotten_claim(state, node, peer))
+                    .any(|peer| {
+                        overlaps(peer, FaultClass::Silence) || may_get_forgotten_claim(state, node, peer)
+                    })
                     .then_some(PEERS_ANSWER)
             }
             _ => None,
@@ -111,7 +114,7 @@ fn may_find_out(state: &State, replica: &Replica, failing: NodeId) -> bool {
 }
 
 /// Whether the disk of `node` has gone back, and a message from before that is still on its way to `peer`. The peer does not
-/// remember that claim yet, so [`mishap`] does not see the rollback.
+/// remember that claim yet, so [`fault_class`] does not see the rollback.
 fn may_get_forgotten_claim(state: &State, node: NodeId, peer: NodeId) -> bool {
     state.history.has_gone_back(node)
         && state.replica(node).node().membership().is_voter()
@@ -163,7 +166,7 @@ fn has_announced(state: &State, restarted: &MemNode) -> bool {
 }
 
 /// What a replica still suffers from.
-fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
+fn fault_class(state: &State, replica: &Replica) -> Option<FaultClass> {
     let (node, id) = (replica.node(), replica.node().id());
     // What only its memory has, a crash takes again.
     let (hard, log) = (replica.disk().hard(), replica.disk().log());
@@ -171,12 +174,12 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
         // An empty disk that nobody vouches for is found out by any peer's log.
         let looks_whole = hard != HardState::default() || replica.past().is_bootstrap_member;
         if looks_whole && lacks_claim(state, id, hard, log) {
-            return Some(Mishap::OldDisk);
+            return Some(FaultClass::OldDisk);
         } else if node.checks_rollback() {
-            return Some(Mishap::LostDisk);
+            return Some(FaultClass::LostDisk);
         }
     }
-    (is_recovering(state, id) && is_member(state, id)).then_some(Mishap::LostDisk)
+    (is_recovering(state, id) && is_member(state, id)).then_some(FaultClass::LostDisk)
 }
 
 /// Whether the peers of `node` have kept running since it wrote its last `records`, as far as that matters: none has ever
@@ -184,7 +187,8 @@ fn mishap(state: &State, replica: &Replica) -> Option<Mishap> {
 /// remembered vote is no stand-in for a forgotten acknowledgement.
 fn had_its_peers(state: &State, node: NodeId, records: u8) -> bool {
     let mut crashed = state.all().filter(|peer| peer.past().has_crashed);
-    crashed.all(|peer| survives((node, Mishap::OldDisk), (peer.node().id(), Mishap::Restart)))
+    let rollback = (node, FaultClass::OldDisk);
+    crashed.all(|peer| survives(rollback, (peer.node().id(), FaultClass::Restart)))
         || state.replica(node).disk().before(records).is_some_and(|earlier| {
             let (hard, log) = earlier.state();
             let disk = state.replica(node).disk();

@@ -76,7 +76,7 @@ fn goals(path: &[Event]) -> BTreeSet<Goal> {
         let fault = |node: NodeId| world.faults[usize::from(node.0)];
         let any = REPLICAS[0];
         goals.extend(match event {
-            Event::Strike(NodeId(0 | 1), _) | Event::StrikeAll(_) if place == 0 => Some(Goal::First(event)),
+            Event::Inject(NodeId(0 | 1), _) | Event::InjectAll(_) if place == 0 => Some(Goal::First(event)),
             Event::Recover(node) => Some(Goal::Cure(fault(node), Event::Recover(any))),
             Event::Accept(node) => Some(Goal::Cure(fault(node), Event::Accept(any))),
             Event::Rebuild(node) => {

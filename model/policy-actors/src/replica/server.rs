@@ -146,16 +146,16 @@ impl Server {
     fn undergo(&mut self, rules: Rules, event: Event, out: &mut Outbox) {
         let id = self.node.id();
         self.fault = match event {
-            Event::Strike(_, fault) | Event::StrikeAll(fault) => Some(fault),
+            Event::Inject(_, fault) | Event::InjectAll(fault) => Some(fault),
             Event::Accept(_) => Some(Fault::Accepted),
             _ => None,
         };
         self.node.store_mut().is_unreadable = matches!(self.fault, Some(Fault::Unreadable | Fault::Halted));
         match event {
-            Event::Strike(_, Fault::Hung | Fault::Halted) => {
+            Event::Inject(_, Fault::Hung | Fault::Halted) => {
                 out.extend(self.node.leader().map(|leader| (leader, Msg::Increment)));
             }
-            Event::StrikeAll(Fault::Halted) if self.leads() => out.push((id, Msg::Increment)),
+            Event::InjectAll(Fault::Halted) if self.leads() => out.push((id, Msg::Increment)),
             Event::Recover(_) => self.step(rules, Input::Synced(self.node.records_in_flight()), out),
             Event::Rebuild(_) => {
                 *self = Server {

@@ -5,8 +5,8 @@ use std::fmt;
 
 pub(super) const REPLICAS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// How many faults strike in a run. A death counts as one, and so does a suspicion of all stores. A halt of all counts as two.
-const STRIKES: u8 = 2;
+/// How many faults a run injects. A death or a suspicion of all stores counts as one, a halt of all as two.
+const INJECTIONS: u8 = 2;
 /// How many faults pass, are accepted, or are cured by a rebuild.
 const CURES: u8 = 1;
 /// So many ticks after the last other event, the leadership must have settled. Each replica gets one tick a second.
@@ -37,9 +37,9 @@ pub enum Event {
     /// A second has passed on this node.
     Tick(NodeId),
     /// A fault begins.
-    Strike(NodeId, Fault),
+    Inject(NodeId, Fault),
     /// A fault begins on every node, as after a bug of the storage engine or an outage of shared storage.
-    StrikeAll(Fault),
+    InjectAll(Fault),
     /// The node stops for good.
     Die(NodeId),
     /// The node's fault passes.
@@ -60,7 +60,7 @@ pub struct World {
     /// The truth, by which the properties judge. The replicas know only their own fault.
     pub(super) faults: [Option<Fault>; 3],
     pub(super) dead: Option<NodeId>,
-    strikes: u8,
+    injections: u8,
     cures: u8,
     /// The replica that gets the next tick.
     turn: u8,
@@ -79,22 +79,22 @@ impl World {
     }
 
     pub(super) fn faults_and_cures(&self) -> u8 {
-        self.strikes + self.cures
+        self.injections + self.cures
     }
 
     /// The events that can come next.
     pub(super) fn events(&self) -> Vec<Event> {
         let mut events = Vec::from_iter((self.ticks < TICKS_MAX).then_some(Event::Tick(NodeId(self.turn))));
-        // A fault may strike before any tick. A cure comes only at a whole second, which keeps the search short.
-        let (may_strike, may_cure) = (self.strikes < STRIKES, self.cures < CURES && self.turn == 0);
+        // A fault may begin before any tick. A cure comes only at a whole second, to keep the search short.
+        let (may_inject, may_cure) = (self.injections < INJECTIONS, self.cures < CURES && self.turn == 0);
         let nodes = REPLICAS.into_iter().zip(self.faults);
         for (node, fault) in nodes.filter(|(node, _)| Some(*node) != self.dead) {
-            if may_strike && self.dead.is_none() && fault.is_none_or(|it| it == Fault::Suspect) {
+            if may_inject && self.dead.is_none() && fault.is_none_or(|it| it == Fault::Suspect) {
                 events.push(Event::Die(node));
             }
-            if may_strike && fault.is_none() {
+            if may_inject && fault.is_none() {
                 use Fault::*;
-                events.extend([Slow, Hung, Unreadable, Halted, Suspect].map(|it| Event::Strike(node, it)));
+                events.extend([Slow, Hung, Unreadable, Halted, Suspect].map(|it| Event::Inject(node, it)));
             }
             if may_cure && fault.is_some_and(|it| it < Fault::Suspect) {
                 events.push(Event::Recover(node));
@@ -107,8 +107,8 @@ impl World {
                 events.push(Event::Rebuild(node));
             }
         }
-        if self.strikes == 0 {
-            events.extend([Fault::Suspect, Fault::Halted].map(Event::StrikeAll));
+        if self.injections == 0 {
+            events.extend([Fault::Suspect, Fault::Halted].map(Event::InjectAll));
         }
         if may_cure && self.faults == [Some(Fault::Halted); 3] {
             events.push(Event::RecoverAll);
@@ -125,13 +125,13 @@ impl World {
                 (self.ticks, self.turn) = (ticks + 1, (self.turn + 1) % 3);
                 vec![node]
             }
-            Event::Strike(node, fault) => {
-                self.strikes += 1;
+            Event::Inject(node, fault) => {
+                self.injections += 1;
                 self.faults[usize::from(node.0)] = Some(fault);
                 vec![node]
             }
-            Event::StrikeAll(fault) => {
-                self.strikes += 1 + u8::from(fault == Fault::Halted);
+            Event::InjectAll(fault) => {
+                self.injections += 1 + u8::from(fault == Fault::Halted);
                 self.faults = [Some(fault); 3];
                 REPLICAS.to_vec()
             }
@@ -146,7 +146,7 @@ impl World {
                 vec![node]
             }
             Event::Die(node) => {
-                self.strikes += 1;
+                self.injections += 1;
                 self.dead = Some(node);
                 vec![node]
             }
@@ -163,20 +163,20 @@ impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Event::Tick(node) => write!(f, "a second passes at {node}"),
-            Event::Strike(node, Fault::Slow) => write!(f, "the log of {node} becomes slow"),
-            Event::Strike(node, Fault::Hung) => write!(f, "the log of {node} hangs, and a client writes"),
-            Event::Strike(node, Fault::Unreadable) => write!(f, "the store of {node} becomes unreadable"),
-            Event::Strike(node, Fault::Halted) => {
+            Event::Inject(node, Fault::Slow) => write!(f, "the log of {node} becomes slow"),
+            Event::Inject(node, Fault::Hung) => write!(f, "the log of {node} hangs, and a client writes"),
+            Event::Inject(node, Fault::Unreadable) => write!(f, "the store of {node} becomes unreadable"),
+            Event::Inject(node, Fault::Halted) => {
                 write!(
                     f,
                     "the store of {node} becomes unreadable, and a client increments"
                 )
             }
-            Event::Strike(node, _) => write!(f, "the store of {node} becomes suspect"),
-            Event::StrikeAll(Fault::Halted) => {
+            Event::Inject(node, _) => write!(f, "the store of {node} becomes suspect"),
+            Event::InjectAll(Fault::Halted) => {
                 f.write_str("all stores become unreadable, and a client increments")
             }
-            Event::StrikeAll(_) => f.write_str("all stores become suspect"),
+            Event::InjectAll(_) => f.write_str("all stores become suspect"),
             Event::Die(node) => write!(f, "{node} dies"),
             Event::Recover(node) => write!(f, "the fault of {node} ends"),
             Event::RecoverAll => f.write_str("all faults end"),

@@ -101,7 +101,7 @@ impl Schedule {
                 schedule.haste /= 10.0;
                 schedule.begin_turn(world, habits);
             }
-            (Some(node), 6 | 7) => schedule.strike(world, node),
+            (Some(node), 6 | 7) => schedule.inject_fault(world, node),
             (_, 8) => schedule.change_cuts(world),
             (_, 9 | 10) if let Some(leader) = habits.leader() => schedule.load(world, leader),
             _ => {}
@@ -189,7 +189,7 @@ impl Schedule {
             _ => self.curiosity,
         };
         if self.dice.share() < spite {
-            self.strike(world, node);
+            self.inject_fault(world, node);
         } else if self.dice.share() < curiosity {
             self.planned.push_back(Action::Read { node, key: None });
         }
@@ -237,7 +237,7 @@ impl Schedule {
     }
 
     /// Clients see what `node` has. Then it crashes, or is cut off, or both.
-    fn strike(&mut self, world: &mut World, node: u8) {
+    fn inject_fault(&mut self, world: &mut World, node: u8) {
         self.planned.push_back(Action::Read { node, key: None });
         let fault = self.dice.below(4);
         if fault < 2 {

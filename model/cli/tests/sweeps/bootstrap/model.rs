@@ -3,7 +3,7 @@
 
 use katakv_core::{Joined, NodeId, Partition};
 use katakv_policy::bootstrap::{Bootstrap, Origin, Participant, Pending};
-use katakv_policy::faults::{Mishap, survives};
+use katakv_policy::faults::{FaultClass, survives};
 use stateright::{Model, Property};
 use std::sync::Arc;
 
@@ -257,8 +257,8 @@ impl Cluster {
             let lacking = Vec::from_iter(group.iter().filter(|node| has_lost(node) || has_missed(node)));
             let overlap = |lost: &u8, other: &u8| {
                 !survives(
-                    (NodeId(*lost), Mishap::LostDisk),
-                    (NodeId(*other), Mishap::LostDisk),
+                    (NodeId(*lost), FaultClass::LostDisk),
+                    (NodeId(*other), FaultClass::LostDisk),
                 )
             };
             group

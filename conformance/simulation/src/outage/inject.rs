@@ -1,5 +1,6 @@
-//! Aims a fault at a piece of work. No seed has to be lucky: the work is provoked until a node reports its mechanism, and that
-//! node's disk then stalls until the fault has begun. `AimedPowerFailure` and `DiskError` strike at a disk call instead.
+//! Aims a fault at a piece of work. No seed has to be lucky: the work is provoked until a node reports its
+//! mechanism, and that node's disk then stalls until the fault has begun. `AimedPowerFailure` and `DiskError`
+//! are injected at a disk call instead.
 
 use super::probe::{Probe, finish};
 use super::{Outage, Work};
@@ -8,7 +9,7 @@ use crate::plan::{Fault, FaultKind};
 use anyhow::{bail, ensure};
 use katakv_client::client::ClientOptions;
 use katakv_core::{AckLevel, Partition, REPLICAS};
-use katakv_machines::{STEP, Strike};
+use katakv_machines::{Injection, STEP};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::time::Duration;
@@ -30,7 +31,7 @@ const SLOW_TABLES: f64 = 0.335;
 /// With this severity, a packet takes up to 90 ms, and a move is neither limited nor undone.
 const MILD: f64 = 0.3;
 
-pub(crate) struct Striker {
+pub(crate) struct Injector {
     pub(super) outage: Outage,
     pub(super) probe: Probe,
     rng: StdRng,
@@ -38,10 +39,10 @@ pub(crate) struct Striker {
     pub(super) replicas: [usize; REPLICAS],
 }
 
-impl Striker {
-    pub fn new(cluster: &mut Cluster<'_>, outage: Outage, partition: Partition) -> anyhow::Result<Striker> {
+impl Injector {
+    pub fn new(cluster: &mut Cluster<'_>, outage: Outage, partition: Partition) -> anyhow::Result<Injector> {
         let mut probe = Probe::start(cluster, partition);
-        Ok(Striker {
+        Ok(Injector {
             outage,
             replicas: probe.await_recovery(cluster)?,
             probe,
@@ -50,7 +51,7 @@ impl Striker {
     }
 
     /// Returns when the fault begins. Fails if the work never does.
-    pub fn strike(&mut self, cluster: &mut Cluster<'_>, round: u32) -> anyhow::Result<()> {
+    pub fn inject(&mut self, cluster: &mut Cluster<'_>, round: u32) -> anyhow::Result<()> {
         for attempt in 0..ATTEMPTS {
             if let Some(victim) = self.provoke(cluster, round, attempt)? {
                 cluster.add_fault(self.main_fault(victim, round));
@@ -66,7 +67,7 @@ impl Striker {
 
     /// Lets the fault last. If the cluster must mask it, it lasts until a write has succeeded.
     pub fn endure(&mut self, cluster: &mut Cluster<'_>) -> anyhow::Result<()> {
-        let fault = cluster.plan.faults.last().expect("it has struck").clone();
+        let fault = cluster.plan.faults.last().expect("a fault was injected").clone();
         let is_down = fault.keeps_down(fault.machine, true, cluster.now);
         let until = if self.outage.kind.is_masked() {
             finish(cluster, self.probe.write(0, AckLevel::Quorum))?;
@@ -129,33 +130,33 @@ impl Striker {
         };
         self.prepare(cluster, victim, attempt)?;
         self.slow_down(cluster, workers[0]);
-        let strike = match kind {
-            FaultKind::AimedPowerFailure => Strike::PowerFailure(round),
-            FaultKind::DiskError => Strike::Error(round),
-            _ => Strike::Stall,
+        let injection = match kind {
+            FaultKind::AimedPowerFailure => Injection::PowerFailure(round),
+            FaultKind::DiskError => Injection::Error(round),
+            _ => Injection::Stall,
         };
         for worker in &workers {
-            cluster.hosts[*worker].machine.aim(work.mechanism(), strike);
+            cluster.hosts[*worker].machine.aim(work.mechanism(), injection);
         }
         let machines = Vec::from_iter(cluster.hosts.iter().map(|host| host.machine.clone()));
-        let struck = || machines.iter().position(|machine| machine.has_struck());
+        let injected_at = || machines.iter().position(|machine| machine.has_injected());
         let deadline = cluster.now + BEGINS_WITHIN;
         if work == Work::Idleness {
             drop(self.probe.write(0, AckLevel::All));
-            cluster.run_until(BEGINS_WITHIN, || struck().is_some())?;
+            cluster.run_until(BEGINS_WITHIN, || injected_at().is_some())?;
         } else {
             let needs_bulk = matches!(work, Work::Flush | Work::Checkpoint | Work::Rotation);
             let bytes = if needs_bulk { BULK_BYTES } else { 0 };
             self.write_until(cluster, bytes, |cluster| {
-                struck().is_some() || cluster.now > deadline
+                injected_at().is_some() || cluster.now > deadline
             })?;
         }
-        let worker = struck();
+        let worker = injected_at();
         machines.iter().for_each(|machine| machine.clear_aim());
         cluster.end_faults(|kind| kind == FaultKind::CutFromPeers);
         let Some(worker) = worker else { return Ok(None) };
         match work {
-            _ if strike != Strike::Stall => victim = worker,
+            _ if injection != Injection::Stall => victim = worker,
             Work::Election => victim = [follower + third - worker, worker][turn],
             Work::Rollback => victim = [self.replicas[0], worker][turn],
             Work::Move => victim = [leader, worker][turn],

@@ -35,7 +35,7 @@ def key(partition: int, name: str) -> str:
     return f"{{{tag}}}{name}"
 
 
-class Ward(Cluster):
+class FaultyCluster(Cluster):
     def __init__(self, folder: Path, katakv: Path, settings: str = "") -> None:
         super().__init__(folder, katakv, settings)
         self.library = folder / "faults.so"
