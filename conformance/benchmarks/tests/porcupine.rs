@@ -1,7 +1,7 @@
-//! A second judge of linearizability: Porcupine searches an order that explains the answers.
+//! A second checker of linearizability: Porcupine searches an order that explains the answers.
 //!
-//! Our own judge reads that order off the places in the log. This one gets no order: each key is a register, and a
-//! version is only a name.
+//! Our own checker reads that order off the places in the log. This one gets no order: each key is a
+//! register, and a version is only a name.
 
 use katakv_client::client::{AckLevel, Bytes, EntryId, Error, Op};
 use katakv_simulation::history::{Answer, Operation, Read, Request};
@@ -173,7 +173,7 @@ fn add_writes_that_were_seen(accesses: &mut Vec<Timed>, first_undecided: u64) {
 
 /// The keys whose accesses no order explains, and those for which the search has given up.
 fn unexplained(history: &[Operation]) -> Vec<(Bytes, CheckResult)> {
-    let judge = |(key, accesses): (Bytes, Vec<Timed>)| {
+    let check = |(key, accesses): (Bytes, Vec<Timed>)| {
         let operation = |(began, ended, op): Timed| porcupine_rs::Operation::<Key> {
             client_id: None,
             call_time: 2 * began as i64,
@@ -187,7 +187,7 @@ fn unexplained(history: &[Operation]) -> Vec<(Bytes, CheckResult)> {
             check_operations_timeout(&operations, Duration::from_secs(300)),
         )
     };
-    let verdicts = accesses(history).into_iter().map(judge);
+    let verdicts = accesses(history).into_iter().map(check);
     verdicts
         .filter(|(_, verdict)| *verdict != CheckResult::Ok)
         .collect()
@@ -198,7 +198,7 @@ fn history(number: u64) -> Vec<Operation> {
     run(&seed, &LeftOut::default()).expect("there is room").history
 }
 
-/// `SEEDS=500` judges more of them.
+/// `SEEDS=500` checks more of them.
 #[test]
 fn porcupine_finds_an_order_for_each_history() {
     let seeds = std::env::var("SEEDS").map_or(6, |seeds| seeds.parse().expect("SEEDS is a number"));

@@ -30,7 +30,7 @@ const OUTPUTS_MAX: usize = 10;
 const EXCHANGES_MAX: usize = 6;
 
 const NEED_NOT_BE_UNSAFE: &str = "A node that differs from the model need not be unsafe. \
-    If yours is meant to differ, `katakv-conformance test --promises` judges only its guarantees.";
+    If yours is meant to differ, `katakv-conformance test --promises` checks only its guarantees.";
 
 /// A path of the model at whose end a node has done something else.
 pub struct Failure {

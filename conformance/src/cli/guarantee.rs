@@ -152,10 +152,10 @@ pub fn check_selection(selection: &Selection, report: &mut Report, verbose: bool
         verbose && !is_brief,
         table::short_summary,
     );
-    let judge = |guarantee: &&'static Guarantee| {
+    let report_of = |guarantee: &&'static Guarantee| {
         GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Correct)
     };
-    let guarantees = Vec::from_iter(selection.guarantees.iter().map(judge));
+    let guarantees = Vec::from_iter(selection.guarantees.iter().map(report_of));
     if is_brief {
         part.text = guarantees.iter().map(path_of).collect();
     }

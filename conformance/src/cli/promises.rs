@@ -1,4 +1,4 @@
-//! `test --promises` and `test --replay`: any program as all replicas, judged by its guarantees.
+//! `test --promises` and `test --replay`: any program as all replicas, checked against its guarantees.
 
 use katakv_blackbox::Program;
 use katakv_blackbox::guarantees::{self, Guarantee, Plan};
@@ -17,7 +17,7 @@ const SECONDS: u64 = 60;
 #[command(group = clap::ArgGroup::new("by_promises").multiple(true).conflicts_with_all(["stages", "export"]))]
 #[command(group = clap::ArgGroup::new("search").multiple(true).requires("promises").conflicts_with("replay"))]
 pub struct Promises {
-    /// Run the program as all replicas, with messages of its own, and judge only what it guarantees.
+    /// Run the program as all replicas, with messages of its own, and check only what it guarantees.
     #[arg(long, group = "by_promises")]
     promises: bool,
     /// Decides every step of the search [default: 0].
@@ -39,7 +39,7 @@ pub struct Promises {
     /// Replace an offer of the node, such as replicas=5 or levels=quorum,all. May be repeated.
     #[arg(long = "offer", group = "search", value_name = "NAME=VALUE", value_parser = setting)]
     offers: Vec<(String, Value)>,
-    /// Do not judge these guarantees, to find what else is wrong.
+    /// Do not check these guarantees, to find what else is wrong.
     #[arg(
         long,
         value_name = "GUARANTEE",

@@ -84,7 +84,7 @@ impl Group {
         let must_trust = gap || !matches!(restart, Restart::WithDisk { .. });
         let is_restored = self.replicas.restored[id];
         if !is_restored {
-            self.properties.refines(&replica.judged)?;
+            self.properties.refines(&replica.checked)?;
         }
         self.kept[id] = KeptPromises::of(recorded).filter(|_| !is_restored);
         self.properties
@@ -143,7 +143,7 @@ impl Group {
         let Some(ReplayedReplica {
             node,
             effects,
-            judged,
+            checked,
             ..
         }) = self.replicas.get(id)
         else {
@@ -158,7 +158,7 @@ impl Group {
         })?;
         // A mutant is to break a guarantee, as in the model.
         if mutant.is_none() {
-            self.properties.refines(judged)?;
+            self.properties.refines(checked)?;
         }
         self.replicas.restored[id] &= may_lack_something;
         Ok(())

@@ -42,7 +42,7 @@ impl Model for Cluster {
             .iter()
             .find_map(|watcher| watcher.computed(state, &action));
         let mut transition = computed.or_else(|| self.perform(state, &action))?;
-        if !self.judge(&mut transition.state, Some((state, &action))) {
+        if !self.check_state(&mut transition.state, Some((state, &action))) {
             return None;
         }
         let step = Step {

@@ -11,7 +11,7 @@ use crate::watchdog::{self, Deadline};
 use katakv_model_actors::cluster::listed::Listed;
 use katakv_model_actors::process::memory;
 use katakv_model_actors::process::panic_guard::guard_panic;
-use katakv_model_actors::properties::listed::Judge;
+use katakv_model_actors::properties::listed::PropertyChecker;
 use katakv_model_actors::{Action, Cluster, State, properties};
 use stateright::{Model, Path, Property};
 use std::fmt;
@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
-/// Stands for the violated properties in a state that cannot be judged or expanded.
+/// Stands for the violated properties in a state that cannot be checked or expanded.
 const UNKNOWN: u64 = u64::MAX;
 
 /// Why a search has ended at a panic, or at an expression that takes too long.
@@ -37,7 +37,7 @@ pub type Picture = Box<dyn Fn(&[Action], &[Option<Action>]) -> Option<String> + 
 pub struct Explored {
     cluster: Cluster,
     listed: Listed,
-    /// After a violation, the checker's remaining states are neither judged nor expanded.
+    /// After a violation, the checker's remaining states are neither checked nor expanded.
     has_failed: AtomicBool,
     picture: Picture,
     /// The most states that the checker counts, repetitions included.
@@ -45,7 +45,7 @@ pub struct Explored {
     handle: Arc<Handle>,
     search: Mutex<Search>,
     /// A first state takes an election to compute.
-    first: OnceLock<Vec<Judged>>,
+    first: OnceLock<Vec<CheckedState>>,
 }
 
 /// What a page can do to the checker's search, and learn about it, beyond Stateright's own routes.
@@ -61,12 +61,12 @@ pub struct Handle {
 
 /// A state, and the properties that it violates once the checker has asked.
 #[derive(Clone)]
-pub struct Judged {
+pub struct CheckedState {
     node: Arc<Node>,
     violated: OnceLock<u64>,
-    /// The next states that judging has computed, so that the checker need not compute them again. Judging computes none
-    /// once the boundary admits no more states.
-    successors: OnceLock<Vec<Judged>>,
+    /// The next states, which [`Explored::check`] has computed, so that the checker need not compute them
+    /// again. It computes none once the boundary admits no more states.
+    successors: OnceLock<Vec<CheckedState>>,
 }
 
 /// A state at the end of one path. The Explorer takes the whole path to each state again before it checks that state. So a
@@ -135,7 +135,7 @@ impl Explored {
     }
 
     /// Serves Stateright's Explorer for ever. Its generic checker is compiled here, because this crate is always optimised.
-    /// The checker gets no limit of its own, since that would leave the last states unjudged.
+    /// The checker gets no limit of its own, since that would leave the last states unchecked.
     pub fn serve(self, address: SocketAddr) {
         self.checker().serve(address);
     }
@@ -179,14 +179,14 @@ impl Explored {
         }
     }
 
-    /// Judges `state` unless that is done.
-    fn violated(&self, state: &Judged) -> u64 {
+    /// Checks `state` unless that is done.
+    fn violated(&self, state: &CheckedState) -> u64 {
         *state.violated.get_or_init(|| {
             if self.has_failed.load(Ordering::Relaxed) {
                 return 0;
             }
-            let judged = guard_panic(|| self.judge(state)).unwrap_or_else(|| Err(FAILED_STEP.to_owned()));
-            let violated = judged.unwrap_or_else(|gap| {
+            let checked = guard_panic(|| self.check(state)).unwrap_or_else(|| Err(FAILED_STEP.to_owned()));
+            let violated = checked.unwrap_or_else(|gap| {
                 self.handle.gap.get_or_init(|| gap);
                 UNKNOWN
             });
@@ -196,7 +196,7 @@ impl Explored {
     }
 
     /// The violated properties, or why the search ends here without a verdict.
-    fn judge(&self, state: &Judged) -> Result<u64, String> {
+    fn check(&self, state: &CheckedState) -> Result<u64, String> {
         let (cluster, mut search) = (&self.cluster, self.search());
         if search.deadline.is_none() {
             search.deadline = Some((Instant::now(), Deadline::new(cluster.scope.stop)));
@@ -226,8 +226,8 @@ impl Explored {
         Ok(0)
     }
 
-    /// Judges `state` unless that is done, and returns whether the search goes on from there.
-    fn goes_on_from(&self, state: &Judged) -> bool {
+    /// Checks `state` unless that is done, and returns whether the search goes on from there.
+    fn goes_on_from(&self, state: &CheckedState) -> bool {
         self.violated(state) == 0 && !self.has_failed.load(Ordering::Relaxed)
     }
 
@@ -256,9 +256,9 @@ impl Explored {
     }
 }
 
-impl From<Arc<Node>> for Judged {
-    fn from(node: Arc<Node>) -> Judged {
-        Judged {
+impl From<Arc<Node>> for CheckedState {
+    fn from(node: Arc<Node>) -> CheckedState {
+        CheckedState {
             node,
             violated: OnceLock::new(),
             successors: OnceLock::new(),
@@ -272,13 +272,13 @@ impl Choice {
     }
 }
 
-impl Judge for Explored {
-    fn holds(&self, index: usize, state: &Judged) -> bool {
+impl PropertyChecker for Explored {
+    fn holds(&self, index: usize, state: &CheckedState) -> bool {
         let violated = self.violated(state);
         violated == UNKNOWN || violated & self.listed.always[index].1 == 0
     }
 
-    fn is_first_example(&self, index: usize, state: &Judged) -> bool {
+    fn is_first_example(&self, index: usize, state: &CheckedState) -> bool {
         self.goes_on_from(state)
             && self
                 .listed
@@ -287,7 +287,7 @@ impl Judge for Explored {
 }
 
 impl Model for Explored {
-    type State = Judged;
+    type State = CheckedState;
     type Action = Choice;
 
     fn init_states(&self) -> Vec<Self::State> {
@@ -295,7 +295,7 @@ impl Model for Explored {
         self.first.get_or_init(first).clone()
     }
 
-    /// Only the checker's states are judged. So a path can still be followed after the search has stopped.
+    /// Only the checker's states are checked. So a path can still be followed after the search has stopped.
     fn actions(&self, state: &Self::State, choices: &mut Vec<Choice>) {
         let is_expanded = || self.goes_on_from(state) && state.successors.get().is_some();
         if state.violated.get().is_some() && !is_expanded() {
@@ -373,8 +373,8 @@ impl Model for Explored {
     }
 }
 
-impl PartialEq for Judged {
-    fn eq(&self, other: &Judged) -> bool {
+impl PartialEq for CheckedState {
+    fn eq(&self, other: &CheckedState) -> bool {
         self.node.state == other.node.state
     }
 }
@@ -391,13 +391,13 @@ impl fmt::Debug for Choice {
     }
 }
 
-impl Hash for Judged {
+impl Hash for CheckedState {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.node.state.hash(hasher);
     }
 }
 
-impl fmt::Debug for Judged {
+impl fmt::Debug for CheckedState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.node.state.fmt(f)
     }

@@ -51,14 +51,14 @@ pub struct GuaranteeReport<'a> {
 }
 
 impl<'a> GuaranteeReport<'a> {
-    /// Judges `guarantee` by those of `reports` that are of its scopes, or that violate one of its properties. No
-    /// scenario is required yet.
+    /// Checks `guarantee` against those of `reports` that are of its scopes, or that violate one of its
+    /// properties. No scenario is required yet.
     pub fn new(guarantee: &'a Guarantee, reports: &'a [ScopeReport]) -> GuaranteeReport<'a> {
         let (scopes, others): (Vec<_>, _) = reports.iter().partition(|it| guarantee.has(&it.scope));
         let refutes = |it: &&ScopeReport| it.violated.iter().any(|name| guarantee.properties.contains(name));
         let violated_elsewhere = others.into_iter().find(refutes);
-        let judged = Vec::from_iter(scopes.iter().copied().chain(violated_elsewhere));
-        let verdict = |name: &&'static str| (*name, PropertyVerdict::among(name, &judged));
+        let relevant = Vec::from_iter(scopes.iter().copied().chain(violated_elsewhere));
+        let verdict = |name: &&'static str| (*name, PropertyVerdict::among(name, &relevant));
         GuaranteeReport {
             guarantee,
             properties: guarantee.properties.iter().map(verdict).collect(),

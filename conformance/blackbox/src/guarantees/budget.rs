@@ -3,7 +3,7 @@
 //! Every step is counted here, so no loop elsewhere can run on unbounded or in silence. Once the budget is
 //! spent, a stage begins nothing new. What it has begun gets a grace period, and is then interrupted.
 
-use super::alarm::{Alarm, Kind};
+use super::violation::{Kind, Violation};
 use katakv_model_actors::process::terminal::Progress;
 use katakv_model_actors::process::text::grouped;
 use std::time::{Duration, Instant};
@@ -51,10 +51,10 @@ impl Budget {
     }
 
     /// Counts a step, or refuses it if the grace period has ended.
-    pub fn step(&mut self) -> Result<(), Alarm> {
+    pub fn step(&mut self) -> Result<(), Violation> {
         let is_late = self.started.elapsed() > self.time.saturating_add(GRACE_TIME);
         if self.interrupts && (is_late || self.steps >= self.steps_max.saturating_add(GRACE_STEPS)) {
-            return Err(Alarm::new(Kind::Interrupted, String::new()));
+            return Err(Violation::new(Kind::Interrupted, String::new()));
         }
         self.steps += 1;
         if let Some(stage) = self.stage {

@@ -4,9 +4,9 @@
 //! that it delivers may now have another index. The most similar possible step is then taken instead.
 
 use super::action::Action;
-use super::alarm::Alarm;
 use super::nodes::Nodes;
 use super::offers::{MEMBERS_MIN, REPLICAS_MAX, Reads};
+use super::violation::Violation;
 use super::world::World;
 use std::cmp::Reverse;
 
@@ -35,7 +35,7 @@ impl World {
                 true
             }
             Action::Put { writes, .. } => {
-                let mut latest = self.judge.latest_write();
+                let mut latest = self.checker.latest_write();
                 writes.retain(|write| {
                     let is_new = write.id > latest;
                     latest = latest.max(write.id);
@@ -95,7 +95,7 @@ impl World {
         nodes: &mut Nodes,
         actions: &[Action],
         taken: &mut Vec<Action>,
-    ) -> Result<(), Alarm> {
+    ) -> Result<(), Violation> {
         for action in actions {
             if let Some(action) = self.closest(action) {
                 taken.push(action.clone());

@@ -4,13 +4,13 @@
 //! each is kept.
 
 use super::action::{Action, Write};
-use super::alarm::{Guarantee, Kind};
 use super::finding::Finding;
 use super::nodes::Nodes;
 use super::offers::{Offers, Reads};
 use super::path::Path;
 use super::recovery::Fault;
 use super::story::{Story, sentence};
+use super::violation::{Guarantee, Kind};
 use super::world::ask_for_offers;
 use crate::lines::Level;
 use crate::printed::cut;
@@ -89,7 +89,7 @@ fn serve(model: YourNode, port: u16, ready: impl FnOnce(&str)) -> anyhow::Result
 impl YourNode {
     pub fn new(program: &Program, path: &Path) -> anyhow::Result<YourNode> {
         let mut nodes = Nodes::new(program);
-        let offers = ask_for_offers(&mut nodes, &path.offers).map_err(|alarm| anyhow!(alarm.why))?;
+        let offers = ask_for_offers(&mut nodes, &path.offers).map_err(|violation| anyhow!(violation.why))?;
         nodes.keep_logs();
         let steps = Path {
             recovery: None,
@@ -100,7 +100,7 @@ impl YourNode {
         let lasting = path.lasting.filter(|fault| fault.may_last(&replayed.world));
         let recovery = path
             .recovery
-            .filter(|_| replayed.alarm.is_none())
+            .filter(|_| replayed.violation.is_none())
             .map(|level| Move::EndFaults(level, lasting));
         let start = Visited {
             story: Story::begin(&mut nodes, &offers, path),
@@ -144,18 +144,22 @@ impl YourNode {
         self.visited.lock().expect("no thread has panicked")
     }
 
-    fn alarm(&self, state: usize) -> Option<Kind> {
-        self.visited()[state].story.alarm.as_ref().map(|alarm| alarm.kind)
+    fn violation(&self, state: usize) -> Option<Kind> {
+        self.visited()[state]
+            .story
+            .violation
+            .as_ref()
+            .map(|violation| violation.kind)
     }
 
     fn keeps<const GUARANTEE: usize>(&self, state: &usize) -> bool {
-        self.alarm(*state) != Some(Kind::Breaks(Guarantee::ALL[GUARANTEE]))
+        self.violation(*state) != Some(Kind::Breaks(Guarantee::ALL[GUARANTEE]))
     }
 
     /// The next step of the finding comes first.
     fn moves(&self, state: usize) -> Vec<Move> {
         let visited = &self.visited()[state];
-        if visited.story.alarm.is_some() || visited.path.recovery.is_some() {
+        if visited.story.violation.is_some() || visited.path.recovery.is_some() {
             return Vec::new();
         }
         let next = visited.followed.and_then(|followed| self.found.get(followed));
@@ -192,7 +196,7 @@ impl YourNode {
             );
             steps.extend((0..=replica.unsynced()).map(|keep| Action::Crash { node, keep }));
             steps.extend((self.offers.reads != Reads::None).then_some(Action::Read { node, key: None }));
-            let Some(id) = world.judge.latest_write().checked_add(1) else {
+            let Some(id) = world.checker.latest_write().checked_add(1) else {
                 continue;
             };
             for &level in &self.offers.levels {
@@ -285,7 +289,7 @@ impl Model for YourNode {
         ];
         let guarantees = Guarantee::ALL.into_iter().zip(conditions);
         let answers =
-            |model: &Self, state: &usize| matches!(model.alarm(*state), None | Some(Kind::Breaks(_)));
+            |model: &Self, state: &usize| matches!(model.violation(*state), None | Some(Kind::Breaks(_)));
         guarantees
             .filter(|(guarantee, _)| self.offers.lists(*guarantee))
             .map(|(guarantee, keeps)| Property::always(guarantee.name(), keeps))
@@ -300,7 +304,7 @@ impl Model for YourNode {
             Move::EndFaults(..) => String::new(),
         }));
         let Visited { story, path, .. } = &self.visited()[*path.last_state()];
-        let violation = story.alarm.as_ref().map(sentence);
+        let violation = story.violation.as_ref().map(sentence);
         let view = View {
             title: TITLE,
             about: "each step is taken by its processes.",

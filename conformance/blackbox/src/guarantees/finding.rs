@@ -3,7 +3,6 @@
 //!
 //! One execution that breaks a guarantee proves the bug, so a finding stands even if no replay repeats it.
 
-use super::alarm::{Alarm, Guarantee, Kind};
 use super::budget::{Budget, INPUTS_MIN, TIME_MIN};
 use super::nodes::Nodes;
 use super::offers::Offers;
@@ -12,6 +11,7 @@ use super::plan::Plan;
 use super::recovery::{SHORT_TIME_LIMIT, TIME_LIMIT};
 use super::shrink::shrink;
 use super::story::{Story, sentence};
+use super::violation::{Guarantee, Kind, Violation};
 use crate::printed::printable;
 use anyhow::Context;
 use katakv_model_ui::diagram;
@@ -44,9 +44,9 @@ pub fn file_stem(place: usize) -> String {
 
 /// A path at whose end a node breaks a guarantee, or does not keep to the lines.
 pub struct Finding {
-    pub(super) alarm: Alarm,
+    pub(super) violation: Violation,
     pub(super) path: Path,
-    /// The path's steps in words. `None` if the alarm is about nondeterminism, or about a timeout that no
+    /// The path's steps in words. `None` if the violation is about nondeterminism, or about a timeout that no
     /// replay repeats.
     story: Option<Story>,
     /// The length of the path before it was shrunk.
@@ -55,13 +55,13 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// The finding for an `alarm` at the end of `path`.
+    /// The finding for a `violation` at the end of `path`.
     pub(super) fn new(
         nodes: &mut Nodes,
         plan: &Plan,
         offers: &Offers,
         path: &Path,
-        alarm: &Alarm,
+        violation: &Violation,
         shrinks: bool,
     ) -> Finding {
         let make = if shrinks {
@@ -69,7 +69,7 @@ impl Finding {
         } else {
             Finding::replayed
         };
-        let finding = make(nodes, plan, offers, path, alarm);
+        let finding = make(nodes, plan, offers, path, violation);
         nodes.has_diverged |= finding.story.is_some() && !finding.is_reproducible();
         if !(offers.deterministic && nodes.has_diverged) {
             return finding;
@@ -84,42 +84,48 @@ impl Finding {
             ..path.clone()
         };
         nodes.expect_nondeterminism();
-        make(nodes, plan, &offers, &path, alarm)
+        make(nodes, plan, &offers, &path, violation)
     }
 
-    /// Builds a finding from a shortened `path` on which new processes raise `alarm` again. Falls back to the
-    /// whole path if the shorter one does not reproduce the alarm.
-    fn shrunk(nodes: &mut Nodes, plan: &Plan, offers: &Offers, path: &Path, alarm: &Alarm) -> Finding {
+    /// Builds a finding from a shortened `path` on which new processes repeat `violation`. Falls back to the
+    /// whole path if the shorter one does not reproduce the violation.
+    fn shrunk(
+        nodes: &mut Nodes,
+        plan: &Plan,
+        offers: &Offers,
+        path: &Path,
+        violation: &Violation,
+    ) -> Finding {
         // With a short time limit an attempt is cheap, but may end at a path on which the node is merely slow.
-        let time_limits: &[f64] = match alarm.kind {
+        let time_limits: &[f64] = match violation.kind {
             Kind::NotDeterministic => &[],
             _ if path.steps.is_empty() => &[],
             Kind::Breaks(Guarantee::Progress) => &[SHORT_TIME_LIMIT, TIME_LIMIT / 10.0],
             _ => &[TIME_LIMIT],
         };
         for time_limit in time_limits {
-            let shorter = shrink(nodes, plan, offers, path, alarm.kind, *time_limit);
-            let mut finding = Finding::replayed(nodes, plan, offers, &shorter, alarm);
+            let shorter = shrink(nodes, plan, offers, path, violation.kind, *time_limit);
+            let mut finding = Finding::replayed(nodes, plan, offers, &shorter, violation);
             if finding.is_reproducible() {
                 finding.walked = path.steps.len();
                 return finding;
             }
         }
-        Finding::replayed(nodes, plan, offers, path, alarm)
+        Finding::replayed(nodes, plan, offers, path, violation)
     }
 
-    /// Builds a finding by replaying `path` on new processes. The finding shows the last replay that raises
-    /// the same kind of alarm as `first`. If none does, it shows the original execution.
-    fn replayed(nodes: &mut Nodes, plan: &Plan, offers: &Offers, path: &Path, first: &Alarm) -> Finding {
+    /// Builds a finding by replaying `path` on new processes. The finding shows the last replay that ends in
+    /// the same kind of violation as `first`. If none does, it shows the original execution.
+    fn replayed(nodes: &mut Nodes, plan: &Plan, offers: &Offers, path: &Path, first: &Violation) -> Finding {
         let tries_max = match first.kind {
             Kind::NotDeterministic => 0,
             _ if offers.deterministic => 1,
-            // Replay these alarms less often, since each replay waits until a long time limit expires.
+            // Replay these violations less often, since each replay waits until a long time limit expires.
             Kind::Hangs | Kind::Breaks(Guarantee::Progress) => 3,
             _ => REPLAYS,
         };
         let mut finding = Finding {
-            alarm: first.clone(),
+            violation: first.clone(),
             path: path.clone(),
             story: None,
             walked: path.steps.len(),
@@ -139,9 +145,12 @@ impl Finding {
             finding.replays.tried += 1;
             nodes.keep_logs();
             let replayed = path.replay(nodes, offers, TIME_LIMIT);
-            if let Some(alarm) = replayed.alarm.filter(|alarm| alarm.kind == first.kind) {
+            if let Some(violation) = replayed
+                .violation
+                .filter(|violation| violation.kind == first.kind)
+            {
                 finding.replays.repeated += 1;
-                finding.alarm = alarm;
+                finding.violation = violation;
                 finding.path = replayed.taken;
             }
             nodes.tidy();
@@ -149,20 +158,20 @@ impl Finding {
         nodes.budget.progress.clear();
         finding.path.replays = Some(finding.replays);
         if finding.is_reproducible() || !matches!(first.kind, Kind::NotDeterministic | Kind::Hangs) {
-            let mut recorded = nodes.playback(&finding.alarm);
+            let mut recorded = nodes.playback(&finding.violation);
             finding.story = Some(Story::of(&mut recorded, offers, &finding.path));
         }
         finding
     }
 
     pub(super) fn guarantee(&self) -> Option<Guarantee> {
-        match self.alarm.kind {
+        match self.violation.kind {
             Kind::Breaks(guarantee) => Some(guarantee),
             _ => None,
         }
     }
 
-    /// Whether a replay has raised the alarm again.
+    /// Whether a replay has repeated the violation.
     pub fn is_reproducible(&self) -> bool {
         self.replays.repeated > 0
     }
@@ -176,14 +185,14 @@ impl Finding {
 
     pub(super) fn json(&self) -> Value {
         json!({
-            "kind": self.alarm.kind.name(),
-            "summary": sentence(&self.alarm),
+            "kind": self.violation.kind.name(),
+            "summary": sentence(&self.violation),
             "steps": self.path.steps.len(),
             "steps_before_shrinking": self.walked,
             "reproducible": self.is_reproducible(),
             "replays": self.replays,
-            "answers": self.alarm.answers,
-            "stderr": self.alarm.stderr,
+            "answers": self.violation.answers,
+            "stderr": self.violation.stderr,
             "path": self.path,
         })
     }
@@ -196,9 +205,9 @@ impl Finding {
         stem: &str,
         replayed: Option<&std::path::Path>,
     ) -> anyhow::Result<[Option<PathBuf>; 4]> {
-        let summary = sentence(&self.alarm);
+        let summary = sentence(&self.violation);
         let about = format!("{summary} {}", self.path.limits_in_words());
-        let inputs = &self.alarm.inputs;
+        let inputs = &self.violation.inputs;
         let drawn = self
             .story
             .as_ref()
@@ -230,13 +239,13 @@ impl Finding {
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Alarm {
+        let Violation {
             inputs,
             answers,
             stderr,
             ..
-        } = &self.alarm;
-        writeln!(f, "{}", sentence(&self.alarm))?;
+        } = &self.violation;
+        writeln!(f, "{}", sentence(&self.violation))?;
         if self.story.is_some() {
             let Replays { repeated, tried } = self.replays;
             writeln!(
@@ -255,7 +264,7 @@ impl fmt::Display for Finding {
                 write!(f, "\n{}\n{}", self.path.limits_in_words(), story.lines())?
             }
             Some(_) => {}
-            None if self.alarm.kind == Kind::Hangs => writeln!(f, "{ONLY_SLOW}")?,
+            None if self.violation.kind == Kind::Hangs => writeln!(f, "{ONLY_SLOW}")?,
             None => writeln!(f, "{NOT_DETERMINISTIC}")?,
         }
         if !inputs.is_empty() {

@@ -2,37 +2,36 @@
 //! `specs/your-code/promises.md`.
 //!
 //! The program runs once for each replica. The suite is their network, clock, disks and clients.
-//! Messages and records are opaque, so the judge knows only what clients are told, who says that it leads,
+//! Messages and records are opaque, so the checker knows only what clients are told, who says that it leads,
 //! and what can have reached which disk.
 //!
 //! | file | what it holds |
 //! |---|---|
 //! | `offers`, `settings` | what a node declares; the limits that each round gives it |
 //! | `answer`, `payload`, `schema` | a node's line; a message or record in it; the JSON Schema |
-//! | `alarm` | the guarantees, and the other reasons why a search ends |
+//! | `violation` | the guarantees, and the other reasons why a search ends |
 //! | `nodes` | the processes, as a function from a replica's inputs to its next answer |
 //! | `action`, `world` | the steps; the disks, timers and links that they change |
 //! | `closest`, `renaming` | the possible step that is most like a planned one; the same under other names |
 //! | `connections` | links whose ends are told of each loss |
-//! | `judge` | what clients were told, and whether that fits together |
+//! | `checker` | what clients were told, and whether that fits together |
 //! | `recovery` | the faults end, perhaps but one, and a new write must succeed |
 //! | `plan`, `search` | what to search; where walks begin, and their branches |
 //! | `budget` | the limits of steps and time, and the line of progress |
 //! | `schedule` | which steps a walk takes |
 //! | `scripted` | guided scenarios, made of whole elections and partitions |
-//! | `path`, `shrink` | steps as a file, and their replay; a shorter path to the same alarm |
+//! | `path`, `shrink` | steps as a file, and their replay; a shorter path to the same violation |
 //! | `story`, `finding`, `explore` | steps in words; a finding, told and saved; the same in the Explorer |
 //! | `verdict` | what was searched and found, for people and programs |
 
 mod action;
-mod alarm;
 mod answer;
 mod budget;
+mod checker;
 mod closest;
 mod connections;
 mod explore;
 mod finding;
-mod judge;
 mod nodes;
 mod offers;
 mod path;
@@ -51,10 +50,11 @@ mod story;
 #[cfg(test)]
 mod tests;
 mod verdict;
+mod violation;
 mod world;
 
-pub use alarm::Guarantee;
 pub use explore::explore;
 pub use finding::Finding;
 pub use plan::{Plan, UsageError};
 pub use verdict::Verdict;
+pub use violation::Guarantee;

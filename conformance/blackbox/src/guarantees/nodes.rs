@@ -5,13 +5,13 @@
 //! needs no process.
 //!
 //! A process gets a new input only after it has itself given every earlier answer of that incarnation. So
-//! the judge sees one real execution even if the node is not deterministic: a process that answers
-//! differently has diverged, and its answer reaches neither the judge nor another replica.
+//! the checker sees one real execution even if the node is not deterministic: a process that answers
+//! differently has diverged, and its answer reaches neither the checker nor another replica.
 
-use super::alarm::{Alarm, Kind};
 use super::answer::Answer;
 use super::budget::Budget;
 use super::offers::REPLICAS_MAX;
+use super::violation::{Kind, Violation};
 use crate::printed::printable;
 use crate::process::{Broken, Process, Program};
 use katakv_model_actors::process::terminal::note;
@@ -69,8 +69,8 @@ pub struct Nodes {
     is_deterministic: bool,
     /// Whether a process has answered the same inputs differently than before.
     pub has_diverged: bool,
-    /// Set in a [playback](Nodes::playback): the alarm with which the recorded execution ends.
-    recorded_alarm: Option<Alarm>,
+    /// Set in a [playback](Nodes::playback): the violation with which the recorded execution ends.
+    recorded_violation: Option<Violation>,
     /// Whether the order of the messages to one replica counts.
     pub keep_order: bool,
     /// How long an answer may take, if that is less than the program's timeout. The first answer of a process
@@ -92,19 +92,19 @@ impl Nodes {
             keeps_logs: false,
             is_deterministic: true,
             has_diverged: false,
-            recorded_alarm: None,
+            recorded_violation: None,
             keep_order: false,
             hurry: None,
         }
     }
 
-    /// Replicas that answer from the history of `alarm`, without any process.
-    pub fn playback(&self, alarm: &Alarm) -> Nodes {
+    /// Replicas that answer from the history of `violation`, without any process.
+    pub fn playback(&self, violation: &Violation) -> Nodes {
         let keyed =
             |exchange: &Arc<Exchange>| (key(exchange.previous, &exchange.input), Arc::clone(exchange));
         Nodes {
-            known: alarm.history.iter().map(keyed).collect(),
-            recorded_alarm: Some(alarm.clone()),
+            known: violation.history.iter().map(keyed).collect(),
+            recorded_violation: Some(violation.clone()),
             ..Nodes::new(&self.program)
         }
     }
@@ -124,7 +124,7 @@ impl Nodes {
         node: u8,
         previous: Option<&Exchange>,
         fields: &str,
-    ) -> Result<Arc<Exchange>, Alarm> {
+    ) -> Result<Arc<Exchange>, Violation> {
         let seq = previous.map_or(0, |previous| previous.seq + 1);
         let previous = previous.map(|previous| previous.place);
         let input = format!("{{\"seq\":{seq},{fields}}}");
@@ -132,12 +132,12 @@ impl Nodes {
         if let Some(exchange) = self.known.get(&key) {
             return Ok(Arc::clone(exchange));
         }
-        if let Some(alarm) = &self.recorded_alarm {
-            return Err(alarm.clone());
+        if let Some(violation) = &self.recorded_violation {
+            return Err(violation.clone());
         }
         match self.ask_process(node, key, &input) {
             // The machine may have been busy. A node that hangs does so in a new process, too.
-            Err(alarm) if alarm.kind == Kind::Hangs && self.hurry.is_none() => {
+            Err(violation) if violation.kind == Kind::Hangs && self.hurry.is_none() => {
                 let timeout = self.program.timeout;
                 note(format_args!(
                     "n{node} has not answered within {timeout:?}. A new process gets the same inputs."
@@ -145,22 +145,22 @@ impl Nodes {
                 // A nondeterministic node may answer differently before the retry reaches the slow input. In
                 // that case, report the original timeout.
                 self.ask_process(node, key, &input)
-                    .map_err(|again| if self.expects(&again) { alarm } else { again })
+                    .map_err(|again| if self.expects(&again) { violation } else { again })
             }
             answered => answered,
         }
     }
 
-    fn ask_process(&mut self, node: u8, key: Key, input: &str) -> Result<Arc<Exchange>, Alarm> {
+    fn ask_process(&mut self, node: u8, key: Key, input: &str) -> Result<Arc<Exchange>, Violation> {
         let (previous, _) = key;
         let (mut process, at) = self.process(node)?;
         if previous.is_none() || at != previous {
             process.begin_case();
-            if let Err(alarm) = self.restore(&mut process, node, previous) {
-                if self.expects(&alarm) {
+            if let Err(violation) = self.restore(&mut process, node, previous) {
+                if self.expects(&violation) {
                     self.processes[usize::from(node)] = Some((process, NOWHERE));
                 }
-                return Err(alarm);
+                return Err(violation);
             }
         }
         process.send(input);
@@ -183,7 +183,7 @@ impl Nodes {
     /// Restores `process` to the state after the exchange `last`, by sending the earlier inputs again. A
     /// deterministic node gets them all at once, which is faster. A nondeterministic node gets one at a time,
     /// so that no input follows an answer that differs.
-    fn restore(&mut self, process: &mut Process, node: u8, last: Option<usize>) -> Result<(), Alarm> {
+    fn restore(&mut self, process: &mut Process, node: u8, last: Option<usize>) -> Result<(), Violation> {
         let batch_size = if self.is_deterministic { usize::MAX } else { 1 };
         for batch in self.life(last).chunks(batch_size) {
             for exchange in batch {
@@ -196,14 +196,14 @@ impl Nodes {
         Ok(())
     }
 
-    /// The alarm for an answer that can be read, but makes no sense where it stands.
-    pub fn refuse(&self, node: u8, exchange: &Exchange, why: String) -> Alarm {
-        if let Some(alarm) = &self.recorded_alarm {
-            return alarm.clone();
+    /// The violation for an answer that can be read, but makes no sense where it stands.
+    pub fn refuse(&self, node: u8, exchange: &Exchange, why: String) -> Violation {
+        if let Some(violation) = &self.recorded_violation {
+            return violation.clone();
         }
-        let mut alarm = self.alarm(node, exchange.previous, &exchange.input, &Broken::Garbles(why));
-        alarm.answers.push(exchange.line.clone());
-        alarm
+        let mut violation = self.violation(node, exchange.previous, &exchange.input, &Broken::Garbles(why));
+        violation.answers.push(exchange.line.clone());
+        violation
     }
 
     /// From now on new processes answer, and each must answer as the former ones did.
@@ -236,9 +236,9 @@ impl Nodes {
         }
     }
 
-    /// Whether `alarm` is only the divergence of a node that is known to be nondeterministic.
-    pub fn expects(&self, alarm: &Alarm) -> bool {
-        alarm.kind == Kind::NotDeterministic && !self.is_deterministic
+    /// Whether `violation` is only the divergence of a node that is known to be nondeterministic.
+    pub fn expects(&self, violation: &Violation) -> bool {
+        violation.kind == Kind::NotDeterministic && !self.is_deterministic
     }
 
     pub fn is_full(&self) -> bool {
@@ -253,13 +253,13 @@ impl Nodes {
     }
 
     /// The process of `node`, and the place of its last exchange. The caller puts it back, unless it fails.
-    fn process(&mut self, node: u8) -> Result<(Process, Option<usize>), Alarm> {
+    fn process(&mut self, node: u8) -> Result<(Process, Option<usize>), Violation> {
         if let Some((mut process, at)) = self.processes[usize::from(node)].take() {
             process.timeout = self.timeout();
             return Ok((process, Some(at)));
         }
         let started = self.program.start();
-        let process = started.map_err(|error| Alarm::new(Kind::CannotStart, format!("{error:#}")))?;
+        let process = started.map_err(|error| Violation::new(Kind::CannotStart, format!("{error:#}")))?;
         Ok((process, None))
     }
 
@@ -283,17 +283,17 @@ impl Nodes {
         previous: Option<usize>,
         input: &str,
         earlier: Option<&Arc<Exchange>>,
-    ) -> Result<Arc<Exchange>, Alarm> {
+    ) -> Result<Arc<Exchange>, Violation> {
         process.begin_answer();
         let received = process.receive();
         self.budget.inputs += 1;
         if let Err(Broken::Hangs(waited)) = received {
             self.budget.hung += waited;
         }
-        let failed = |process: &mut Process, broken: Broken, line: Option<String>| Alarm {
+        let failed = |process: &mut Process, broken: Broken, line: Option<String>| Violation {
             answers: Vec::from_iter(line),
             stderr: process.stderr(),
-            ..self.alarm(node, previous, input, &broken)
+            ..self.violation(node, previous, input, &broken)
         };
         let bytes = received.map_err(|broken| failed(process, broken, None))?;
         process.timeout = self.timeout();
@@ -312,10 +312,10 @@ impl Nodes {
             Some(earlier) if earlier.answer == answer => Ok(Arc::clone(earlier)),
             Some(earlier) => {
                 self.has_diverged = true;
-                Err(Alarm {
+                Err(Violation {
                     inputs: self.inputs(previous, input),
                     answers: vec![earlier.line.clone(), line],
-                    ..Alarm::new(
+                    ..Violation::new(
                         Kind::NotDeterministic,
                         format!("n{node} has got the same inputs twice, and has answered in two ways"),
                     )
@@ -333,15 +333,15 @@ impl Nodes {
         }
     }
 
-    fn alarm(&self, node: u8, previous: Option<usize>, input: &str, broken: &Broken) -> Alarm {
+    fn violation(&self, node: u8, previous: Option<usize>, input: &str, broken: &Broken) -> Violation {
         let kind = match broken {
             Broken::Hangs(_) => Kind::Hangs,
             Broken::Exits(_) | Broken::Closes => Kind::Exits,
             Broken::Floods | Broken::Garbles(_) => Kind::Garbles,
         };
-        Alarm {
+        Violation {
             inputs: self.inputs(previous, input),
-            ..Alarm::new(kind, format!("n{node} {}", printable(&broken.to_string())))
+            ..Violation::new(kind, format!("n{node} {}", printable(&broken.to_string())))
         }
     }
 

@@ -1,6 +1,6 @@
 //! What a node declares in its answer to `start`.
 
-use super::alarm::Guarantee;
+use super::violation::Guarantee;
 use crate::lines::Level;
 use crate::printed::printable;
 use katakv_model_actors::process::text::joined;
@@ -259,7 +259,7 @@ pub struct Setup {
     /// Whether each start of a replica gets a different seed. False only for findings saved by 0.5.0 or
     /// earlier.
     pub unique_seeds: bool,
-    /// The guarantees that are not judged.
+    /// The guarantees that are not checked.
     pub without: Vec<Guarantee>,
 }
 
@@ -276,7 +276,7 @@ impl Setup {
         }
     }
 
-    /// Whether the search asks for other members. With every third seed it does not: the judge knows the
+    /// Whether the search asks for other members. With every third seed it does not: the checker knows the
     /// quorum only while the members stay.
     pub fn changes_members(&self) -> bool {
         self.offers.membership && !self.seed.is_multiple_of(3)

@@ -1,12 +1,12 @@
 //! Steps from empty disks, as they are saved in a file; and their replay.
 
 use super::action::Action;
-use super::alarm::{Alarm, Guarantee, Kind};
 use super::nodes::Nodes;
 use super::offers::{Offers, REPLICAS_MIN, Setup, is_cluster_size};
 use super::payload::Payload;
 use super::recovery::{Fault, recover};
 use super::renaming::Renaming;
+use super::violation::{Guarantee, Kind, Violation};
 use super::world::World;
 use crate::lines::{Level, json};
 use crate::printed::printable;
@@ -68,7 +68,7 @@ fn fewest_replicas() -> u8 {
 /// What has become of a path.
 pub struct Replayed {
     pub world: World,
-    /// The steps that were possible, up to the alarm.
+    /// The steps that were possible, up to the violation.
     pub taken: Path,
     /// How many steps were taken as they stand in the path.
     pub unchanged: usize,
@@ -76,7 +76,7 @@ pub struct Replayed {
     pub skipped: Vec<String>,
     /// The first changed or skipped step whose message or timer seems to have been renamed: the node never uses it, and has an unknown one in its place.
     pub renamed: Option<String>,
-    pub alarm: Option<Alarm>,
+    pub violation: Option<Violation>,
 }
 
 impl Path {
@@ -104,16 +104,19 @@ impl Path {
         }
     }
 
-    /// The path to an `alarm` in a recovery. Only a lack of progress needs the recovery. For other alarms its
-    /// `steps` are steps like any others, and can be shrunk.
+    /// The path to a `violation` in a recovery. Only a lack of progress needs the recovery. For other
+    /// violations its `steps` are steps like any others, and can be shrunk.
     pub fn with_recovery(
         mut self,
         level: Level,
         lasting: Option<Fault>,
         steps: Vec<Action>,
-        alarm: &Alarm,
+        violation: &Violation,
     ) -> Path {
-        if matches!(alarm.kind, Kind::Breaks(Guarantee::Progress) | Kind::Undecided) {
+        if matches!(
+            violation.kind,
+            Kind::Breaks(Guarantee::Progress) | Kind::Undecided
+        ) {
             self.recovery = Some(level);
             self.lasting = lasting;
         } else {
@@ -185,8 +188,8 @@ impl Path {
             let mut steps = Vec::new();
             let lasting = self.lasting.filter(|fault| fault.leaves_quorum(&world));
             outcome = recover(&mut world, nodes, level, lasting, time_limit, &mut steps);
-            if let Err(alarm) = &outcome {
-                taken = taken.with_recovery(level, lasting, steps, alarm);
+            if let Err(violation) = &outcome {
+                taken = taken.with_recovery(level, lasting, steps, violation);
             }
         }
         let renamed = replaced
@@ -198,7 +201,7 @@ impl Path {
             unchanged,
             skipped,
             renamed: renamed.map(|(_, step)| step),
-            alarm: outcome.err(),
+            violation: outcome.err(),
         }
     }
 

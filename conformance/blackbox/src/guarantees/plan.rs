@@ -1,11 +1,11 @@
 //! What to search or replay, and the way from there to a verdict.
 
-use super::alarm::{Guarantee, Kind};
 use super::finding::Finding;
 use super::offers::{Offers, Setup};
 use super::path::Path;
 use super::search::{Raised, Search};
 use super::verdict::Verdict;
+use super::violation::{Guarantee, Kind};
 use super::world::ask_for_offers;
 use crate::process::Program;
 use katakv_model_search::shard::Shard;
@@ -24,7 +24,7 @@ pub struct Plan {
     pub time: Duration,
     /// No walk begins after so many steps.
     pub steps: usize,
-    /// The guarantees that are not judged.
+    /// The guarantees that are not checked.
     pub without: Vec<Guarantee>,
     /// Offers that replace the node's offers of the same names.
     pub offers: Map<String, Value>,
@@ -82,16 +82,18 @@ impl Plan {
                 }
                 run(&mut search, &offers).err()
             }
-            Err(alarm) if alarm.kind == Kind::CannotStart => anyhow::bail!(alarm.why),
-            Err(alarm) if alarm.kind == Kind::InvalidOffer => anyhow::bail!(UsageError(alarm.why)),
-            Err(alarm) => Some(Box::new((
+            Err(violation) if violation.kind == Kind::CannotStart => anyhow::bail!(violation.why),
+            Err(violation) if violation.kind == Kind::InvalidOffer => {
+                anyhow::bail!(UsageError(violation.why))
+            }
+            Err(violation) => Some(Box::new((
                 Path::new(&Setup::plain(&offers, &self.without), Vec::new()),
-                alarm,
+                violation,
             ))),
         };
         let (mut nodes, effort, found) = search.end(raised);
         let shrinks = effort.replayed.is_none();
-        let finding = |(path, alarm)| Finding::new(&mut nodes, self, &offers, &path, &alarm, shrinks);
+        let finding = |(path, violation)| Finding::new(&mut nodes, self, &offers, &path, &violation, shrinks);
         let findings = found.into_iter().map(finding).collect();
         nodes.finish();
         Ok(Verdict {

@@ -1,12 +1,12 @@
-//! A shorter and plainer path to an alarm of the same kind.
+//! A shorter and plainer path to a violation of the same kind.
 
 use super::action::Action;
-use super::alarm::Kind;
 use super::budget::{Budget, INPUTS_MIN, TIME_MIN};
 use super::nodes::Nodes;
 use super::offers::Offers;
 use super::path::Path;
 use super::plan::Plan;
+use super::violation::Kind;
 use katakv_model_actors::process::terminal::note;
 use katakv_model_search::shrink::fewer_steps;
 use std::collections::BTreeSet;
@@ -21,8 +21,8 @@ const TIMEOUTS_MAX: u32 = 3;
 /// An attempt that costs a new process counts as this many further steps.
 const RESTART_STEPS: usize = 200;
 
-/// How many replays a nondeterministic node gets to reproduce the alarm on the whole path, before shrinking
-/// is given up.
+/// How many replays a nondeterministic node gets to reproduce the violation on the whole path, before
+/// shrinking is given up.
 const TRIES: usize = 8;
 
 /// Once the node has hung, an answer that takes longer counts as a hang.
@@ -41,7 +41,7 @@ struct Shrinker<'a> {
     inputs_max: usize,
 }
 
-/// `path` leads to an alarm of this `kind`. The attempts have this `time_limit`, so the result needs a
+/// `path` leads to a violation of this `kind`. The attempts have this `time_limit`, so the result needs a
 /// replay with all of it.
 pub fn shrink(
     nodes: &mut Nodes,
@@ -62,8 +62,8 @@ pub fn shrink(
         best: path.clone(),
         inputs_max: plan.steps.max(INPUTS_MIN),
     };
-    // Give up if even the whole path does not reproduce the alarm. A failed attempt with fewer steps would
-    // then say nothing about whether those steps are needed.
+    // Give up if even the whole path does not reproduce the violation. A failed attempt with fewer steps
+    // would then say nothing about whether those steps are needed.
     if !offers.deterministic && !(0..TRIES).any(|_| shrinker.attempt(path.steps.clone())) {
         shrinker.inputs_max = 0;
     }
@@ -102,15 +102,15 @@ impl Shrinker<'_> {
             || budget.hung / TIMEOUTS_MAX >= self.nodes.program.timeout
     }
 
-    /// Keeps `steps` as the best ones, if they lead to the alarm.
+    /// Keeps `steps` as the best ones, if they lead to the violation.
     fn attempt(&mut self, steps: Vec<Action>) -> bool {
         !self.is_over() && self.replay(steps)
     }
 
     fn replay(&mut self, steps: Vec<Action>) -> bool {
         let mut shown = self.shows(&self.best.with_steps(steps));
-        // A nondeterministic node must raise the alarm twice, so that one lucky execution does not replace a
-        // path that reproduces it reliably.
+        // A nondeterministic node must show the violation twice, so that one lucky execution does not replace
+        // a path that reproduces it reliably.
         if !self.offers.deterministic {
             shown = shown.and_then(|path| self.shows(&path));
         }
@@ -119,13 +119,13 @@ impl Shrinker<'_> {
         true
     }
 
-    /// Replays `path`. If that raises the same kind of alarm again, returns the steps that were taken.
+    /// Replays `path`. If that ends in the same kind of violation again, returns the steps that were taken.
     fn shows(&mut self, path: &Path) -> Option<Path> {
         self.nodes.tidy();
         let has_hung = self.kind == Kind::Hangs || !self.nodes.budget.hung.is_zero();
         self.nodes.hurry = Some(if has_hung { HANG } else { Duration::MAX });
         let replayed = path.replay(self.nodes, self.offers, self.time_limit);
-        let kind = replayed.alarm.map(|alarm| alarm.kind);
+        let kind = replayed.violation.map(|violation| violation.kind);
         self.charge(kind);
         (kind == Some(self.kind)).then_some(replayed.taken)
     }

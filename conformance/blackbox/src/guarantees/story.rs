@@ -2,14 +2,14 @@
 //! them.
 
 use super::action::Action;
-use super::alarm::{Alarm, Kind};
 use super::answer::{Outcome, Reply};
-use super::judge::Judge;
+use super::checker::Checker;
 use super::nodes::Nodes;
 use super::offers::{Offers, REPLICAS_MIN};
 use super::path::Path;
 use super::payload::Payload;
 use super::recovery::{Fault, TIME_LIMIT, recover};
+use super::violation::{Kind, Violation};
 use super::world::{World, records};
 use crate::lines::{Level, json};
 use crate::printed::printable;
@@ -40,29 +40,29 @@ pub struct Story {
     pub world: World,
     /// The start, and then each step.
     pub steps: Vec<Arc<OpaqueStep>>,
-    pub alarm: Option<Alarm>,
+    pub violation: Option<Violation>,
 }
 
 impl Story {
     /// The start of `path`.
     pub fn begin(nodes: &mut Nodes, offers: &Offers, path: &Path) -> Story {
         let mut world = path.world(offers);
-        let alarm = world.start(nodes).err();
+        let violation = world.start(nodes).err();
         let count = ["three", "four", "five"][usize::from(path.replicas - REPLICAS_MIN)];
         let start = OpaqueStep {
             description: format!("Start: {count} empty disks"),
             sends: sends(&world, 0),
             marks: world.nodes().flat_map(|node| logged(&world, node)).collect(),
-            ..state(&world, alarm.as_ref())
+            ..state(&world, violation.as_ref())
         };
         Story {
             world,
             steps: vec![Arc::new(start)],
-            alarm,
+            violation,
         }
     }
 
-    /// All of `path`, up to an alarm.
+    /// All of `path`, up to a violation.
     pub fn of(nodes: &mut Nodes, offers: &Offers, path: &Path) -> Story {
         let mut story = Story::begin(nodes, offers, path);
         for step in &path.steps {
@@ -74,25 +74,25 @@ impl Story {
         story
     }
 
-    /// Takes the possible step that is closest to `action`, unless an alarm has ended the story.
+    /// Takes the possible step that is closest to `action`, unless a violation has ended the story.
     pub fn take(&mut self, nodes: &mut Nodes, action: &Action) {
-        let Some(action) = self.world.closest(action).filter(|_| self.alarm.is_none()) else {
+        let Some(action) = self.world.closest(action).filter(|_| self.violation.is_none()) else {
             return;
         };
         let before = self.world.clone();
-        self.alarm = self.world.take(nodes, &action).err();
-        let step = step(&before, &action, &self.world, self.alarm.as_ref());
+        self.violation = self.world.take(nodes, &action).err();
+        let step = step(&before, &action, &self.world, self.violation.as_ref());
         self.steps.push(Arc::new(step));
     }
 
     /// Ends the faults. The first steps after that are told, and one more stands for all the others.
     pub fn recover(&mut self, nodes: &mut Nodes, level: Level, lasting: Option<Fault>) {
-        if self.alarm.is_some() {
+        if self.violation.is_some() {
             return;
         }
         let mut end = self.world.clone();
         let mut steps = Vec::new();
-        let alarm = recover(&mut end, nodes, level, lasting, TIME_LIMIT, &mut steps).err();
+        let violation = recover(&mut end, nodes, level, lasting, TIME_LIMIT, &mut steps).err();
         let last = self.steps.last_mut().expect("there is a start");
         let except = Fault::exception(lasting);
         let mark = format!("The faults end here{except}. What is in flight is lost. Later messages arrive.");
@@ -101,14 +101,14 @@ impl Story {
         for action in steps.iter().take(RECOVERY_STEPS_MAX) {
             self.take(nodes, action);
         }
-        if self.alarm.is_none() {
+        if self.violation.is_none() {
             let untold = grouped(steps.len().saturating_sub(RECOVERY_STEPS_MAX));
             self.steps.push(Arc::new(OpaqueStep {
                 description: format!("{untold} more steps without a fault{except}"),
-                ..state(&end, alarm.as_ref())
+                ..state(&end, violation.as_ref())
             }));
             self.world = end;
-            self.alarm = alarm;
+            self.violation = violation;
         }
     }
 
@@ -138,17 +138,17 @@ impl Story {
     }
 }
 
-/// An alarm as a sentence that stands alone.
-pub fn sentence(alarm: &Alarm) -> String {
-    let why = printable(&alarm.why);
-    match alarm.kind {
+/// A violation as a sentence that stands alone.
+pub fn sentence(violation: &Violation) -> String {
+    let why = printable(&violation.why);
+    match violation.kind {
         Kind::Breaks(guarantee) => format!("The guarantee “{}” is broken. {why}.", guarantee.sentence()),
         Kind::NotDeterministic => format!("The node is not deterministic. {why}."),
         _ => format!("{why}."),
     }
 }
 
-fn step(before: &World, action: &Action, after: &World, alarm: Option<&Alarm>) -> OpaqueStep {
+fn step(before: &World, action: &Action, after: &World, violation: Option<&Violation>) -> OpaqueStep {
     let node = action.node();
     let old = before
         .replicas
@@ -160,8 +160,8 @@ fn step(before: &World, action: &Action, after: &World, alarm: Option<&Alarm>) -
     let answer = new.answer().filter(|_| has_answered);
     let crashes = matches!(action, Action::Crash { .. });
     let lost = if crashes { &old.disk[new.synced..] } else { &[] };
-    // The judge forgets a get when it is answered, so this one is shown the requests alone.
-    let mut asked = before.judge.clone();
+    // The checker forgets a get when it is answered, so this one is shown the requests alone.
+    let mut asked = before.checker.clone();
     let label = match action {
         Action::Put { writes, .. } => {
             asked.puts(node, after.steps, writes);
@@ -200,7 +200,7 @@ fn step(before: &World, action: &Action, after: &World, alarm: Option<&Alarm>) -
             .map(record)
             .collect(),
         marks,
-        ..state(after, alarm)
+        ..state(after, violation)
     }
 }
 
@@ -230,7 +230,7 @@ fn record(record: &Payload) -> String {
     record.caption().text
 }
 
-fn told(asked: &Judge, reply: &Reply) -> Caption {
+fn told(asked: &Checker, reply: &Reply) -> Caption {
     let outcome = json(&reply.outcome).replace('"', "");
     let label = match (reply.outcome, reply.at) {
         (Outcome::Value, Some(at)) => format!("{} at {at}", reply.value.as_deref().unwrap_or("none")),
@@ -251,7 +251,7 @@ fn told(asked: &Judge, reply: &Reply) -> Caption {
 }
 
 /// All that is shown of a state.
-fn state(world: &World, alarm: Option<&Alarm>) -> OpaqueStep {
+fn state(world: &World, violation: Option<&Violation>) -> OpaqueStep {
     let texts = |answers| joined(records(answers).map(record), "\n");
     let cells = Vec::from_iter(world.nodes().map(|node| {
         let replica = world.replica(node);
@@ -259,7 +259,7 @@ fn state(world: &World, alarm: Option<&Alarm>) -> OpaqueStep {
         [
             joined(replica.leads().map(|epoch| format!("epoch {epoch}")), ""),
             joined(replica.timers.keys(), "\n"),
-            joined(world.judge.views[usize::from(node)].at, ""),
+            joined(world.checker.views[usize::from(node)].at, ""),
             texts(unsynced),
             texts(&synced[synced.len().saturating_sub(1)..]),
         ]
@@ -268,7 +268,7 @@ fn state(world: &World, alarm: Option<&Alarm>) -> OpaqueStep {
     let (older, latest) = in_flight.split_at(in_flight.len().saturating_sub(IN_FLIGHT_MAX));
     let older = (!older.is_empty()).then(|| format!("{} older ones", older.len()));
     let acknowledged = world
-        .judge
+        .checker
         .writes
         .values()
         .filter(|fate| fate.acknowledged.is_some());
@@ -282,7 +282,7 @@ fn state(world: &World, alarm: Option<&Alarm>) -> OpaqueStep {
             .chain(latest.iter().map(|letter| letter.delivery().to_string()))
             .collect(),
         clients: acknowledged.map(|fate| fate.told()).collect(),
-        violation: alarm.map(sentence),
+        violation: violation.map(sentence),
         ..OpaqueStep::default()
     }
 }

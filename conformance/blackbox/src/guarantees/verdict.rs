@@ -1,12 +1,12 @@
 //! What was searched and what was found, for people and for programs. A search sees a sample, so no
 //! guarantee ever "holds".
 
-use super::alarm::Guarantee;
 use super::finding::{Finding, REPLAYS, file_stem};
 use super::offers::{Links, Offers, Reads};
 use super::path::{self, Replays};
 use super::recovery::Fault;
 use super::scripted::Scenario;
+use super::violation::Guarantee;
 use super::world::World;
 use crate::lines::Level;
 use katakv_model_actors::process::terminal::note;
@@ -53,7 +53,7 @@ pub struct Effort {
     /// The steps of the longest path.
     pub depth: usize,
     /// How often each guarantee was checked.
-    pub judged: [usize; Guarantee::ALL.len()],
+    pub checked: [usize; Guarantee::ALL.len()],
     /// How many steps of a replay were taken as they were saved, and how many were saved.
     pub replayed: Option<(usize, usize)>,
     /// The steps that a replay could not take in any form.
@@ -65,14 +65,14 @@ pub struct Effort {
 }
 
 impl Effort {
-    /// Counts what the judge of `world` has done since the last time.
+    /// Counts what the checker of `world` has done since the last time.
     pub fn collect(&mut self, world: &mut World) {
         self.changes += std::mem::take(&mut world.changes);
         self.depth = self.depth.max(world.steps);
         for (sum, count) in self
-            .judged
+            .checked
             .iter_mut()
-            .zip(std::mem::take(&mut world.judge.judged))
+            .zip(std::mem::take(&mut world.checker.checked))
         {
             *sum += count;
         }
@@ -118,7 +118,7 @@ impl Verdict {
     }
 
     fn standing(&self, guarantee: Guarantee) -> Standing {
-        let is_exercised = self.effort.judged[guarantee as usize] > 0;
+        let is_exercised = self.effort.checked[guarantee as usize] > 0;
         Standing::NotTested(match guarantee {
             _ if self.failures(Some(guarantee)).next().is_some() => return Standing::Broken,
             _ if self.effort.without.contains(&guarantee) => "--without leaves it out",
@@ -145,7 +145,7 @@ impl Verdict {
             Standing::Broken => "BROKEN".to_owned(),
             Standing::NotTested(why) => format!("not tested: {why}"),
             Standing::NothingFound => {
-                let count = grouped(self.effort.judged[guarantee as usize]);
+                let count = grouped(self.effort.checked[guarantee as usize]);
                 format!("nothing found; {}: {count}", counted[guarantee as usize])
             }
         }
@@ -327,8 +327,8 @@ impl Verdict {
                 Standing::NothingFound => ("nothing found", None),
                 Standing::NotTested(why) => ("not tested", Some(why)),
             };
-            let judged = effort.judged[guarantee as usize];
-            json!({"promise": guarantee, "result": result, "why": why, "judged": judged})
+            let checked = effort.checked[guarantee as usize];
+            json!({"promise": guarantee, "result": result, "why": why, "judged": checked})
         });
         let scenarios = effort.scenarios.iter().map(|(scenario, (played, reached))| {
             let name = scenario.name();

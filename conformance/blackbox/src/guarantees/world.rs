@@ -1,14 +1,14 @@
 //! The replicas with their disks and timers, the messages between them, and what clients were told.
 
 use super::action::Action;
-use super::alarm::{Alarm, Kind};
 use super::answer::Answer;
+use super::checker::{BadAnswer, Checker, Heard};
 use super::connections::{Connections, Position};
-use super::judge::{BadAnswer, Heard, Judge};
 use super::nodes::{Exchange, Nodes};
 use super::offers::{Links, Offers, Setup};
 use super::payload::Payload;
 use super::schedule::seems_to_lead;
+use super::violation::{Kind, Violation};
 use crate::lines::json;
 use crate::printed::printable;
 use katakv_model_actors::process::text::joined;
@@ -29,7 +29,7 @@ pub struct World {
     pub connections: Connections,
     /// Oldest first. Links that duplicate keep what they have delivered.
     pub network: Vec<Letter>,
-    pub judge: Judge,
+    pub checker: Checker,
     /// How many messages were sent.
     pub sent: usize,
     /// How many steps were taken.
@@ -106,13 +106,13 @@ pub fn records(answers: &[(Arc<Exchange>, Heard)]) -> impl Iterator<Item = &Payl
 }
 
 /// What the program declares at its first start, with the offers that the user has `replaced`.
-pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Result<Offers, Alarm> {
+pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Result<Offers, Violation> {
     let setup = Setup::plain(&Offers::default(), &[]);
     let exchange = nodes.ask(0, None, &start_fields(&setup, 0, &[], &mut BTreeSet::new()))?;
     let declared = exchange.answer.offers.clone().unwrap_or_default();
     let offers = declared.with(replaced).map_err(|why| {
         let why = printable(&why);
-        Alarm::new(
+        Violation::new(
             Kind::InvalidOffer,
             format!("cannot replace an offer: {why}. See specs/your-code/promises.md"),
         )
@@ -158,7 +158,7 @@ impl World {
     /// No replica has started yet.
     pub fn new(setup: Arc<Setup>) -> World {
         World {
-            judge: Judge::new(&setup),
+            checker: Checker::new(&setup),
             replicas: vec![Replica::default(); setup.replicas.into()],
             setup,
             connections: Connections::default(),
@@ -172,7 +172,7 @@ impl World {
     }
 
     /// Starts all replicas on empty disks.
-    pub fn start(&mut self, nodes: &mut Nodes) -> Result<(), Alarm> {
+    pub fn start(&mut self, nodes: &mut Nodes) -> Result<(), Violation> {
         self.nodes().try_for_each(|node| self.restart(nodes, node))
     }
 
@@ -225,13 +225,13 @@ impl World {
 
     /// Syncs until the disk of `node` is quiet. A node with blocking storage writes its next record only when
     /// the one before it is durable.
-    pub fn flush(&mut self, nodes: &mut Nodes, node: u8, taken: &mut Vec<Action>) -> Result<(), Alarm> {
+    pub fn flush(&mut self, nodes: &mut Nodes, node: u8, taken: &mut Vec<Action>) -> Result<(), Violation> {
         let answers = usize::MAX;
         self.take_closest(nodes, &vec![Action::Sync { node, answers }; SYNCS_MAX], taken)
     }
 
     /// Takes a step that is possible.
-    pub fn take(&mut self, nodes: &mut Nodes, action: &Action) -> Result<(), Alarm> {
+    pub fn take(&mut self, nodes: &mut Nodes, action: &Action) -> Result<(), Violation> {
         if let Action::Deliver { .. } = action {
             let letter = self.pick_up(self.place_of(action).expect("the step is possible"));
             return self.deliver(nodes, &letter);
@@ -247,7 +247,7 @@ impl World {
             Action::Deliver { .. } => unreachable!("it is delivered by now"),
             Action::Timeout { timer, .. } => {
                 replica.timers.remove(timer);
-                self.judge.may_take_over(node);
+                self.checker.may_take_over(node);
                 format!(r#""type":"timeout","timer":{}"#, json(timer))
             }
             Action::Sync { answers, .. } => {
@@ -262,18 +262,18 @@ impl World {
             }
             Action::Put { writes, .. } => {
                 replica.heard[usize::from(node)] = self.steps;
-                let requests = self.judge.puts(node, self.steps, writes);
+                let requests = self.checker.puts(node, self.steps, writes);
                 format!(r#""type":"requests","requests":[{requests}]"#)
             }
             Action::Read { key, .. } => {
-                let requests = self.judge.gets(node, key.as_deref());
+                let requests = self.checker.gets(node, key.as_deref());
                 format!(r#""type":"requests","requests":[{requests}]"#)
             }
             Action::Named { name, .. } => format!(r#""type":"action","name":{}"#, json(name)),
             Action::Join { .. } => return self.restart(nodes, node),
             Action::Members { members, .. } => {
-                self.judge.knows_members = false;
-                self.judge.permanent_members.retain(|id| members.contains(id));
+                self.checker.knows_members = false;
+                self.checker.permanent_members.retain(|id| members.contains(id));
                 format!(r#""type":"members","members":{}"#, json(members))
             }
             Action::Disconnect { peer, .. } => {
@@ -285,7 +285,7 @@ impl World {
     }
 
     /// Delivers a letter that has left the network.
-    pub fn deliver(&mut self, nodes: &mut Nodes, letter: &Letter) -> Result<(), Alarm> {
+    pub fn deliver(&mut self, nodes: &mut Nodes, letter: &Letter) -> Result<(), Violation> {
         nodes.budget.step()?;
         self.steps += 1;
         self.connections.receive(letter);
@@ -311,7 +311,7 @@ impl World {
         letter
     }
 
-    fn restart(&mut self, nodes: &mut Nodes, node: u8) -> Result<(), Alarm> {
+    fn restart(&mut self, nodes: &mut Nodes, node: u8) -> Result<(), Violation> {
         if self.setup.offers.links.keep_order() && self.steps > 0 {
             self.network.retain(|letter| letter.to != node);
         }
@@ -323,21 +323,21 @@ impl World {
         self.ask(nodes, node, &fields)
     }
 
-    /// Adds to `alarm` the execution that has led to it.
-    pub fn with_history(&self, alarm: Alarm) -> Alarm {
+    /// Adds to `violation` the execution that has led to it.
+    pub fn with_history(&self, violation: Violation) -> Violation {
         let history = self.history.as_slice().into();
-        Alarm { history, ..alarm }
+        Violation { history, ..violation }
     }
 
-    /// Gives `node` an input, does what it answers, and judges that.
-    fn ask(&mut self, nodes: &mut Nodes, node: u8, fields: &str) -> Result<(), Alarm> {
+    /// Gives `node` an input, does what it answers, and checks that.
+    fn ask(&mut self, nodes: &mut Nodes, node: u8, fields: &str) -> Result<(), Violation> {
         nodes
             .ask(node, self.replica(node).last.as_deref(), fields)
             .and_then(|exchange| self.apply(nodes, node, exchange))
-            .map_err(|alarm| self.with_history(alarm))
+            .map_err(|violation| self.with_history(violation))
     }
 
-    fn apply(&mut self, nodes: &Nodes, node: u8, exchange: Arc<Exchange>) -> Result<(), Alarm> {
+    fn apply(&mut self, nodes: &Nodes, node: u8, exchange: Arc<Exchange>) -> Result<(), Violation> {
         self.history.push(Arc::clone(&exchange));
         let is_change = self.replica(node).members() != exchange.answer.members.as_ref();
         self.changes += usize::from(is_change && seems_to_lead(self, node));
@@ -374,10 +374,10 @@ impl World {
             let newest = replica.disk[..replica.synced].last();
             newest.map_or(Heard::default(), |(_, heard)| *heard)
         }));
-        self.judge
-            .judge(node, answer, &durable)
+        self.checker
+            .check(node, answer, &durable)
             .map_err(|bad_answer| match bad_answer {
-                BadAnswer::Breaks(guarantee, why) => Alarm::new(Kind::Breaks(guarantee), why),
+                BadAnswer::Breaks(guarantee, why) => Violation::new(Kind::Breaks(guarantee), why),
                 BadAnswer::Senseless(why) => nodes.refuse(node, &exchange, why),
             })
     }

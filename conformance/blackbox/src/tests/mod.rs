@@ -2,9 +2,9 @@
 
 mod adapter;
 mod broken;
+mod checking;
 mod documents;
 mod example;
-mod judging;
 mod support;
 
 use crate::{Cases, Failure, Program, Stage};

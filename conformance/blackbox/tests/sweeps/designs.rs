@@ -1,4 +1,4 @@
-//! Correct designs raise no alarm, and wrong ones do. With `KATAKV_SUITE=whole`, every variant is searched
+//! Correct designs show no violation, and wrong ones do. With `KATAKV_SUITE=whole`, every variant is searched
 //! with three seeds.
 
 use crate::support::*;
@@ -12,13 +12,13 @@ use serde_json::json;
 fn a_seed_takes_the_same_steps_in_every_build() {
     let figures = |program: &Program, steps| {
         let (_, json) = assert_nothing_found(program, steps);
-        let judged = json["promises"]
+        let checked = json["promises"]
             .as_array()
             .unwrap()
             .iter()
             .map(|guarantee| &guarantee["judged"]);
         let sizes = ["steps", "walks", "crashes", "settings", "longest_path"].map(|name| &json[name]);
-        json!(Vec::from_iter(sizes.into_iter().chain(judged))).to_string()
+        json!(Vec::from_iter(sizes.into_iter().chain(checked))).to_string()
     };
     let says_who_leads = figures(&example(&[[""; 2]; 0]), 8000);
     let does_not = figures(&example(&[[r#"self.output["leads"]"#, "_"]]), 3000);
@@ -34,7 +34,7 @@ fn a_seed_takes_the_same_steps_in_every_build() {
 }
 
 #[test]
-fn harmless_variants_raise_no_alarm() {
+fn harmless_variants_show_no_violation() {
     for variant in variants().values().filter(|variant| variant.fails.is_none()) {
         assert_nothing_found(&example(&variant.edits), 1000);
     }

@@ -6,7 +6,7 @@ use katakv_blackbox::guarantees::Plan;
 use serde_json::json;
 
 #[test]
-fn correct_membership_changes_raise_no_alarm() {
+fn correct_membership_changes_show_no_violation() {
     let (text, json) = assert_nothing_found(&raft(&[]), 22_500);
     assert!(json["changes"].as_u64() > Some(10), "{text}");
 }

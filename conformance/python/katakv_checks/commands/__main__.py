@@ -15,7 +15,9 @@ def main(programs: Path, released_programs: Path) -> int:
     today = outcomes.of(programs, generated)
     codes = Counter(str(outcome.code) for outcome in today.values())
     print(f"{len(generated)} command lines; by exit code: {dict(sorted(codes.items()))}", flush=True)
-    failures, permitted = differences.judge(outcomes.of(released_programs, generated), today, differences.permits())
+    failures, permitted = differences.check_outcomes(
+        outcomes.of(released_programs, generated), today, differences.permits()
+    )
     print(*failures, f"{len(failures)} failures, {permitted} permitted differences", sep="\n")
     if failures:
         print(f"Restore what the release did, or say in {differences.PERMITTED} what users gain by the change.")

@@ -29,7 +29,9 @@ def permits() -> list[Permit]:
     return [Permit(**entry) for entry in tomllib.loads(PERMITTED.read_text()).get("permit", [])]
 
 
-def judge(released: dict[str, Outcome], today: dict[str, Outcome], permitted: list[Permit]) -> tuple[list[str], int]:
+def check_outcomes(
+    released: dict[str, Outcome], today: dict[str, Outcome], permitted: list[Permit]
+) -> tuple[list[str], int]:
     """Returns the failures, and the number of permitted differences. A new JSON key is no difference."""
     failures, used = [], []
     for line, was in released.items():

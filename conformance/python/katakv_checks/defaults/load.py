@@ -97,7 +97,7 @@ def outlive_a_key(client: Client) -> None:
 
 
 class Load:
-    """The clients of one cluster, and all that the checker needs to judge their answers."""
+    """The clients of one cluster, and all that is needed to check their answers."""
 
     def __init__(self, cluster: FaultyCluster) -> None:
         self.cluster = cluster

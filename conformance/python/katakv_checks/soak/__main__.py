@@ -33,7 +33,7 @@ from random import Random
 from katakv_checks.cluster import ADDED, run
 from katakv_checks.soak.disks import mounted
 from katakv_checks.soak.faults import BLACKOUT, FAULTS, POWER_FAULTS, schedule
-from katakv_checks.soak.verdict import FAILS, judge
+from katakv_checks.soak.verdict import FAILS, check_run
 from katakv_checks.soak.watched import ALL_NODES, SCRUB, Watched
 from katakv_checks.soak.writer import LEVELS, Writer
 
@@ -155,7 +155,7 @@ def soak(cluster: Watched, options: argparse.Namespace) -> tuple[int, str]:
         finally:
             for writer in cluster.writers:
                 writer.is_aborted.set()
-    return judge(cluster.counts(), cluster.resources, 60 * options.minutes, sum(sizes), impossible_faults(cluster))
+    return check_run(cluster.counts(), cluster.resources, 60 * options.minutes, sum(sizes), impossible_faults(cluster))
 
 
 def soak_and_report(cluster: Watched, options: argparse.Namespace) -> tuple[int, str]:

@@ -1,7 +1,7 @@
 """How the command lines of two releases are compared."""
 
 import pytest
-from katakv_checks.commands.differences import Permit, judge
+from katakv_checks.commands.differences import Permit, check_outcomes
 from katakv_checks.commands.outcomes import Outcome, json_keys
 
 PERMIT = Permit("--mutant", was=0, now=3, why="It says that an untriggered mutant holds.")
@@ -19,7 +19,7 @@ PERMIT = Permit("--mutant", was=0, now=3, why="It says that an untriggered mutan
     ],
 )
 def test_a_permit_covers_one_change_of_its_own_lines(line, was, now, failures):
-    found, _ = judge({line: Outcome(was)}, {line: Outcome(now)}, [PERMIT])
+    found, _ = check_outcomes({line: Outcome(was)}, {line: Outcome(now)}, [PERMIT])
     assert [failure.split()[0] for failure in found] == failures
 
 
@@ -34,12 +34,12 @@ def test_a_permit_covers_one_change_of_its_own_lines(line, was, now, failures):
 )
 def test_keys_may_only_be_added_even_if_the_exit_code_may_change(printed, passes):
     released = {"--mutant": Outcome(0, json_keys('{"a": [{"b": 1}]}'))}
-    failures, _ = judge(released, {"--mutant": Outcome(3, json_keys(printed))}, [PERMIT])
+    failures, _ = check_outcomes(released, {"--mutant": Outcome(3, json_keys(printed))}, [PERMIT])
     assert (not failures) == passes
 
 
 @pytest.mark.parametrize(("gone", "passes"), [([".a"], False), ([".a", ".b"], True)])
 def test_a_permit_covers_only_the_keys_that_it_names(gone, passes):
     released = {"status": Outcome(0, json_keys('{"a": 1, "b": 1}'))}
-    failures, _ = judge(released, {"status": Outcome(0)}, [Permit("status", was=0, now=0, why="", gone=gone)])
+    failures, _ = check_outcomes(released, {"status": Outcome(0)}, [Permit("status", was=0, now=0, why="", gone=gone)])
     assert (not failures) == passes

@@ -14,7 +14,7 @@ from katakv_checks.soak.disks import mounted
 from katakv_checks.soak.network import Cuts, PeerLink
 from katakv_checks.soak.oracle import ABSENT, Key, Write, checksum
 from katakv_checks.soak.resources import DISK_PERCENT_BEFORE_REWRITE, Series, descriptors, disk_bytes, memory_mb
-from katakv_checks.soak.verdict import FAILS, HOLDS, INCONCLUSIVE, REQUIRED, judge
+from katakv_checks.soak.verdict import FAILS, HOLDS, INCONCLUSIVE, REQUIRED, check_run
 from katakv_checks.soak.writer import LEVELS, Writer
 
 OLD, NEW = Write(checksum(b"old")), Write(checksum(b"new"))
@@ -148,14 +148,14 @@ def test_without_root_a_run_can_hold_and_says_what_it_lacks(tmp_path, monkeypatc
         assert not disks
     assert "a missing fsync goes unnoticed" in capsys.readouterr().out
     counts = Counter({*REQUIRED, "bytes written"} - faults.POWER_FAULTS)
-    code, reason = judge(counts, [], 3600, 1, faults.POWER_FAULTS)
+    code, reason = check_run(counts, [], 3600, 1, faults.POWER_FAULTS)
     assert code == HOLDS
     assert all(name in reason for name in faults.POWER_FAULTS)
 
 
 def verdict(usage, seconds=3600, without=None, step=3):
     counts = Counter({*REQUIRED, "bytes written"} - {without})
-    return judge(counts, [Series("memory", 48, [(at, usage(at)) for at in range(1, seconds, step)])], seconds, 1)[0]
+    return check_run(counts, [Series("memory", 48, [(at, usage(at)) for at in range(1, seconds, step)])], seconds, 1)[0]
 
 
 def test_waste_that_waits_for_a_rewrite_is_no_leak_in_any_phase():

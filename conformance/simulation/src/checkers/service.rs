@@ -11,8 +11,8 @@ use std::time::Duration;
 pub const BOUND: Duration = Duration::from_secs(3);
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
-    let judged = evidence.operations.iter();
-    let judged = judged.filter_map(|operation| Some((operation, deadline(evidence, operation)?)));
+    let checked = evidence.operations.iter();
+    let checked = checked.filter_map(|operation| Some((operation, deadline(evidence, operation)?)));
     let violation = |(operation, deadline): (&Operation, Duration)| {
         let has_failed = matches!(
             operation.answer,
@@ -26,7 +26,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
             "a read misses a write of long before:\n  {missed}\n  {operation}"
         ))
     };
-    judged.filter_map(violation).collect()
+    checked.filter_map(violation).collect()
 }
 
 /// When an operation has to be answered, if it falls into the time of the faults that stay. Each of them may hold it

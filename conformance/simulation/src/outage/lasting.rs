@@ -85,8 +85,8 @@ impl Outage {
         );
         // The web applications would not connect again.
         let loses_clients = (self.kind, self.load) == (FaultKind::DeadConnections, Load::Cookies);
-        let is_judged = self.kind.is_masked() || self.kind == FaultKind::ReadErrors;
-        is_judged && suits_work && !self.load.follows_trace() && !loses_clients
+        let is_checked = self.kind.is_masked() || self.kind == FaultKind::ReadErrors;
+        is_checked && suits_work && !self.load.follows_trace() && !loses_clients
     }
 
     /// Whether the nodes record. A node that does exits where another one halts a replica.

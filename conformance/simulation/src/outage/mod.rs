@@ -5,7 +5,7 @@
 //! | this one | says which combinations are feasible, and names them |
 //! | `inject` | provokes the work, waits for its [`Mechanism`], and begins the fault |
 //! | `probe` | a client that makes that work due, and checks that the cluster serves and recovers |
-//! | `lasting` | keeps a fault, adds a second one, and judges meanwhile how soon clients are served |
+//! | `lasting` | keeps a fault, adds a second one, and checks meanwhile how soon clients are served |
 //! | `random` | runs an outage under the simulation's clients. `replay` has the scripted ones |
 
 mod inject;

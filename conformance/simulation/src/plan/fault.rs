@@ -138,7 +138,7 @@ impl FaultKind {
         FaultKind::LostQuorum,
     ];
 
-    /// No seed draws these either. Only [an outage that lasts](crate::outage::Outage::timeouts) can judge them.
+    /// No seed draws these either. Only [an outage that lasts](crate::outage::Outage::timeouts) checks them.
     pub(crate) const ONLY_IN_LASTING_OUTAGES: [FaultKind; 6] = [
         FaultKind::UnreadableTable,
         FaultKind::ReadErrors,

@@ -33,7 +33,7 @@ use katakv_core::{
     Base, Effect, Entry, EntryId, Epoch, Index, Input, Log, Members, Membership, Message, NodeId, REPLICAS,
     Record, RequestBody, Role, StartFact,
 };
-use katakv_model_proof::refinement::Judged;
+use katakv_model_proof::refinement::Checked;
 use katakv_node::event_log::Checksum;
 use leader_acks::LeaderAcks;
 use real_time_order::RealTimeOrder;
@@ -284,8 +284,8 @@ impl PropertyChecks {
     }
 
     /// A step refines the proved protocol. One that the proof does not cover is not counted.
-    pub fn refines(&mut self, judged: &Judged) -> Result<(), BrokenProperty> {
-        let Some(taken) = judged else { return Ok(()) };
+    pub fn refines(&mut self, checked: &Checked) -> Result<(), BrokenProperty> {
+        let Some(taken) = checked else { return Ok(()) };
         self.checks.require(Property::Refinement, taken.is_ok(), || {
             taken.clone().err().unwrap_or_default()
         })

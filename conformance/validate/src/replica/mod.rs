@@ -45,7 +45,7 @@ pub struct ReplayedReplica {
     /// The protocol of the program that has recorded it.
     pub rules: &'static dyn Rules,
     /// What its last step is in the proved protocol.
-    pub judged: refinement::Judged,
+    pub checked: refinement::Checked,
     /// It has taken part in a move.
     pub has_moved: bool,
 }
@@ -66,7 +66,7 @@ impl ReplayedReplica {
         let mut expected = ExpectedEffects::default();
         expected.add(&effects);
         ReplayedReplica {
-            judged: None,
+            checked: None,
             has_moved: node.group().is_some(),
             node,
             durable,
@@ -145,7 +145,8 @@ impl ReplayedReplica {
 
     /// Checks the step from `before` against the proved protocol.
     fn refine(&mut self, before: &View, input: Option<&Input>, synced: &[Record]) {
-        self.judged = refinement::judge(before, Cause { input, synced }, &self.view(), &self.effects);
+        self.checked =
+            refinement::check_if_covered(before, Cause { input, synced }, &self.view(), &self.effects);
     }
 
     /// The node has appended a record to its log.

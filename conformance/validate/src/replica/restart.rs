@@ -100,8 +100,8 @@ impl ReplayedReplica {
             Some(id) if !self.knows_rebuild(id) => {
                 let (mut replica, restart) = rebuilt(recorded, id, gap)?;
                 if !gap {
-                    replica.judged =
-                        refinement::judge_rebuild(&self.view(), &replica.view(), &replica.effects);
+                    replica.checked =
+                        refinement::check_rebuild(&self.view(), &replica.view(), &replica.effects);
                 }
                 Ok((replica, restart))
             }

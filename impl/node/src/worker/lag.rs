@@ -98,7 +98,7 @@ impl Worker {
         self.lags[usize::from(partition.0)].has_caught_up || self.driver.node(partition).serving()
     }
 
-    /// A leader does this with each heartbeat, and before it judges its followers.
+    /// A leader does this with each heartbeat, and before it checks its followers.
     pub(super) fn note_lags_of_followers(&mut self, partition: Partition) {
         let node = self.driver.node(partition);
         if !node.serving() {
@@ -159,7 +159,7 @@ impl Worker {
     pub(super) fn unfit_followers(&mut self, partition: Partition) -> Option<Vec<(NodeId, TransferBlocker)>> {
         self.note_lags_of_followers(partition);
         let node = self.driver.node(partition);
-        let judged = |peer| Some((peer, self.blockers_of_replica(partition, peer).next()?));
-        node.serving().then(|| node.peers().filter_map(judged).collect())
+        let check = |peer| Some((peer, self.blockers_of_replica(partition, peer).next()?));
+        node.serving().then(|| node.peers().filter_map(check).collect())
     }
 }

@@ -1,4 +1,4 @@
-//! Whether the cluster can do without a node: the core's judgement, applied to what the nodes report.
+//! Whether the cluster can do without a node: the core's check, applied to what the nodes report.
 
 use super::status::{PartitionView, partitions};
 use katakv_core::{Members, NodeId, Partition};
@@ -147,7 +147,7 @@ impl<'a> Reports<'a> {
     }
 
     /// Whether the report of `member` is missing only because its link to `asker` is cut, while another
-    /// replica of the partition still hears it. If so, the caller judges `member` by its peers' reports.
+    /// replica of the partition still hears it. If so, the caller checks `member` by its peers' reports.
     fn is_behind_cut_link(self, of: &PartitionView<'_>, asker: NodeId, member: NodeId) -> bool {
         let is_silent = |from, to| self.of_link(from, to) == Some(TransferBlocker::Silent);
         let is_witness = |witness| {

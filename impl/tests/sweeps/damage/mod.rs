@@ -38,8 +38,8 @@ struct Tally {
 }
 
 impl Tally {
-    fn count(&mut self, case: String, judged: Result<Verdict, String>) {
-        match judged {
+    fn count(&mut self, case: String, verdict: Result<Verdict, String>) {
+        match verdict {
             Ok(Verdict::Refused) => self.refused += 1,
             Ok(Verdict::Intact) => self.intact += 1,
             Err(why) => self.failures.push(format!("{case}: {why}")),
@@ -52,7 +52,7 @@ impl Tally {
         for case in cases {
             let copy = directory.copy();
             case.iter().for_each(|damage| damage.apply(&copy.path()));
-            self.count(format!("{}: {case:?}", copy.name), expected.judge(&copy, &case));
+            self.count(format!("{}: {case:?}", copy.name), expected.check(&copy, &case));
         }
     }
 
@@ -141,7 +141,7 @@ fn a_node_whose_files_vanish_while_it_runs_is_refused_or_intact_at_its_next_star
         for case in harm::losses(&directory.path()) {
             tally.count(
                 format!("{kind:?}: {case:?}"),
-                expected.judge(&run_with(&case), &case),
+                expected.check(&run_with(&case), &case),
             );
         }
     }

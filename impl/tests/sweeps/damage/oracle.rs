@@ -1,4 +1,4 @@
-//! Judges how a node handles damage. Two outcomes are correct. Either the node refuses to run, names a
+//! Checks how a node handles damage. Two outcomes are correct. Either the node refuses to run, names a
 //! damaged file, asks for a rebuild, and leaves the files as they are. Or its epoch, vote, log and every key
 //! are intact, in every partition. `check-data` must come to the same verdict, and `recover` must lose nothing or refuse.
 
@@ -105,7 +105,7 @@ impl Expected {
 
     /// Runs the code of `recover`, `check-data` and `serve` on a directory with the damage `case`, and checks
     /// their results.
-    pub fn judge(&self, directory: &Directory, case: &[Damage]) -> Result<Verdict, String> {
+    pub fn check(&self, directory: &Directory, case: &[Damage]) -> Result<Verdict, String> {
         let path = directory.path();
         let before = files(&path);
         let backup = recover(directory);

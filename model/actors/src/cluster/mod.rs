@@ -1,4 +1,4 @@
-//! The cluster: a scope and the rules that it runs under. Properties judge its states and steps, and
+//! The cluster: a scope and the rules that it runs under. Properties check its states and steps, and
 //! [`transitions`](crate::transitions) says which steps there are.
 //!
 //! | file | what it holds |
@@ -151,14 +151,14 @@ impl Cluster {
     }
 
     /// Shows a state to the watchers, which have a user's own properties and constraints. Returns whether a search enters it.
-    pub fn judge(&self, state: &mut State, arrival: step::Arrival<'_>) -> bool {
+    pub fn check_state(&self, state: &mut State, arrival: step::Arrival<'_>) -> bool {
         self.watchers
             .iter()
             .all(|watcher| watcher.admits(self, state, arrival))
     }
 
     /// Shows the watchers the state in which a search begins.
-    pub(crate) fn judge_origin(&self, state: &mut State, arrival: step::Arrival<'_>) {
+    pub(crate) fn check_origin(&self, state: &mut State, arrival: step::Arrival<'_>) {
         for watcher in &self.watchers {
             watcher.begins(self, state, arrival);
         }

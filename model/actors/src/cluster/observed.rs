@@ -42,7 +42,7 @@ pub struct Observed {
     pub subjects: AtomicBits,
     /// Set if the search is to end at its first violation. Stateright would go on for the other properties.
     pub ends_at_violation: AtomicBool,
-    /// Set at that violation. The search neither judges nor expands its remaining states.
+    /// Set at that violation. The search neither checks nor expands its remaining states.
     has_failed: AtomicBool,
     /// How many unique states were expanded: asked for their actions.
     pub expanded: AtomicUsize,

@@ -37,7 +37,7 @@ macro_rules! conditions {
 type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 
 /// A model that decides the properties of a [`Listed`], each by its index.
-pub trait Judge: Model {
+pub trait PropertyChecker: Model {
     /// Whether the invariant holds.
     fn holds(&self, index: usize, state: &Self::State) -> bool;
 
@@ -83,9 +83,9 @@ impl Listed {
     }
 
     /// The properties, for a cluster or for a model that wraps one.
-    pub fn properties<J: Judge>(&self) -> Vec<Property<J>> {
-        let holds: [Condition<J>; NAMED_MAX + 2] = conditions!(holds: 0 1 2 3 4 5 6 7 8 9 10 11);
-        let shows: [Condition<J>; SOMETIMES_MAX] = conditions!(is_first_example: 0 1 2 3 4 5 6 7);
+    pub fn properties<M: PropertyChecker>(&self) -> Vec<Property<M>> {
+        let holds: [Condition<M>; NAMED_MAX + 2] = conditions!(holds: 0 1 2 3 4 5 6 7 8 9 10 11);
+        let shows: [Condition<M>; SOMETIMES_MAX] = conditions!(is_first_example: 0 1 2 3 4 5 6 7);
         let always = self.always.iter().zip(holds);
         let sometimes = self.sometimes.iter().zip(shows);
         always
@@ -124,7 +124,7 @@ impl Cluster {
     }
 }
 
-impl Judge for Cluster {
+impl PropertyChecker for Cluster {
     /// The first call for a state evaluates all invariants, and the others find the result in the cache. The last call also records
     /// what the state shows, and may end the search.
     fn holds(&self, index: usize, state: &State) -> bool {

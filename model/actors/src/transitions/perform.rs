@@ -74,21 +74,21 @@ impl Cluster {
         }
     }
 
-    /// The same as a search takes it: see [`Cluster::judge`].
+    /// The same as a search takes it: see [`Cluster::check_state`].
     pub fn follow(&self, before: &State, action: &Action) -> Option<Transition> {
         let mut transition = self.perform(before, action)?;
-        self.judge(&mut transition.state, Some((before, action)))
+        self.check_state(&mut transition.state, Some((before, action)))
             .then_some(transition)
     }
 
-    /// The state in which a search begins, as the watchers have judged it: the one after [`Cluster::prefix`].
+    /// The state after [`Cluster::prefix`], in which a search begins. The watchers have checked it.
     pub fn outset(&self) -> State {
         let (mut before, mut state) = (None, self.initial());
         for action in &self.prefix {
             let next = self.perform(&state, action).expect("the prefix is possible");
             before = Some(std::mem::replace(&mut state, next.state));
         }
-        self.judge_origin(&mut state, before.as_ref().zip(self.prefix.last()));
+        self.check_origin(&mut state, before.as_ref().zip(self.prefix.last()));
         state
     }
 

@@ -12,7 +12,7 @@
 //! After LOST, the application accepts the loss and continues. With `handovers` there is a second client,
 //! which only reads, and merges the first client's tokens into its own: see `client/handover.rs`.
 //!
-//! `client/oracle.rs` judges the results, and never looks at the token.
+//! `client/oracle.rs` checks the results, and never looks at the token.
 
 mod handover;
 mod oracle;

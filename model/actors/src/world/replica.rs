@@ -184,7 +184,7 @@ impl Replica {
     }
 
     /// The actions of the proved protocol that its step to `after` is. The proof has no disk that goes back unnoticed.
-    pub(crate) fn refines(&self, event: &Event, after: &Replica, effects: &[Effect]) -> refinement::Judged {
+    pub(crate) fn refines(&self, event: &Event, after: &Replica, effects: &[Effect]) -> refinement::Checked {
         let (input, synced) = match event {
             Event::Input(input @ Input::Synced(count)) => (Some(input), *count as usize),
             Event::Input(input) => (Some(input), 0),
@@ -194,10 +194,10 @@ impl Replica {
                 loss: Loss::Latest(_),
                 ..
             } => return None,
-            Event::Loss { .. } => return refinement::judge_rebuild(&self.view(), &after.view(), effects),
+            Event::Loss { .. } => return refinement::check_rebuild(&self.view(), &after.view(), effects),
         };
         let synced = &Vec::from_iter(self.disk.unsynced().iter().take(synced).cloned());
-        refinement::judge(&self.view(), Cause { input, synced }, &after.view(), effects)
+        refinement::check_if_covered(&self.view(), Cause { input, synced }, &after.view(), effects)
     }
 
     pub(crate) fn departed(mut self, how: &str) -> Replica {

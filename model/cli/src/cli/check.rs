@@ -88,7 +88,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         .map(|miss| Ok::<_, ExitCode>((miss.text, args.then.show.explain(miss.path.into())?)))
         .transpose()?;
     let never_triggered = trigger.and_then(|it| it.revise(&mut reports, &mut outcomes));
-    let judge = |guarantee: &&'static Guarantee| {
+    let report_of = |guarantee: &&'static Guarantee| {
         let mut report = GuaranteeReport::new(guarantee, &reports);
         report.reached = &own.reached;
         report.is_restricted = !args.own.only.is_empty();
@@ -127,7 +127,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     });
     let results = Results {
         reports: &reports,
-        guarantees: selection.guarantees.iter().map(judge).collect(),
+        guarantees: selection.guarantees.iter().map(report_of).collect(),
         outcomes: &outcomes,
         always,
         violations: &violations,

@@ -57,7 +57,7 @@ pub enum Event {
 pub struct World {
     /// Whether the next step is an event.
     pub(super) is_choosing: bool,
-    /// The truth, by which the properties judge. The replicas know only their own fault.
+    /// The truth, which the properties check. The replicas know only their own fault.
     pub(super) faults: [Option<Fault>; 3],
     pub(super) dead: Option<NodeId>,
     injections: u8,

@@ -49,14 +49,14 @@ pub fn check(
     after: &View,
     effects: &[Effect],
 ) -> Result<Vec<&'static str>, String> {
-    judge(before, cause, after, effects).unwrap_or(Ok(Vec::new()))
+    check_if_covered(before, cause, after, effects).unwrap_or(Ok(Vec::new()))
 }
 
 /// The actions of a step, or how it leaves the protocol. `None` if the proof does not cover it: it must not count as refined.
-pub type Judged = Option<Result<Vec<&'static str>, String>>;
+pub type Checked = Option<Result<Vec<&'static str>, String>>;
 
 /// As [`check`], for a caller that counts.
-pub fn judge(before: &View, cause: Cause<'_>, after: &View, effects: &[Effect]) -> Judged {
+pub fn check_if_covered(before: &View, cause: Cause<'_>, after: &View, effects: &[Effect]) -> Checked {
     if outside::has_no_action(before, cause, after, effects) {
         return None;
     }
@@ -67,7 +67,7 @@ pub fn judge(before: &View, cause: Cause<'_>, after: &View, effects: &[Effect]) 
 }
 
 /// The same for a replica that loses its disk, and is rebuilt.
-pub fn judge_rebuild(before: &View, after: &View, effects: &[Effect]) -> Judged {
+pub fn check_rebuild(before: &View, after: &View, effects: &[Effect]) -> Checked {
     let cause = Cause {
         input: None,
         synced: &[],

@@ -42,7 +42,7 @@ impl Replica {
         View::of(&self.node, &self.disk)
     }
 
-    fn step(&mut self, input: &Input, synced: &[Record]) -> Judged {
+    fn step(&mut self, input: &Input, synced: &[Record]) -> Checked {
         let (before, mut effects) = (self.view(), Vec::new());
         synced
             .iter()
@@ -53,7 +53,7 @@ impl Replica {
                 self.unsynced.push(record.clone());
             }
         }
-        judge(
+        check_if_covered(
             &before,
             Cause {
                 input: Some(input),
@@ -64,12 +64,12 @@ impl Replica {
         )
     }
 
-    fn sync(&mut self) -> Judged {
+    fn sync(&mut self) -> Checked {
         let records = std::mem::take(&mut self.unsynced);
         self.step(&Input::Synced(records.len() as u32), &records)
     }
 
-    fn receive(&mut self, message: Message) -> Judged {
+    fn receive(&mut self, message: Message) -> Checked {
         self.step(
             &Input::Receive {
                 from: NodeId(1),
@@ -81,7 +81,7 @@ impl Replica {
 
     /// The leader of e3 sends `e1:1 e2:2 e2:3 e3:4`. Each entry promotes the learner whose rebuild id is its
     /// index.
-    fn follow(&mut self, commit: u64) -> Judged {
+    fn follow(&mut self, commit: u64) -> Checked {
         let entry = |id: EntryId| Entry {
             id,
             payload: Payload::Promote {
@@ -163,7 +163,10 @@ fn a_promotion_is_refined_only_if_its_record_survives() {
         input: None,
         synced: &[],
     };
-    assert_eq!(judge(&replica.view(), crash, &crashed.view(), &[]), None);
+    assert_eq!(
+        check_if_covered(&replica.view(), crash, &crashed.view(), &[]),
+        None
+    );
     assert_eq!(crashed.follow(4), None);
     assert_eq!(replica.sync(), Some(Ok(vec!["sync_promote", "acknowledge"])));
 }
@@ -172,7 +175,7 @@ fn a_promotion_is_refined_only_if_its_record_survives() {
 fn a_rebuilt_replica_is_a_learner_with_a_new_id() {
     let before = Replica::new(rebuild(4)).view();
     let refines = |first| {
-        judge_rebuild(&before, &Replica::new(first).view(), &[])
+        check_rebuild(&before, &Replica::new(first).view(), &[])
             .unwrap()
             .is_ok()
     };

@@ -222,16 +222,16 @@ impl Watcher for Watching {
         } else {
             &self.own.only[..]
         };
-        self.judge(only, cluster, state, arrival);
+        self.check(only, cluster, state, arrival);
     }
 
     fn admits(&self, cluster: &Cluster, state: &mut State, arrival: Arrival<'_>) -> bool {
-        self.judge(&self.own.only, cluster, state, arrival)
+        self.check(&self.own.only, cluster, state, arrival)
     }
 }
 
 impl Watching {
-    fn judge(
+    fn check(
         &self,
         only: &[Arc<dyn Condition>],
         cluster: &Cluster,

@@ -15,7 +15,7 @@ const GUESSED_STEPS_MAX: usize = 200;
 
 impl Explainer {
     /// Fills in the failures, and remarks on the claim.
-    pub(super) fn judge(&self, explained: &mut Explained) -> Result<(), Trouble> {
+    pub(super) fn check_claim(&self, explained: &mut Explained) -> Result<(), Trouble> {
         let end = explained.claimed.trace.steps.len();
         let is_whole = explained.claimed.trace.steps == self.claimed.trace.steps;
         match &self.test {
@@ -78,7 +78,7 @@ impl Explainer {
                 if is_whole && explained.claimed.claim.run.is_none() {
                     explained.claimed.claim.run = self.guess_run(property, explained)?;
                 }
-                self.judge_run(property, explained)?;
+                self.check_run(property, explained)?;
             }
         }
         Ok(())
@@ -117,7 +117,7 @@ impl Explainer {
         Ok(None)
     }
 
-    fn judge_run(&self, property: &Liveness, explained: &mut Explained) -> Result<(), Trouble> {
+    fn check_run(&self, property: &Liveness, explained: &mut Explained) -> Result<(), Trouble> {
         let Some(mut run) = explained.claimed.claim.run else {
             explained
                 .remarks

@@ -209,7 +209,7 @@ impl Explainer {
             claim: Claim { run, ..claim.clone() },
         };
         let mut explained = Explained::new(claimed, states);
-        if let Err(trouble) = self.judge(&mut explained) {
+        if let Err(trouble) = self.check_claim(&mut explained) {
             explained
                 .remarks
                 .push(format!("Nothing is known about the claim: {trouble}."));

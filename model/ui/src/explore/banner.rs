@@ -271,7 +271,7 @@ impl Banner {
             about,
             background: &self.background,
             kept: match violations.len() - usize::from(fails_to_progress(shown)) {
-                // The properties judge the model's state, and say nothing about the real code.
+                // The properties check the model's state, and say nothing about the real code.
                 _ if self.diverges => "",
                 0 => "No safety property is violated in this state.",
                 1 => "No other safety property is violated in this state.",

@@ -19,7 +19,7 @@ pub struct View<'a> {
     pub about: &'a str,
     /// What else there is to say.
     pub background: &'a str,
-    /// What was judged in this state.
+    /// What the checks have found in this state.
     pub kept: &'a str,
     /// The name of the file in which the path is saved.
     pub file: &'a str,

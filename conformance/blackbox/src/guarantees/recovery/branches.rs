@@ -1,11 +1,11 @@
-//! What if a fault began right now, and lasted? These short recoveries judge no progress, but read
+//! What if a fault began right now, and lasted? These short recoveries do not check progress, but read
 //! what the replicas have kept.
 
 use super::{Fault, Recovery, SHORT_TIME_LIMIT, STEPS_EACH, read_newest};
 use crate::guarantees::action::Action;
-use crate::guarantees::alarm::Alarm;
 use crate::guarantees::nodes::Nodes;
 use crate::guarantees::offers::is_cluster_size;
+use crate::guarantees::violation::Violation;
 use crate::guarantees::world::World;
 use crate::lines::Level;
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ pub fn fail_over(
     nodes: &mut Nodes,
     away: u8,
     taken: &mut Vec<Action>,
-) -> Result<(), Alarm> {
+) -> Result<(), Violation> {
     world.take_closest(nodes, &world.due(&Vec::from_iter(world.nodes()), away), taken)?;
     let level = world.setup.offers.weakest_level();
     let mut recovery = Recovery::new(world, nodes, Some(Fault::Away(away)), taken);
@@ -34,7 +34,7 @@ pub fn rival(
     nodes: &mut Nodes,
     leaders: [u8; 2],
     taken: &mut Vec<Action>,
-) -> Result<(), Alarm> {
+) -> Result<(), Violation> {
     let level = world.setup.offers.weakest_level();
     let mut recovery = Recovery::new(world, nodes, Some(Fault::Cut(leaders)), taken);
     recovery.steps_max = STEPS_EACH * SHORT_TIME_LIMIT as usize;
@@ -60,7 +60,7 @@ pub fn split(
     leader: u8,
     side: &BTreeSet<u8>,
     taken: &mut Vec<Action>,
-) -> Result<(), Alarm> {
+) -> Result<(), Violation> {
     let joins = Vec::from_iter(side.iter().map(|&node| Action::Join { node }));
     world.take_closest(nodes, &joins, taken)?;
     let level = world.setup.offers.weakest_level();
@@ -93,7 +93,7 @@ pub fn split(
 }
 
 /// Between two writes the cluster is asked for one more member, or for one fewer if no replica can join.
-pub fn resize(world: &mut World, nodes: &mut Nodes, taken: &mut Vec<Action>) -> Result<(), Alarm> {
+pub fn resize(world: &mut World, nodes: &mut Nodes, taken: &mut Vec<Action>) -> Result<(), Violation> {
     let level = world.setup.offers.weakest_level();
     Recovery::new(world, nodes, None, taken).run(level, SHORT_TIME_LIMIT)?;
     let size = world.nodes().end;
@@ -118,7 +118,7 @@ pub fn read_at_deposed(
     nodes: &mut Nodes,
     leader: u8,
     taken: &mut Vec<Action>,
-) -> Result<(), Alarm> {
+) -> Result<(), Violation> {
     let read = Action::Read {
         node: leader,
         key: None,
@@ -142,7 +142,7 @@ pub fn read_at_deposed(
 }
 
 impl Recovery<'_> {
-    pub(super) fn fire_timers_of(&mut self, node: u8) -> Result<(), Alarm> {
+    pub(super) fn fire_timers_of(&mut self, node: u8) -> Result<(), Violation> {
         let timeouts = self.world.timeouts(node);
         self.world.take_closest(self.nodes, &timeouts, self.taken)?;
         self.settle()

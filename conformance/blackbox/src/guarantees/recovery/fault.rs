@@ -38,7 +38,7 @@ impl Fault {
     /// the members are the permanent ones and those that are away. A cut link may cost either of its ends.
     pub fn leaves_quorum(self, world: &World) -> bool {
         let is_minority = |away: &[u8]| {
-            let permanent = world.judge.permanent_members.iter();
+            let permanent = world.checker.permanent_members.iter();
             away.len() < permanent.filter(|node| !away.contains(node)).count()
         };
         match self {

@@ -5,8 +5,8 @@
 //! it. So a design that needs many quiet heartbeats in a row gets them, even if it starts elections without
 //! need.
 //!
-//! One [`Fault`] may last, which a majority has to tolerate. `branches` has short recoveries that judge no
-//! progress.
+//! One [`Fault`] may last, which a majority has to tolerate. `branches` has short recoveries that do not
+//! check progress.
 
 mod branches;
 mod fault;
@@ -15,10 +15,10 @@ pub use branches::{fail_over, read_at_deposed, resize, rival, split};
 pub use fault::Fault;
 
 use super::action::{Action, Write};
-use super::alarm::{Alarm, Guarantee, Kind};
 use super::nodes::Nodes;
 use super::offers::{Links, Reads};
 use super::schedule::seems_to_lead;
+use super::violation::{Guarantee, Kind, Violation};
 use super::world::World;
 use crate::lines::Level;
 use katakv_model_actors::process::text::grouped;
@@ -29,7 +29,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 /// that is more.
 pub const TIME_LIMIT: f64 = 6000.0;
 
-/// The time limit where progress is not judged: long enough for an election and some reads.
+/// The time limit where progress is not checked: long enough for an election and some reads.
 pub const SHORT_TIME_LIMIT: f64 = 80.0;
 
 /// After each so many beats, the longer timers have grown by their declared duration.
@@ -78,24 +78,24 @@ pub fn recover(
     lasting: Option<Fault>,
     time_limit: f64,
     taken: &mut Vec<Action>,
-) -> Result<(), Alarm> {
-    let is_judged = !world.setup.without.contains(&Guarantee::Progress);
-    let time_limit = if is_judged { time_limit } else { SHORT_TIME_LIMIT };
+) -> Result<(), Violation> {
+    let is_checked = !world.setup.without.contains(&Guarantee::Progress);
+    let time_limit = if is_checked { time_limit } else { SHORT_TIME_LIMIT };
     let mut recovery = Recovery::new(world, nodes, lasting, taken);
-    recovery.run(level, time_limit).map_err(|alarm| {
+    recovery.run(level, time_limit).map_err(|violation| {
         let is_long = recovery.taken.len() > SLOWDOWN_MAX * recovery.nodes.slowest_recovery;
         match recovery.stall() {
-            Some(why) if alarm.kind == Kind::Interrupted && is_judged && is_long => {
-                Alarm::new(Kind::Undecided, why)
+            Some(why) if violation.kind == Kind::Interrupted && is_checked && is_long => {
+                Violation::new(Kind::Undecided, why)
             }
-            _ => alarm,
+            _ => violation,
         }
     })?;
-    recovery.world.judge.judged[Guarantee::Progress as usize] += 1;
-    match recovery.stall().filter(|_| is_judged) {
+    recovery.world.checker.checked[Guarantee::Progress as usize] += 1;
+    match recovery.stall().filter(|_| is_checked) {
         Some(why) => {
-            let alarm = Alarm::new(Kind::Breaks(Guarantee::Progress), why);
-            Err(recovery.world.with_history(alarm))
+            let violation = Violation::new(Kind::Breaks(Guarantee::Progress), why);
+            Err(recovery.world.with_history(violation))
         }
         None => {
             recovery.nodes.slowest_recovery = recovery.nodes.slowest_recovery.max(recovery.taken.len());
@@ -119,7 +119,7 @@ impl<'a> Recovery<'a> {
         world.network.clear();
         Recovery {
             dice: Dice::new([world.setup.seed.into()]),
-            earlier: world.judge.latest_write(),
+            earlier: world.checker.latest_write(),
             beat: (world.setup.offers.longest_timer() / 10.0).max(1.0),
             present: world
                 .nodes()
@@ -135,13 +135,13 @@ impl<'a> Recovery<'a> {
         }
     }
 
-    fn run(&mut self, level: Level, time_limit: f64) -> Result<(), Alarm> {
+    fn run(&mut self, level: Level, time_limit: f64) -> Result<(), Violation> {
         self.steps_max = self.world.scaled(STEPS_EACH) * (time_limit as usize + self.world.steps);
         self.disconnect_the_unreachable()?;
         self.settle()?;
-        let judge = &mut self.world.judge;
-        let acknowledged = judge.writes.values().filter(|fate| fate.acknowledged.is_some());
-        judge.unread = acknowledged.map(|fate| fate.write.key.clone()).collect();
+        let checker = &mut self.world.checker;
+        let acknowledged = checker.writes.values().filter(|fate| fate.acknowledged.is_some());
+        checker.unread = acknowledged.map(|fate| fate.write.key.clone()).collect();
         while self.now < time_limit && !self.is_over() {
             self.put(level)?;
             // Clients come ever more seldom, so that what they cause does not keep the replicas from catching
@@ -174,7 +174,7 @@ impl<'a> Recovery<'a> {
 
     /// Ends the lasting fault. The replicas that it has cut off are asked for the newest key before they hear
     /// any news, since a deposed leader may serve only one stale read.
-    fn heal(&mut self) -> Result<(), Alarm> {
+    fn heal(&mut self) -> Result<(), Violation> {
         let Some(fault) = self.lasting.take().filter(|_| self.acknowledged().is_some()) else {
             return Ok(());
         };
@@ -198,12 +198,12 @@ impl<'a> Recovery<'a> {
 
     /// Lets time pass. Removed replicas run on and may depose every leader soon, so after a membership change
     /// clients come as soon as there is a new one.
-    fn wait(&mut self, until: f64, time_limit: f64) -> Result<(), Alarm> {
+    fn wait(&mut self, until: f64, time_limit: f64) -> Result<(), Violation> {
         let leaders = |world: &World| world.nodes().filter(|node| seems_to_lead(world, *node)).count();
         let mut before = leaders(self.world);
         while self.fire_next_timer(until, time_limit)? {
             let after = leaders(self.world);
-            if after > before && !self.world.judge.knows_members {
+            if after > before && !self.world.checker.knows_members {
                 return Ok(());
             }
             before = after;
@@ -218,7 +218,7 @@ impl<'a> Recovery<'a> {
         self.present.contains(&from) && self.present.contains(&to) && !is_cut
     }
 
-    fn disconnect_the_unreachable(&mut self) -> Result<(), Alarm> {
+    fn disconnect_the_unreachable(&mut self) -> Result<(), Violation> {
         for node in self.present.clone() {
             for peer in self.world.nodes() {
                 if self.world.has_connection(node, peer) && !self.reaches(node, peer) {
@@ -229,27 +229,27 @@ impl<'a> Recovery<'a> {
         Ok(())
     }
 
-    fn take(&mut self, action: Action) -> Result<(), Alarm> {
+    fn take(&mut self, action: Action) -> Result<(), Violation> {
         let taken = self.world.take(self.nodes, &action);
         self.taken.push(action);
         taken
     }
 
     /// Asks one replica after the other, until one acknowledges. Those that say that they lead come first.
-    fn put(&mut self, level: Level) -> Result<(), Alarm> {
+    fn put(&mut self, level: Level) -> Result<(), Violation> {
         let mut nodes = self.present.clone();
         nodes.sort_by_key(|node| std::cmp::Reverse(self.world.replica(*node).leads()));
         for node in nodes {
             self.put_at(node, level)?;
-            if self.acknowledged() == Some(self.world.judge.latest_write()) {
+            if self.acknowledged() == Some(self.world.checker.latest_write()) {
                 break;
             }
         }
         Ok(())
     }
 
-    fn put_at(&mut self, node: u8, level: Level) -> Result<(), Alarm> {
-        if let Some(id) = self.world.judge.latest_write().checked_add(1) {
+    fn put_at(&mut self, node: u8, level: Level) -> Result<(), Violation> {
+        if let Some(id) = self.world.checker.latest_write().checked_add(1) {
             let key = KEY.to_owned();
             let writes = vec![Write { id, key, level }];
             self.take(Action::Put { node, writes })?;
@@ -257,7 +257,7 @@ impl<'a> Recovery<'a> {
         self.settle()
     }
 
-    fn read(&mut self) -> Result<(), Alarm> {
+    fn read(&mut self) -> Result<(), Violation> {
         if self.world.setup.offers.reads != Reads::None {
             for node in self.present.clone() {
                 self.take(Action::Read { node, key: None })?;
@@ -269,12 +269,12 @@ impl<'a> Recovery<'a> {
     /// Reads each unanswered key again, at one replica at a time. Concurrent reads may contend and all be
     /// refused, which would hide a lost write. Skipped while a link stays cut, since replicas may then refuse
     /// reads.
-    fn retry_reads(&mut self) -> Result<(), Alarm> {
+    fn retry_reads(&mut self) -> Result<(), Violation> {
         if self.world.setup.offers.reads == Reads::None || matches!(self.lasting, Some(Fault::Cut(_))) {
             return Ok(());
         }
         for node in self.present.repeat(READ_RETRIES) {
-            for key in self.world.judge.unread.clone() {
+            for key in self.world.checker.unread.clone() {
                 self.take(Action::Read { node, key: Some(key) })?;
                 self.settle()?;
             }
@@ -283,7 +283,7 @@ impl<'a> Recovery<'a> {
     }
 
     /// Syncs and delivers, until nothing is left or the clock must go on.
-    fn settle(&mut self) -> Result<(), Alarm> {
+    fn settle(&mut self) -> Result<(), Violation> {
         for _ in 0..WAVES_MAX {
             while let Some(step) = self.world.reconnection(|node, peer| self.reaches(node, peer)) {
                 self.take(step)?;
@@ -330,7 +330,7 @@ impl<'a> Recovery<'a> {
     }
 
     /// Fires the timer that is due next, if it is due by `until`. Returns whether one has fired.
-    fn fire_next_timer(&mut self, until: f64, time_limit: f64) -> Result<bool, Alarm> {
+    fn fire_next_timer(&mut self, until: f64, time_limit: f64) -> Result<bool, Violation> {
         let Some((timeout, due)) = self.next_timer() else {
             return Ok(false);
         };
@@ -381,7 +381,7 @@ impl<'a> Recovery<'a> {
     fn acknowledged(&self) -> Option<u16> {
         let new = self
             .world
-            .judge
+            .checker
             .writes
             .iter()
             .rev()
@@ -411,20 +411,24 @@ impl<'a> Recovery<'a> {
             Reads::Session | Reads::Stale if members.is_some() => lacks.find_map(|lack| lack),
             _ => lacks.collect::<Option<Vec<_>>>().map(|all| all.join(", ")),
         };
-        Some(format!("{}. But {}", self.world.judge.writes[&id].told(), lack?))
+        Some(format!(
+            "{}. But {}",
+            self.world.checker.writes[&id].told(),
+            lack?
+        ))
     }
 
     /// The replicas that must get the write `id`. After a membership change only its leader can name them.
     fn members(&self, id: u16) -> Option<BTreeSet<u8>> {
-        if self.world.judge.knows_members {
+        if self.world.checker.knows_members {
             return Some((0..self.world.setup.replicas).collect());
         }
-        let (node, _) = self.world.judge.writes[&id].acknowledged?;
+        let (node, _) = self.world.checker.writes[&id].acknowledged?;
         self.world.replica(node).members().cloned()
     }
 
     fn lack_at(&self, node: u8) -> Option<String> {
-        let view = &self.world.judge.views[usize::from(node)];
+        let view = &self.world.checker.views[usize::from(node)];
         let Some(at) = view.at else {
             return Some(format!(
                 "n{node} answers no read with a value, as `offers.reads` says that it would"

@@ -76,10 +76,10 @@ impl Habits {
         let habit = &mut self.replicas[usize::from(action.node())];
         let input = match action {
             Action::Read { .. } => {
-                let at = world.judge.views[usize::from(action.node())].at;
+                let at = world.checker.views[usize::from(action.node())].at;
                 let at = at.filter(|at| at.index > self.revealed)?;
                 self.revealed = at.index;
-                let latest_epoch = world.judge.leaders.last_key_value().map(|(epoch, _)| *epoch);
+                let latest_epoch = world.checker.leaders.last_key_value().map(|(epoch, _)| *epoch);
                 habit.recent.rotate_left(1);
                 let is_first = !std::mem::replace(&mut habit.has_revealed, true);
                 habit.recent[2] = mix([
@@ -157,14 +157,14 @@ impl Habits {
     /// A digest of the kind of the last step of `node`, once there is something to lose.
     pub fn last_step(&self, world: &World, node: u8) -> Option<u64> {
         let habit = &self.replicas[usize::from(node)];
-        let has_stake = self.revealed > 0 || world.judge.has_acknowledged();
+        let has_stake = self.revealed > 0 || world.checker.has_acknowledged();
         has_stake.then_some(mix([habit.recent[2], u64::from(habit.seems_to_lead)]))
     }
 
     /// Digests of the situation after a step of `node`: of what that replica has just done, and of how all
     /// replicas stand.
     pub fn situations(&self, world: &World, node: u8) -> [u64; 2] {
-        let index = |node: u8| world.judge.views[usize::from(node)].at.map_or(0, |at| at.index);
+        let index = |node: u8| world.checker.views[usize::from(node)].at.map_or(0, |at| at.index);
         let standing = |node: u8| {
             let habit = &self.replicas[usize::from(node)];
             let later_leaders = self
@@ -201,7 +201,7 @@ impl Habits {
 /// timers.
 pub fn seems_to_lead(world: &World, node: u8) -> bool {
     let replica = world.replica(node);
-    if !world.judge.leaders.is_empty() {
+    if !world.checker.leaders.is_empty() {
         return replica.leads().is_some();
     }
     let offers = &world.setup.offers;

@@ -119,7 +119,7 @@ impl Schedule {
             let demand = match (habits.seems_to_lead(node), habits.last_to_lead()) {
                 (true, _) if self.cuts.isolates(world, node) => ISOLATED_REQUEST_WEIGHT,
                 (true, _) => 1.0,
-                (false, None) if world.judge.leaders.is_empty() => LEADERLESS_REQUEST_WEIGHT,
+                (false, None) if world.checker.leaders.is_empty() => LEADERLESS_REQUEST_WEIGHT,
                 (false, _) => FOLLOWER_REQUEST_WEIGHT,
             };
             let demand = haste.max(self.pulse).max(REQUEST_WEIGHT_MIN) * demand;
@@ -229,7 +229,7 @@ impl Schedule {
                 let write = |number| {
                     let keys = self.dice.one_of(&[2, KEYS]);
                     Write {
-                        id: world.judge.latest_write() + number,
+                        id: world.checker.latest_write() + number,
                         key: format!("k{}", self.dice.below(keys)),
                         level: self.dice.one_of(&world.setup.offers.levels),
                     }

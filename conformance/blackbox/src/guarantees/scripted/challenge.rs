@@ -7,7 +7,7 @@
 //! serves, and clients then read to detect a lost write.
 
 use super::{ALL, Partition, Script};
-use crate::guarantees::alarm::Alarm;
+use crate::guarantees::violation::Violation;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ pub enum Upset {
 impl Script<'_> {
     /// Applies the fault `upset` to the voters from the leader's side of `partition`, and then lets a replica
     /// that was cut off campaign. Returns whether the fault could be applied.
-    pub fn challenge(&mut self, partition: &Partition, upset: Upset) -> Result<bool, Alarm> {
+    pub fn challenge(&mut self, partition: &Partition, upset: Upset) -> Result<bool, Violation> {
         // Usually move the old leader to the end, so that the voter in both quorums is one of its followers.
         let mut side = partition.side.clone();
         if self.chance(0.85) {
@@ -67,7 +67,7 @@ impl Script<'_> {
         Ok(true)
     }
 
-    fn upset(&mut self, voter: u8, side: &[u8], upset: Upset) -> Result<bool, Alarm> {
+    fn upset(&mut self, voter: u8, side: &[u8], upset: Upset) -> Result<bool, Violation> {
         match upset {
             Upset::Restart => {
                 if self.chance(0.6) {
@@ -100,7 +100,7 @@ impl Script<'_> {
 
     /// Delivers to `node` one old message of each kind from each peer, and may crash it between two of the
     /// resulting syncs. Does nothing and returns false if the links never reorder messages.
-    pub(super) fn deliver_late(&mut self, node: u8) -> Result<bool, Alarm> {
+    pub(super) fn deliver_late(&mut self, node: u8) -> Result<bool, Violation> {
         if self.world.setup.offers.links.keep_order() {
             return Ok(false);
         }

@@ -3,9 +3,9 @@
 
 use super::{ALL, CAMPAIGN_TRIPS, Partition, Script};
 use crate::guarantees::action::Action;
-use crate::guarantees::alarm::Alarm;
 use crate::guarantees::offers::{REPLICAS_MIN, Setup};
 use crate::guarantees::recovery::rival;
+use crate::guarantees::violation::Violation;
 
 /// What happens to the voter.
 pub enum Interlude {
@@ -29,7 +29,7 @@ pub fn interludes(setup: &Setup) -> impl Iterator<Item = Interlude> {
 impl Script<'_> {
     /// Lets two candidates compete for one epoch in a new cluster. Returns whether the first candidate has
     /// won.
-    pub fn duel(&mut self, interlude: &Interlude) -> Result<bool, Alarm> {
+    pub fn duel(&mut self, interlude: &Interlude) -> Result<bool, Violation> {
         let (candidates, _) = self.cast();
         self.duel_of(candidates, interlude)
     }
@@ -37,7 +37,7 @@ impl Script<'_> {
     /// Lets two replicas from the leader's side of `partition` compete for one epoch. The voters may lag
     /// behind, so they can hear from the winner without getting an entry that would make them reject its
     /// rival.
-    pub fn duel_after(&mut self, partition: &Partition) -> Result<bool, Alarm> {
+    pub fn duel_after(&mut self, partition: &Partition) -> Result<bool, Violation> {
         // Sometimes restart all replicas, which ends the voters' leases. Usually restart only leaders, since
         // a restarted voter forgets what is committed, and so cannot compact its log between the two votes.
         if self.chance(0.3) {
@@ -52,7 +52,7 @@ impl Script<'_> {
         self.duel_of([side[0], side[1]], interlude)
     }
 
-    fn duel_of(&mut self, [first, second]: [u8; 2], interlude: &Interlude) -> Result<bool, Alarm> {
+    fn duel_of(&mut self, [first, second]: [u8; 2], interlude: &Interlude) -> Result<bool, Violation> {
         let voters = self.others(&[first, second]);
         let (of_first, of_second) = match interlude {
             Interlude::TakesSides => voters.split_at(voters.len() / 2),
@@ -70,8 +70,8 @@ impl Script<'_> {
             }
             self.canvass(interlude, second, of_second)?;
             if has_won {
-                // If the node says who leads, the judge has seen both winners by now.
-                if self.world.judge.leaders.is_empty() && self.leads(second)? {
+                // If the node says who leads, the checker has seen both winners by now.
+                if self.world.checker.leaders.is_empty() && self.leads(second)? {
                     rival(self.world, self.nodes, [first, second], self.taken)?;
                 }
                 return Ok(true);
@@ -80,7 +80,7 @@ impl Script<'_> {
         Ok(false)
     }
 
-    fn canvass(&mut self, interlude: &Interlude, candidate: u8, voters: &[u8]) -> Result<(), Alarm> {
+    fn canvass(&mut self, interlude: &Interlude, candidate: u8, voters: &[u8]) -> Result<(), Violation> {
         self.round_trip(candidate, voters)?;
         if let Interlude::TakesSides = interlude {
             for letter in self.world.network.clone() {
@@ -92,7 +92,7 @@ impl Script<'_> {
         Ok(())
     }
 
-    fn interrupt(&mut self, interlude: &Interlude, winner: u8, node: u8) -> Result<(), Alarm> {
+    fn interrupt(&mut self, interlude: &Interlude, winner: u8, node: u8) -> Result<(), Violation> {
         match interlude {
             Interlude::TakesSides => Ok(()),
             Interlude::Crashes => self.restart(node),

@@ -5,8 +5,8 @@
 //! whether a leader still believes what it has learnt in the third.
 
 use super::Script;
-use crate::guarantees::alarm::Alarm;
 use crate::guarantees::recovery::fail_over;
+use crate::guarantees::violation::Violation;
 
 /// One leadership.
 struct Turn<'a> {
@@ -21,7 +21,7 @@ struct Turn<'a> {
 impl Script<'_> {
     /// Plays the leader changes of the Raft paper's figure 8 on a new cluster, until an election fails.
     /// Returns whether the script has reached the figure's last election, which a correct node may refuse.
-    pub fn figure_eight(&mut self) -> Result<bool, Alarm> {
+    pub fn figure_eight(&mut self) -> Result<bool, Violation> {
         let ([first, second], voters) = self.cast();
         let dice = &mut self.dice;
         let turn = |leader, audience, trips, writes| Turn {
@@ -54,7 +54,7 @@ impl Script<'_> {
         Ok(true)
     }
 
-    fn lead(&mut self, turn: &Turn<'_>) -> Result<(), Alarm> {
+    fn lead(&mut self, turn: &Turn<'_>) -> Result<(), Violation> {
         let node = turn.leader;
         for &peer in turn.audience {
             for _ in 0..turn.trips {

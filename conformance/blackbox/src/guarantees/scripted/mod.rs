@@ -20,10 +20,10 @@ pub use duel::interludes;
 pub use partitions::Partition;
 
 use super::action::{Action, Write};
-use super::alarm::Alarm;
 use super::answer::Outcome;
 use super::nodes::Nodes;
 use super::schedule::{TICKS_MAX, seems_to_lead};
+use super::violation::Violation;
 use super::world::{Letter, SYNCS_MAX, World};
 use katakv_model_search::mix::dice::Dice;
 
@@ -116,7 +116,7 @@ impl<'a> Script<'a> {
 
     /// Whether `node` seems to be the leader. If its answers and timers do not reveal that, sends it a write
     /// and checks whether it starts to process the write.
-    fn leads(&mut self, node: u8) -> Result<bool, Alarm> {
+    fn leads(&mut self, node: u8) -> Result<bool, Violation> {
         if self.sees_leader {
             return Ok(seems_to_lead(self.world, node));
         }
@@ -134,7 +134,7 @@ impl<'a> Script<'a> {
     }
 
     /// Returns whether `candidate` has won.
-    fn elect(&mut self, candidate: u8, voters: &[u8]) -> Result<bool, Alarm> {
+    fn elect(&mut self, candidate: u8, voters: &[u8]) -> Result<bool, Violation> {
         self.depose(candidate)?;
         if self.campaign(candidate, voters)? {
             return Ok(true);
@@ -150,7 +150,7 @@ impl<'a> Script<'a> {
     }
 
     /// Restarts `node` if it may still lead. A leader that was cut off has not heard of its successor.
-    fn depose(&mut self, node: u8) -> Result<(), Alarm> {
+    fn depose(&mut self, node: u8) -> Result<(), Violation> {
         if !self.sees_leader || seems_to_lead(self.world, node) {
             self.restart(node)?;
         }
@@ -159,7 +159,7 @@ impl<'a> Script<'a> {
 
     /// Lets `candidate` campaign once, and returns whether it has won. Earlier messages are withheld, and
     /// only the `voters` hear of the election.
-    fn campaign(&mut self, candidate: u8, voters: &[u8]) -> Result<bool, Alarm> {
+    fn campaign(&mut self, candidate: u8, voters: &[u8]) -> Result<bool, Violation> {
         self.withhold(|_| true);
         self.wake(candidate)?;
         for _ in 0..CAMPAIGN_TRIPS {
@@ -180,7 +180,7 @@ impl<'a> Script<'a> {
     /// Fires the timers of `node` until it sends something. A single message from a follower counts only if
     /// the follower has also written a record. Otherwise the message may be a retry, and not the start of a
     /// campaign.
-    fn wake(&mut self, node: u8) -> Result<(), Alarm> {
+    fn wake(&mut self, node: u8) -> Result<(), Violation> {
         while let Some(step) = self.world.reconnection(|_, _| true) {
             self.step(&step)?;
         }
@@ -210,7 +210,7 @@ impl<'a> Script<'a> {
     }
 
     /// Each of the `peers` gets one message, and `node` gets the replies.
-    fn round_trip(&mut self, node: u8, peers: &[u8]) -> Result<(), Alarm> {
+    fn round_trip(&mut self, node: u8, peers: &[u8]) -> Result<(), Violation> {
         self.deliver(node, node, ALL)?;
         for &peer in peers {
             self.deliver(node, peer, 1)?;
@@ -219,7 +219,7 @@ impl<'a> Script<'a> {
         Ok(())
     }
 
-    fn deliver(&mut self, from: u8, to: u8, count: usize) -> Result<(), Alarm> {
+    fn deliver(&mut self, from: u8, to: u8, count: usize) -> Result<(), Violation> {
         let due = self.world.due(&[from], to);
         due.iter()
             .take(count)
@@ -234,33 +234,33 @@ impl<'a> Script<'a> {
             key: format!("k{}", id % KEYS),
             level: self.dice.one_of(&self.world.setup.offers.levels),
         };
-        let latest = self.world.judge.latest_write();
+        let latest = self.world.checker.latest_write();
         let writes = (latest + 1..=latest + count).map(write).collect();
         Action::Put { node, writes }
     }
 
-    fn write(&mut self, node: u8, count: u16) -> Result<(), Alarm> {
+    fn write(&mut self, node: u8, count: u16) -> Result<(), Violation> {
         let put = self.put(node, count);
         self.step(&put)
     }
 
-    fn read(&mut self, node: u8) -> Result<(), Alarm> {
+    fn read(&mut self, node: u8) -> Result<(), Violation> {
         self.step(&Action::Read { node, key: None })
     }
 
-    fn restart(&mut self, node: u8) -> Result<(), Alarm> {
+    fn restart(&mut self, node: u8) -> Result<(), Violation> {
         self.step(&Action::Crash { node, keep: 0 })
     }
 
     /// Takes `action` if that is possible. Disks take no time.
-    fn step(&mut self, action: &Action) -> Result<(), Alarm> {
+    fn step(&mut self, action: &Action) -> Result<(), Violation> {
         self.world
             .take_closest(self.nodes, std::slice::from_ref(action), self.taken)?;
         self.sync(action.node())
     }
 
     /// Syncs until `node` has no unsynced records, or until the crash that `self.tear` has planned.
-    fn sync(&mut self, node: u8) -> Result<(), Alarm> {
+    fn sync(&mut self, node: u8) -> Result<(), Violation> {
         if self.stalled == Some(node) {
             return Ok(());
         }

@@ -4,8 +4,8 @@
 
 use super::Script;
 use crate::guarantees::action::Action;
-use crate::guarantees::alarm::Alarm;
 use crate::guarantees::offers::Reads;
+use crate::guarantees::violation::Violation;
 use crate::guarantees::world::Letter;
 
 /// The most round trips before the leader's next timeout. Some protocols would never stop sending.
@@ -39,7 +39,7 @@ impl Partition {
 impl Script<'_> {
     /// Plays the next network partition: keeps or replaces the leader, and lets it serve some of the
     /// replicas. `before` is the previous partition, if there was one.
-    pub fn partition(&mut self, before: Option<&Partition>) -> Result<Partition, Alarm> {
+    pub fn partition(&mut self, before: Option<&Partition>) -> Result<Partition, Violation> {
         self.withheld = before.map_or(Vec::new(), |before| before.withheld.clone());
         let informed = before.map_or(self.others(&[]), |before| before.side.clone());
         let has_served = before.is_some_and(|before| before.has_served);
@@ -95,11 +95,11 @@ impl Script<'_> {
     }
 
     /// Reads at the leader of `side`, so that the checks of the guarantees see what it has committed.
-    fn read_at_leader(&mut self, side: &[u8], has_served: bool) -> Result<(), Alarm> {
+    fn read_at_leader(&mut self, side: &[u8], has_served: bool) -> Result<(), Violation> {
         // A linearizable read may append a log entry for each key. In that case, read only the latest write's
         // key.
         let is_costly = has_served && self.world.setup.offers.reads == Reads::Linearizable;
-        let latest = self.world.judge.writes.values().next_back();
+        let latest = self.world.checker.writes.values().next_back();
         let key = latest.filter(|_| is_costly).map(|fate| fate.write.key.clone());
         self.step(&Action::Read { node: side[0], key })?;
         if is_costly || (has_served && self.chance(0.5)) {
@@ -118,7 +118,7 @@ impl Script<'_> {
     /// Tries to elect a new leader. Returns the last candidate, followed by its voters. `informed` is the old
     /// leader's side. If that side has acknowledged a write (`has_served`), its followers usually campaign
     /// first, since the other replicas can hardly win.
-    fn replace_leader(&mut self, informed: &[u8], has_served: bool) -> Result<Vec<u8>, Alarm> {
+    fn replace_leader(&mut self, informed: &[u8], has_served: bool) -> Result<Vec<u8>, Violation> {
         let old = informed[0];
         let has_stalled = has_served && self.chance(0.2);
         if has_stalled {
@@ -152,7 +152,7 @@ impl Script<'_> {
 
     /// Lets the leader of `side` replicate writes while one replica's disk stalls, and then crashes that
     /// replica.
-    fn stall_and_crash(&mut self, side: &[u8]) -> Result<(), Alarm> {
+    fn stall_and_crash(&mut self, side: &[u8]) -> Result<(), Violation> {
         let node = if self.chance(0.7) { side[0] } else { side[1] };
         self.stalled = Some(node);
         self.write(side[0], 3)?;
@@ -164,9 +164,9 @@ impl Script<'_> {
     /// Lets the leader, `side[0]`, bring its side up to date and take a write. Returns whether it has
     /// acknowledged one. Stops early after a crash between two syncs, so that the leader does not repair the
     /// damaged replica.
-    pub(super) fn serve(&mut self, side: &[u8]) -> Result<bool, Alarm> {
+    pub(super) fn serve(&mut self, side: &[u8]) -> Result<bool, Violation> {
         let leader = side[0];
-        let earlier = self.world.judge.latest_write();
+        let earlier = self.world.checker.latest_write();
         for beat in 0..HEARTBEATS_MAX {
             if beat == 0 && self.is_lossy() && self.chance(0.5) {
                 // Withhold the leader's messages, so that it has to retransmit. The originals may arrive much
@@ -185,7 +185,7 @@ impl Script<'_> {
             if !self.exchange(side, TRIPS_MAX)? {
                 break;
             }
-            let mut new = self.world.judge.writes.range(earlier + 1..);
+            let mut new = self.world.checker.writes.range(earlier + 1..);
             if new.any(|(_, fate)| fate.acknowledged.is_some()) {
                 return Ok(true);
             }
@@ -198,7 +198,7 @@ impl Script<'_> {
 
     /// Delivers the messages within `side`, for up to this many round `trips`. If the leader has none for a
     /// follower, its timer fires first. Returns false if a crash between two syncs has ended the exchange.
-    pub(super) fn exchange(&mut self, side: &[u8], trips: usize) -> Result<bool, Alarm> {
+    pub(super) fn exchange(&mut self, side: &[u8], trips: usize) -> Result<bool, Violation> {
         let is_doomed = self.tear.is_some();
         if side[1..]
             .iter()
@@ -220,7 +220,7 @@ impl Script<'_> {
     }
 
     /// Tells `node` to take one of the actions that it offers.
-    pub(super) fn act(&mut self, node: u8) -> Result<(), Alarm> {
+    pub(super) fn act(&mut self, node: u8) -> Result<(), Violation> {
         let actions = &self.world.setup.offers.actions;
         if actions.is_empty() {
             return Ok(());

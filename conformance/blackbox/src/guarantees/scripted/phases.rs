@@ -6,8 +6,8 @@
 
 use super::Script;
 use crate::guarantees::action::Action;
-use crate::guarantees::alarm::Alarm;
 use crate::guarantees::schedule::{change_members, seems_to_lead};
+use crate::guarantees::violation::Violation;
 use crate::guarantees::world::{Letter, SYNCS_MAX};
 use std::collections::HashMap;
 
@@ -50,7 +50,7 @@ struct Swarm {
 
 impl Script<'_> {
     /// Plays a few phases on a new cluster. Returns the replicas that were connected in the last one.
-    pub fn phases(&mut self) -> Result<Vec<u8>, Alarm> {
+    pub fn phases(&mut self) -> Result<Vec<u8>, Violation> {
         let offers = &self.world.setup.offers;
         let mut events = vec![Event::Read, Event::Timeout, Event::Crash, Event::LateMessages];
         events.extend(offers.membership.then_some(Event::ChangeMembers));
@@ -98,7 +98,7 @@ impl Script<'_> {
         leaders.max_by_key(|node| self.world.replica(*node).leads())
     }
 
-    fn phase(&mut self, swarm: &mut Swarm, side: &mut [u8]) -> Result<(), Alarm> {
+    fn phase(&mut self, swarm: &mut Swarm, side: &mut [u8]) -> Result<(), Violation> {
         // The backlog of half of the links is lost, or arrives only when the leader changes.
         let slow_links = self.dice.word();
         self.withhold(|letter| letter.is_delivered);
@@ -147,7 +147,7 @@ impl Script<'_> {
     }
 
     /// Gives each leader each event with this `probability`, and the other replicas more rarely.
-    fn events(&mut self, swarm: &Swarm, probability: f64) -> Result<(), Alarm> {
+    fn events(&mut self, swarm: &Swarm, probability: f64) -> Result<(), Violation> {
         for node in self.world.nodes() {
             let leads = seems_to_lead(self.world, node) || !self.sees_leader;
             if self.chance(if leads {
@@ -170,7 +170,7 @@ impl Script<'_> {
 
     /// Delivers the messages that are in flight within `side`. If there are none, the leader's timer fires
     /// first. Without a leader, the replicas campaign in turn.
-    fn wave(&mut self, swarm: &mut Swarm, side: &mut [u8], steps_max: usize) -> Result<(), Alarm> {
+    fn wave(&mut self, swarm: &mut Swarm, side: &mut [u8], steps_max: usize) -> Result<(), Violation> {
         while let Some(step) = self
             .world
             .reconnection(|node, peer| side.contains(&node) && side.contains(&peer))
@@ -203,7 +203,7 @@ impl Script<'_> {
     }
 
     /// Delivers the letter at this `place` in the network. An event may overtake the receiver's syncs.
-    fn race(&mut self, swarm: &mut Swarm, place: usize) -> Result<(), Alarm> {
+    fn race(&mut self, swarm: &mut Swarm, place: usize) -> Result<(), Violation> {
         let letter = self.world.network[place].clone();
         let node = letter.to;
         let arrivals = swarm.arrivals.entry(letter.message.kind).or_default();
@@ -228,7 +228,7 @@ impl Script<'_> {
         self.sync(node)
     }
 
-    fn event(&mut self, event: Event, node: u8) -> Result<(), Alarm> {
+    fn event(&mut self, event: Event, node: u8) -> Result<(), Violation> {
         match event {
             Event::Write => {
                 let count = self.dice.one_of(&[1, 1, 1, 4]);
@@ -237,7 +237,7 @@ impl Script<'_> {
             Event::Read => {
                 let newest = self
                     .world
-                    .judge
+                    .checker
                     .writes
                     .values()
                     .rfind(|fate| fate.acknowledged.is_some());

@@ -5,7 +5,6 @@ mod scenarios;
 mod tries;
 
 use super::action::Action;
-use super::alarm::{Alarm, Guarantee, Kind};
 use super::budget::Budget;
 use super::finding::{REPLAYS, file_stem};
 use super::nodes::Nodes;
@@ -17,6 +16,7 @@ use super::schedule::{Cuts, Habits, Schedule, seems_to_lead};
 use super::settings::Settings;
 use super::story::sentence;
 use super::verdict::Effort;
+use super::violation::{Guarantee, Kind, Violation};
 use super::world::World;
 use crate::lines::Level;
 use crate::printed::printable;
@@ -73,8 +73,8 @@ impl PathEnd for End {
     }
 }
 
-/// A path with the alarm at its end.
-pub type Raised = Box<(Path, Alarm)>;
+/// A path with the violation at its end.
+pub type Raised = Box<(Path, Violation)>;
 
 pub struct Search<'a> {
     plan: &'a Plan,
@@ -90,8 +90,8 @@ pub struct Search<'a> {
     /// Whether the run without faults has revealed a leader, by the `leads` field of an answer or by the
     /// timers.
     sees_leader: bool,
-    /// The first path to each different alarm.
-    found: Vec<(Path, Alarm)>,
+    /// The first path to each different violation.
+    found: Vec<(Path, Violation)>,
 }
 
 impl<'a> Search<'a> {
@@ -115,7 +115,7 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the processes, the effort, and all that was found. `last` has ended the search.
-    pub fn end(mut self, last: Option<Raised>) -> (Nodes, Effort, Vec<(Path, Alarm)>) {
+    pub fn end(mut self, last: Option<Raised>) -> (Nodes, Effort, Vec<(Path, Violation)>) {
         self.nodes.budget.progress.clear();
         self.effort.steps = self.steps();
         self.effort.time = self.started.elapsed();
@@ -129,15 +129,15 @@ impl<'a> Search<'a> {
         let Err(raised) = self.rounds(offers) else {
             return Ok(());
         };
-        let (path, alarm) = &*raised;
-        match alarm.kind {
+        let (path, violation) = &*raised;
+        match violation.kind {
             Kind::Interrupted => return Ok(()),
             Kind::Undecided => {
-                self.effort.undecided = Some((path.clone(), alarm.why.clone()));
+                self.effort.undecided = Some((path.clone(), violation.why.clone()));
                 return Ok(());
             }
             Kind::NotDeterministic | Kind::CannotStart => {}
-            _ => self.announce(path, alarm, ""),
+            _ => self.announce(path, violation, ""),
         }
         Err(raised)
     }
@@ -151,7 +151,7 @@ impl<'a> Search<'a> {
         self.nodes.renew();
         let world = self.follow(&path, offers)?;
         let leaders = world.nodes().filter(|node| seems_to_lead(&world, *node));
-        self.sees_leader = !world.judge.leaders.is_empty() || leaders.count() == 1;
+        self.sees_leader = !world.checker.leaders.is_empty() || leaders.count() == 1;
         let first = self.plan.shard.first_walk(0);
         let mut settings = Settings::new(offers);
         let mut sequences = Sequences::new(offers, Dice::new([self.plan.seed, first]));
@@ -191,7 +191,7 @@ impl<'a> Search<'a> {
             self.follow(&path, offers)?;
             if !self.effort.skipped.is_empty() || self.effort.renamed.is_some() {
                 let renamed = path.replay_renamed(&mut self.nodes, offers, TIME_LIMIT);
-                if renamed.alarm.is_some() {
+                if renamed.violation.is_some() {
                     self.note(renamed)?;
                 }
             }
@@ -204,7 +204,7 @@ impl<'a> Search<'a> {
         self.note(replayed)
     }
 
-    /// Counts the effort of a replay, and raises its alarm.
+    /// Counts the effort of a replay, and returns its violation as an error.
     fn note(&mut self, mut replayed: Replayed) -> Result<World, Raised> {
         self.effort.collect(&mut replayed.world);
         if let Some((count, _)) = &mut self.effort.replayed {
@@ -212,8 +212,8 @@ impl<'a> Search<'a> {
             self.effort.skipped = replayed.skipped;
             self.effort.renamed = replayed.renamed;
         }
-        match replayed.alarm {
-            Some(alarm) => Err(Box::new((replayed.taken, alarm))),
+        match replayed.violation {
+            Some(violation) => Err(Box::new((replayed.taken, violation))),
             None => Ok(replayed.world),
         }
     }
@@ -227,31 +227,31 @@ impl<'a> Search<'a> {
     }
 
     /// Decides whether the search continues after `outcome`. A differing answer from a node that is known to
-    /// be nondeterministic is only counted. Another alarm is recorded if the search can go on, and otherwise
-    /// returned.
+    /// be nondeterministic is only counted. Another violation is recorded if the search can go on, and
+    /// otherwise returned.
     fn get_past(&mut self, outcome: Result<(), Raised>) -> Result<(), Raised> {
         let Err(raised) = outcome else { return Ok(()) };
-        let (path, alarm) = &*raised;
-        if self.nodes.expects(alarm) {
+        let (path, violation) = &*raised;
+        if self.nodes.expects(violation) {
             self.effort.diverged += 1;
             return Ok(());
         }
-        if self.found.iter().any(|(_, known)| known.is_like(alarm)) {
+        if self.found.iter().any(|(_, known)| known.is_like(violation)) {
             return Ok(());
         }
         // Each further hang would cost the whole timeout, and the other kinds make all results doubtful.
-        let is_harmless = matches!(alarm.kind, Kind::Breaks(_) | Kind::Exits | Kind::Garbles);
+        let is_harmless = matches!(violation.kind, Kind::Breaks(_) | Kind::Exits | Kind::Garbles);
         if !is_harmless || !self.plan.keeps_going || self.found.len() + 1 == FINDINGS_MAX {
             return Err(raised);
         }
-        self.announce(path, alarm, ", and the search goes on");
+        self.announce(path, violation, ", and the search goes on");
         self.found.push(*raised);
         Ok(())
     }
 
     /// Names a finding and saves its path before it is shrunk, so that Ctrl-C or a time limit cannot erase it.
-    fn announce(&mut self, path: &Path, alarm: &Alarm, next: &str) {
-        let summary = sentence(alarm);
+    fn announce(&mut self, path: &Path, violation: &Violation, next: &str) {
+        let summary = sentence(violation);
         if let Some(dir) = &self.plan.output {
             let file = dir.join(file_stem(self.found.len())).with_extension("json");
             // Ignore a failure here. The final report writes the file again, and reports any error.
@@ -259,7 +259,7 @@ impl<'a> Search<'a> {
         }
         self.nodes.budget.progress.clear();
         let steps = grouped(self.steps());
-        let cause = alarm
+        let cause = violation
             .cause()
             .map(|line| format!(" Its stderr: {}", printable(line)));
         let cause = cause.unwrap_or_default();
@@ -275,8 +275,8 @@ impl<'a> Search<'a> {
             step: None,
             depth: 0,
         };
-        if let Err(alarm) = start.world.start(&mut self.nodes) {
-            return Err(Box::new((Path::new(&start.world.setup, Vec::new()), alarm)));
+        if let Err(violation) = start.world.start(&mut self.nodes) {
+            return Err(Box::new((Path::new(&start.world.setup, Vec::new()), violation)));
         }
         Ok(start)
     }
@@ -339,7 +339,7 @@ impl<'a> Search<'a> {
             self.effort.crashes += usize::from(matches!(action, Action::Crash { .. }));
             let taken = end.world.take(&mut self.nodes, &action);
             self.effort.collect(&mut end.world);
-            taken.map_err(|alarm| Box::new((round.path(end), alarm)))?;
+            taken.map_err(|violation| Box::new((round.path(end), violation)))?;
             let moment = end.habits.note(&end.world, &action);
             self.try_branches(round, end, &action, moment)?;
             if end.depth < round.depth {
@@ -359,29 +359,29 @@ impl<'a> Search<'a> {
         &mut self,
         round: &Round,
         end: &End,
-        run: impl FnOnce(&mut World, &mut Nodes, &mut Vec<Action>) -> Result<(), Alarm>,
+        run: impl FnOnce(&mut World, &mut Nodes, &mut Vec<Action>) -> Result<(), Violation>,
     ) -> Result<(), Raised> {
         let mut world = end.world.clone();
         let mut steps = Vec::new();
         let outcome = run(&mut world, &mut self.nodes, &mut steps);
         self.effort.collect(&mut world);
-        outcome.map_err(|alarm| {
+        outcome.map_err(|violation| {
             let mut path = round.path(end);
             path.steps.extend(steps);
-            Box::new((path, alarm))
+            Box::new((path, violation))
         })
     }
 
     /// A second lack of progress would not be reported, so it is not worth the wait.
     fn has_stalled(&self) -> bool {
         let stall = Kind::Breaks(Guarantee::Progress);
-        self.found.iter().any(|(_, alarm)| alarm.kind == stall)
+        self.found.iter().any(|(_, violation)| violation.kind == stall)
     }
 
     /// Up to half of the recoveries have a lasting fault, once the cluster has served: a bootstrap may need
     /// all replicas.
     fn next_lasting_fault(&mut self, world: &World) -> Option<Fault> {
-        if !world.judge.has_acknowledged() {
+        if !world.checker.has_acknowledged() {
             return None;
         }
         let turn = self.fault_turn;
@@ -428,10 +428,10 @@ impl<'a> Search<'a> {
             &mut steps,
         );
         self.effort.collect(&mut end.world);
-        recovered.map_err(|alarm| {
+        recovered.map_err(|violation| {
             Box::new((
-                round.path(&end).with_recovery(level, lasting, steps, &alarm),
-                alarm,
+                round.path(&end).with_recovery(level, lasting, steps, &violation),
+                violation,
             ))
         })
     }

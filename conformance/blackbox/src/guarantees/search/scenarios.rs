@@ -2,11 +2,11 @@
 
 use super::{End, Raised, Round, Search};
 use crate::guarantees::action::Action;
-use crate::guarantees::alarm::Alarm;
 use crate::guarantees::offers::{Offers, Setup};
 use crate::guarantees::recovery::{Fault, read_at_deposed};
 use crate::guarantees::scripted::{Partition, Scenario, Script, Upset, interludes};
 use crate::guarantees::settings::Settings;
+use crate::guarantees::violation::Violation;
 use katakv_model_search::mix::dice::Dice;
 use std::sync::Arc;
 
@@ -123,7 +123,7 @@ impl Search<'_> {
         };
         // If a replica of the last majority stays away, progress needs one that has fallen behind.
         let away = Fault::Away(dice.one_of(&side));
-        let lasts = dice.below(3) > 0 && end.world.judge.has_acknowledged() && away.may_last(&end.world);
+        let lasts = dice.below(3) > 0 && end.world.checker.has_acknowledged() && away.may_last(&end.world);
         let recovered = self.recover_with(&round, end, lasts.then_some(away), dice);
         self.get_past(recovered)
     }
@@ -201,13 +201,13 @@ impl Search<'_> {
     }
 
     /// Runs a script from the state `end`, and advances `end` by its steps. Returns `None` if the script has
-    /// raised an alarm after which the search continues.
+    /// found a violation after which the search continues.
     fn play<T>(
         &mut self,
         round: &mut Round,
         end: &mut End,
         seed: u64,
-        run: impl FnOnce(&mut Script<'_>) -> Result<T, Alarm>,
+        run: impl FnOnce(&mut Script<'_>) -> Result<T, Violation>,
     ) -> Result<Option<T>, Raised> {
         let mut steps = Vec::new();
         let mut script = Script::new(
@@ -225,8 +225,8 @@ impl Search<'_> {
         }
         match outcome {
             Ok(result) => Ok(Some(result)),
-            Err(alarm) => self
-                .get_past(Err(Box::new((round.path(end), alarm))))
+            Err(violation) => self
+                .get_past(Err(Box::new((round.path(end), violation))))
                 .map(|()| None),
         }
     }

@@ -87,7 +87,7 @@ impl Search<'_> {
             .world
             .nodes()
             .find(|node| *node != winner && end.habits.seems_to_lead(*node));
-        match earlier.filter(|_| end.world.judge.leaders.is_empty()) {
+        match earlier.filter(|_| end.world.checker.leaders.is_empty()) {
             Some(earlier) => self.branch(round, end, |world, nodes, steps| {
                 rival(world, nodes, [earlier, winner], steps)
             }),
@@ -107,7 +107,7 @@ impl Search<'_> {
         let mut path = round.path(start);
         self.branch(round, start, |world, nodes, steps| {
             resize(world, nodes, steps)?;
-            faults.retain(|fault| world.judge.has_acknowledged() && fault.may_last(world));
+            faults.retain(|fault| world.checker.has_acknowledged() && fault.may_last(world));
             path.steps.clone_from(steps);
             Ok(())
         })?;

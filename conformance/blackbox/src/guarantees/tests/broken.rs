@@ -166,7 +166,7 @@ fn the_cause_of_a_crash_is_shown_between_a_long_log_and_a_long_stack_dump() {
                esac; done"#
         );
         let verdict = plan(0, 1).search(&script("sh", &source)).unwrap();
-        assert_eq!(verdict.findings[0].alarm.cause(), Some(cause));
+        assert_eq!(verdict.findings[0].violation.cause(), Some(cause));
         let (text, _) = told(&verdict);
         let omitted = cause.len() + 1 + 12_000 - 2048 - 4096;
         assert!(text.contains(&format!("stderr:\n  {cause}\n  10001\n")), "{text}");

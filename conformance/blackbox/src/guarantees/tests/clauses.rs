@@ -1,4 +1,4 @@
-//! Tests each rule by which the suite judges answers, with a faulty node that only that rule catches. The
+//! Tests each rule by which the suite checks answers, with a faulty node that only that rule catches. The
 //! cases are in `clauses.toml`.
 
 use super::*;
@@ -18,8 +18,8 @@ struct Clause {
     control: String,
     path: Value,
     steps: Vec<String>,
-    /// The kind of the alarm, and some of its words.
-    alarm: [String; 2],
+    /// The kind of the violation, and some of its words.
+    violation: [String; 2],
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn each_clause_catches_its_wrong_node_and_passes_the_correct_one() {
     let mut nodes = Nodes::new(&script("python3", include_str!("primary.py")));
     let mut failures = Vec::new();
     for (name, clause) in &file.clauses {
-        let mut alarm = |mistake: &str| {
+        let mut violation = |mistake: &str| {
             let mut path = clause.path.clone();
             path["format"] = 1.into();
             path["limits"]["mistake"] = mistake.into();
@@ -39,12 +39,12 @@ fn each_clause_catches_its_wrong_node_and_passes_the_correct_one() {
                 .collect();
             let path: Path = serde_json::from_value(path).unwrap();
             let offers = ask_for_offers(&mut nodes, &path.offers).unwrap();
-            let alarm = path.replay(&mut nodes, &offers, 20.0).alarm;
-            alarm.map(|alarm| (alarm.kind.name(), alarm.why))
+            let violation = path.replay(&mut nodes, &offers, 20.0).violation;
+            violation.map(|violation| (violation.kind.name(), violation.why))
         };
-        assert_eq!(alarm(&clause.control), None, "{name}");
-        match alarm(&clause.mistake) {
-            Some((kind, why)) if kind == clause.alarm[0] && why.contains(&clause.alarm[1]) => {}
+        assert_eq!(violation(&clause.control), None, "{name}");
+        match violation(&clause.mistake) {
+            Some((kind, why)) if kind == clause.violation[0] && why.contains(&clause.violation[1]) => {}
             other => failures.push((name, other)),
         }
     }

@@ -37,7 +37,7 @@ fn each_seed_and_each_share_has_walks_of_its_own() {
 }
 
 #[test]
-fn another_design_raises_no_alarm_and_hears_what_was_not_tested() {
+fn another_design_shows_no_violation_and_hears_what_was_not_tested() {
     let paxos = script(
         "python3",
         &read("conformance/blackbox/src/guarantees/tests/paxos.py"),

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::guarantees::budget::Budget;
-use crate::guarantees::{alarm::Kind, nodes::Nodes, offers::Offers, path::Path, shrink::shrink};
+use crate::guarantees::{nodes::Nodes, offers::Offers, path::Path, shrink::shrink, violation::Kind};
 
 #[test]
 fn a_step_after_the_grace_period_is_refused() {

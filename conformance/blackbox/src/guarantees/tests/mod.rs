@@ -1,10 +1,10 @@
 //! Every search here has a seed and a number of steps, so it takes the same steps on every machine.
 
 mod broken;
+mod checking;
 mod clauses;
 mod designs;
 mod findings;
-mod judging;
 mod limits;
 mod members;
 mod nondeterminism;

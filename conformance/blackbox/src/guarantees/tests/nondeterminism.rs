@@ -90,8 +90,8 @@ fn a_process_gets_no_input_after_it_has_diverged() {
     let second = nodes.ask(0, Some(&first), input).unwrap();
     let third = nodes.ask(0, Some(&second), input).unwrap();
     for earlier in [second, third] {
-        let alarm = nodes.ask(0, Some(&earlier), input).unwrap_err();
-        assert_eq!(alarm.kind.name(), "not-deterministic");
+        let violation = nodes.ask(0, Some(&earlier), input).unwrap_err();
+        assert_eq!(violation.kind.name(), "not-deterministic");
     }
     assert_eq!(nodes.ask(0, None, input).unwrap().answer.leads, Some(6));
 }

@@ -1,7 +1,7 @@
 //! The guided scenarios, on a node with blocking storage. `benchmark.py` measures them over more seeds.
 
 use super::*;
-use crate::guarantees::{alarm::Kind, recovery::TIME_LIMIT, search::Search, world::ask_for_offers};
+use crate::guarantees::{recovery::TIME_LIMIT, search::Search, violation::Kind, world::ask_for_offers};
 use std::assert_matches;
 
 #[test]
@@ -29,9 +29,13 @@ fn mistakes_of_storage_are_found_on_paths_that_replay() {
         let plan = plan(seed, 10_000);
         let mut search = Search::new(&plan, &blocking(mistake));
         let offers = ask_for_offers(&mut search.nodes, &Map::new()).unwrap();
-        let (path, alarm) = *search.run(&offers).expect_err(mistake);
-        let replayed = path.replay(&mut search.nodes, &offers, TIME_LIMIT).alarm;
-        assert_matches!(alarm.kind, Kind::Breaks(_), "{mistake}: {}", alarm.why);
-        assert_eq!(replayed.map(|again| again.kind), Some(alarm.kind), "{mistake}");
+        let (path, violation) = *search.run(&offers).expect_err(mistake);
+        let replayed = path.replay(&mut search.nodes, &offers, TIME_LIMIT).violation;
+        assert_matches!(violation.kind, Kind::Breaks(_), "{mistake}: {}", violation.why);
+        assert_eq!(
+            replayed.map(|again| again.kind),
+            Some(violation.kind),
+            "{mistake}"
+        );
     }
 }

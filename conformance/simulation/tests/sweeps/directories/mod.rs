@@ -27,7 +27,7 @@ const VOTER_STAYS: &str = "a whole directory that was a voter stays one";
 const NO_OLD_BOOTSTRAP: &str = "no directory of today takes itself for one of an older release";
 
 /// What is wrong with the way in which a node starts in `state`, if anything is.
-fn judge(operator: &Operator, state: &State) -> Option<&'static str> {
+fn check(operator: &Operator, state: &State) -> Option<&'static str> {
     let counts = state.is_whole && state.cluster.counts_on_directory;
     let started = operator.try_start(state, |node| {
         let replicas = node.replicas();
@@ -61,7 +61,7 @@ struct Searched {
 fn search(id: NodeId, birth_times: BirthTimes, steps: usize, crashes: usize) -> Searched {
     let (operator, mut searched) = (Operator::new(), Searched::default());
     let mut open = vec![(operator.first_state(id, birth_times), crashes, String::new())];
-    let (mut judged, mut crashes_left_at) = (HashSet::new(), HashMap::new());
+    let (mut checked, mut crashes_left_at) = (HashSet::new(), HashMap::new());
     for steps_left in (0..steps).rev() {
         for (state, crashes_left, path) in std::mem::take(&mut open) {
             for step in state.steps() {
@@ -71,8 +71,8 @@ fn search(id: NodeId, birth_times: BirthTimes, steps: usize, crashes: usize) -> 
                     searched.crash_points += has_crashed;
                     let path = || format!("{path}\n  {step:?}: {end:?}");
                     let present = next.digest_of_present();
-                    if judged.insert(present)
-                        && let Some(property) = judge(&operator, &next)
+                    if checked.insert(present)
+                        && let Some(property) = check(&operator, &next)
                     {
                         searched
                             .broken
@@ -93,7 +93,7 @@ fn search(id: NodeId, birth_times: BirthTimes, steps: usize, crashes: usize) -> 
             }
         }
     }
-    searched.states = judged.len();
+    searched.states = checked.len();
     searched
 }
 

@@ -96,7 +96,7 @@ fn a_replica_that_was_followed_through_its_removal_restarts_with_its_disk() {
             assert_eq!(replica.node.applied(), recorded.applied());
             let (replica, kind) = replica.restart(recorded, false).unwrap();
             assert_matches!(kind, Restart::WithDisk { .. });
-            assert!(replica.has_moved == has_moved && replica.judged.is_some());
+            assert!(replica.has_moved == has_moved && replica.checked.is_some());
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Judges a table that has valid blocks under a wrong checksum.
+//! Checks a table that has valid blocks under a wrong checksum.
 //!
 //! `lsm-tree` 3.1.10 hashes a buffer before it writes it. If the kernel takes only a part, as on a briefly full disk,
 //! the rest is hashed a second time. The file is intact then, but its checksum is wrong. A foreign table looks the same,

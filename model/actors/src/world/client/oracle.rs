@@ -1,4 +1,4 @@
-//! Judges a session as its application would: by the results of its operations alone.
+//! Checks a session as its application would: by the results of its operations alone.
 //!
 //! The oracle neither reads the token nor calls the session code, so a bug there cannot excuse itself. The
 //! properties `client reads its writes` and `monotonic reads` report what the oracle finds.
@@ -56,7 +56,7 @@ impl Client {
         }
     }
 
-    /// Judges the result of a read. The key's last write is `write`. Once that write is acknowledged
+    /// Checks the result of a read. The key's last write is `write`. Once that write is acknowledged
     /// or was read, every read must return its value. Only a key with a TTL may be gone again.
     pub(super) fn observe_read(&mut self, result: &Reply, write: &Op) {
         let Reply::Value { value, at, .. } = result else {

@@ -138,7 +138,7 @@ fn the_sandbox_says_what_each_step_has_done() {
 }
 
 /// The first line of the displayed history in which a get misses an acknowledged put. Like the model's oracle
-/// for sessions, this judges by the results alone, and excuses a write only after LOST.
+/// for sessions, this checks only the results, and excuses a write only after LOST.
 fn stale_get(board: &str) -> Option<&str> {
     let lines = board.split(r#"<p class=\"answer\">"#).skip(1);
     let mut written: Vec<(u8, &str)> = Vec::new();

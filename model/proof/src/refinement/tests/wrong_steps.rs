@@ -33,12 +33,12 @@ impl Seen {
         }
     }
 
-    fn judged(&self) -> Result<Vec<&'static str>, String> {
+    fn checked(&self) -> Result<Vec<&'static str>, String> {
         let cause = Cause {
             input: Some(&self.input),
             synced: &[],
         };
-        judge(&self.before, cause, &self.after, &self.effects).expect("the proof covers it")
+        check_if_covered(&self.before, cause, &self.after, &self.effects).expect("the proof covers it")
     }
 
     fn sends(&mut self, to: NodeId, message: Message) {
@@ -163,9 +163,9 @@ fn value(at: EntryId) -> Reply {
 /// The correct step refines the protocol. After `change` it does not, and the reason has these `words`.
 #[track_caller]
 fn fails(mut step: Seen, change: impl FnOnce(&mut Seen), words: &str) {
-    assert_eq!(step.judged().err(), None);
+    assert_eq!(step.checked().err(), None);
     change(&mut step);
-    let why = step.judged().expect_err(words);
+    let why = step.checked().expect_err(words);
     assert!(why.contains(words), "{why}");
 }
 

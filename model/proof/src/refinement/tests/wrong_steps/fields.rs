@@ -90,7 +90,7 @@ fn leaderships(kept: &Leadership) -> Changed<Leadership> {
         round: values([round.saturating_sub(1)]),
         reads: values([[&reads[..], &[(RequestId(8), round + 1, Index(1))]].concat()]),
     } ignored {
-        // It is read before a step, to judge replies.
+        // It is read before a step, to check replies.
         at_level_leader,
     })
 }
@@ -184,15 +184,15 @@ fn correct_steps() -> Vec<(&'static str, Seen)> {
 fn a_step_is_refused_if_one_field_of_its_result_is_wrong() {
     let (mut tried, mut accepted) = (0, Vec::new());
     for (name, mut step) in correct_steps() {
-        assert_eq!(step.judged().err(), None, "{name}");
-        let mut judge = |step: &Seen, field: String| {
+        assert_eq!(step.checked().err(), None, "{name}");
+        let mut check_field = |step: &Seen, field: String| {
             tried += 1;
-            accepted.extend(step.judged().is_ok().then(|| format!("{name}: {field}")));
+            accepted.extend(step.checked().is_ok().then(|| format!("{name}: {field}")));
         };
         let after = step.after.clone();
         for (field, wrong) in views(&after) {
             step.after = wrong;
-            judge(&step, format!("after{field}"));
+            check_field(&step, format!("after{field}"));
         }
         step.after = after;
         for (place, effect) in step.effects.clone().into_iter().enumerate() {
@@ -201,7 +201,7 @@ fn a_step_is_refused_if_one_field_of_its_result_is_wrong() {
             };
             for (field, wrong) in records(record) {
                 step.effects[place] = Effect::Persist(wrong);
-                judge(&step, format!("record{field}"));
+                check_field(&step, format!("record{field}"));
             }
             step.effects[place] = effect;
         }

@@ -89,9 +89,9 @@ impl Kind {
     }
 }
 
-/// Why a path cannot go on.
+/// Why a path cannot go on: a broken guarantee, or another [`Kind`] of failure or interruption.
 #[derive(Clone, Debug)]
-pub struct Alarm {
+pub struct Violation {
     pub kind: Kind,
     /// What has happened, in a sentence or two.
     pub why: String,
@@ -101,14 +101,14 @@ pub struct Alarm {
     pub answers: Vec<String>,
     /// The head and the tail of the process's stderr.
     pub stderr: String,
-    /// Every input and answer of the execution that has raised the alarm. They are kept because a
+    /// Every input and answer of the execution that has led to the violation. They are kept because a
     /// nondeterministic node may never repeat them.
     pub history: Box<[Arc<Exchange>]>,
 }
 
-impl Alarm {
-    pub fn new(kind: Kind, why: String) -> Alarm {
-        Alarm {
+impl Violation {
+    pub fn new(kind: Kind, why: String) -> Violation {
+        Violation {
             kind,
             why,
             inputs: Vec::new(),
@@ -120,7 +120,7 @@ impl Alarm {
 
     /// Whether both are taken for one finding: they break the same guarantee, or the node fails with the
     /// same words, whatever the numbers in them.
-    pub fn is_like(&self, other: &Alarm) -> bool {
+    pub fn is_like(&self, other: &Violation) -> bool {
         self.kind == other.kind && self.symptom() == other.symptom()
     }
 

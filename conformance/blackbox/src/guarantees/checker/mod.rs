@@ -1,17 +1,17 @@
 //! What clients were told, and whether that fits together.
 //!
-//! The judge assumes one thing about a design: it puts the writes into one order. `at` is a position in that
-//! order, and a read shows the final state at its position. Several writes may share an index, and the epochs
-//! of positions are never ordered.
+//! The checker assumes one thing about a design: it puts the writes into one order. `at` is a position in
+//! that order, and a read shows the final state at its position. Several writes may share an index, and the
+//! epochs of positions are never ordered.
 //!
-//! This file judges leaders and acknowledgements. `reads` judges what reads show, and what sessions are told.
+//! This file checks leaders and acknowledgements. `reads` checks what reads show, and what sessions are told.
 
 mod reads;
 
 use super::action::Write;
-use super::alarm::Guarantee;
 use super::answer::{Answer, Outcome, Reply};
 use super::offers::{REPLICAS_MAX, Reads, Setup};
+use super::violation::Guarantee;
 use crate::lines::{EntryId, Level, json};
 use katakv_model_actors::process::text::joined;
 use reads::{Get, Shown};
@@ -32,7 +32,7 @@ pub enum BadAnswer {
 }
 
 #[derive(Clone)]
-pub struct Judge {
+pub struct Checker {
     setup: Arc<Setup>,
     /// The replica that has said that it leads, for each epoch.
     pub leaders: BTreeMap<u64, u8>,
@@ -55,7 +55,7 @@ pub struct Judge {
     pub unread: BTreeSet<String>,
     pub views: [View; REPLICAS_MAX],
     /// How often each guarantee was checked since the search last collected these counts.
-    pub judged: [usize; Guarantee::ALL.len()],
+    pub checked: [usize; Guarantee::ALL.len()],
 }
 
 /// What is known of a write.
@@ -85,9 +85,9 @@ pub struct View {
     pub behind: Option<EntryId>,
 }
 
-impl Judge {
-    pub fn new(setup: &Arc<Setup>) -> Judge {
-        Judge {
+impl Checker {
+    pub fn new(setup: &Arc<Setup>) -> Checker {
+        Checker {
             setup: Arc::clone(setup),
             leaders: BTreeMap::new(),
             knows_members: true,
@@ -100,7 +100,7 @@ impl Judge {
             read_at: None,
             unread: BTreeSet::new(),
             views: Default::default(),
-            judged: Default::default(),
+            checked: Default::default(),
         }
     }
 
@@ -137,9 +137,9 @@ impl Judge {
         joined(writes.iter().map(request), ",")
     }
 
-    /// Judges an answer of `node`. `durable` is what each replica had heard when it wrote its newest durable
+    /// Checks an answer of `node`. `durable` is what each replica had heard when it wrote its newest durable
     /// record.
-    pub fn judge(&mut self, node: u8, answer: &Answer, durable: &[Heard]) -> Result<(), BadAnswer> {
+    pub fn check(&mut self, node: u8, answer: &Answer, durable: &[Heard]) -> Result<(), BadAnswer> {
         if let Some(epoch) = answer.leads {
             self.leads(node, epoch)?;
         }
@@ -173,7 +173,7 @@ impl Judge {
     fn leads(&mut self, node: u8, epoch: u64) -> Result<(), BadAnswer> {
         self.may_take_over(node);
         match self.leaders.insert(epoch, node) {
-            None => self.judged[Guarantee::OneLeader as usize] += 1,
+            None => self.checked[Guarantee::OneLeader as usize] += 1,
             Some(other) if other == node => {}
             Some(other) => {
                 let why = format!("n{node} says that it leads epoch {epoch}, and n{other} has said so, too");
@@ -201,7 +201,7 @@ impl Judge {
         };
         let fate = self.writes.get_mut(&id).expect("the reply is to a put");
         fate.acknowledged.get_or_insert((node, at));
-        self.judged[Guarantee::Durability as usize] += 1;
+        self.checked[Guarantee::Durability as usize] += 1;
         let fate = &self.writes[&id];
         self.check_disks(fate, durable)?;
         if self.setup.offers.reads == Reads::None {

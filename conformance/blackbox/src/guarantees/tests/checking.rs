@@ -2,10 +2,12 @@
 
 use super::*;
 use crate::guarantees::action::Write;
-use crate::guarantees::alarm::Guarantee::{self, Agreement, Durability, Linearizable, OneLeader, Sessions};
 use crate::guarantees::answer::Answer;
-use crate::guarantees::judge::{BadAnswer, Heard, Judge};
+use crate::guarantees::checker::{BadAnswer, Checker, Heard};
 use crate::guarantees::offers::{Offers, Reads, Setup};
+use crate::guarantees::violation::Guarantee::{
+    self, Agreement, Durability, Linearizable, OneLeader, Sessions,
+};
 use crate::lines::Level::{self, All, Leader, Quorum};
 use std::sync::Arc;
 
@@ -13,7 +15,7 @@ use std::sync::Arc;
 const STEP: usize = 5;
 
 struct History {
-    judge: Judge,
+    checker: Checker,
     durable: [Heard; 5],
     /// The first bad answer. One without a guarantee is a reply that makes no sense.
     bad_answer: Option<(Option<Guarantee>, String)>,
@@ -26,7 +28,7 @@ fn history() -> History {
 fn history_with(offers: Offers, without: &[Guarantee]) -> History {
     let setup = Setup::plain(&offers, without);
     History {
-        judge: Judge::new(&Arc::new(setup)),
+        checker: Checker::new(&Arc::new(setup)),
         durable: [[STEP, 0, 0, 0, 0]; 5],
         bad_answer: None,
     }
@@ -42,8 +44,8 @@ impl History {
         answer["seq"] = 0.into();
         let answer = Answer::parse(answer.to_string().as_bytes(), 0, false).unwrap();
         self.bad_answer = self
-            .judge
-            .judge(node, &answer, &self.durable)
+            .checker
+            .check(node, &answer, &self.durable)
             .err()
             .map(|bad_answer| match bad_answer {
                 BadAnswer::Breaks(guarantee, why) => (Some(guarantee), why),
@@ -58,7 +60,7 @@ impl History {
 
     fn put(mut self, id: u16, key: &str, level: Level) -> History {
         let key = key.to_owned();
-        self.judge.puts(0, STEP, &[Write { id, key, level }]);
+        self.checker.puts(0, STEP, &[Write { id, key, level }]);
         self
     }
 
@@ -75,7 +77,7 @@ impl History {
     }
 
     fn gets(&mut self, node: u8, key: Option<&str>) -> Vec<Value> {
-        serde_json::from_str(&format!("[{}]", self.judge.gets(node, key))).unwrap()
+        serde_json::from_str(&format!("[{}]", self.checker.gets(node, key))).unwrap()
     }
 
     /// `node` answers a get of `k` by the session that has `seen` this position.
@@ -127,7 +129,7 @@ fn an_epoch_has_one_leader() {
         .leads(0, 1)
         .leads(1, 1)
         .passes();
-    assert_eq!(led().judge.judged, [2, 0, 0, 0, 0, 0]);
+    assert_eq!(led().checker.checked, [2, 0, 0, 0, 0, 0]);
 }
 
 #[test]

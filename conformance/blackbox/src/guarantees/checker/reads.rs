@@ -3,10 +3,10 @@
 //! Each write has a value of its own. So along the order of writes, a key has each value for one stretch of
 //! indexes, and no value before the first.
 
-use super::{BadAnswer, FIRST_GET, Fate, Judge};
-use crate::guarantees::alarm::Guarantee;
+use super::{BadAnswer, Checker, FIRST_GET, Fate};
 use crate::guarantees::answer::{Outcome, Reply};
 use crate::guarantees::offers::Reads;
+use crate::guarantees::violation::Guarantee;
 use crate::lines::{EntryId, Level, json};
 use crate::printed::printable;
 use katakv_model_actors::process::text::joined;
@@ -86,7 +86,7 @@ impl Version {
     }
 }
 
-impl Judge {
+impl Checker {
     /// Notes that clients read `only` one key at `node`, or every key. Returns the requests, as the elements
     /// of a JSON list.
     pub fn gets(&mut self, node: u8, only: Option<&str>) -> String {
@@ -190,7 +190,7 @@ impl Judge {
             node,
             index: at.index,
         };
-        self.judged[Guarantee::Agreement as usize] += 1;
+        self.checked[Guarantee::Agreement as usize] += 1;
         if at.index > self.read_at.map_or(0, |highest| highest.index) {
             self.read_at = Some(at);
         }
@@ -306,7 +306,7 @@ impl Judge {
                 })
             }
         };
-        self.judged[Guarantee::Sessions as usize] += 1;
+        self.checked[Guarantee::Sessions as usize] += 1;
         match missed {
             Some(missed) => {
                 let why = format!("{missed}, and {}, without LOST", version.told(read));
@@ -325,7 +325,7 @@ impl Judge {
         found: &Version,
         read: Shown,
     ) -> Result<(), BadAnswer> {
-        self.judged[Guarantee::Linearizable as usize] += 1;
+        self.checked[Guarantee::Linearizable as usize] += 1;
         if found.write == Some(id) || found.since >= index {
             return Ok(());
         }
@@ -343,7 +343,7 @@ impl Judge {
     }
 
     fn says_lost(&mut self, node: u8, get: &Get, reply: &Reply) -> Result<(), BadAnswer> {
-        self.judged[Guarantee::Sessions as usize] += 1;
+        self.checked[Guarantee::Sessions as usize] += 1;
         let own = match get.session {
             Session::Wrote(id, _) => id,
             Session::New | Session::After(..) => {
