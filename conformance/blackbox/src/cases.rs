@@ -13,7 +13,7 @@ use katakv_core::{Correct, NodeId, REPLICAS};
 use katakv_model_actors::world::digest::{Digests, digest};
 use katakv_model_actors::{Action, Cluster, MEMBERS};
 use katakv_model_search::graph::Graph;
-use katakv_model_search::mix::{dice::Dice, schedule::Schedule};
+use katakv_model_search::mix::{rng::Rng, schedule::Schedule};
 use katakv_model_search::shard::Shard;
 use std::fs::{self, File};
 use std::io::{BufWriter, Write};
@@ -163,7 +163,7 @@ impl Cases {
 
 fn walk(world: &World, number: u64, steps_max: usize) -> Vec<Action> {
     let mut state = world.initial.clone();
-    let mut schedule = Schedule::new(Dice::new([world.stage as u64, number]), &state, None);
+    let mut schedule = Schedule::new(Rng::new([world.stage as u64, number]), &state, None);
     let steps = std::iter::from_fn(|| {
         let (action, transition) = schedule.step(&world.cluster, &state)?;
         state = transition.state;

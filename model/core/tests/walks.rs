@@ -2,28 +2,28 @@
 
 mod cluster;
 mod walks {
-    pub mod dice;
     pub mod events;
     mod garbage;
     mod healing;
     pub mod requests;
+    pub mod rng;
     mod twins;
 }
 
 use cluster::{Cluster, Envelope, MEMBERS};
 use katakv_core::*;
-use walks::dice::Dice;
 use walks::events::{Event, limits};
+use walks::rng::Rng;
 
 /// The assertions of `step` and of the cluster are the test. The walks must elect leaders and commit entries.
 #[test]
 fn no_walk_breaks_an_assertion() {
     let (mut epochs, mut commits) = (0, 0);
     for seed in 1..=150 {
-        let mut dice = Dice::new(seed);
-        let mut cluster = Cluster::new(limits(&mut dice));
+        let mut rng = Rng::new(seed);
+        let mut cluster = Cluster::new(limits(&mut rng));
         for _ in 0..1500 {
-            Event::any(&mut dice, &cluster).happen(&mut cluster);
+            Event::any(&mut rng, &cluster).happen(&mut cluster);
         }
         epochs += cluster.replica(MEMBERS[0]).node.epoch().0;
         commits += cluster.replica(MEMBERS[0]).node.commit().0;
@@ -39,12 +39,12 @@ fn no_walk_breaks_an_assertion() {
 fn replicas_agree_although_their_stores_halt() {
     let (mut halted_leaders, mut halted_followers) = (0, 0);
     for seed in 1..=150 {
-        let mut dice = Dice::new(seed);
-        let mut cluster = Cluster::new(limits(&mut dice));
+        let mut rng = Rng::new(seed);
+        let mut cluster = Cluster::new(limits(&mut rng));
         for _ in 0..1500 {
-            Event::any(&mut dice, &cluster).happen(&mut cluster);
-            let node = &cluster.replica(dice.member()).node;
-            if dice.roll(100) == 0 {
+            Event::any(&mut rng, &cluster).happen(&mut cluster);
+            let node = &cluster.replica(rng.member()).node;
+            if rng.below(100) == 0 {
                 node.store().damage();
             }
             match node.leader() == Some(node.id()) {
@@ -64,12 +64,12 @@ fn replicas_agree_although_their_stores_halt() {
 fn a_checkpoint_replaces_all_records_before_it() {
     let (mut checkpoints, mut compacted) = (0, 0);
     for seed in 1..=100 {
-        let mut dice = Dice::new(seed);
-        let mut cluster = Cluster::new(limits(&mut dice));
+        let mut rng = Rng::new(seed);
+        let mut cluster = Cluster::new(limits(&mut rng));
         for _ in 0..600 {
-            Event::any(&mut dice, &cluster).happen(&mut cluster);
-            let replica = cluster.replica(dice.member());
-            let Some(checkpoint) = replica.node.checkpoint(dice.roll(200) as usize) else {
+            Event::any(&mut rng, &cluster).happen(&mut cluster);
+            let replica = cluster.replica(rng.member());
+            let Some(checkpoint) = replica.node.checkpoint(rng.below(200) as usize) else {
                 continue;
             };
             let records: Vec<Record> = replica.synced.iter().chain(&replica.in_flight).cloned().collect();
@@ -87,11 +87,11 @@ fn a_checkpoint_replaces_all_records_before_it() {
             let purged = || Recovery::after_purge(MemLog::default(), true);
             // A crash has cut off the end of an earlier checkpoint, and the purge has left its beginning.
             let mut after_cut_off = purged();
-            for record in &checkpoint[..dice.roll(checkpoint.len() as u64) as usize] {
+            for record in &checkpoint[..rng.below(checkpoint.len() as u64) as usize] {
                 after_cut_off.push_checkpoint(record.clone()).unwrap();
             }
             let all = records.len();
-            let left = dice.roll(all as u64 + 1) as usize;
+            let left = rng.below(all as u64 + 1) as usize;
             let expected = fold(new(), all, &[]);
             assert!(expected.is_ok(), "seed {seed}");
             assert_eq!(fold(new(), all, &checkpoint), expected, "seed {seed}");
@@ -125,12 +125,12 @@ fn a_checkpoint_replaces_all_records_before_it() {
 fn published_results_never_go_back() {
     let (mut news, mut late) = (0, 0);
     for seed in 1..=100 {
-        let mut dice = Dice::new(seed);
-        let mut cluster = Cluster::new(limits(&mut dice));
+        let mut rng = Rng::new(seed);
+        let mut cluster = Cluster::new(limits(&mut rng));
         let mut published: Vec<Elected> = Vec::new();
         let mut directory = Directory::default();
         for _ in 0..2_000 {
-            Event::any(&mut dice, &cluster).happen(&mut cluster);
+            Event::any(&mut rng, &cluster).happen(&mut cluster);
             for id in MEMBERS {
                 let Some(result) = cluster.replica(id).node.elected() else {
                     continue;
@@ -141,13 +141,13 @@ fn published_results_never_go_back() {
                     None => published.push(result),
                 }
             }
-            if dice.roll(200) == 0 {
+            if rng.below(200) == 0 {
                 directory = Directory::default();
             }
-            if published.is_empty() || dice.roll(4) > 0 {
+            if published.is_empty() || rng.below(4) > 0 {
                 continue;
             }
-            let heard = published[dice.roll(published.len() as u64) as usize];
+            let heard = published[rng.below(published.len() as u64) as usize];
             let before = directory.elected();
             let is_news = directory.hear(heard);
             let after = directory.elected();
@@ -165,10 +165,10 @@ fn published_results_never_go_back() {
 /// Traces are made of nodes, records and messages in JSON.
 #[test]
 fn states_and_messages_survive_json() {
-    let mut dice = Dice::new(7);
+    let mut rng = Rng::new(7);
     let mut cluster = Cluster::new(Limits::default());
     for _ in 0..3000 {
-        let event = Event::any(&mut dice, &cluster);
+        let event = Event::any(&mut rng, &cluster);
         event.happen(&mut cluster);
         if let Event::Deliver(Envelope { message, .. }) = &event {
             assert_eq!(&through_json(message), message);

@@ -5,7 +5,7 @@
 //! makes new pairs with the other limits. Otherwise chance decides, so no larger combination is ruled out.
 
 use super::offers::Offers;
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 use serde_json::{Map, Value};
 use std::collections::{HashMap, HashSet};
 
@@ -50,8 +50,8 @@ impl Settings {
 
     /// Chooses the node's settings for a search round of this many `steps`. Prefers the values that were
     /// tried least, and breaks ties at random.
-    pub fn next(&mut self, dice: &mut Dice, steps: usize) -> Map<String, Value> {
-        let drawn = self.limits.iter().map(|limit| dice.below(limit.values.len()));
+    pub fn next(&mut self, rng: &mut Rng, steps: usize) -> Map<String, Value> {
+        let drawn = self.limits.iter().map(|limit| rng.below(limit.values.len()));
         let mut setting = Vec::from_iter(drawn.enumerate());
         for (place, limit) in self.limits.iter().enumerate() {
             let count = limit.values.len();
@@ -103,8 +103,8 @@ mod tests {
         };
         for seed in 0..20 {
             let mut settings = Settings::new(&offers);
-            let mut dice = Dice::new([seed]);
-            let rounds = Vec::from_iter((0..16).map(|_| settings.next(&mut dice, 1500)));
+            let mut rng = Rng::new([seed]);
+            let rounds = Vec::from_iter((0..16).map(|_| settings.next(&mut rng, 1500)));
             let different = |rounds: &[Map<String, Value>], names: [&str; 2]| {
                 let pairs = rounds
                     .iter()

@@ -41,8 +41,8 @@ def assert_same(found, expected):
 
 
 def test_an_export_of_one_cluster_makes_another_one_equal(shared, cluster, tmp_path):
-    dice = random.Random(1)
-    records = {b"t." + dice.randbytes(9): (dice.randbytes(n % 50), now_ms() + HOUR_MS * n if n % 3 else None) for n in range(25_000)}
+    rng = random.Random(1)
+    records = {b"t." + rng.randbytes(9): (rng.randbytes(n % 50), now_ms() + HOUR_MS * n if n % 3 else None) for n in range(25_000)}
     records |= {"t.Zoë\n\"\\\u2028".encode(): (b"\0\r\n", None), b"t." + b"k" * 1022: (b"\1" * (1 << 20), now_ms() + HOUR_MS)}
     shared.ask("import", "-", text=lines(records))
     assert f"exported {len(records)} keys" in katakv("export", tmp_path / "first", "--prefix", "t.", *shared.by_router).stderr

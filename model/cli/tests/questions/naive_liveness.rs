@@ -8,7 +8,7 @@ use katakv_model_actors::world::digest::digest;
 use katakv_model_actors::{Action, Cluster, MemNode, Scope, scopes};
 use katakv_model_search::check::Verdict;
 use katakv_model_search::liveness::{Liveness, Point, Runs};
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 use katakv_model_search::own::{self, Condition, Language, Moment, Shown, Trouble};
 use katakv_model_ui::explain::Explainer;
 use std::collections::HashMap;
@@ -60,10 +60,10 @@ const ATOMS: [Atom; 14] = [
 struct Drawn(String);
 
 impl Drawn {
-    fn new(dice: &mut Dice) -> Drawn {
-        let mut literal = || format!("{}{}", ["", "!"][dice.below(2)], ATOMS[dice.below(ATOMS.len())].0);
+    fn new(rng: &mut Rng) -> Drawn {
+        let mut literal = || format!("{}{}", ["", "!"][rng.below(2)], ATOMS[rng.below(ATOMS.len())].0);
         let (one, other) = (literal(), literal());
-        match dice.below(4) {
+        match rng.below(4) {
             0 => Drawn(format!("{one} & {other}")),
             1 => Drawn(format!("{one} | {other}")),
             _ => Drawn(one),
@@ -211,10 +211,10 @@ fn the_search_agrees_with_a_naive_one_and_its_counterexamples_are_fair_cycles() 
         ("start=leading,heartbeats=1", true),
     ]) {
         let scope = scopes::chosen("base with disks=immediate", bounds).unwrap();
-        let (naive, mut dice) = (Naive::new(scope, one_stays_away), Dice::new([number]));
+        let (naive, mut rng) = (Naive::new(scope, one_stays_away), Rng::new([number]));
         for draw in 0..250 {
-            let whenever = (draw % 4 > 0).then(|| Drawn::new(&mut dice));
-            let goal = Drawn::new(&mut dice);
+            let whenever = (draw % 4 > 0).then(|| Drawn::new(&mut rng));
+            let goal = Drawn::new(&mut rng);
             let mut property =
                 Liveness::new(whenever.as_ref().map(Drawn::text), goal.text(), &Drawings).unwrap();
             property.one_stays_away = one_stays_away;

@@ -1,7 +1,7 @@
 //! The events of a random walk.
 
-use super::dice::Dice;
 use super::requests::any_requests;
+use super::rng::Rng;
 use crate::cluster::{Cluster, Envelope, MEMBERS};
 use katakv_core::*;
 
@@ -25,51 +25,51 @@ pub enum Event {
 
 impl Event {
     /// A random event that is possible now. Messages may arrive in any order.
-    pub fn any(dice: &mut Dice, cluster: &Cluster) -> Event {
-        let at = dice.member();
+    pub fn any(rng: &mut Rng, cluster: &Cluster) -> Event {
+        let at = rng.member();
         let in_flight = cluster.replica(at).in_flight.len() as u64;
         let network = &cluster.network;
-        if !network.is_empty() && dice.roll(2) == 0 {
-            let envelope = network[dice.roll(network.len() as u64) as usize].clone();
-            return match dice.roll(12) {
+        if !network.is_empty() && rng.below(2) == 0 {
+            let envelope = network[rng.below(network.len() as u64) as usize].clone();
+            return match rng.below(12) {
                 0 => Event::Lose(envelope),
                 1 => Event::Repeat(envelope),
                 _ => Event::Deliver(envelope),
             };
         }
-        match dice.roll(40) {
+        match rng.below(40) {
             0 => Event::Input(at, Input::Timeout(Timer::Election)),
             1..=5 => Event::Input(at, Input::Timeout(Timer::Heartbeat)),
-            6 if dice.roll(4) == 0 => Event::Crash {
+            6 if rng.below(4) == 0 => Event::Crash {
                 at,
-                keep: dice.roll(in_flight + 1) as usize,
-                store_lags: dice.roll(2) == 0,
+                keep: rng.below(in_flight + 1) as usize,
+                store_lags: rng.below(2) == 0,
             },
-            7 if dice.roll(2) == 0 => {
-                let to = Index(dice.roll(cluster.replica(at).node.log().last().index.0 + 2));
+            7 if rng.below(2) == 0 => {
+                let to = Index(rng.below(cluster.replica(at).node.log().last().index.0 + 2));
                 Event::Input(at, Input::Compact { to })
             }
             // One replica at a time: two copies of three must be left.
-            22 if dice.roll(8) == 0 && MEMBERS.iter().all(|member| counts(cluster, *member)) => {
+            22 if rng.below(8) == 0 && MEMBERS.iter().all(|member| counts(cluster, *member)) => {
                 Event::LoseDisk {
                     at,
-                    rebuild_id: 1 + dice.roll(u64::MAX),
+                    rebuild_id: 1 + rng.below(u64::MAX),
                 }
             }
-            20 if dice.roll(2) == 0 => {
-                let now_ms = dice.roll(12);
+            20 if rng.below(2) == 0 => {
+                let now_ms = rng.below(12);
                 Event::Input(at, Input::Clock { now_ms })
             }
-            8..=20 => Event::Input(at, Input::Requests(any_requests(dice))),
-            21 if dice.roll(4) == 0 => Event::Input(at, Input::StepDown),
+            8..=20 => Event::Input(at, Input::Requests(any_requests(rng))),
+            21 if rng.below(4) == 0 => Event::Input(at, Input::StepDown),
             // Without a name, the target would depend on the order of the members.
             21 => Event::Input(
                 at,
                 Input::Transfer {
-                    to: Some(dice.member()),
+                    to: Some(rng.member()),
                 },
             ),
-            _ => match dice.roll(in_flight + 1) as u32 {
+            _ => match rng.below(in_flight + 1) as u32 {
                 0 => Event::Input(at, Input::Resume),
                 records => Event::Input(at, Input::Synced(records)),
             },
@@ -127,17 +127,17 @@ fn take(cluster: &mut Cluster, wanted: &Envelope) {
     cluster.network.remove(place);
 }
 
-pub fn limits(dice: &mut Dice) -> Limits {
+pub fn limits(rng: &mut Rng) -> Limits {
     Limits {
-        window: 1 + dice.roll(3) as u32,
-        append_entries_max: 1 + dice.roll(3) as u32,
-        uncommitted_max: 1 + dice.roll(6) as u32,
-        push_commit: dice.roll(2) == 0,
-        leader_acks_max: dice.roll(3) as u32,
-        pre_vote: dice.roll(2) == 0,
-        quorum_heartbeats: dice.roll(3) as u32,
-        expired_max: 1 + dice.roll(2) as u32,
-        recall_attempts: dice.roll(3) as u32,
+        window: 1 + rng.below(3) as u32,
+        append_entries_max: 1 + rng.below(3) as u32,
+        uncommitted_max: 1 + rng.below(6) as u32,
+        push_commit: rng.below(2) == 0,
+        leader_acks_max: rng.below(3) as u32,
+        pre_vote: rng.below(2) == 0,
+        quorum_heartbeats: rng.below(3) as u32,
+        expired_max: 1 + rng.below(2) as u32,
+        recall_attempts: rng.below(3) as u32,
         ..Limits::default()
     }
 }

@@ -1,8 +1,8 @@
 //! Messages that no replica has sent.
 
-use super::dice::Dice;
 use super::events::{Event, limits};
 use super::requests::{any_id, any_number, any_requests};
+use super::rng::Rng;
 use crate::cluster::Cluster;
 use katakv_core::*;
 
@@ -11,15 +11,15 @@ use katakv_core::*;
 fn garbage_that_is_validated_does_no_harm() {
     let (mut validated, mut refused) = (0, 0);
     for seed in 1..=100 {
-        let mut dice = Dice::new(seed);
-        let mut cluster = Cluster::new(limits(&mut dice));
+        let mut rng = Rng::new(seed);
+        let mut cluster = Cluster::new(limits(&mut rng));
         for _ in 0..150 {
-            Event::any(&mut dice, &cluster).happen(&mut cluster);
-            let at = dice.member();
+            Event::any(&mut rng, &cluster).happen(&mut cluster);
+            let at = rng.member();
             let mut node = cluster.replica(at).node.clone();
             for _ in 0..12 {
-                let from = NodeId(dice.roll(4) as u8);
-                let message = any_message(&mut dice, node.epoch());
+                let from = NodeId(rng.below(4) as u8);
+                let message = any_message(&mut rng, node.epoch());
                 if node.validate(from, &message).is_ok() {
                     validated += 1;
                     step(
@@ -28,7 +28,7 @@ fn garbage_that_is_validated_does_no_harm() {
                         Input::Receive { from, message },
                         &mut Vec::new(),
                     );
-                    step(&Correct, &mut node, any_local(&mut dice), &mut Vec::new());
+                    step(&Correct, &mut node, any_local(&mut rng), &mut Vec::new());
                 } else {
                     refused += 1;
                 }
@@ -43,80 +43,80 @@ fn garbage_that_is_validated_does_no_harm() {
     );
 }
 
-fn any_message(dice: &mut Dice, near: Epoch) -> Message {
-    let epoch = match dice.roll(5) {
-        0 => Epoch(any_number(dice)),
-        _ => Epoch(near.0.saturating_add(dice.roll(2))),
+fn any_message(rng: &mut Rng, near: Epoch) -> Message {
+    let epoch = match rng.below(5) {
+        0 => Epoch(any_number(rng)),
+        _ => Epoch(near.0.saturating_add(rng.below(2))),
     };
-    match dice.roll(13) {
+    match rng.below(13) {
         11 => Message::Restarted { epoch },
         12 => Message::Promised {
             epoch,
             claim: PeerClaim {
-                epoch: Epoch(epoch.0.saturating_sub(dice.roll(2))),
-                voted: dice.roll(2) == 0,
-                durable: any_id(dice),
+                epoch: Epoch(epoch.0.saturating_sub(rng.below(2))),
+                voted: rng.below(2) == 0,
+                durable: any_id(rng),
             },
-            last: any_id(dice),
+            last: any_id(rng),
         },
         8 => Message::LearnerAppended {
             epoch,
-            rebuild_id: dice.roll(3),
-            reached: Index(any_number(dice)),
+            rebuild_id: rng.below(3),
+            reached: Index(any_number(rng)),
         },
         9 => Message::LearnerRejected {
             epoch,
-            rebuild_id: dice.roll(3),
-            prev: Index(any_number(dice)),
-            hint: any_id(dice),
+            rebuild_id: rng.below(3),
+            prev: Index(any_number(rng)),
+            hint: any_id(rng),
         },
         10 => Message::TimeoutNow { epoch },
         7 => Message::Snapshot {
             epoch,
-            snapshot: any_snapshot(dice),
+            snapshot: any_snapshot(rng),
         },
         0 => Message::RequestVote {
             epoch,
-            last: any_id(dice),
+            last: any_id(rng),
         },
         1 => Message::Vote { epoch },
         2 => Message::Appended {
             epoch,
-            matched: Index(any_number(dice)),
+            matched: Index(any_number(rng)),
         },
         3 => Message::Rejected {
             epoch,
-            prev: Index(any_number(dice)),
-            hint: any_id(dice),
+            prev: Index(any_number(rng)),
+            hint: any_id(rng),
         },
         4 => Message::PreVote {
             epoch,
-            last: any_id(dice),
+            last: any_id(rng),
         },
         5 => Message::PreVoted { epoch },
         _ => {
-            let prev = any_id(dice);
+            let prev = any_id(rng);
             Message::Append {
                 epoch,
                 prev,
-                commit: Index(any_number(dice)),
-                entries: any_entries(dice, prev).into(),
-                durable: Index(any_number(dice)),
+                commit: Index(any_number(rng)),
+                entries: any_entries(rng, prev).into(),
+                durable: Index(any_number(rng)),
             }
         }
     }
 }
 
 /// Mostly entries that could follow `prev`.
-fn any_entries(dice: &mut Dice, prev: EntryId) -> Vec<Entry> {
+fn any_entries(rng: &mut Rng, prev: EntryId) -> Vec<Entry> {
     let mut last = prev;
-    (0..dice.roll(4))
+    (0..rng.below(4))
         .map(|_| {
-            let index = match dice.roll(20) {
-                0 => Index(any_number(dice)),
+            let index = match rng.below(20) {
+                0 => Index(any_number(rng)),
                 _ => Index(last.index.0.saturating_add(1)),
             };
-            last = EntryId::new(Epoch(last.epoch.0.saturating_add(dice.roll(2))), index);
+            last = EntryId::new(Epoch(last.epoch.0.saturating_add(rng.below(2))), index);
             Entry {
                 id: last,
                 payload: Payload::Barrier,
@@ -125,11 +125,11 @@ fn any_entries(dice: &mut Dice, prev: EntryId) -> Vec<Entry> {
         .collect()
 }
 
-fn any_snapshot(dice: &mut Dice) -> Snapshot {
+fn any_snapshot(rng: &mut Rng) -> Snapshot {
     let mut epoch_history = EpochHistory::default();
-    for _ in 0..dice.roll(8) {
+    for _ in 0..rng.below(8) {
         let last = epoch_history.last();
-        let epoch = Epoch(last.epoch.0.max(1) + dice.roll(2));
+        let epoch = Epoch(last.epoch.0.max(1) + rng.below(2));
         epoch_history.append(EntryId::new(epoch, last.index.next()));
     }
     Snapshot {
@@ -138,14 +138,14 @@ fn any_snapshot(dice: &mut Dice) -> Snapshot {
     }
 }
 
-fn any_local(dice: &mut Dice) -> Input {
-    match dice.roll(5) {
+fn any_local(rng: &mut Rng) -> Input {
+    match rng.below(5) {
         4 => Input::Compact {
-            to: Index(any_number(dice)),
+            to: Index(any_number(rng)),
         },
         0 => Input::Timeout(Timer::Election),
         1 => Input::Timeout(Timer::Heartbeat),
         2 => Input::Resume,
-        _ => Input::Requests(any_requests(dice)),
+        _ => Input::Requests(any_requests(rng)),
     }
 }

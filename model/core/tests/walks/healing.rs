@@ -1,7 +1,7 @@
 //! A cluster recovers from every walk.
 
-use super::dice::Dice;
 use super::events::{Event, limits};
+use super::rng::Rng;
 use crate::cluster::{Cluster, Envelope, MEMBERS};
 use katakv_core::*;
 
@@ -10,12 +10,12 @@ use katakv_core::*;
 #[test]
 fn every_walk_can_be_healed() {
     for seed in 1..=150 {
-        let mut dice = Dice::new(seed);
-        let mut cluster = Cluster::new(limits(&mut dice));
+        let mut rng = Rng::new(seed);
+        let mut cluster = Cluster::new(limits(&mut rng));
         for _ in 0..400 {
-            Event::any(&mut dice, &cluster).happen(&mut cluster);
+            Event::any(&mut rng, &cluster).happen(&mut cluster);
         }
-        let leader = heal(&mut cluster, &mut dice);
+        let leader = heal(&mut cluster, &mut rng);
         let node = &cluster.replica(leader).node;
         for id in MEMBERS {
             let other = &cluster.replica(id).node;
@@ -37,7 +37,7 @@ fn every_walk_can_be_healed() {
 
 /// Delivers and syncs everything, and fires the election timers of replicas without a leader. Returns the
 /// leader that serves.
-fn heal(cluster: &mut Cluster, dice: &mut Dice) -> NodeId {
+fn heal(cluster: &mut Cluster, rng: &mut Rng) -> NodeId {
     for _ in 0..40 {
         settle(cluster);
         let leader = MEMBERS
@@ -71,7 +71,7 @@ fn heal(cluster: &mut Cluster, dice: &mut Dice) -> NodeId {
         } else {
             lonely
         };
-        let at = lonely[dice.roll(lonely.len() as u64) as usize];
+        let at = lonely[rng.below(lonely.len() as u64) as usize];
         cluster.step(at, Input::Timeout(Timer::Election));
     }
     panic!("no leader serves after forty rounds")

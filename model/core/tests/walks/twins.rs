@@ -1,7 +1,7 @@
 //! Two clusters that differ only in the ids of their members.
 
-use super::dice::Dice;
 use super::events::{Event, limits};
+use super::rng::Rng;
 use crate::cluster::{Cluster, Envelope, MEMBERS};
 use katakv_core::*;
 
@@ -9,11 +9,11 @@ use katakv_core::*;
 #[test]
 fn relabelling_commutes_with_every_step() {
     for seed in 1..=60 {
-        let mut dice = Dice::new(seed);
-        let limits = limits(&mut dice);
+        let mut rng = Rng::new(seed);
+        let limits = limits(&mut rng);
         let (mut one, mut twin) = (Cluster::new(limits), Cluster::new(limits));
         for _ in 0..400 {
-            let event = Event::any(&mut dice, &one);
+            let event = Event::any(&mut rng, &one);
             let effects = event.happen(&mut one);
             let twins = event.renamed().happen(&mut twin);
             assert_eq!(renamed(effects), ordered(twins), "seed {seed}: {event:?}");

@@ -1,7 +1,7 @@
 //! Where walks begin: mostly not at the start, but where an earlier walk has shown something new (Ecoffet et
 //! al., *First return, then explore*, 2021). So rare events add up along a path.
 
-use super::dice::Dice;
+use super::rng::Rng;
 use std::collections::HashMap;
 
 /// The end of a path, from which a walk can go on.
@@ -49,9 +49,9 @@ impl<E: PathEnd> Archive<E> {
     }
 
     /// The rarest of a few. Now and then none.
-    pub fn draw(&mut self, dice: &mut Dice) -> Option<&E> {
-        let few = dice.below(5).min(self.situations.len());
-        let drawn = (0..few).map(|_| dice.below(self.situations.len()));
+    pub fn draw(&mut self, rng: &mut Rng) -> Option<&E> {
+        let few = rng.below(5).min(self.situations.len());
+        let drawn = (0..few).map(|_| rng.below(self.situations.len()));
         let place = drawn.min_by_key(|place| {
             let (seen, end) = &self.situations[*place];
             seen / end.weight()

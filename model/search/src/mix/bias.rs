@@ -1,7 +1,7 @@
 //! What one walk prefers and what it holds back, whatever it walks through. Kinds of actions, nodes and links
 //! are numbers here.
 
-use super::dice::Dice;
+use super::rng::Rng;
 
 /// The weight of what is held: it happens only if nothing else can.
 pub const HELD: f64 = 1e-9;
@@ -18,10 +18,10 @@ pub struct Bias {
 
 impl Bias {
     /// Draws the preferences.
-    pub fn new(dice: &mut Dice) -> Bias {
+    pub fn new(rng: &mut Rng) -> Bias {
         Bias {
-            seed: dice.word(),
-            held: dice.one_of(&[0.0, 0.0, 0.05, 0.15]),
+            seed: rng.word(),
+            held: rng.one_of(&[0.0, 0.0, 0.05, 0.15]),
             steps: 0,
         }
     }
@@ -29,7 +29,7 @@ impl Bias {
     /// 1, halved fewer than so many `times`. The result is the same throughout the walk, for one `kind` of
     /// action `of` one node.
     pub fn halved(&self, kind: u64, of: u64, times: usize) -> f64 {
-        1.0 / f64::from(1u32 << Dice::new([self.seed, kind, of]).below(times))
+        1.0 / f64::from(1u32 << Rng::new([self.seed, kind, of]).below(times))
     }
 
     /// [`HELD`] while one of the `things` is held, and otherwise 1.
@@ -43,8 +43,8 @@ impl Bias {
 
     /// Each thing has periods of its own length, from 8 steps to 256.
     fn is_held(&self, [one, other]: [u64; 2]) -> bool {
-        let mut dice = Dice::new([self.seed, one, other]);
-        let period = (self.steps + dice.word() % 256) >> (3 + dice.below(6));
-        Dice::new([dice.word(), period]).share() < self.held
+        let mut rng = Rng::new([self.seed, one, other]);
+        let period = (self.steps + rng.word() % 256) >> (3 + rng.below(6));
+        Rng::new([rng.word(), period]).share() < self.held
     }
 }

@@ -1,7 +1,7 @@
 //! Scopes that have given features: a small one to exhaust, and large ones to walk.
 
-use super::dice::Dice;
 use super::features::{FEATURES, Feature, Features, OTHER_LIMITS, VARIATIONS};
+use super::rng::Rng;
 use katakv_core::Limits;
 use katakv_model_actors::{Scope, scopes};
 
@@ -44,42 +44,42 @@ pub(super) fn small(features: Features) -> Scope {
 }
 
 /// A scope to walk. One in three has upheavals in place of the `features`, since most lost writes lie where those meet.
-pub(super) fn walked(features: Features, dice: &mut Dice) -> Scope {
-    let share = dice.one_of(&[0.0, 0.15, 0.3, 0.7]);
-    let others = Features::of((0..FEATURES.len()).filter(|_| dice.share() < share));
-    let scope = match dice.below(3) {
+pub(super) fn walked(features: Features, rng: &mut Rng) -> Scope {
+    let share = rng.one_of(&[0.0, 0.15, 0.3, 0.7]);
+    let others = Features::of((0..FEATURES.len()).filter(|_| rng.share() < share));
+    let scope = match rng.below(3) {
         0 => large(
             Features(features.0 | others.0),
-            dice.one_of(&[&[], OTHER_LIMITS]),
-            dice,
+            rng.one_of(&[&[], OTHER_LIMITS]),
+            rng,
         ),
-        1 => lean(features, dice),
-        _ => lean(Features((dice.word() | dice.word()) as u32).upheavals(), dice),
+        1 => lean(features, rng),
+        _ => lean(Features((rng.word() | rng.word()) as u32).upheavals(), rng),
     };
     with(scope, "recoverability=true")
 }
 
 /// These features, several times each.
-fn large(features: Features, limits: &[(usize, &[&str])], dice: &mut Dice) -> Scope {
-    let add = |scope, feature| with_feature(scope, feature, 1 + dice.below(4));
+fn large(features: Features, limits: &[(usize, &[&str])], rng: &mut Rng) -> Scope {
+    let add = |scope, feature| with_feature(scope, feature, 1 + rng.below(4));
     let mut scope = features.each().fold(with(Scope::BASE, PLAIN), add);
     scope.limits = Limits::of_server();
-    let (epochs, writes) = (dice.one_of(&[2, 3, 4, 6, 9, 9]), 2 + dice.below(3));
+    let (epochs, writes) = (rng.one_of(&[2, 3, 4, 6, 9, 9]), 2 + rng.below(3));
     let budgets = format!("epochs={epochs},writes={writes},heartbeats=40,pre_votes=30");
     // A message without effect would stay in flight, and be tried again at each step.
     scope = with(
         with(scope, &budgets),
         "levels=[Leader,Quorum,All],skip_no_op_deliveries=false",
     );
-    if let Some(levels) = dice.one_of(&[None, Some("Quorum"), Some("Leader,Leader"), Some("Leader,All")]) {
+    if let Some(levels) = rng.one_of(&[None, Some("Quorum"), Some("Leader,Leader"), Some("Leader,All")]) {
         scope = with_client_writes(scope, levels);
     }
-    varied(varied(scope, VARIATIONS, dice), limits, dice)
+    varied(varied(scope, VARIATIONS, rng), limits, rng)
 }
 
 /// The same with few messages for each request, and little else that can happen. A walk gets several times as far in it.
-fn lean(features: Features, dice: &mut Dice) -> Scope {
-    let scope = large(features, OTHER_LIMITS, dice);
+fn lean(features: Features, rng: &mut Rng) -> Scope {
+    let scope = large(features, OTHER_LIMITS, rng);
     let scope = with(
         scope,
         "pre_vote=false,push_commit=false,quorum_heartbeats=0,no_ops=false",
@@ -95,13 +95,13 @@ fn lean(features: Features, dice: &mut Dice) -> Scope {
         (50, &["epochs=2", "epochs=2", "epochs=3"]),
         (if scope.writes > 0 { 40 } else { 0 }, &["writes=0", "writes=1"]),
     ];
-    varied(with(scope, timers), &fewer, dice)
+    varied(with(scope, timers), &fewer, rng)
 }
 
-fn varied(scope: Scope, variations: &[(usize, &[&str])], dice: &mut Dice) -> Scope {
+fn varied(scope: Scope, variations: &[(usize, &[&str])], rng: &mut Rng) -> Scope {
     variations.iter().fold(scope, |scope, (percent, bounds)| {
-        match dice.below(100) < *percent {
-            true => with_if_possible(scope, dice.one_of(bounds)),
+        match rng.below(100) < *percent {
+            true => with_if_possible(scope, rng.one_of(bounds)),
             false => scope,
         }
     })
@@ -113,9 +113,9 @@ mod tests {
 
     #[test]
     fn every_key_of_a_scope_is_drawn_and_so_is_every_variation() {
-        let mut dice = Dice::new([1]);
+        let mut rng = Rng::new([1]);
         let triples = Features::combinations(3).into_iter().cycle().take(1_000);
-        let mut drawn = Vec::from_iter(triples.map(|triple| walked(triple, &mut dice)));
+        let mut drawn = Vec::from_iter(triples.map(|triple| walked(triple, &mut rng)));
         drawn.push(small(Features(3)));
         let fields = Vec::from_iter(drawn.iter().map(Scope::fields));
         let is_constant = |key: &&String| fields.iter().all(|other| other[*key] == fields[0][*key]);

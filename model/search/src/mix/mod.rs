@@ -4,7 +4,7 @@
 //! | file | what it does |
 //! |---|---|
 //! | `features` | what is mixed |
-//! | `draw`, `dice` | makes the scopes |
+//! | `draw`, `rng` | makes the scopes |
 //! | `walks`, `schedule` | where each walk begins; which steps it takes |
 //! | `archive`, `bias` | the parts of those two that know no protocol, also for `test --promises` |
 //! | `finding` | shrinks a violation |
@@ -13,10 +13,10 @@
 pub mod archive;
 pub mod bias;
 pub mod blind;
-pub mod dice;
 mod draw;
 mod features;
 mod finding;
+pub mod rng;
 pub mod schedule;
 mod walks;
 
@@ -27,7 +27,6 @@ use crate::check::{self, SearchOptions, Verdict};
 use crate::own::Own;
 use crate::shard::Shard;
 use crate::{recoverability, shortest};
-use dice::Dice;
 use katakv_core::Correct;
 use katakv_model_actors::process::interrupt;
 use katakv_model_actors::properties::{self, witnesses};
@@ -36,6 +35,7 @@ use katakv_model_mutants::Mutant;
 use katakv_model_proof::refinement;
 use katakv_model_proof::threads::side_by_side;
 use katakv_model_trace::Trace;
+use rng::Rng;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Mutex;
@@ -230,12 +230,12 @@ impl Plan {
     fn walk(&self, number: usize, has_time: &dyn Fn() -> bool) -> Mixed {
         let mut triples = Features::combinations(3);
         let (number, count) = (self.shard.first_walk(number as u64), triples.len() as u64);
-        triples.sort_by_cached_key(|triple| Dice::new([self.seed, number / count, triple.0.into()]).word());
-        let mut dice = Dice::new([self.seed, number]);
-        let scope = draw::walked(triples[(number % count) as usize], &mut dice);
+        triples.sort_by_cached_key(|triple| Rng::new([self.seed, number / count, triple.0.into()]).word());
+        let mut rng = Rng::new([self.seed, number]);
+        let scope = draw::walked(triples[(number % count) as usize], &mut rng);
         let steps = STEPS << number.trailing_ones().min(DOUBLINGS);
         let cluster = self.cluster(scope).with_all_witnesses();
-        let walked = walks::walk(&cluster, &mut dice, &|taken| taken < steps && has_time());
+        let walked = walks::walk(&cluster, &mut rng, &|taken| taken < steps && has_time());
         Mixed {
             pairs: Vec::new(),
             scopes: 1,

@@ -5,7 +5,7 @@
 //! kinds of messages are *held* for a while. Most walks begin with a fault, a request or a timer, and then show what comes of it.
 
 use super::bias::{Bias, HELD};
-use super::dice::Dice;
+use super::rng::Rng;
 use crate::outline::{kind, kind_of_message};
 use katakv_core::{Message, NodeId, Timer};
 use katakv_model_actors::{Action, Cluster, MemNode, Msg, Replica, State, Transition};
@@ -24,7 +24,7 @@ enum Weather {
 /// The weights and held things of one walk.
 pub struct Schedule {
     weather: Weather,
-    dice: Dice,
+    rng: Rng,
     bias: Bias,
     /// The nodes on one side of a network partition, as bits by id.
     side: u64,
@@ -36,36 +36,36 @@ pub struct Schedule {
 
 impl Schedule {
     /// Most walks hold back the delivery of a message that has `outlived` its receiver.
-    pub fn new(mut dice: Dice, state: &State, outlived: Option<&Action>) -> Schedule {
+    pub fn new(mut rng: Rng, state: &State, outlived: Option<&Action>) -> Schedule {
         let nodes = Vec::from_iter(state.all().map(|replica| replica.node()));
         let leaders = nodes.iter().filter(|node| node.leader() == Some(node.id()));
         let leader = leaders
             .min_by_key(|node| node.epoch())
             .map_or(0, |node| 1 << node.id().0);
-        let sides = [0, 0, leader, 1 << dice.one_of(&nodes).id().0, dice.word()];
+        let sides = [0, 0, leader, 1 << rng.one_of(&nodes).id().0, rng.word()];
         let mut in_flight = state.network().envelopes();
-        let late = in_flight.nth(dice.below(in_flight.len() * 3 / 2 + 1));
+        let late = in_flight.nth(rng.below(in_flight.len() * 3 / 2 + 1));
         let outlived = outlived
-            .filter(|_| dice.below(4) > 0)
+            .filter(|_| rng.below(4) > 0)
             .map(|late| (kind(late), late.node()));
         Schedule {
             weather: Weather::Changeable,
-            side: dice.one_of(&sides),
+            side: rng.one_of(&sides),
             late: outlived.or(late.map(|envelope| (kind_of_message(&envelope.msg), envelope.to))),
-            kicks: dice.one_of(&[0, 1, 1, 2]),
-            bias: Bias::new(&mut dice),
-            dice,
+            kicks: rng.one_of(&[0, 1, 1, 2]),
+            bias: Bias::new(&mut rng),
+            rng,
         }
     }
 
     /// The same, or a storm, or a calm. In a calm a late message has the time to do harm.
-    pub(super) fn in_any_weather(dice: &mut Dice, state: &State, outlived: Option<&Action>) -> Schedule {
-        let mut schedule = Schedule::new(Dice::new([dice.word()]), state, outlived);
-        if dice.below(outlived.map_or(6, |_| 2)) == 0 {
+    pub(super) fn in_any_weather(rng: &mut Rng, state: &State, outlived: Option<&Action>) -> Schedule {
+        let mut schedule = Schedule::new(Rng::new([rng.word()]), state, outlived);
+        if rng.below(outlived.map_or(6, |_| 2)) == 0 {
             (schedule.weather, schedule.kicks) = (Weather::Calm, schedule.kicks.min(1));
             (schedule.side, schedule.bias.held) = (0, 0.0);
-        } else if dice.below(4) == 0 {
-            (schedule.weather, schedule.kicks) = (Weather::Storm, dice.one_of(&[1, 2, 3, 4]));
+        } else if rng.below(4) == 0 {
+            (schedule.weather, schedule.kicks) = (Weather::Storm, rng.one_of(&[1, 2, 3, 4]));
         }
         schedule
     }
@@ -77,7 +77,7 @@ impl Schedule {
         cluster.enabled(state, &mut actions);
         let mut weights = Vec::from_iter(actions.iter().map(|action| self.weight(state, action)));
         while !actions.is_empty() {
-            let place = self.dice.weighted(&weights);
+            let place = self.rng.weighted(&weights);
             weights.swap_remove(place);
             let action = actions.swap_remove(place);
             let transition = cluster.follow(state, &action);

@@ -1,8 +1,8 @@
 //! Walks through one scope, and the situations by which its [archive](super::archive) tells what is new.
 
 use super::archive::{Archive, PathEnd};
-use super::dice::Dice;
 use super::features::Features;
+use super::rng::Rng;
 use super::schedule::{Schedule, decisive};
 use crate::recoverability;
 use katakv_core::{EntryId, Log};
@@ -67,7 +67,7 @@ impl PathEnd for End {
 }
 
 /// Walks until a property is violated, the replicas are stuck, or `goes_on` is false of the number of steps.
-pub(super) fn walk(cluster: &Cluster, dice: &mut Dice, goes_on: &dyn Fn(usize) -> bool) -> Walked {
+pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> bool) -> Walked {
     let start = End {
         state: cluster.outset(),
         step: None,
@@ -88,11 +88,11 @@ pub(super) fn walk(cluster: &Cluster, dice: &mut Dice, goes_on: &dyn Fn(usize) -
         walks += 1;
         let from = match walks % RICHEST_EVERY {
             0 => archive.cheapest(best.features.0.into()),
-            _ => archive.draw(dice),
+            _ => archive.draw(rng),
         };
         let mut end = from.unwrap_or(&start).clone();
-        let mut schedule = Schedule::in_any_weather(dice, &end.state, end.outlived.as_ref());
-        let depth_max = DEPTH_MAX.min(end.depth + dice.one_of(&[8, 8, 16, 16, 16, 32, 32, 64, 128]));
+        let mut schedule = Schedule::in_any_weather(rng, &end.state, end.outlived.as_ref());
+        let depth_max = DEPTH_MAX.min(end.depth + rng.one_of(&[8, 8, 16, 16, 16, 32, 32, 64, 128]));
         while !walked.fails
             && end.depth < depth_max
             && let Some((action, transition)) = schedule.step(cluster, &end.state)

@@ -4,7 +4,7 @@
 use super::command::{Command, Verb};
 use super::game::Game;
 use super::game_state::GameState;
-use crate::mix::dice::Dice;
+use crate::mix::rng::Rng;
 use katakv_core::AckLevel;
 use katakv_model_actors::Cluster;
 
@@ -19,13 +19,13 @@ const PUT: Verb = Verb::Put(AckLevel::Quorum);
 /// The commands of a walk from the end of `game`, and the cluster after them. A walk ends at the first harm.
 pub fn walk(game: &Game, seed: u64) -> (Vec<Command>, GameState) {
     let run = |current: &mut GameState, command| _ = current.run(&game.cluster, command, &mut |_, _, _| {});
-    let mut dice = Dice::new([seed]);
+    let mut rng = Rng::new([seed]);
     // Swarm testing: each walk leaves out some kinds, and favours others.
-    let weights = WEIGHTS.map(|weight| weight * dice.one_of(&[0.0, 1.0, 1.0, 3.0]));
+    let weights = WEIGHTS.map(|weight| weight * rng.one_of(&[0.0, 1.0, 1.0, 3.0]));
     let mut current = game.current.clone();
     let mut commands = Vec::new();
-    for _ in 0..=dice.below(DRAWS_MAX) + 2 {
-        for command in draw(dice.weighted(&weights), &game.cluster, &current, &mut dice) {
+    for _ in 0..=rng.below(DRAWS_MAX) + 2 {
+        for command in draw(rng.weighted(&weights), &game.cluster, &current, &mut rng) {
             run(&mut current, command);
             commands.push(command);
         }
@@ -46,26 +46,26 @@ pub fn walk(game: &Game, seed: u64) -> (Vec<Command>, GameState) {
 }
 
 /// Generates a random command of the given `kind`, or a few commands that belong together.
-fn draw(kind: usize, cluster: &Cluster, current: &GameState, dice: &mut Dice) -> Vec<Command> {
+fn draw(kind: usize, cluster: &Cluster, current: &GameState, rng: &mut Rng) -> Vec<Command> {
     let ids = current.ids();
-    let node = dice.one_of(&ids);
+    let node = rng.one_of(&ids);
     let at_once = |command: Command| command.limited(Some(0));
-    let limit = (dice.below(4) == 0).then(|| dice.below(8) as u16);
+    let limit = (rng.below(4) == 0).then(|| rng.below(8) as u16);
     let single = |verb: Verb| vec![verb.at(node).limited(limit)];
     match kind {
         // Partition the network in a new way.
         0 => {
-            let count = dice.one_of(&[0, 1, 1, ids.len() - 2, ids.len() - 2]);
-            let mut commands = Vec::from_iter((dice.below(2) == 0).then_some(Verb::Drop.into()));
+            let count = rng.one_of(&[0, 1, 1, ids.len() - 2, ids.len() - 2]);
+            let mut commands = Vec::from_iter((rng.below(2) == 0).then_some(Verb::Drop.into()));
             commands.extend(current.killed.iter().map(|id| Verb::Restart.at(*id)));
             commands.extend(current.isolated.iter().map(|id| Verb::Reconnect.at(*id)));
-            commands.extend((0..count).map(|_| Verb::Isolate.at(dice.one_of(&ids))));
+            commands.extend((0..count).map(|_| Verb::Isolate.at(rng.one_of(&ids))));
             commands.into_iter().map(at_once).collect()
         }
         1 => {
             let leaders = current.running().filter(|it| it.serving()).map(|it| it.id());
             let targets = Vec::from_iter(leaders.chain([node]));
-            vec![PUT.at(dice.one_of(&targets)).limited(limit)]
+            vec![PUT.at(rng.one_of(&targets)).limited(limit)]
         }
         2 => single(Verb::Put(AckLevel::Leader)),
         3 => single(Verb::Timeout),
@@ -74,14 +74,14 @@ fn draw(kind: usize, cluster: &Cluster, current: &GameState, dice: &mut Dice) ->
             resumed.chain([Verb::Wait.into()]).collect()
         }
         5 => vec![at_once(Verb::Kill.at(node)), at_once(Verb::Restart.at(node))],
-        6 => single(dice.one_of(&[Verb::Kill, Verb::Stall])),
+        6 => single(rng.one_of(&[Verb::Kill, Verb::Stall])),
         7 => vec![at_once(
-            dice.one_of(&[Verb::Get, Verb::Fate, Verb::Fate, Verb::Await])
+            rng.one_of(&[Verb::Get, Verb::Fate, Verb::Fate, Verb::Await])
                 .at(node),
         )],
         _ => match &current.further_verbs(cluster, node)[..] {
             [] => vec![Command::from(Verb::Settle).limited(limit)],
-            verbs => single(dice.one_of(verbs)),
+            verbs => single(rng.one_of(verbs)),
         },
     }
 }

@@ -22,7 +22,7 @@ use super::violation::{Guarantee, Kind, Violation};
 use super::world::World;
 use crate::lines::Level;
 use katakv_model_actors::process::text::grouped;
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// How long a recovery may take, in beats. A beat is the shortest timer, or a tenth of the longest one if
@@ -58,7 +58,7 @@ struct Recovery<'a> {
     present: Vec<u8>,
     lasting: Option<Fault>,
     taken: &'a mut Vec<Action>,
-    dice: Dice,
+    rng: Rng,
     /// The latest write before the faults have ended.
     earlier: u16,
     beat: f64,
@@ -118,7 +118,7 @@ impl<'a> Recovery<'a> {
     ) -> Recovery<'a> {
         world.network.clear();
         Recovery {
-            dice: Dice::new([world.setup.seed.into()]),
+            rng: Rng::new([world.setup.seed.into()]),
             earlier: world.checker.latest_write(),
             beat: (world.setup.offers.longest_timer() / 10.0).max(1.0),
             present: world
@@ -357,7 +357,7 @@ impl<'a> Recovery<'a> {
                     } else {
                         0.0
                     };
-                    let beats = declared / self.beat * (1.0 + growth) * (1.0 + self.dice.share());
+                    let beats = declared / self.beat * (1.0 + growth) * (1.0 + self.rng.share());
                     (*started, self.now + beats)
                 });
                 self.deadlines.insert(key, deadline);

@@ -3,7 +3,7 @@
 use super::late::set_aside;
 use crate::guarantees::offers::{REPLICAS_MAX, REPLICAS_MIN};
 use crate::guarantees::world::World;
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 
 /// For each sender and receiver, whether the link is cut.
 #[derive(Clone, Copy, Default)]
@@ -22,30 +22,30 @@ impl Cuts {
     }
 
     /// What has waited on a cut link is mostly set aside. Otherwise it arrives now.
-    pub fn mend(&mut self, world: &mut World, dice: &mut Dice) {
+    pub fn mend(&mut self, world: &mut World, rng: &mut Rng) {
         let cuts = std::mem::take(self);
-        if dice.below(4) > 0 {
+        if rng.below(4) > 0 {
             set_aside(world, |letter| !cuts.connects(letter.from, letter.to));
         }
     }
 
     /// Cuts `node` off. In a larger cluster it may take some peers along, but not the `spared` one. Now and
     /// then that side still hears the other one.
-    pub fn isolate(&mut self, world: &World, node: u8, spared: u8, dice: &mut Dice) {
+    pub fn isolate(&mut self, world: &World, node: u8, spared: u8, rng: &mut Rng) {
         let further = REPLICAS_MIN..world.nodes().end;
-        let drawn = further.filter_map(|_| world.nodes().nth(dice.below(world.replicas.len() + 2)));
+        let drawn = further.filter_map(|_| world.nodes().nth(rng.below(world.replicas.len() + 2)));
         let side = Vec::from_iter(drawn.filter(|peer| *peer != spared).chain([node]));
-        let is_deaf = dice.below(3) > 0;
+        let is_deaf = rng.below(3) > 0;
         for peer in world.nodes().filter(|peer| !side.contains(peer)) {
             side.iter().for_each(|node| self.cut(*node, peer, is_deaf));
         }
     }
 
     /// Isolates `node`, or cuts its link to one peer.
-    pub fn disturb(&mut self, world: &World, node: u8, dice: &mut Dice) {
-        match dice.below(world.replicas.len() + 2).saturating_sub(2) {
-            0 => self.isolate(world, node, node, dice),
-            distance => self.cut(node, world.after(node, distance), dice.below(3) > 0),
+    pub fn disturb(&mut self, world: &World, node: u8, rng: &mut Rng) {
+        match rng.below(world.replicas.len() + 2).saturating_sub(2) {
+            0 => self.isolate(world, node, node, rng),
+            distance => self.cut(node, world.after(node, distance), rng.below(3) > 0),
         }
     }
 

@@ -37,7 +37,7 @@ impl Schedule {
             Some(Moment::Wins) => AFTER_ELECTIONS,
             _ => AFTER_STEPS,
         };
-        if self.dice.below(rarity) > 0 {
+        if self.rng.below(rarity) > 0 {
             return;
         }
         let is_old = |letter: &&Letter| letter.to == node && (letter.is_aside || letter.is_delivered);

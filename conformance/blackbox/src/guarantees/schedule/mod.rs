@@ -29,7 +29,7 @@ use super::action::Action;
 use super::offers::REPLICAS_MIN;
 use super::world::World;
 use katakv_model_search::mix::bias::Bias;
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 use late::set_aside;
 use std::collections::VecDeque;
 use turns::Turn;
@@ -42,7 +42,7 @@ const IN_FLIGHT_MAX: usize = 24;
 pub const TICKS_MAX: usize = 40;
 
 pub struct Schedule {
-    dice: Dice,
+    rng: Rng,
     bias: Bias,
     /// Steps that are decided already.
     planned: VecDeque<Action>,
@@ -72,28 +72,28 @@ pub struct Schedule {
 
 impl Schedule {
     /// For a walk that goes on from a step of `last` with these `cuts`, or begins at the start.
-    pub fn new(mut dice: Dice, last: Option<u8>, cuts: Cuts, world: &mut World, habits: &Habits) -> Schedule {
+    pub fn new(mut rng: Rng, last: Option<u8>, cuts: Cuts, world: &mut World, habits: &Habits) -> Schedule {
         let mut schedule = Schedule {
-            bias: Bias::new(&mut dice),
+            bias: Bias::new(&mut rng),
             planned: VecDeque::new(),
             cuts,
             turn: None,
             doomed: None,
-            spite: dice.one_of(&[0.0, 0.2, 0.5, 0.8]),
-            loss: dice.one_of(&[0.0, 0.0, 0.05, 0.2]),
-            disorder: dice.one_of(&[0.0, 0.0, 0.03, 0.3]),
-            haste: dice.one_of(&[0.003, 0.003, 0.03, 0.2]),
-            pulse: dice.one_of(&[0.003, 0.03, 0.3, 1.0]),
-            curiosity: dice.one_of(&[0.02, 0.05, 0.2]),
+            spite: rng.one_of(&[0.0, 0.2, 0.5, 0.8]),
+            loss: rng.one_of(&[0.0, 0.0, 0.05, 0.2]),
+            disorder: rng.one_of(&[0.0, 0.0, 0.03, 0.3]),
+            haste: rng.one_of(&[0.003, 0.003, 0.03, 0.2]),
+            pulse: rng.one_of(&[0.003, 0.03, 0.3, 1.0]),
+            curiosity: rng.one_of(&[0.02, 0.05, 0.2]),
             loaded: None,
             is_calm: false,
             ticks: 0,
-            dice,
+            rng,
         };
         let setup = &world.setup;
         let needs_calm =
             setup.changes_members() || !setup.offers.actions.is_empty() || setup.replicas > REPLICAS_MIN;
-        match (last, schedule.dice.below(if needs_calm { 16 } else { 12 })) {
+        match (last, schedule.rng.below(if needs_calm { 16 } else { 12 })) {
             (_, 12..) => schedule.calm_down(world),
             (_, 0..6) => {
                 schedule.bias.held = 0.0;
@@ -120,19 +120,19 @@ impl Schedule {
                 return action;
             }
         }
-        if !self.is_guided() && self.dice.below(50) == 0 {
+        if !self.is_guided() && self.rng.below(50) == 0 {
             self.change_cuts(world);
         }
         self.thin_out(world);
         loop {
             let (choices, weights): (Vec<_>, Vec<_>) = self.choices(world, habits).into_iter().unzip();
-            match choices[self.dice.weighted(&weights)] {
-                Choice::Deliver(place) if self.dice.share() < self.loss => {
+            match choices[self.rng.weighted(&weights)] {
+                Choice::Deliver(place) if self.rng.share() < self.loss => {
                     let number = world.network[place].number;
                     set_aside(world, |letter| letter.number == number);
                 }
                 Choice::Change(node) => {
-                    self.planned.extend(change_members(world, node, &mut self.dice));
+                    self.planned.extend(change_members(world, node, &mut self.rng));
                     return self.next(world, habits);
                 }
                 choice => return self.detailed(world, choice),
@@ -152,13 +152,13 @@ impl Schedule {
         let is_tick = matches!(action, Action::Timeout { .. }) && is_silent && is_member;
         // A replica with blocking storage stays silent until its sync, however often its clock ticks.
         let may_be_blocked = world.replica(node).unsynced() > 0;
-        if is_tick && self.ticks < TICKS_MAX && !(may_be_blocked && self.dice.below(5) == 0) {
+        if is_tick && self.ticks < TICKS_MAX && !(may_be_blocked && self.rng.below(5) == 0) {
             self.ticks += 1;
             return self.planned.push_back(action.clone());
         }
         self.ticks = 0;
         if moment == Some(Moment::BetweenSyncs) {
-            if self.dice.share() < self.spite / 6.0 {
+            if self.rng.share() < self.spite / 6.0 {
                 self.planned.push_front(Action::Crash { node, keep: 0 });
             }
             // Consecutive syncs for one state change count as a single step, so plan nothing else until the
@@ -171,8 +171,8 @@ impl Schedule {
             Some(Moment::Wins) => self.spite / 8.0,
             _ => 0.0,
         };
-        if self.doomed.is_none() && self.dice.share() < doom {
-            self.doomed = Some((node, self.bias.steps + self.dice.one_of(&[1, 4, 12, 32])));
+        if self.doomed.is_none() && self.rng.share() < doom {
+            self.doomed = Some((node, self.bias.steps + self.rng.one_of(&[1, 4, 12, 32])));
         }
         let spite = match moment {
             _ if self.turn.is_some() => 0.0,
@@ -188,9 +188,9 @@ impl Schedule {
             _ if matches!(action, Action::Read { .. }) => 0.0,
             _ => self.curiosity,
         };
-        if self.dice.share() < spite {
+        if self.rng.share() < spite {
             self.inject_fault(world, node);
-        } else if self.dice.share() < curiosity {
+        } else if self.rng.share() < curiosity {
             self.planned.push_back(Action::Read { node, key: None });
         }
         self.go_on_with_turn(world, habits, action, moment);
@@ -207,11 +207,11 @@ impl Schedule {
     /// appends are in flight.
     fn load(&mut self, world: &mut World, leader: u8) {
         let follower = self.peer_of(world, leader);
-        self.cuts.mend(world, &mut self.dice);
-        self.cuts.isolate(world, follower, leader, &mut self.dice);
+        self.cuts.mend(world, &mut self.rng);
+        self.cuts.isolate(world, follower, leader, &mut self.rng);
         self.loaded = Some(leader);
         self.avoid_faults();
-        self.pulse = self.dice.one_of(&[0.3, 1.0]);
+        self.pulse = self.rng.one_of(&[0.3, 1.0]);
     }
 
     /// Hardly anything fails, so that membership changes, the node's own actions and the commits of a large
@@ -239,18 +239,18 @@ impl Schedule {
     /// Clients see what `node` has. Then it crashes, or is cut off, or both.
     fn inject_fault(&mut self, world: &mut World, node: u8) {
         self.planned.push_back(Action::Read { node, key: None });
-        let fault = self.dice.below(4);
+        let fault = self.rng.below(4);
         if fault < 2 {
             self.plan_crash(world, node);
         }
         if fault > 0 {
-            self.cuts.mend(world, &mut self.dice);
-            self.cuts.disturb(world, node, &mut self.dice);
+            self.cuts.mend(world, &mut self.rng);
+            self.cuts.disturb(world, node, &mut self.rng);
         }
     }
 
     fn peer_of(&mut self, world: &World, node: u8) -> u8 {
-        world.after(node, 1 + self.dice.below(world.replicas.len() - 1))
+        world.after(node, 1 + self.rng.below(world.replicas.len() - 1))
     }
 
     fn plan_crash(&mut self, world: &World, node: u8) {
@@ -267,9 +267,9 @@ impl Schedule {
     }
 
     fn change_cuts(&mut self, world: &mut World) {
-        self.cuts.mend(world, &mut self.dice);
-        if let Some(node) = world.nodes().nth(self.dice.below(world.replicas.len() + 2)) {
-            self.cuts.disturb(world, node, &mut self.dice);
+        self.cuts.mend(world, &mut self.rng);
+        if let Some(node) = world.nodes().nth(self.rng.below(world.replicas.len() + 2)) {
+            self.cuts.disturb(world, node, &mut self.rng);
         }
     }
 
@@ -280,7 +280,7 @@ impl Schedule {
             if on_their_way.len() <= world.scaled(IN_FLIGHT_MAX) {
                 return;
             }
-            let drawn = [0; 3].map(|_| self.dice.one_of(&on_their_way));
+            let drawn = [0; 3].map(|_| self.rng.one_of(&on_their_way));
             let first = drawn
                 .iter()
                 .min_by_key(|letter| (!letter.is_delivered, letter.number));

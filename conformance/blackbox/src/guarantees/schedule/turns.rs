@@ -30,46 +30,46 @@ impl Schedule {
         let count = world.replicas.len();
         let before = habits
             .last_to_lead()
-            .unwrap_or_else(|| self.dice.below(count) as u8);
+            .unwrap_or_else(|| self.rng.below(count) as u8);
         // Each peer is three times as likely as the same replica again.
-        let node = world.after(before, self.dice.below(3 * count - 2).div_ceil(3));
+        let node = world.after(before, self.rng.below(3 * count - 2).div_ceil(3));
         let other = self.peer_of(world, node);
         let voter = world.nodes().find(|voter| ![before, node].contains(voter));
         let voter = voter.expect("there are at least three replicas");
         // Both voters of the turn before must remember their votes: the leader, and a third replica.
-        let crashing = match self.dice.below(8) {
+        let crashing = match self.rng.below(8) {
             0 | 1 => Some(voter),
             2 if node != before => Some(before),
             _ => None,
         };
-        self.cuts.mend(world, &mut self.dice);
-        match self.dice.below(8) {
+        self.cuts.mend(world, &mut self.rng);
+        match self.rng.below(8) {
             0 => {}
-            _ if crashing == Some(before) => self.cuts.isolate(world, voter, node, &mut self.dice),
-            1..6 if node != before => self.cuts.isolate(world, before, node, &mut self.dice),
-            _ => self.cuts.isolate(world, other, node, &mut self.dice),
+            _ if crashing == Some(before) => self.cuts.isolate(world, voter, node, &mut self.rng),
+            1..6 if node != before => self.cuts.isolate(world, before, node, &mut self.rng),
+            _ => self.cuts.isolate(world, other, node, &mut self.rng),
         }
-        if self.dice.below(2) == 0 {
+        if self.rng.below(2) == 0 {
             self.planned.push_back(Action::Read {
                 node: before,
                 key: None,
             });
         }
         // What a leader takes now, it takes alone. So the logs diverge.
-        if habits.seems_to_lead(before) && self.dice.below(3) == 0 {
+        if habits.seems_to_lead(before) && self.rng.below(3) == 0 {
             let put = self.detailed(world, Choice::Put(before));
             self.planned.push_back(put);
         }
-        if habits.seems_to_lead(before) && world.setup.changes_members() && self.dice.below(2) == 0 {
+        if habits.seems_to_lead(before) && world.setup.changes_members() && self.rng.below(2) == 0 {
             self.planned
-                .extend(super::change_members(world, before, &mut self.dice));
+                .extend(super::change_members(world, before, &mut self.rng));
         }
         self.crash_the_doomed();
         if let Some(crashing) = crashing {
             self.plan_crash(world, crashing);
         }
         // A leader that was replaced may never hear of it.
-        if habits.seems_to_lead(node) && self.dice.below(6) > 0 {
+        if habits.seems_to_lead(node) && self.rng.below(6) > 0 {
             self.plan_crash(world, node);
         }
         let moments = [
@@ -81,8 +81,8 @@ impl Schedule {
         ];
         self.turn = Some(Turn {
             node,
-            until: moments.get(self.dice.below(moments.len() + 2)).copied(),
-            steps: world.scaled(self.dice.one_of(&TURN_STEPS)),
+            until: moments.get(self.rng.below(moments.len() + 2)).copied(),
+            steps: world.scaled(self.rng.one_of(&TURN_STEPS)),
             campaigns: 0,
         });
     }
@@ -90,14 +90,14 @@ impl Schedule {
     /// The leader `node` loses records that `peer` may just have confirmed, and gets to lead again without that peer. Its log
     /// is shorter then, so the peer's late messages no longer fit it.
     fn come_back(&mut self, world: &mut World, node: u8, peer: u8) {
-        self.cuts.mend(world, &mut self.dice);
-        self.cuts.isolate(world, peer, node, &mut self.dice);
+        self.cuts.mend(world, &mut self.rng);
+        self.cuts.isolate(world, peer, node, &mut self.rng);
         self.doomed = None;
         self.planned.push_back(Action::Crash { node, keep: 0 });
         self.turn = Some(Turn {
             node,
             until: None,
-            steps: world.scaled(self.dice.one_of(&TURN_STEPS)),
+            steps: world.scaled(self.rng.one_of(&TURN_STEPS)),
             campaigns: 0,
         });
     }
@@ -113,7 +113,7 @@ impl Schedule {
             && world.replica(*to).unsynced() > 0
             && self.loaded.is_none()
             && !self.is_calm
-            && self.dice.below(COMEBACKS) == 0
+            && self.rng.below(COMEBACKS) == 0
         {
             return self.come_back(world, *to, *from);
         }
@@ -124,14 +124,14 @@ impl Schedule {
         turn.steps -= 1;
         let has_arrived = action.node() == node && moment.is_some() && moment == turn.until;
         // A later acknowledgement has more history behind it than the first one.
-        let has_arrived = has_arrived && (moment != Some(Moment::Acknowledges) || self.dice.below(2) == 0);
+        let has_arrived = has_arrived && (moment != Some(Moment::Acknowledges) || self.rng.below(2) == 0);
         if has_arrived || turn.steps == 0 || turn.campaigns > CAMPAIGNS_MAX {
             self.begin_turn(world, habits);
         } else if campaigns && turn.campaigns == 2 {
             // With pre-votes or leases, a replica refuses for as long as it remembers a leader.
             let is_voter = |voter: &u8| *voter != node && self.cuts.connects(node, *voter);
             let voters = Vec::from_iter(world.nodes().filter(is_voter).take(world.replicas.len() / 2));
-            if !voters.is_empty() && self.dice.below(2) == 0 {
+            if !voters.is_empty() && self.rng.below(2) == 0 {
                 voters.into_iter().for_each(|voter| self.plan_crash(world, voter));
             }
         }

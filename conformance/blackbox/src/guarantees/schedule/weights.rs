@@ -202,7 +202,7 @@ impl Schedule {
             Choice::Disconnect(node, peer) => Action::Disconnect { node, peer },
             Choice::Sync(node) => Action::Sync {
                 node,
-                answers: self.dice.one_of(&[1, world.replica(node).unsynced()]),
+                answers: self.rng.one_of(&[1, world.replica(node).unsynced()]),
             },
             Choice::Timeout(node, place) => Action::Timeout {
                 node,
@@ -220,18 +220,18 @@ impl Schedule {
             },
             Choice::Crash(node) => {
                 let unsynced = world.replica(node).unsynced();
-                let some = self.dice.below(unsynced + 1);
-                let keep = self.dice.one_of(&[0, some, unsynced]);
+                let some = self.rng.below(unsynced + 1);
+                let keep = self.rng.one_of(&[0, some, unsynced]);
                 Action::Crash { node, keep }
             }
             Choice::Put(node) => {
-                let count = self.dice.one_of(&[1, 1, 1, 2, 3, 6]);
+                let count = self.rng.one_of(&[1, 1, 1, 2, 3, 6]);
                 let write = |number| {
-                    let keys = self.dice.one_of(&[2, KEYS]);
+                    let keys = self.rng.one_of(&[2, KEYS]);
                     Write {
                         id: world.checker.latest_write() + number,
-                        key: format!("k{}", self.dice.below(keys)),
-                        level: self.dice.one_of(&world.setup.offers.levels),
+                        key: format!("k{}", self.rng.below(keys)),
+                        level: self.rng.one_of(&world.setup.offers.levels),
                     }
                 };
                 let writes = (1..=count).map(write).collect();

@@ -71,7 +71,7 @@ impl Script<'_> {
         match upset {
             Upset::Restart => {
                 if self.chance(0.6) {
-                    self.tear = Some((voter, self.dice.one_of(&[0, 0, 1, 2])));
+                    self.tear = Some((voter, self.rng.one_of(&[0, 0, 1, 2])));
                     self.act(voter)?;
                     self.tear = None;
                 }
@@ -86,7 +86,7 @@ impl Script<'_> {
                 let candidate = if self.chance(0.6) {
                     voter
                 } else {
-                    self.dice.one_of(side)
+                    self.rng.one_of(side)
                 };
                 self.depose(candidate)?;
                 self.tear = Some((voter, gaps));
@@ -110,14 +110,14 @@ impl Script<'_> {
         // shuffle.
         old.sort_by_key(|letter| letter.number);
         if self.chance(0.5) {
-            old.sort_by_cached_key(|_| self.dice.word());
+            old.sort_by_cached_key(|_| self.rng.word());
         }
         let by_kind = old
             .into_iter()
             .map(|letter| ((letter.from, letter.message.kind), letter));
         let mut late = Vec::from_iter(BTreeMap::from_iter(by_kind).into_values());
         late.sort_by_key(|letter| Reverse(letter.number));
-        self.tear = Some((node, self.dice.one_of(&[0, 1, ALL])));
+        self.tear = Some((node, self.rng.one_of(&[0, 1, ALL])));
         for letter in late {
             let delivery = letter.delivery();
             self.world.network.push(letter);

@@ -47,7 +47,7 @@ impl Script<'_> {
         }
         self.withhold(|_| true);
         let interludes = Vec::from_iter(interludes(&self.world.setup));
-        let interlude = &interludes[self.dice.below(interludes.len())];
+        let interlude = &interludes[self.rng.below(interludes.len())];
         let side = self.shuffled(partition.side.clone());
         self.duel_of([side[0], side[1]], interlude)
     }

@@ -23,7 +23,7 @@ impl Script<'_> {
     /// Returns whether the script has reached the figure's last election, which a correct node may refuse.
     pub fn figure_eight(&mut self) -> Result<bool, Violation> {
         let ([first, second], voters) = self.cast();
-        let dice = &mut self.dice;
+        let rng = &mut self.rng;
         let turn = |leader, audience, trips, writes| Turn {
             leader,
             audience,
@@ -34,13 +34,13 @@ impl Script<'_> {
         let only_first = [first];
         let turns = [
             // The first leader ends with entries that nobody else has,
-            turn(first, &all, 4, dice.one_of(&[2, 6, 6])),
+            turn(first, &all, 4, rng.one_of(&[2, 6, 6])),
             // and so does the second one.
-            turn(second, &[], 0, dice.one_of(&[0, 0, 1])),
+            turn(second, &[], 0, rng.one_of(&[0, 0, 1])),
             // The voters get some of the old entries, but perhaps none of the new epoch.
-            turn(first, &voters, dice.one_of(&[2, 3, 4, 4, 5]), 0),
+            turn(first, &voters, rng.one_of(&[2, 3, 4, 4, 5]), 0),
             // The second leader overwrites them where they came from.
-            turn(second, &only_first, dice.one_of(&[2, 4, 6]), 0),
+            turn(second, &only_first, rng.one_of(&[2, 4, 6]), 0),
             // The first one leads with a shorter log than before, and has not restarted since.
             turn(first, &[], 0, 3),
         ];

@@ -25,7 +25,7 @@ use super::nodes::Nodes;
 use super::schedule::{TICKS_MAX, seems_to_lead};
 use super::violation::Violation;
 use super::world::{Letter, SYNCS_MAX, World};
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 
 /// The round trips of a campaign: a pre-vote, and a vote.
 const CAMPAIGN_TRIPS: usize = 2;
@@ -62,7 +62,7 @@ pub struct Script<'a> {
     world: &'a mut World,
     nodes: &'a mut Nodes,
     taken: &'a mut Vec<Action>,
-    dice: Dice,
+    rng: Rng,
     /// Whether the suite can tell who leads, from the `leads` field of the node's answers or from its timers.
     sees_leader: bool,
     /// The messages that the script has taken out of the network. They may still arrive late.
@@ -86,7 +86,7 @@ impl<'a> Script<'a> {
             world,
             nodes,
             taken,
-            dice: Dice::new([seed]),
+            rng: Rng::new([seed]),
             sees_leader,
             withheld: Vec::new(),
             tear: None,
@@ -96,7 +96,7 @@ impl<'a> Script<'a> {
 
     /// Draws two candidates. The other replicas are the voters.
     fn cast(&mut self) -> ([u8; 2], Vec<u8>) {
-        let first = self.dice.below(self.world.replicas.len()) as u8;
+        let first = self.rng.below(self.world.replicas.len()) as u8;
         let candidates = [first, self.world.after(first, 1)];
         (candidates, self.others(&candidates))
     }
@@ -106,12 +106,12 @@ impl<'a> Script<'a> {
     }
 
     fn shuffled(&mut self, mut nodes: Vec<u8>) -> Vec<u8> {
-        nodes.sort_by_cached_key(|_| self.dice.word());
+        nodes.sort_by_cached_key(|_| self.rng.word());
         nodes
     }
 
     fn chance(&mut self, probability: f64) -> bool {
-        self.dice.share() < probability
+        self.rng.share() < probability
     }
 
     /// Whether `node` seems to be the leader. If its answers and timers do not reveal that, sends it a write
@@ -232,7 +232,7 @@ impl<'a> Script<'a> {
         let write = |id| Write {
             id,
             key: format!("k{}", id % KEYS),
-            level: self.dice.one_of(&self.world.setup.offers.levels),
+            level: self.rng.one_of(&self.world.setup.offers.levels),
         };
         let latest = self.world.checker.latest_write();
         let writes = (latest + 1..=latest + count).map(write).collect();

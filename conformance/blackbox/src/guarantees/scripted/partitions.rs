@@ -66,7 +66,7 @@ impl Script<'_> {
             peers.truncate(self.world.replicas.len() / 2);
         }
         if self.chance(0.2) {
-            self.tear = Some((peers[0], self.dice.below(3)));
+            self.tear = Some((peers[0], self.rng.below(3)));
         }
         if stays && self.is_lossy() {
             self.withhold(|_| true);
@@ -76,7 +76,7 @@ impl Script<'_> {
             self.serve(&side)?
         } else {
             // The partition ends while the followers are catching up.
-            let trips = self.dice.below(5);
+            let trips = self.rng.below(5);
             self.exchange(&side, trips)?;
             false
         };
@@ -125,7 +125,7 @@ impl Script<'_> {
             self.stall_and_crash(informed)?;
         }
         // No follower gets these writes, so the logs diverge.
-        let count = self.dice.one_of(&[0, 0, 0, 3, 7, 7, 7]);
+        let count = self.rng.one_of(&[0, 0, 0, 3, 7, 7, 7]);
         self.write(old, count)?;
         if count > 0 && self.chance(0.4) {
             self.deliver_late(old)?;
@@ -225,7 +225,7 @@ impl Script<'_> {
         if actions.is_empty() {
             return Ok(());
         }
-        let name = actions[self.dice.below(actions.len())].clone();
+        let name = actions[self.rng.below(actions.len())].clone();
         self.step(&Action::Named { node, name })
     }
 }

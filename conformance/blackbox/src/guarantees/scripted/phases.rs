@@ -61,17 +61,17 @@ impl Script<'_> {
         }
         let mut swarm = Swarm {
             events,
-            waves_max: self.dice.one_of(&[2, 6, 12]),
-            load: self.dice.one_of(&[0.1, 0.3]),
-            loss: self.dice.one_of(&[0.0, 0.0, 0.1]),
-            delay: self.dice.one_of(&[0.0, 0.4]),
-            slow_disk: self.dice.one_of(&[0.0, 0.5]),
-            race: self.dice.one_of(&[0.0, 0.6]),
+            waves_max: self.rng.one_of(&[2, 6, 12]),
+            load: self.rng.one_of(&[0.1, 0.3]),
+            loss: self.rng.one_of(&[0.0, 0.0, 0.1]),
+            delay: self.rng.one_of(&[0.0, 0.4]),
+            slow_disk: self.rng.one_of(&[0.0, 0.5]),
+            race: self.rng.one_of(&[0.0, 0.6]),
             arrivals: HashMap::new(),
         };
         self.world.nodes().try_for_each(|node| self.sync(node))?;
         let mut side = Vec::new();
-        for _ in 0..self.dice.one_of(&[2, 3, 4, 6]) {
+        for _ in 0..self.rng.one_of(&[2, 3, 4, 6]) {
             side = self.next_side(&side);
             self.phase(&mut swarm, &mut side)?;
         }
@@ -100,7 +100,7 @@ impl Script<'_> {
 
     fn phase(&mut self, swarm: &mut Swarm, side: &mut [u8]) -> Result<(), Violation> {
         // The backlog of half of the links is lost, or arrives only when the leader changes.
-        let slow_links = self.dice.word();
+        let slow_links = self.rng.word();
         self.withhold(|letter| letter.is_delivered);
         let is_slow = |letter: &mut Letter| slow_links >> (8 * letter.from + letter.to) & 1 == 1;
         let mut backlog = Vec::from_iter(self.world.network.extract_if(.., is_slow));
@@ -112,7 +112,7 @@ impl Script<'_> {
         let slow = first_leader.filter(|_| self.chance(0.5)).unwrap_or(side[0]);
         self.stalled = self.chance(swarm.slow_disk).then_some(slow);
         let steps_max = self.world.steps + self.world.scaled(PHASE_STEPS_MAX);
-        let mut waves = self.dice.below(swarm.waves_max + 1);
+        let mut waves = self.rng.below(swarm.waves_max + 1);
         for _ in 0..waves + ELECTION_WAVES_MAX {
             let is_led = !self.sees_leader || self.leader_of(side).is_some();
             if self.world.steps >= steps_max || (is_led && waves == 0) {
@@ -216,7 +216,7 @@ impl Script<'_> {
         for _ in 0..SYNCS_MAX / 2 {
             if self.world.replica(node).unsynced() > 0 {
                 if self.chance(0.5) {
-                    let event = self.dice.one_of(&swarm.events);
+                    let event = self.rng.one_of(&swarm.events);
                     self.event(event, node)?;
                 } else if self.chance(0.3) {
                     self.event(Event::Write, node)?;
@@ -231,7 +231,7 @@ impl Script<'_> {
     fn event(&mut self, event: Event, node: u8) -> Result<(), Violation> {
         match event {
             Event::Write => {
-                let count = self.dice.one_of(&[1, 1, 1, 4]);
+                let count = self.rng.one_of(&[1, 1, 1, 4]);
                 self.write(node, count)
             }
             Event::Read => {
@@ -249,7 +249,7 @@ impl Script<'_> {
             Event::Crash => self.restart(node),
             Event::LateMessages => self.deliver_late(node).map(drop),
             Event::ChangeMembers => {
-                let steps = change_members(self.world, node, &mut self.dice);
+                let steps = change_members(self.world, node, &mut self.rng);
                 steps.iter().try_for_each(|step| self.step(step))
             }
             Event::Named(index) => {

@@ -24,7 +24,7 @@ use crate::process::Program;
 use katakv_model_actors::process::terminal::note;
 use katakv_model_actors::process::text::grouped;
 use katakv_model_search::mix::archive::{Archive, PathEnd};
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 use scenarios::Sequences;
 use std::fs;
 use std::sync::Arc;
@@ -154,21 +154,21 @@ impl<'a> Search<'a> {
         self.sees_leader = !world.checker.leaders.is_empty() || leaders.count() == 1;
         let first = self.plan.shard.first_walk(0);
         let mut settings = Settings::new(offers);
-        let mut sequences = Sequences::new(offers, Dice::new([self.plan.seed, first]));
+        let mut sequences = Sequences::new(offers, Rng::new([self.plan.seed, first]));
         for round in 1u64.. {
             if !self.goes_on() {
                 break;
             }
             self.nodes.forget();
-            let mut dice = Dice::new([self.plan.seed, first + round]);
+            let mut rng = Rng::new([self.plan.seed, first + round]);
             let steps = ROUND_STEPS << round.trailing_zeros().min(DOUBLINGS);
             let setup = Setup {
-                seed: dice.word() as u32,
+                seed: rng.word() as u32,
                 replicas: settings.next_size(steps),
-                limits: settings.next(&mut dice, steps),
+                limits: settings.next(&mut rng, steps),
                 ..Setup::plain(offers, &self.plan.without)
             };
-            self.round(&Arc::new(setup), &mut dice, steps, &mut sequences)?;
+            self.round(&Arc::new(setup), &mut rng, steps, &mut sequences)?;
         }
         Ok(())
     }
@@ -284,7 +284,7 @@ impl<'a> Search<'a> {
     fn round(
         &mut self,
         setup: &Arc<Setup>,
-        dice: &mut Dice,
+        rng: &mut Rng,
         steps: usize,
         sequences: &mut Sequences,
     ) -> Result<(), Raised> {
@@ -294,20 +294,20 @@ impl<'a> Search<'a> {
         // A fault after a membership change lies deeper.
         let phases = if start.world.setup.changes_members() { 2 } else { 1 };
         let mut round = Round {
-            depth: phases * start.world.scaled(dice.one_of(&DEPTHS)),
+            depth: phases * start.world.scaled(rng.one_of(&DEPTHS)),
             archive: Archive::default(),
             taken: Vec::new(),
         };
         let resized = self.try_resize(&round, &start);
         self.get_past(resized)?;
         while round.taken.len() < steps && self.goes_on() && !self.nodes.is_full() {
-            let mut end = match round.archive.draw(dice) {
+            let mut end = match round.archive.draw(rng) {
                 Some(end) => end.clone(),
                 None => self.start(setup)?,
             };
-            let mut walked = self.walk(&mut round, &mut end, dice);
+            let mut walked = self.walk(&mut round, &mut end, rng);
             if walked.is_ok() && self.effort.walks.is_multiple_of(RECOVERY_EVERY) {
-                walked = self.recover(&round, end, dice);
+                walked = self.recover(&round, end, rng);
             }
             self.get_past(walked)?;
             self.play_sequences(sequences, &setup.offers)?;
@@ -315,11 +315,11 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    fn walk(&mut self, round: &mut Round, end: &mut End, dice: &mut Dice) -> Result<(), Raised> {
+    fn walk(&mut self, round: &mut Round, end: &mut End, rng: &mut Rng) -> Result<(), Raised> {
         self.effort.walks += 1;
         let last = end.step.map(|step| round.taken[step].1.node());
         let mut schedule = Schedule::new(
-            Dice::new([dice.word()]),
+            Rng::new([rng.word()]),
             last,
             end.cuts,
             &mut end.world,
@@ -330,7 +330,7 @@ impl<'a> Search<'a> {
         } else {
             round.depth / 5
         };
-        let length = dice.one_of(&WALK_STEPS).max(steps_min);
+        let length = rng.one_of(&WALK_STEPS).max(steps_min);
         let goal = end.depth + length;
         let steps_max = end.world.steps + STRETCH_MAX * length;
         while end.depth < goal && end.world.steps < steps_max {
@@ -399,9 +399,9 @@ impl<'a> Search<'a> {
         faults[turn % faults.len()].filter(|fault| fault.may_last(world))
     }
 
-    fn recover(&mut self, round: &Round, end: End, dice: &mut Dice) -> Result<(), Raised> {
+    fn recover(&mut self, round: &Round, end: End, rng: &mut Rng) -> Result<(), Raised> {
         let lasting = self.next_lasting_fault(&end.world);
-        self.recover_with(round, end, lasting, dice)
+        self.recover_with(round, end, lasting, rng)
     }
 
     fn recover_with(
@@ -409,9 +409,9 @@ impl<'a> Search<'a> {
         round: &Round,
         mut end: End,
         lasting: Option<Fault>,
-        dice: &mut Dice,
+        rng: &mut Rng,
     ) -> Result<(), Raised> {
-        let level = dice.one_of(&end.world.setup.offers.levels);
+        let level = rng.one_of(&end.world.setup.offers.levels);
         let level = lasting.map_or(level, |_| Level::Quorum);
         let mut steps = Vec::new();
         let time_limit = if self.has_stalled() {

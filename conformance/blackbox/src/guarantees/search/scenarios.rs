@@ -7,7 +7,7 @@ use crate::guarantees::recovery::{Fault, read_at_deposed};
 use crate::guarantees::scripted::{Partition, Scenario, Script, Upset, interludes};
 use crate::guarantees::settings::Settings;
 use crate::guarantees::violation::Violation;
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 use std::sync::Arc;
 
 /// The shares of the search's steps, in percent: of random phases, and of scripted partitions with figure 8.
@@ -28,16 +28,16 @@ const GAPS_MAX: usize = 4;
 /// cluster, so it can give the nodes other settings.
 pub struct Sequences {
     settings: Settings,
-    dice: Dice,
+    rng: Rng,
     /// The steps that random phases have had.
     phase_steps: usize,
 }
 
 impl Sequences {
-    pub fn new(offers: &Offers, dice: Dice) -> Sequences {
+    pub fn new(offers: &Offers, rng: Rng) -> Sequences {
         Sequences {
             settings: Settings::new(offers),
-            dice,
+            rng,
             phase_steps: 0,
         }
     }
@@ -45,11 +45,11 @@ impl Sequences {
     fn next_setup(&mut self, plain: Setup) -> Arc<Setup> {
         // Take the smallest of three random sizes. A small cluster reaches a given assignment of roles more
         // often, and in fewer steps.
-        let sizes = [0; 3].map(|_| self.dice.one_of(&plain.offers.replicas));
+        let sizes = [0; 3].map(|_| self.rng.one_of(&plain.offers.replicas));
         Arc::new(Setup {
-            seed: self.dice.word() as u32,
+            seed: self.rng.word() as u32,
             replicas: sizes.into_iter().fold(u8::MAX, u8::min),
-            limits: self.settings.next(&mut self.dice, 1),
+            limits: self.settings.next(&mut self.rng, 1),
             ..plain
         })
     }
@@ -79,7 +79,7 @@ impl Search<'_> {
         };
         self.effort.count(Scenario::FigureEight, has_reached);
         // A follower may refuse to overwrite what it has committed. Then the bug shows as a lack of progress.
-        let recovered = self.recover(&round, end, &mut Dice::new([seed]));
+        let recovered = self.recover(&round, end, &mut Rng::new([seed]));
         self.get_past(recovered)
     }
 
@@ -98,13 +98,13 @@ impl Search<'_> {
                 break;
             }
             let setup = sequences.next_setup(Setup::plain(offers, &self.plan.without));
-            let dice = &mut sequences.dice;
+            let rng = &mut sequences.rng;
             if !scripts_are_due {
-                self.play_phases(&setup, dice)?;
-            } else if dice.below(3) == 0 {
+                self.play_phases(&setup, rng)?;
+            } else if rng.below(3) == 0 {
                 self.play_figure_eight(&setup)?;
             } else {
-                self.play_partitions(&setup, dice)?;
+                self.play_partitions(&setup, rng)?;
             }
             let charged = (self.steps() - before).min(CHARGED_STEPS_MAX);
             self.sequence_steps += charged;
@@ -115,27 +115,27 @@ impl Search<'_> {
         Ok(())
     }
 
-    fn play_phases(&mut self, setup: &Arc<Setup>, dice: &mut Dice) -> Result<(), Raised> {
+    fn play_phases(&mut self, setup: &Arc<Setup>, rng: &mut Rng) -> Result<(), Raised> {
         let mut round = Round::default();
         let mut end = self.start(setup)?;
-        let Some(side) = self.play(&mut round, &mut end, dice.word(), |script| script.phases())? else {
+        let Some(side) = self.play(&mut round, &mut end, rng.word(), |script| script.phases())? else {
             return Ok(());
         };
         // If a replica of the last majority stays away, progress needs one that has fallen behind.
-        let away = Fault::Away(dice.one_of(&side));
-        let lasts = dice.below(3) > 0 && end.world.checker.has_acknowledged() && away.may_last(&end.world);
-        let recovered = self.recover_with(&round, end, lasts.then_some(away), dice);
+        let away = Fault::Away(rng.one_of(&side));
+        let lasts = rng.below(3) > 0 && end.world.checker.has_acknowledged() && away.may_last(&end.world);
+        let recovered = self.recover_with(&round, end, lasts.then_some(away), rng);
         self.get_past(recovered)
     }
 
-    fn play_partitions(&mut self, setup: &Arc<Setup>, dice: &mut Dice) -> Result<(), Raised> {
+    fn play_partitions(&mut self, setup: &Arc<Setup>, rng: &mut Rng) -> Result<(), Raised> {
         let mut round = Round::default();
         let mut end = self.start(setup)?;
         let mut played: Vec<(End, Partition)> = Vec::new();
-        for _ in 0..dice.one_of(&LENGTHS) {
+        for _ in 0..rng.one_of(&LENGTHS) {
             let before = played.last().map(|(_, partition)| partition);
             let next = |script: &mut Script<'_>| script.partition(before);
-            let Some(partition) = self.play(&mut round, &mut end, dice.word(), next)? else {
+            let Some(partition) = self.play(&mut round, &mut end, rng.word(), next)? else {
                 break;
             };
             self.effort.count(Scenario::Partitions, partition.has_served);
@@ -145,7 +145,7 @@ impl Search<'_> {
         // return to an earlier state. Skip the first partition, which is much the same in every sequence.
         for (end, partition) in played.iter().skip(1).rev() {
             if self.goes_on() {
-                self.probe(&mut round, end, partition, dice)?;
+                self.probe(&mut round, end, partition, rng)?;
             }
         }
         Ok(())
@@ -157,9 +157,9 @@ impl Search<'_> {
         round: &mut Round,
         end: &End,
         partition: &Partition,
-        dice: &mut Dice,
+        rng: &mut Rng,
     ) -> Result<(), Raised> {
-        let seed = dice.word();
+        let seed = rng.word();
         let mut upsets = vec![Upset::Restart];
         if partition.has_served {
             upsets.push(Upset::LateMessages);
@@ -168,7 +168,7 @@ impl Search<'_> {
         // A nondeterministic node may fail to return to `end` after the first fault. Shuffle the faults, so
         // that each is sometimes first.
         if !end.world.setup.offers.deterministic {
-            upsets.sort_by_cached_key(|_| dice.word());
+            upsets.sort_by_cached_key(|_| rng.word());
         }
         let mut gaps_max = GAPS_MAX;
         for upset in upsets {
@@ -182,19 +182,19 @@ impl Search<'_> {
                 gaps_max = gaps;
             }
         }
-        if dice.below(2) == 0 {
+        if rng.below(2) == 0 {
             self.play(round, &mut end.clone(), seed, |script| {
                 script.duel_after(partition)
             })?;
         }
-        if partition.has_served && end.world.setup.offers.has_fresh_reads() && dice.below(4) == 0 {
+        if partition.has_served && end.world.setup.offers.has_fresh_reads() && rng.below(4) == 0 {
             let outcome = self.branch(round, end, |world, nodes, steps| {
                 read_at_deposed(world, nodes, partition.leader(), steps)
             });
             self.get_past(outcome)?;
         }
-        if dice.below(12) == 0 {
-            let recovered = self.recover(round, end.clone(), dice);
+        if rng.below(12) == 0 {
+            let recovered = self.recover(round, end.clone(), rng);
             self.get_past(recovered)?;
         }
         Ok(())

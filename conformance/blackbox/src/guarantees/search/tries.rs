@@ -8,7 +8,7 @@ use crate::guarantees::schedule::Moment;
 use crate::guarantees::world::World;
 use crate::lines::Level;
 use katakv_model_actors::world::digest::digest;
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 use std::collections::{BTreeSet, HashMap};
 
 /// One failover, and one split, is tried for so many steps of the search.
@@ -126,13 +126,13 @@ impl Search<'_> {
             return Ok(());
         };
         let before = self.steps();
-        let mut dice = Dice::new([before as u64]);
+        let mut rng = Rng::new([before as u64]);
         // The leader's side may get one new replica.
         let count = REPLICAS_MAX.min(world.replicas.len() + 1) as u8;
         let sets =
             (0..1 << count).map(|bits| BTreeSet::from_iter((0..count).filter(|id| bits >> id & 1 == 1)));
         let sides = sets.filter(|side| side.contains(&leader) && (MEMBERS_MIN..=3).contains(&side.len()));
-        let rated = sides.map(|side| (danger(world, leader, &side), dice.word(), side));
+        let rated = sides.map(|side| (danger(world, leader, &side), rng.word(), side));
         let (danger, _, side) = rated.max().expect("the leader has peers");
         let kind = digest(&(has_won, danger));
         if !self

@@ -10,7 +10,7 @@ use katakv_core::Correct;
 use katakv_model_actors::process::terminal::say;
 use katakv_model_actors::{Scope, ScopeSet, scopes};
 use katakv_model_mutants as mutants;
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 use katakv_model_search::own::onward;
 use katakv_model_search::random_walks;
 use katakv_model_trace::Trace;
@@ -38,48 +38,44 @@ const TINY: [&str; 10] = [
 
 /// Picks a random trace for the queries to start from: in a tiny scope, a random walk through any scope, or a
 /// mutant's counterexample without up to three of its last steps.
-fn draw_start(dice: &mut Dice) -> Option<Trace> {
+fn draw_start(rng: &mut Rng) -> Option<Trace> {
     let mut mutants = Vec::from_iter(mutants::ALL);
-    if dice.below(4) == 0 {
+    if rng.below(4) == 0 {
         // Favour the few mutants that make a replica fail an assertion.
         mutants.retain(|mutant| mutant.caught_by.name() == "no valid message is refused");
     }
-    let mutant = dice.one_of(&mutants);
-    let (scope, steps) = match dice.below(4) {
+    let mutant = rng.one_of(&mutants);
+    let (scope, steps) = match rng.below(4) {
         0 => {
             let mut trace = trace_source::golden_counterexample(mutant)?;
             trace
                 .steps
-                .truncate(trace.steps.len().saturating_sub(dice.below(4)));
+                .truncate(trace.steps.len().saturating_sub(rng.below(4)));
             return Some(trace);
         }
-        1 => (dice.one_of(&scopes::of(ScopeSet::Full)), 10 + dice.below(30)),
+        1 => (rng.one_of(&scopes::of(ScopeSet::Full)), 10 + rng.below(30)),
         _ => {
-            let network = dice.one_of(&["unordered", "unordered", "ordered", "duplicating"]);
-            let bounds = format!("{},network={network}", dice.one_of(&TINY));
+            let network = rng.one_of(&["unordered", "unordered", "ordered", "duplicating"]);
+            let bounds = format!("{},network={network}", rng.one_of(&TINY));
             (
                 scopes::with(Scope::BASE, &bounds).expect("it is a scope"),
-                dice.one_of(&[0, 0, 2, 5]),
+                rng.one_of(&[0, 0, 2, 5]),
             )
         }
     };
-    let mut trace = Trace::new(
-        scope.name,
-        (dice.below(3) == 0).then_some(mutant.name),
-        Vec::new(),
-    );
-    trace.steps = random_walks::path(&trace.cluster().ok()?, dice.word(), 0, steps);
+    let mut trace = Trace::new(scope.name, (rng.below(3) == 0).then_some(mutant.name), Vec::new());
+    trace.steps = random_walks::path(&trace.cluster().ok()?, rng.word(), 0, steps);
     Some(trace)
 }
 
 /// Asks the queries of one seed, and counts their verdicts. Panics at the first disagreement.
 fn ask(seed: u64, verdicts: &mut BTreeMap<String, usize>) -> Option<()> {
-    let dice = &mut Dice::new([seed]);
-    let mut from = draw_start(dice)?;
+    let rng = &mut Rng::new([seed]);
+    let mut from = draw_start(rng)?;
     let mutant = from.mutant.as_deref().and_then(mutants::find);
     let rules = mutant.map_or(&Correct as _, |mutant| mutant.rules);
     let mut scope = scopes::find(&from.scope)?;
-    if dice.below(4) == 0 {
+    if rng.below(4) == 0 {
         scope = onward::scope_after(&from, scope, rules).ok()?;
         from.scope = scope.name.to_owned();
     }
@@ -89,9 +85,9 @@ fn ask(seed: u64, verdicts: &mut BTreeMap<String, usize>) -> Option<()> {
     let everything = Predicate::new("true", |_| true);
     let (samples, has_all_samples) = graph.search(start, &everything);
     for _ in 0..QUERIES_PER_SEED {
-        let sample = &samples[dice.below(samples.len())].1;
-        let only = Some(Predicate::draw(dice, sample).negated());
-        let only = only.filter(|only| dice.below(2) == 0 && only.holds(start));
+        let sample = &samples[rng.below(samples.len())].1;
+        let only = Some(Predicate::draw(rng, sample).negated());
+        let only = only.filter(|only| rng.below(2) == 0 && only.holds(start));
         let (moments, is_whole) = match &only {
             Some(only) => graph.search(start, only),
             None => (samples.clone(), has_all_samples),
@@ -106,12 +102,12 @@ fn ask(seed: u64, verdicts: &mut BTreeMap<String, usize>) -> Option<()> {
             moments,
             is_whole,
         };
-        let (kind, verdict) = match dice.below(6) {
-            0 => ("find", case.find(dice, 1)),
-            1 => ("find --count", case.find(dice, 12)),
-            2 => ("explorer", case.explore(dice)),
-            3 => ("eventually", case.eventually(dice, &mut graph, &prefix)),
-            _ => ("always", case.always(dice)),
+        let (kind, verdict) = match rng.below(6) {
+            0 => ("find", case.find(rng, 1)),
+            1 => ("find --count", case.find(rng, 12)),
+            2 => ("explorer", case.explore(rng)),
+            3 => ("eventually", case.eventually(rng, &mut graph, &prefix)),
+            _ => ("always", case.always(rng)),
         };
         let verdict = verdict.map_or("too large", |has_path| if has_path { "path" } else { "no path" });
         *verdicts.entry(format!("{kind}: {verdict}")).or_default() += 1;

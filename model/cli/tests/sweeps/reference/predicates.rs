@@ -3,7 +3,7 @@
 use katakv_core::{Log, NodeId, Role, Timer};
 use katakv_model_actors::properties::is_member;
 use katakv_model_actors::{Action, Msg, Replica, State};
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 use std::fmt;
 use std::rc::Rc;
 
@@ -120,16 +120,16 @@ const COMPARISONS: Table<fn(&u64, &u64) -> bool> =
 type Number = Box<dyn Fn(&State) -> u64>;
 
 /// Picks a random numeric term. Returns its CEL text, with `@` as in [`OF_STATE`], and its Rust function.
-fn number(dice: &mut Dice) -> (String, Number) {
-    let (field, of_node) = dice.one_of(OF_NODE);
-    let small = dice.below(3);
-    match dice.below(3) {
+fn number(rng: &mut Rng) -> (String, Number) {
+    let (field, of_node) = rng.one_of(OF_NODE);
+    let small = rng.below(3);
+    match rng.below(3) {
         0 => {
-            let (text, of_state) = dice.one_of(OF_STATE);
+            let (text, of_state) = rng.one_of(OF_STATE);
             (text.to_owned(), Box::new(move |state| of_state(state) as u64))
         }
         1 => {
-            let node = dice
+            let node = rng
                 .one_of(&[format!("@n{small}").as_str(), &format!("@nodes[{small}]")])
                 .to_owned();
             (
@@ -168,10 +168,10 @@ impl Predicate {
 
     /// A conjunction of up to three literals. Most literals are true at `sample`, so that many goals are
     /// reachable and the others are near misses.
-    pub fn draw(dice: &mut Dice, sample: &At) -> Predicate {
-        let literals = (0..=dice.below(3)).map(|_| {
-            let atom = Predicate::atom(dice, sample);
-            if atom.holds(sample) == (dice.below(5) > 0) {
+    pub fn draw(rng: &mut Rng, sample: &At) -> Predicate {
+        let literals = (0..=rng.below(3)).map(|_| {
+            let atom = Predicate::atom(rng, sample);
+            if atom.holds(sample) == (rng.below(5) > 0) {
                 atom
             } else {
                 atom.negated()
@@ -185,14 +185,14 @@ impl Predicate {
         literals.reduce(both).expect("there is a literal")
     }
 
-    fn atom(dice: &mut Dice, sample: &At) -> Predicate {
-        let (text, value) = number(dice);
+    fn atom(rng: &mut Rng, sample: &At) -> Predicate {
+        let (text, value) = number(rng);
         let [now, before] = ["", "before."].map(|state| text.replace('@', state));
-        let (sign, compare) = dice.one_of(COMPARISONS);
+        let (sign, compare) = rng.one_of(COMPARISONS);
         let constant = value(&sample.state);
-        match dice.below(8) {
+        match rng.below(8) {
             0 | 1 => {
-                let (text, holds) = dice.one_of(OF_MOMENT);
+                let (text, holds) = rng.one_of(OF_MOMENT);
                 Predicate::new(text, holds)
             }
             2 => Predicate::new(format!("{now} {sign} {before}"), move |at| {

@@ -11,7 +11,7 @@ use katakv_model_mutants::Mutant;
 use katakv_model_search::check::{SearchOptions, Verdict};
 use katakv_model_search::check_own;
 use katakv_model_search::liveness::Liveness;
-use katakv_model_search::mix::dice::Dice;
+use katakv_model_search::mix::rng::Rng;
 use katakv_model_search::own::{Language, Own};
 use katakv_model_trace::{Claimed, Trace};
 use katakv_model_ui::explain::Explainer;
@@ -55,11 +55,11 @@ impl Case<'_> {
     }
 
     /// Generates a random predicate, with a bias towards those that are false in the start state.
-    fn predicate(&self, dice: &mut Dice) -> Predicate {
+    fn predicate(&self, rng: &mut Rng) -> Predicate {
         loop {
-            let sample = &self.moments[dice.below(self.moments.len())].1;
-            let drawn = Predicate::draw(dice, sample);
-            if !drawn.holds(&self.moments[0].1) || dice.below(8) == 0 {
+            let sample = &self.moments[rng.below(self.moments.len())].1;
+            let drawn = Predicate::draw(rng, sample);
+            if !drawn.holds(&self.moments[0].1) || rng.below(8) == 0 {
                 return drawn;
             }
         }
@@ -78,11 +78,11 @@ impl Case<'_> {
     }
 
     /// A goal that the reference can decide: an expression, or the property that catches the mutant.
-    fn goal(&self, dice: &mut Dice) -> Option<Predicate> {
+    fn goal(&self, rng: &mut Rng) -> Option<Predicate> {
         let caught_by = self.mutant.map(|mutant| mutant.caught_by.name());
         let goal = match properties::ALL.iter().find(|it| Some(it.name) == caught_by) {
-            Some(property) if dice.below(4) == 0 => self.violation(property.name),
-            _ => self.predicate(dice),
+            Some(property) if rng.below(4) == 0 => self.violation(property.name),
+            _ => self.predicate(rng),
         };
         (self.is_whole || nearest(&self.moments, &goal).is_some()).then_some(goal)
     }
@@ -127,11 +127,11 @@ impl Case<'_> {
         scope
     }
 
-    pub fn find(&self, dice: &mut Dice, count: usize) -> Option<bool> {
-        let goal = if count > 1 && self.from.steps.is_empty() && dice.below(2) == 0 {
+    pub fn find(&self, rng: &mut Rng, count: usize) -> Option<bool> {
+        let goal = if count > 1 && self.from.steps.is_empty() && rng.below(2) == 0 {
             Predicate::new("last.kind != ''", |at| at.last.is_some())
         } else {
-            self.goal(dice).filter(|_| self.is_whole || count == 1)?
+            self.goal(rng).filter(|_| self.is_whole || count == 1)?
         };
         let about = self.about(&goal);
         let mutant = self.from.mutant.as_deref();
@@ -178,14 +178,14 @@ impl Case<'_> {
         Some(self.agrees(&goal, traces.first()))
     }
 
-    pub fn always(&self, dice: &mut Dice) -> Option<bool> {
+    pub fn always(&self, rng: &mut Rng) -> Option<bool> {
         self.is_whole.then_some(())?;
-        let goals = Vec::from_iter((0..=dice.below(2)).map(|_| self.predicate(dice)));
+        let goals = Vec::from_iter((0..=rng.below(2)).map(|_| self.predicate(rng)));
         let invariants = Vec::from_iter(goals.iter().map(|goal| goal.clone().negated().text));
         let mut texts = Vec::from_iter(invariants.iter().map(String::as_str));
-        texts.extend(TRUE.get(dice.below(2 * TRUE.len())));
+        texts.extend(TRUE.get(rng.below(2 * TRUE.len())));
         let options = SearchOptions {
-            ..SearchOptions::with_threads(1 + dice.below(3))
+            ..SearchOptions::with_threads(1 + rng.below(3))
         };
         let about = self.about((&texts, options));
         let (report, own) =
@@ -209,13 +209,13 @@ impl Case<'_> {
         Some(has_path)
     }
 
-    pub fn eventually(&self, dice: &mut Dice, graph: &mut Graph, prefix: &[At]) -> Option<bool> {
+    pub fn eventually(&self, rng: &mut Rng, graph: &mut Graph, prefix: &[At]) -> Option<bool> {
         self.is_whole.then_some(())?;
-        let goal = self.predicate(dice);
+        let goal = self.predicate(rng);
         let property = LeadsTo {
-            whenever: (dice.below(3) > 0).then(|| self.predicate(dice)),
-            goal: if dice.below(2) == 0 { goal } else { goal.negated() },
-            one_away: dice.below(3) == 0,
+            whenever: (rng.below(3) > 0).then(|| self.predicate(rng)),
+            goal: if rng.below(2) == 0 { goal } else { goal.negated() },
+            one_away: rng.below(3) == 0,
         };
         let is_violated = graph.violates(prefix, self.only, &property)?;
         let about = self.about(&property);
@@ -234,7 +234,7 @@ impl Case<'_> {
         assert!(!outcome.text.starts_with("not exhausted"), "open: {about}");
         if is_violated && !outcome.text.contains("No scope allows") {
             let mut printed = Claimed::parse(&outcome.path_text).expect(&about).remove(0);
-            printed.claim.shown.push(dice.one_of(&TRUE).to_owned());
+            printed.claim.shown.push(rng.one_of(&TRUE).to_owned());
             let explained = Explainer::new(printed, &Cel(&[])).expect(&about).explain();
             assert!(explained.expect(&about).failure().is_some(), "no cycle: {about}");
         }
@@ -242,11 +242,11 @@ impl Case<'_> {
     }
 
     /// Tests the Explorer's "Find from here", or its "Run to completion" if the goal's text is empty.
-    pub fn explore(&self, dice: &mut Dice) -> Option<bool> {
-        let goal = if self.is_whole && dice.below(4) == 0 {
+    pub fn explore(&self, rng: &mut Rng) -> Option<bool> {
+        let goal = if self.is_whole && rng.below(4) == 0 {
             self.violation("")
         } else {
-            self.goal(dice)?
+            self.goal(rng)?
         };
         // Skip cases with both a prefix and a constraint: the Explorer would apply the constraint to the
         // prefix, too.
@@ -256,7 +256,7 @@ impl Case<'_> {
             "scope": self.scope.name,
             "mutant": self.from.mutant,
             "only": [self.only.text],
-            "shown": Vec::from_iter(TRUE.get(dice.below(2 * TRUE.len()))),
+            "shown": Vec::from_iter(TRUE.get(rng.below(2 * TRUE.len()))),
         });
         let (_, path) = address(&opened["answer"]);
         let found = explorer(

@@ -3,12 +3,12 @@
 use katakv_model_actors::world::digest::mix;
 
 /// A generator of our own, because the seeds in stored findings must keep their meaning.
-pub struct Dice(u64);
+pub struct Rng(u64);
 
-impl Dice {
+impl Rng {
     /// A generator whose seed has several parts.
-    pub fn new<const N: usize>(seed: [u64; N]) -> Dice {
-        Dice(mix(seed))
+    pub fn new<const N: usize>(seed: [u64; N]) -> Rng {
+        Rng(mix(seed))
     }
 
     /// Any number.
