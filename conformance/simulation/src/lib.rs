@@ -8,7 +8,7 @@
 //! |---|---|
 //! | `plan` | what happens in a run: it follows from the seed |
 //! | `cluster` | the machines, their processes, and the faults |
-//! | `years` | in its place: a cluster whose nodes and addresses change |
+//! | `operations` | in its place: long operation of a cluster whose nodes and addresses change |
 //! | `workload` | random clients that get in each other's way, and a last reader when the faults are over |
 //! | `history` | what each of them asked, when, and what came back: one line of text an operation |
 //! | `checkers` | checks the answers against the guarantees, with one file for each guarantee |
@@ -30,6 +30,7 @@ mod checkers;
 pub mod cluster;
 pub mod data_dir;
 pub mod history;
+pub mod operations;
 pub mod outage;
 pub mod plan;
 pub mod replay;
@@ -40,7 +41,6 @@ pub mod shrink;
 pub mod story;
 pub mod watchdog;
 mod workload;
-pub mod years;
 
 pub use cluster::process::CLUSTER;
 pub use workload::SharedConnection;

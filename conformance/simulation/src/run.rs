@@ -60,7 +60,7 @@ pub fn simulate(seed: &Seed, left_out: &LeftOut, record: &Path) -> (Plan, Ended)
     let ended = if seed.is_planned() {
         Cluster::run(&plan, record)
     } else {
-        super::years::run(&mut plan, left_out, record)
+        super::operations::run(&mut plan, left_out, record)
     };
     (plan, ended)
 }

@@ -21,8 +21,8 @@ const CONTINUED_MAX: usize = 3;
 /// Of so many seeds, one has faults that stay.
 const LASTING_ONE_IN: u64 = 3;
 
-/// And one lives through years, which takes several times as long.
-const YEARS_ONE_IN: u64 = 10;
+/// And one is an operations run, which takes several times as long.
+const OPERATIONS_ONE_IN: u64 = 10;
 
 /// And one is about the bootstrap.
 const BOOTSTRAP_ONE_IN: u64 = 7;
@@ -55,8 +55,8 @@ pub struct Findings {
     pub reached: BTreeMap<Mechanism, usize>,
     /// How many runs had faults that stay.
     pub lasting: usize,
-    /// How many lived through years.
-    pub years: usize,
+    /// How many were operations runs.
+    pub operations_runs: usize,
 }
 
 /// Runs `count` seeds from `first` on, or one share of them.
@@ -67,10 +67,10 @@ pub fn search(first: u64, count: u64, shard: Option<Shard>, left_out: &LeftOut) 
     search_with(first, count, shard, left_out, mixed)
 }
 
-/// Lets some seeds live through years, some be bootstraps, some have web applications, and the faults of some stay.
+/// Chooses the kind of a seed: an operations run, a bootstrap, web applications, or faults that stay.
 pub fn mixed(seed: Seed) -> Seed {
     match seed.numbers().last() {
-        Some(last) if last.is_multiple_of(YEARS_ONE_IN) => seed.years(),
+        Some(last) if last.is_multiple_of(OPERATIONS_ONE_IN) => seed.operations(),
         Some(last) if last.is_multiple_of(BOOTSTRAP_ONE_IN) => seed.bootstrap(),
         Some(last) if last.is_multiple_of(LASTING_ONE_IN) => seed.lasting(),
         Some(last) if last.is_multiple_of(WEB_ONE_IN) => seed.web(),
@@ -193,7 +193,7 @@ impl Findings {
             *self.reached.entry(*mechanism).or_default() += 1;
         }
         self.lasting += usize::from(run.plan.seed.is_lasting());
-        self.years += usize::from(run.plan.seed.has_years());
+        self.operations_runs += usize::from(run.plan.seed.is_operations());
         self.runs += 1;
         self.continued += usize::from(run.plan.seed.numbers().len() > 1);
         self.simulated += run.time;

@@ -32,12 +32,8 @@ fn shrink_with(
     while std::mem::take(&mut has_changed) {
         let clients = smallest.plan.clients.iter().copied().map(Part::Client);
         let faults = smallest.plan.faults.iter().map(|fault| Part::Fault(fault.number));
-        let chapters = smallest
-            .plan
-            .told
-            .iter()
-            .map(|(_, chapter, _)| Part::Fault(*chapter));
-        let parts = &LeftOut::from_iter(faults.chain(chapters).chain(clients)) - &left_out;
+        let phases = smallest.plan.told.iter().map(|(_, phase, _)| Part::Fault(*phase));
+        let parts = &LeftOut::from_iter(faults.chain(phases).chain(clients)) - &left_out;
         for (part, runs) in parts.into_iter().zip(&mut budget) {
             let mut smaller = left_out.clone();
             smaller.insert(part);

@@ -38,9 +38,9 @@ pub fn events(run: &Run) -> Vec<Event<'_>> {
         text,
         operation: Some(operation),
     });
-    let told = run.plan.told.iter().map(|(time, chapter, what)| Event {
+    let told = run.plan.told.iter().map(|(time, phase, what)| Event {
         time: *time,
-        text: format!("chapter {chapter}: {what}"),
+        text: format!("phase {phase}: {what}"),
         operation: None,
     });
     let faults = run

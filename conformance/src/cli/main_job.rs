@@ -38,7 +38,7 @@ const REPLAYED_SHORT: &str = "tiny with crashes=0";
 
 /// How many clusters are simulated: more than an hour on their clocks.
 const SEEDS: RangeInclusive<u64> = 1..=250;
-/// These have each kind of run: faults that end, faults that stay, a bootstrap, and years of operation.
+/// These have each kind of run: faults that end, faults that stay, a bootstrap, and an operations run.
 const SEEDS_SHORT: RangeInclusive<u64> = 7..=10;
 
 /// The part that searches scopes of its own making.

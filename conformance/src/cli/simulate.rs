@@ -29,7 +29,7 @@ pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
     let Some(seed) = &selection.seed else {
         let mode = match (selection.lasting, selection.years) {
             (true, _) => Seed::lasting,
-            (_, true) => Seed::years,
+            (_, true) => Seed::operations,
             _ if selection.bootstraps => Seed::bootstrap,
             _ if selection.web => Seed::web,
             _ => mixed,
@@ -109,11 +109,11 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
         warn(&format!("{skipped} recorded events could not be checked"));
     }
     let mut text = format!(
-        "{headline}\n{} operations of clients; {} seeds continue one that reached something new; in {} the faults stay; {} live through years\n\n",
+        "{headline}\n{} operations of clients; {} seeds continue one that reached something new; in {} the faults stay; {} are operations runs\n\n",
         grouped(findings.operations),
         findings.continued,
         findings.lasting,
-        findings.years
+        findings.operations_runs
     );
     let mut faults =
         Table::new("{:<}  {:>}  {:>}").with_row(row!("faults", "times", "in runs with something new"));
@@ -173,7 +173,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
     for (key, value) in [
         ("runs", json!(findings.runs)),
         ("lasting", json!(findings.lasting)),
-        ("years", json!(findings.years)),
+        ("years", json!(findings.operations_runs)),
         ("never_reached", json!(never)),
         ("continued", json!(findings.continued)),
         ("simulated_seconds", json!(simulated)),

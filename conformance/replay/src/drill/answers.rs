@@ -11,8 +11,8 @@ use katakv_core::{
 use katakv_model_policy::replica::paths::Settled;
 use katakv_model_policy::replica::{Event, Fault};
 use katakv_simulation::cluster::{Cluster, process};
+use katakv_simulation::operations::convergence::get;
 use katakv_simulation::outage::probe::{Probe, finish};
-use katakv_simulation::years::convergence::get;
 use katakv_wire::wire::{ClientReply, ClientRequest, Wait};
 use tokio::time::timeout;
 

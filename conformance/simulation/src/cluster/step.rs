@@ -1,4 +1,4 @@
-//! One step of simulated time. Planned runs, outages and years all take this one.
+//! One step of simulated time. Planned runs, outages and operations runs all take this one.
 
 use super::host::Host;
 use super::packets::{fate, machine};

@@ -70,7 +70,7 @@ pub struct Plan {
     pub limits: Limits,
     /// The size of a WAL segment at the nodes that start from now on.
     pub segment_bytes: u64,
-    /// In years: what has happened, when, and in which chapter. Faults have the number of their chapter.
+    /// In an operations run: what has happened, when, and in which phase. A fault has its phase's number.
     pub told: Vec<(Duration, usize, String)>,
 }
 
@@ -144,7 +144,8 @@ impl Plan {
             limits: Limits::of_server(),
             segment_bytes: SEGMENT_BYTES,
         };
-        // Years are long, so they have one client in each application. They add their nodes and faults as they go.
+        // An operations run is long, so it has one client in each application. It adds its nodes and faults
+        // as it goes.
         if !seed.is_planned() {
             (plan.nodes, plan.timer_factor, plan.faults) = (0, 1, Vec::new());
             plan.clients.retain(|client| *client <= 2);

@@ -3,20 +3,21 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// `17` is a run. `17.5` is the same run, continued with the faults of 5. In `L17` the faults stay. In `Y17` the cluster
-/// lives through years. `B17` is about the bootstrap, and `W17` about web applications.
+/// `17` is a run. `17.5` is the same run, continued with the faults of 5. In `L17` the faults stay. `Y17` is
+/// an operations run, in which nodes and addresses change. `B17` is about the bootstrap, and `W17` about web
+/// applications.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seed(Vec<u64>, &'static str);
 
 const LASTING: &str = "L";
-const YEARS: &str = "Y";
+const OPERATIONS: &str = "Y";
 const BOOTSTRAP: &str = "B";
 const WEB: &str = "W";
 
 /// The text is no seed.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "a seed is a number, such as 17, or several, such as 17.5. With an L before it, its last faults stay. Y17 lives through years, B17 is a bootstrap, and W17 has web applications"
+    "a seed is a number, such as 17, or several, such as 17.5. With an L before it, its last faults stay. Y17 is an operations run, B17 is a bootstrap, and W17 has web applications"
 )]
 pub struct InvalidSeed;
 
@@ -34,18 +35,18 @@ impl Seed {
         self.1 == LASTING
     }
 
-    /// The years of its last number. They continue no other run.
-    pub fn years(self) -> Seed {
-        Seed(Vec::from_iter(self.0.last().copied()), YEARS)
+    /// The operations run of its last number. It continues no other run.
+    pub fn operations(self) -> Seed {
+        Seed(Vec::from_iter(self.0.last().copied()), OPERATIONS)
     }
 
-    pub fn has_years(&self) -> bool {
-        self.1 == YEARS
+    pub fn is_operations(&self) -> bool {
+        self.1 == OPERATIONS
     }
 
     /// The bootstrap of its last number. It continues no other run, either.
     pub fn bootstrap(self) -> Seed {
-        Seed(self.years().0, BOOTSTRAP)
+        Seed(self.operations().0, BOOTSTRAP)
     }
 
     pub fn is_bootstrap(&self) -> bool {
@@ -54,7 +55,7 @@ impl Seed {
 
     /// The run of its last number with web applications and repeated failovers. It continues no other run.
     pub fn web(self) -> Seed {
-        Seed(self.years().0, WEB)
+        Seed(self.operations().0, WEB)
     }
 
     pub fn is_web(&self) -> bool {
@@ -63,7 +64,7 @@ impl Seed {
 
     /// Whether the faults are drawn before the run. Otherwise they depend on how the cluster reacts.
     pub fn is_planned(&self) -> bool {
-        !self.has_years() && !self.is_bootstrap()
+        !self.is_operations() && !self.is_bootstrap()
     }
 
     /// Whether the cluster looks as if an older program had bootstrapped it.
@@ -98,7 +99,7 @@ impl FromStr for Seed {
     type Err = InvalidSeed;
 
     fn from_str(text: &str) -> Result<Seed, InvalidSeed> {
-        for kind in [YEARS, BOOTSTRAP, WEB] {
+        for kind in [OPERATIONS, BOOTSTRAP, WEB] {
             if let Some(number) = text.strip_prefix(kind) {
                 return Ok(Seed(vec![number.parse().map_err(|_| InvalidSeed)?], kind));
             }

@@ -3,15 +3,15 @@
 
 use katakv_core::{NodeId, REPLICAS};
 use katakv_server::ops::layout::Command;
+use katakv_simulation::operations::phases;
+use katakv_simulation::operations::world::{Lived, SECOND, World};
 use katakv_simulation::plan::{FaultKind, LeftOut, Plan, Seed};
-use katakv_simulation::years::chapters;
-use katakv_simulation::years::world::{Lived, SECOND, World};
 use katakv_wire::placement::LISTING;
 use katakv_wire::wire::LayoutChange;
 
 /// Runs `test` on a new cluster.
 fn with_cluster(seed: u64, nodes: usize, test: impl FnOnce(&mut World<'_>) -> Lived) {
-    let mut plan = Plan::new(&Seed::new(seed).years(), &LeftOut::new());
+    let mut plan = Plan::new(&Seed::new(seed).operations(), &LeftOut::new());
     // After a leadership transfer, the next leader would correct the address of the first.
     plan.balance_after = None;
     let record = tempfile::tempdir().unwrap();
@@ -20,7 +20,7 @@ fn with_cluster(seed: u64, nodes: usize, test: impl FnOnce(&mut World<'_>) -> Li
     world.found();
     world.converge().unwrap();
     // Until its first change, the list is not stored, and follows the configuration by itself.
-    chapters::one_address_changes(&mut world).unwrap();
+    phases::one_address_changes(&mut world).unwrap();
     world.converge().unwrap();
     assert_eq!(test(&mut world), Ok(()));
 }
@@ -43,7 +43,7 @@ fn is_listed_correctly(world: &mut World<'_>, node: NodeId) -> Lived<bool> {
 fn the_list_follows_when_all_addresses_change() {
     for seed in 0..3 {
         with_cluster(seed, REPLICAS, |world| {
-            chapters::all_addresses_change(world)?;
+            phases::all_addresses_change(world)?;
             world.converge()
         });
     }
@@ -55,7 +55,7 @@ fn either_follower_corrects_the_address_of_the_leader_once_in_each_epoch() {
         with_cluster(0, REPLICAS, |world| {
             let leader = NodeId(0);
             let old = world.nodes[&leader].address.into();
-            chapters::next_address(world, leader, true);
+            phases::next_address(world, leader, true);
             for node in world.members().into_iter().rev() {
                 restart(world, node)?;
             }
@@ -87,11 +87,11 @@ fn an_address_that_is_listed_for_a_stopped_node_blocks_no_other_correction() {
     with_cluster(0, 5, |world| {
         let [moved, blocked, stopped] = [2, 3, 4].map(NodeId);
         world.host(stopped).kill();
-        chapters::next_address(world, moved, true);
-        chapters::next_address(world, blocked, true);
+        phases::next_address(world, moved, true);
+        phases::next_address(world, blocked, true);
         let (node, address, redis) = (stopped, world.nodes[&blocked].address.into(), None);
         world.run(&Command::Readdress { node, address, redis })?;
-        chapters::next_address(world, stopped, true);
+        phases::next_address(world, stopped, true);
         for node in [moved, blocked, stopped] {
             configure(world, node);
         }

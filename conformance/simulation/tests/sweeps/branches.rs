@@ -36,7 +36,7 @@ fn taken_by_servers() -> BTreeSet<Branch> {
         Seed::new(7),
         Seed::new(8).bootstrap(),
         Seed::new(9).lasting(),
-        Seed::new(10).years(),
+        Seed::new(10).operations(),
     ];
     for seed in each_kind_of_run {
         let record = DataDir::in_memory(None).unwrap();

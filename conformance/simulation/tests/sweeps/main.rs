@@ -5,5 +5,5 @@
 mod addresses;
 mod branches;
 mod directories;
+mod operations;
 mod probes;
-mod years;

@@ -2,18 +2,18 @@
 //! running nodes, for each kind of fault and with each node as the leader. The fault is always at n0.
 
 use katakv_core::{NodeId, Partition, REPLICAS};
+use katakv_simulation::operations::convergence::get;
+use katakv_simulation::operations::links::put;
+use katakv_simulation::operations::takeovers::{ABSENCES, BadLink, NOTICED_WITHIN};
+use katakv_simulation::operations::world::{APPLICATIONS, HTTP_PORT, Lived, SECOND, World};
 use katakv_simulation::plan::{FaultKind, LeftOut, Plan, Seed};
-use katakv_simulation::years::convergence::get;
-use katakv_simulation::years::links::put;
-use katakv_simulation::years::takeovers::{ABSENCES, BadLink, NOTICED_WITHIN};
-use katakv_simulation::years::world::{APPLICATIONS, HTTP_PORT, Lived, SECOND, World};
 
 const FAULTY: NodeId = NodeId(0);
 
 /// Runs `test` on three new clusters. In each, another node leads all partitions.
 fn with_each_leader(fault: FaultKind, test: impl Fn(&mut World<'_>, u8) -> Lived) {
     for leader in 0..3 {
-        let mut plan = Plan::new(&Seed::new(0).years(), &LeftOut::new());
+        let mut plan = Plan::new(&Seed::new(0).operations(), &LeftOut::new());
         plan.balance_after = None;
         let record = tempfile::tempdir().unwrap();
         let mut world = World::new(&mut plan, record.path(), REPLICAS);

@@ -149,7 +149,8 @@ pub struct SeedSelection {
     /// In every seed one node falls sick for good, and the others must serve. Otherwise that is so in about one of four.
     #[arg(long, conflicts_with = "seed")]
     pub lasting: bool,
-    /// Every cluster lives through years: its nodes and addresses change until no initial node is left. Otherwise one in ten does.
+    /// Every seed is an operations run: nodes and addresses change until no initial node is left. Otherwise
+    /// one in ten is.
     #[arg(long, conflicts_with_all = ["seed", "lasting"])]
     pub years: bool,
     /// Every seed is a bootstrap: nodes first start at different times, and lose disks. Otherwise one in eight is.
@@ -167,8 +168,8 @@ pub struct SeedSelection {
     /// Compare the nodes' steps with these scopes, besides the replayed ones.
     #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED, conflicts_with = "seed")]
     pub scopes: Vec<Scope>,
-    /// Leave out a kind of fault, or of one seed a fault or a chapter (3) or a client (c4). Separate several by commas.
-    /// A part that the seed does not have changes nothing.
+    /// Leave out a kind of fault, or a part of one seed: a fault (3), a phase of a Y or B seed (3), or a
+    /// client (c4). Separate several by commas. A part that the seed does not have changes nothing.
     #[arg(long, value_name = "PART", value_delimiter = ',')]
     pub without: Vec<Part>,
 }

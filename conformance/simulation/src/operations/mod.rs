@@ -1,20 +1,20 @@
-//! A cluster that outlives its first machines. Operators run the real commands on it, one *chapter* after the other, while clients
-//! and a router go on. After each chapter it must converge.
+//! An operations run: a cluster that outlives its first machines. Operators run the real commands on it, one
+//! phase after the other, while clients and a router go on. After each phase the cluster must converge.
 //!
 //! - `world.rs`: the machines, and what the simulation knows of them;
 //! - `operator.rs` and `kubernetes.rs`: what operators do;
-//! - `chapters.rs`: what happens, with `links.rs`, `files.rs` and `takeovers.rs`;
+//! - `phases.rs`: what happens, with `links.rs`, `files.rs` and `takeovers.rs`;
 //! - `convergence.rs`: what must be true again after that;
-//! - `beginning.rs`: in place of the chapters, only the bootstrap, with more nodes and more faults.
+//! - `beginning.rs`: in place of the phases, only the bootstrap, with more nodes and more faults.
 
 mod beginning;
-pub mod chapters;
 pub mod convergence;
 pub mod detours;
 pub mod files;
 pub mod kubernetes;
 pub mod links;
 mod operator;
+pub mod phases;
 pub mod takeovers;
 pub mod world;
 
@@ -31,7 +31,8 @@ use world::World;
 /// With more, the simulated TCP would send every packet twice.
 const DISTANCES: [Duration; 2] = [Duration::from_millis(180), Duration::from_millis(110)];
 
-/// Runs the years of a seed. What happens depends on how the cluster reacts, so it is added to `plan` on the way.
+/// Runs the phases of a seed. What happens depends on how the cluster reacts, so it is added to `plan` on the
+/// way.
 pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
     let seed = plan.seed.first();
     let is_bootstrap = plan.seed.is_bootstrap();
@@ -55,11 +56,11 @@ pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
         }
         world.found();
         world.converge()?;
-        for (number, (kind, chapter)) in chapters::draw(seed).into_iter().enumerate() {
+        for (number, (kind, phase)) in phases::draw(seed).into_iter().enumerate() {
             if !left_out.contains(&Part::Fault(number)) && !left_out.contains(&Part::Kind(kind)) {
                 // Each has its own numbers, so that others can be left out.
-                (world.chapter, world.rng) = (number, StdRng::seed_from_u64(seed << 8 | number as u64));
-                chapter(&mut world)?;
+                (world.phase, world.rng) = (number, StdRng::seed_from_u64(seed << 8 | number as u64));
+                phase(&mut world)?;
                 world.converge()?;
             }
         }

@@ -63,7 +63,7 @@ pub fn run(world: &mut World<'_>, left_out: &LeftOut) -> Lived<usize> {
         acknowledged,
     };
     for step in 0..STEPS {
-        beginning.world.chapter = step;
+        beginning.world.phase = step;
         beginning.step(left_out)?;
     }
     beginning.end()?;
@@ -84,7 +84,7 @@ impl Beginning<'_, '_> {
             FaultKind::LateConnection,
         ];
         let kind = self.world.one_of(&kinds);
-        let step = Part::Fault(self.world.chapter);
+        let step = Part::Fault(self.world.phase);
         let is_left_out = |kind| left_out.contains(&Part::Kind(kind)) || left_out.contains(&step);
         match kind {
             _ if !self.running.contains(&node) => self.start(node),
@@ -213,11 +213,11 @@ impl Beginning<'_, '_> {
 
     fn write(&mut self) -> Lived {
         let client = self.client(ANSWERS_WITHIN);
-        let chapter = self.world.chapter;
+        let phase = self.world.phase;
         let put_all = async move |_| {
             let mut puts = JoinSet::new();
             for number in 0..WRITES_IN_A_STEP {
-                let (client, key) = (client.clone(), format!("key-{chapter}-{number}"));
+                let (client, key) = (client.clone(), format!("key-{phase}-{number}"));
                 puts.spawn(async move {
                     let mut session = Session::default();
                     let put = client.put(&mut session, key.as_str(), "value", AckLevel::Quorum);

@@ -1,7 +1,7 @@
-//! Chapters about the small files of a node, and about copies of the layout that damage has made.
+//! Phases about the small files of a node, and about copies of the layout that damage has made.
 
-use super::chapters::any_move;
 use super::operator::Making;
+use super::phases::any_move;
 use super::world::{Lived, SECOND, World};
 use crate::plan::FaultKind;
 use katakv_core::{Index, NodeId, REPLICAS};

@@ -1,4 +1,4 @@
-//! The machines of the years, what runs on them, and the passing of time.
+//! The machines of an operations run, what runs on them, and the passing of time.
 
 use super::takeovers::BadLink;
 use crate::cluster::host::{self, Host, Role};
@@ -81,7 +81,7 @@ pub struct World<'a> {
     pub network: Network,
     pub rng: StdRng,
     pub now: Duration,
-    pub chapter: usize,
+    pub phase: usize,
     /// How many nodes the first configuration has.
     pub bootstrap_members: usize,
     pub nodes: BTreeMap<NodeId, Node>,
@@ -120,7 +120,7 @@ impl<'a> World<'a> {
             network,
             rng,
             now: Duration::ZERO,
-            chapter: 0,
+            phase: 0,
             bootstrap_members,
             nodes: BTreeMap::new(),
             converged: (Duration::ZERO, Layout::of(&nodes)),
@@ -334,7 +334,7 @@ impl<'a> World<'a> {
 
     /// Adds a line to the story.
     pub fn tell(&mut self, what: String) {
-        self.plan.told.push((self.now, self.chapter, what));
+        self.plan.told.push((self.now, self.phase, what));
     }
 
     /// Lets a fault of `node` last while `meanwhile` happens. It excuses what it does in any other run.
@@ -355,7 +355,7 @@ impl<'a> World<'a> {
 
     pub fn fault(&self, kind: FaultKind, node: NodeId, time: std::ops::Range<Duration>) -> Fault {
         Fault {
-            number: self.chapter,
+            number: self.phase,
             kind,
             begins: time.start,
             ends: time.end,
@@ -369,7 +369,7 @@ impl<'a> World<'a> {
     /// The active faults, each on the machine of its node.
     fn faults_of_machines(&self) -> Vec<Fault> {
         use FaultKind::{CutLink, Isolation, PacketLoss, SlowNetwork};
-        // A chapter shapes these links itself. Its fault only excuses the consequences.
+        // A phase shapes these links itself. Its fault only excuses the consequences.
         let is_shaped = |kind| matches!(kind, CutLink | Isolation | PacketLoss | SlowNetwork);
         let on_machine = |fault: &Fault| {
             let machine = self.nodes.get(&NodeId(fault.machine as u8))?.machine;

@@ -1,4 +1,5 @@
-//! Chapters about nodes that answer and vote, but cannot take over: they are far behind, or their links are bad.
+//! Phases about nodes that answer and vote, but cannot take over: they are far behind, or their links are
+//! bad.
 
 use super::convergence::get;
 use super::links::{put, unused_partitions};

@@ -1,12 +1,12 @@
-//! Whole lives of clusters, and each chapter with several seeds.
+//! Whole lives of clusters, and each phase with several seeds.
 
 use katakv_core::{EntryId, Partition, REPLICAS};
 use katakv_server::ops::layout::Command;
+use katakv_simulation::operations::world::{self, World};
+use katakv_simulation::operations::{detours, files, kubernetes, links, takeovers};
 use katakv_simulation::plan::{FaultKind, LeftOut, Plan, Seed};
 use katakv_simulation::run::run;
 use katakv_simulation::story::story;
-use katakv_simulation::years::world::{self, World};
-use katakv_simulation::years::{detours, files, kubernetes, links, takeovers};
 use katakv_wire::placement::{Layout, PlannedMove};
 
 #[test]
@@ -49,7 +49,7 @@ fn a_cluster_outlives_its_bootstrap_members_slow_disks_and_wrong_clocks() {
 /// The first worker of n4 has no partition, and a router waits there for news of elections.
 #[test]
 fn a_worker_without_a_partition_makes_its_checkpoints_while_a_router_waits() {
-    let mut plan = Plan::new(&Seed::new(0).years(), &LeftOut::new());
+    let mut plan = Plan::new(&Seed::new(0).operations(), &LeftOut::new());
     let record = tempfile::tempdir().unwrap();
     let mut world = World::new(&mut plan, record.path(), REPLICAS);
     world.found();
@@ -65,14 +65,14 @@ fn a_worker_without_a_partition_makes_its_checkpoints_while_a_router_waits() {
     assert_eq!(world.end(), Ok(()));
 }
 
-/// Lets `chapter` happen to a new cluster, once for each seed.
-fn live_through(chapter: fn(&mut World<'_>) -> world::Lived, seeds: std::ops::Range<u64>) {
+/// Lets `phase` happen to a new cluster, once for each seed.
+fn live_through(phase: fn(&mut World<'_>) -> world::Lived, seeds: std::ops::Range<u64>) {
     for seed in seeds {
-        let mut plan = Plan::new(&Seed::new(seed).years(), &LeftOut::new());
+        let mut plan = Plan::new(&Seed::new(seed).operations(), &LeftOut::new());
         let record = tempfile::tempdir().unwrap();
         let mut world = World::new(&mut plan, record.path(), REPLICAS);
         world.found();
-        let lived = world.converge().and_then(|()| chapter(&mut world));
+        let lived = world.converge().and_then(|()| phase(&mut world));
         assert_eq!(lived.and_then(|()| world.converge()), Ok(()), "seed {seed}");
     }
 }

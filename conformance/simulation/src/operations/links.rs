@@ -1,4 +1,4 @@
-//! Chapters about real networks: connections that die without a word, and links that are narrow.
+//! Phases about real networks: connections that die without a word, and links that are narrow.
 
 use super::world::{APPLICATIONS, File, INSPECTOR, Lived, ROUTER, SECOND, Slot, World};
 use crate::cluster::process::PORT;

@@ -1,4 +1,4 @@
-//! What happens to a cluster over the years. Each chapter begins with one that has converged.
+//! The phases of an operations run. Each phase begins with a cluster that has converged.
 
 use super::operator::Making;
 use super::world::{Lived, SECOND, World};
@@ -17,9 +17,9 @@ use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 
 /// With the kind of fault by which `--without` leaves it out.
-type Chapter = (FaultKind, fn(&mut World<'_>) -> Lived);
+type Phase = (FaultKind, fn(&mut World<'_>) -> Lived);
 
-const CHAPTERS: [Chapter; 16] = [
+const PHASES: [Phase; 16] = [
     (FaultKind::Move, upgrade),
     (FaultKind::Move, grow),
     (FaultKind::Move, race),
@@ -38,7 +38,7 @@ const CHAPTERS: [Chapter; 16] = [
     (FaultKind::FlippedBit, files::a_wrong_layout_spreads),
 ];
 
-const TAKEOVERS: [Chapter; 10] = [
+const TAKEOVERS: [Phase; 10] = [
     (FaultKind::Stop, takeovers::a_restart_follows_a_long_absence),
     (FaultKind::Stop, takeovers::restarts_meet_another_fault),
     (
@@ -57,18 +57,19 @@ const TAKEOVERS: [Chapter; 10] = [
 /// Within so many syncs, or round trips, each partition has a leader again.
 const ELECTION_DELAYS_MAX: u32 = 20;
 
-/// Four chapters, between which all bootstrap members go, and then one about taking over.
-pub fn draw(seed: u64) -> Vec<Chapter> {
+/// Four phases, between which all bootstrap members go, and then one about taking over.
+pub fn draw(seed: u64) -> Vec<Phase> {
     let mut rng = StdRng::seed_from_u64(!seed);
-    let mut chapters = Vec::from_iter(CHAPTERS.sample(&mut rng, 4).copied());
-    chapters.extend([(FaultKind::Move, bootstrap_member_goes as _); REPLICAS]);
-    chapters.shuffle(&mut rng);
-    chapters.extend(TAKEOVERS.choose(&mut rng));
-    chapters
+    let mut phases = Vec::from_iter(PHASES.sample(&mut rng, 4).copied());
+    phases.extend([(FaultKind::Move, bootstrap_member_goes as _); REPLICAS]);
+    phases.shuffle(&mut rng);
+    phases.extend(TAKEOVERS.choose(&mut rng));
+    phases
 }
 
 /// The oldest bootstrap member is replaced, or removed if there are enough nodes. A dead one sleeps until the
-/// end of the years.
+/// run
+/// ends.
 fn bootstrap_member_goes(world: &mut World<'_>) -> Lived {
     let node = world.members()[0];
     if usize::from(node.0) >= REPLICAS {
