@@ -2,7 +2,7 @@
 
 use crate::keys::Keys;
 use crate::lines::{Entry, Envelope, Event, Message, Output, Reply, Timer};
-use katakv_core::{Effect, EntryId, Index, Log, Role, SessionRead, session_read};
+use katakv_core::{Effect, EntryId, Index, Log, SessionRead, session_read};
 use katakv_model_actors::MemNode;
 use serde::Serialize;
 
@@ -116,11 +116,8 @@ fn supersedes(one: &Output, other: &Output) -> bool {
 
 /// The appends without entries by which a leader may pass on its commit index.
 fn pushes(node: &MemNode) -> Vec<Output> {
-    let Role::Leader(leadership) = node.role() else {
-        return Vec::new();
-    };
     let mut pushes = Vec::new();
-    for (peer, progress) in node.peers().zip(&leadership.progress) {
+    for (peer, progress) in node.followers() {
         let push = |prev| Message::Append {
             epoch: node.epoch().0,
             prev: id_at(node, prev).into(),

@@ -14,15 +14,17 @@
 //! can learn that a quorum has an entry before its own disk has it. An entry is applied when it is below
 //! both. By the same rule, a snapshot is installed once its record is synced.
 
-use crate::moves::peers::Moves;
+use crate::moves::members::Moves;
 use crate::rebuild::RebuildState;
 use crate::rebuild::rollback_check::RollbackCheck;
 use crate::sync_queue::SyncQueue;
 use crate::{
     Config, EntryId, Epoch, HardState, Index, Leadership, Log, MemLog, MemStore, Membership, Message, NodeId,
-    PeerClaim, REPLICAS, Role, Snapshot, SnapshotData, Store,
+    PeerClaim, Progress, Role, Snapshot, SnapshotData, Store,
 };
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::mem;
 
 /// One replica of one partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -39,9 +41,8 @@ pub struct Node<L, S> {
     /// Present from a restart until the replica knows what it had promised its peers.
     #[serde(rename = "recall")]
     pub(crate) rollback_check: Option<RollbackCheck>,
-    /// What each of the two initial peers has claimed to this replica, in the order of `Config::peers`.
-    #[serde(rename = "promises")]
-    pub(crate) claims: [PeerClaim; REPLICAS - 1],
+    /// What each peer has claimed to this replica, for that peer's next rollback check.
+    pub(crate) claims: BTreeMap<NodeId, PeerClaim>,
     /// The state of membership changes.
     pub(crate) moves: Moves,
     /// The next rebuild id, and whether votes name their log. The caller sets both after each start.
@@ -142,6 +143,17 @@ impl<L, S> Node<L, S> {
         }
     }
 
+    /// If this replica leads: the progress of each follower.
+    pub fn followers(&self) -> impl Iterator<Item = (NodeId, &Progress)> {
+        self.peers()
+            .filter_map(|peer| Some((peer, self.progress_of(peer)?)))
+    }
+
+    /// If this replica leads, and `peer` is another member: the progress of that follower.
+    pub fn progress_of(&self, peer: NodeId) -> Option<&Progress> {
+        self.leadership()?.progress.get(&peer)
+    }
+
     /// Whether it leads the current epoch.
     pub(crate) fn leads(&self) -> bool {
         self.leadership().is_some()
@@ -161,12 +173,9 @@ impl<L, S> Node<L, S> {
         self.config.peers = self.config.peers.map(&name);
         self.hard.vote = self.hard.vote.map(&name);
         self.sync_queue.rename_nodes(&name);
-        let exchanged = self.config.peers[0] > self.config.peers[1];
-        if exchanged {
-            self.claims.reverse();
-        }
+        rename_keys(&mut self.claims, &name);
         if let Some(check) = &mut self.rollback_check {
-            check.rename_nodes(&name, exchanged);
+            check.rename_nodes(&name);
         }
         match &mut self.role {
             Role::Follower { leader } => *leader = leader.map(&name),
@@ -175,10 +184,7 @@ impl<L, S> Node<L, S> {
                 named.sort();
             }
             Role::Leader(leadership) => {
-                if exchanged {
-                    leadership.progress.reverse();
-                    leadership.reads.confirmed_rounds.reverse();
-                }
+                rename_keys(&mut leadership.progress, &name);
                 if let Some(transfer) = &mut leadership.transfer {
                     transfer.to = name(transfer.to);
                 }
@@ -199,7 +205,7 @@ impl<L, S> Node<L, S> {
             role: self.role.clone(),
             staged,
             rollback_check: self.rollback_check.clone(),
-            claims: self.claims,
+            claims: self.claims.clone(),
             moves: self.moves.clone(),
             rebuild: self.rebuild,
         }
@@ -262,4 +268,12 @@ impl<L: Log, S: Store> Node<L, S> {
             "no entry is of a later epoch than the replica"
         );
     }
+}
+
+/// Renames the peers of a table.
+pub(crate) fn rename_keys<T>(table: &mut BTreeMap<NodeId, T>, name: impl Fn(NodeId) -> NodeId) {
+    *table = mem::take(table)
+        .into_iter()
+        .map(|(peer, row)| (name(peer), row))
+        .collect();
 }

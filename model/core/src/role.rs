@@ -1,14 +1,10 @@
 //! What a replica is in its epoch, and what a leader keeps.
 
-use crate::{AckLevel, Expiry, Index, NodeId, Outcome, REPLICAS, Reads, RequestId, Transfer, Unapplied};
+use crate::{AckLevel, Expiry, Index, NodeId, Outcome, Reads, RequestId, Transfer, Unapplied};
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// What a replica is in its epoch.
-#[expect(
-    clippy::large_enum_variant,
-    reason = "each replica has one role, and a leader's is the one that is used most"
-)]
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Role {
     /// The replica follows a leader, or waits to hear of one.
@@ -36,9 +32,8 @@ pub enum Role {
 pub struct Leadership {
     /// The index of the leader's first entry. The leader serves clients once this entry is committed.
     pub barrier: Index,
-    /// The progress of the two initial peers, in the order of `Config::peers`.
-    /// [`Node::followers`](crate::Node::followers) returns the progress of the current members.
-    pub progress: [Progress; REPLICAS - 1],
+    /// The progress of each other member.
+    pub progress: BTreeMap<NodeId, Progress>,
     /// Writes that have not reached their level, in the order of the log.
     pub pending: VecDeque<PendingWrite>,
     /// Linearizable reads, and the rounds that confirm this leader.
@@ -68,6 +63,8 @@ pub struct Progress {
     /// How many heartbeats were sent since the follower last answered. Only kept with
     /// `Limits::quorum_heartbeats`, and only up to it.
     pub missed_heartbeats: u32,
+    /// The last round of linearizable reads that the follower has confirmed. Only kept while reads wait.
+    pub confirmed_round: u64,
     /// The follower's latest rebuild that this leader knows of; 0 for none.
     pub rebuild_id: u64,
     /// The entry that promotes the rebuilt follower to a voter. An acknowledgement below it may come from the

@@ -32,16 +32,10 @@ pub fn describe(node: &MemNode, leadership: &Leadership) -> Vec<String> {
             "the write at index {index} waits for level {level}{outcome}"
         ));
     }
-    let Reads {
-        round,
-        confirmed_rounds,
-        waiting,
-    } = reads;
+    let Reads { round, waiting } = reads;
     if *round > 0 {
-        let confirmed_rounds = (node.config().peers)
-            .iter()
-            .zip(confirmed_rounds)
-            .map(|(peer, round)| format!("{peer} {round}"));
+        let followers = node.followers();
+        let confirmed_rounds = followers.map(|(peer, it)| format!("{peer} {}", it.confirmed_round));
         lines.push(format!(
             "read round {round}, confirmed: {}",
             joined(confirmed_rounds, ", ")
@@ -106,6 +100,7 @@ fn window(peer: NodeId, progress: &Progress) -> String {
         in_flight,
         commit_sent,
         missed_heartbeats,
+        confirmed_round: _,
         rebuild_id,
         promoted_at,
         was_sent_snapshot,

@@ -7,7 +7,7 @@
 //! A replica that was replaced while it was down still believes that it is a voter, and lacks later writes at
 //! every level. This is detected only if one of the disks knows of the move.
 
-use crate::moves::peers::Moves;
+use crate::moves::members::Moves;
 use crate::vocabulary::members::QUORUM;
 use crate::{AckLevel, EntryId, HardState, Index, Log, Members, NodeId};
 

@@ -8,10 +8,10 @@
 //!
 //! Each arrow is an entry.
 //!
-//! - `peers.rs`: who the members are by a replica's log, and what it keeps about each
+//! - `members.rs`: who the members are, by a replica's log
 //! - `stages.rs`: when a leader appends the next of these entries
 //! - `removal.rs`: a replica that is no member any more finds out, and removes its data
 
-pub(crate) mod peers;
+pub(crate) mod members;
 pub(crate) mod removal;
 pub(crate) mod stages;

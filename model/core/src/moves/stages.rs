@@ -108,23 +108,16 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             return self.transfer(None);
         }
         let at = self.node.log.last().index.next();
-        let before = self.node.members();
-        for gone in before.all().filter(|member| !members.contains(*member)) {
-            self.restart_follower(gone, Progress::default());
-            self.node.moves.followers.remove(&gone);
-        }
-        for new in members.all().filter(|member| !before.contains(*member)) {
-            self.restart_follower(new, Progress::probing_at(at));
+        let own = self.node.id();
+        let progress = &mut self.leadership().progress;
+        progress.retain(|peer, _| members.contains(*peer));
+        for peer in members.all().filter(|member| *member != own) {
+            progress.entry(peer).or_insert_with(|| Progress::probing_at(at));
         }
         let note = note.or_else(|| self.node.group().map(|group| group.note.clone()));
         let note = note.unwrap_or_default();
         self.append_own(Payload::Group(Group { at, members, note }.into()));
         self.replicate_to_all();
-    }
-
-    pub(crate) fn restart_follower(&mut self, peer: NodeId, from: Progress) {
-        let (progress, round) = self.node.follower_mut(peer);
-        (*progress, *round) = (from, 0);
     }
 }
 

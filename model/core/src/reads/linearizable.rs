@@ -14,8 +14,8 @@
 
 use crate::step::Step;
 use crate::{
-    Branch, Bytes, Counter, Effect, Index, Leadership, Log, Message, Node, NodeId, REPLICAS, Refusal, Reply,
-    RequestId, Role, Rules, Store,
+    Branch, Bytes, Counter, Effect, Index, Leadership, Log, Message, Node, NodeId, Refusal, Reply, RequestId,
+    Role, Rules, Store,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -25,8 +25,6 @@ use std::collections::VecDeque;
 pub struct Reads {
     /// The last round that has begun; 0 before the first.
     pub round: u64,
-    /// The last round that each follower has confirmed, as in `Config::peers`. Kept while reads wait.
-    pub confirmed_rounds: [u64; REPLICAS - 1],
     /// The reads, in the order in which they arrived.
     pub waiting: VecDeque<WaitingRead>,
 }
@@ -48,7 +46,10 @@ impl<L, S> Node<L, S> {
     /// The last round that a quorum has confirmed, if reads wait. The leader confirms its own at once.
     fn confirmed_round(&self) -> Option<u64> {
         let reads = &self.leadership()?.reads;
-        let of = |member| self.follower(member).map_or(reads.round, |(_, round)| round);
+        let of = |member| {
+            self.progress_of(member)
+                .map_or(reads.round, |progress| progress.confirmed_round)
+        };
         (!reads.waiting.is_empty()).then(|| self.members().quorum(of))
     }
 }
@@ -122,8 +123,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
         self.heard(from);
         if !self.leadership().reads.waiting.is_empty() {
-            let (_, confirmed) = self.node.follower_mut(from);
-            *confirmed = round.max(*confirmed);
+            let progress = self.progress(from);
+            progress.confirmed_round = progress.confirmed_round.max(round);
         }
     }
 
@@ -131,7 +132,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn answer_reads(&mut self) {
         let applied = self.node.store.applied();
         if let Some(confirmed) = self.node.confirmed_round()
-            && let Role::Leader(Leadership { reads, .. }) = &mut self.node.role
+            && let Role::Leader(Leadership { reads, progress, .. }) = &mut self.node.role
         {
             let is_ready = |read: &mut WaitingRead| {
                 read.round <= confirmed && self.rules.reads_applied(applied.index, read.index)
@@ -144,12 +145,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             }
             if reads.waiting.is_empty() {
                 // These confirmations are of no further use, because the next read begins a later round.
-                reads.confirmed_rounds = [0; REPLICAS - 1];
-                self.node
-                    .moves
-                    .followers
-                    .values_mut()
-                    .for_each(|(_, round)| *round = 0);
+                progress.values_mut().for_each(|it| it.confirmed_round = 0);
             }
         }
     }

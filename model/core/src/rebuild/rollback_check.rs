@@ -28,10 +28,11 @@
 //! with `incarnation.rs`.
 
 use crate::election::campaign::insert;
+use crate::node::rename_keys;
 use crate::step::Step;
 use crate::{
     Branch, Config, EntryId, EpochHistory, HardState, Index, Log, Members, Message, Node, NodeId, PeerClaim,
-    REPLICAS, Rules, Store, Timer,
+    Rules, Store, Timer,
 };
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
@@ -62,12 +63,10 @@ pub(crate) struct RollbackCheck {
     pub(crate) hard: HardState,
     /// The log at startup, with what the replica has acknowledged since in the same epoch.
     pub(crate) log: EpochHistory,
-    /// Whose answer is missing, in the order of `Config::peers`.
-    pub(crate) unanswered: [bool; REPLICAS - 1],
+    /// For each peer that the replica has asked: whether the answer is missing.
+    pub(crate) is_missing: BTreeMap<NodeId, bool>,
     /// How many election timeouts have passed.
     pub(crate) attempts: u32,
-    /// Where members change: for everybody else whom it asks, whether the answer is missing.
-    pub(crate) others: BTreeMap<NodeId, bool>,
     /// The peers that have answered as members, in order.
     #[serde(rename = "witnesses")]
     pub(crate) responders: Vec<NodeId>,
@@ -81,36 +80,29 @@ impl RollbackCheck {
         (config.limits.recall_attempts > 0).then(|| RollbackCheck {
             hard,
             log: log.epoch_history(log.last().index),
-            unanswered: [true; REPLICAS - 1],
+            is_missing: config.peers.map(|peer| (peer, true)).into(),
             ..RollbackCheck::default()
         })
     }
 
     /// Asks `peers` in place of the replicas that the configuration names.
     pub(crate) fn ask_only(&mut self, peers: impl Iterator<Item = NodeId>) {
-        self.unanswered = [false; REPLICAS - 1];
-        self.others = peers.map(|peer| (peer, true)).collect();
+        self.is_missing = peers.map(|peer| (peer, true)).collect();
     }
 
-    /// How many answers are missing.
-    fn missing(&self) -> usize {
-        let all = self.unanswered.iter().chain(self.others.values());
-        all.filter(|is_missing| **is_missing).count()
+    /// The peers whose answers are missing.
+    fn unanswered(&self) -> impl Iterator<Item = NodeId> {
+        self.is_missing
+            .iter()
+            .filter_map(|(peer, is_missing)| is_missing.then_some(*peer))
     }
 
-    /// Renames the members. `exchanged`: the peers change places.
-    pub(crate) fn rename_nodes(&mut self, name: impl Fn(NodeId) -> NodeId, exchanged: bool) {
+    /// Renames the members.
+    pub(crate) fn rename_nodes(&mut self, name: impl Fn(NodeId) -> NodeId) {
         self.hard.vote = self.hard.vote.map(&name);
         self.responders.iter_mut().for_each(|peer| *peer = name(*peer));
         self.responders.sort();
-        self.others = (self
-            .others
-            .iter()
-            .map(|(peer, is_missing)| (name(*peer), *is_missing)))
-        .collect();
-        if exchanged {
-            self.unanswered.reverse();
-        }
+        rename_keys(&mut self.is_missing, name);
     }
 }
 
@@ -139,7 +131,7 @@ impl<L, S> Node<L, S> {
         if check.attempts >= self.config.limits.recall_attempts && self.membership().is_voter() {
             return Phase::GoesOn { is_new };
         }
-        let missing = check.missing();
+        let missing = check.unanswered().count();
         Phase::Waits { missing, is_new }
     }
 
@@ -156,12 +148,7 @@ impl<L, S> Node<L, S> {
 
     /// The peers that it still has to ask.
     pub fn unanswered(&self) -> impl Iterator<Item = NodeId> {
-        self.rollback_check.iter().flat_map(|check| {
-            let initial = self.config.peers.iter().zip(&check.unanswered);
-            initial
-                .chain(&check.others)
-                .filter_map(|(peer, is_missing)| is_missing.then_some(*peer))
-        })
+        self.rollback_check.iter().flat_map(RollbackCheck::unanswered)
     }
 }
 
@@ -171,6 +158,11 @@ impl<L: Log, S> Node<L, S> {
         let matched = self.progress_of(peer)?.matched;
         let epoch = self.log.epoch_at(matched)?;
         (matched > Index::ZERO).then(|| EntryId::new(epoch, matched))
+    }
+
+    /// What `peer` has claimed, as far as this replica has recorded it.
+    pub fn claim_of(&self, peer: NodeId) -> PeerClaim {
+        self.claims.get(&peer).copied().unwrap_or_default()
     }
 
     /// What this replica answers if `peer` asks now. A leader adds the copies that it counts, committed or not. Only a later
@@ -223,12 +215,12 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             _ => None,
         };
         for peer in named.into_iter().flatten().chain([from]) {
-            let is_other = self.node.allows_moves() && peer != self.node.id() && !self.node.asks(peer);
+            let is_other = self.node.allows_moves() && peer != self.node.id();
             if let Some(check) = &mut self.node.rollback_check
                 && is_other
-                && !check.others.contains_key(&peer)
+                && !check.is_missing.contains_key(&peer)
             {
-                check.others.insert(peer, true);
+                check.is_missing.insert(peer, true);
                 self.on_connected(peer);
             }
         }
@@ -282,7 +274,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         {
             let epoch = self.node.epoch();
             let durable = EntryId::new(of, durable);
-            let known = self.node.claim_mut(peer);
+            let known = self.node.claims.entry(peer).or_default();
             if known.epoch < epoch && !self.rules.acknowledgements_outlast_epoch() {
                 *known = PeerClaim::default();
             }
@@ -363,12 +355,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     pub(super) fn answered(&mut self, peer: NodeId, last: EntryId, members: Option<Members>) {
         if let Some(check) = &mut self.node.rollback_check {
-            if let Some(place) = self.node.config.place_of(peer) {
-                check.unanswered[place] = false;
-            }
-            if self.node.moves.start_id.is_some() || check.others.contains_key(&peer) {
-                check.others.insert(peer, false);
-            }
+            check.is_missing.insert(peer, false);
             if members.is_none_or(|members| members.contains(peer)) {
                 insert(&mut check.responders, peer);
                 check.freshest = check.freshest.max(members.map(|members| (last, members)));
@@ -378,7 +365,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// Forgets the questions, if all are answered.
     pub(super) fn end_rollback_check(&mut self) {
-        self.node.rollback_check.take_if(|check| check.missing() == 0);
+        self.node
+            .rollback_check
+            .take_if(|check| check.unanswered().next().is_none());
     }
 
     /// The replica's disk lacks something that it has claimed, or may lack it.

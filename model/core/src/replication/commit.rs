@@ -76,9 +76,9 @@ impl<L: Log, S: Store> Node<L, S> {
 
     /// How far a leader's log is durable on one of `members`, on two, and on all three.
     fn copies(&self, members: Members) -> [Index; REPLICAS] {
-        members.ranked(|member| match self.follower(member) {
+        members.ranked(|member| match self.progress_of(member) {
             _ if member == self.id() => self.durable(),
-            follower => follower.map_or(Index::ZERO, |(progress, _)| progress.matched),
+            progress => progress.map_or(Index::ZERO, |progress| progress.matched),
         })
     }
 

@@ -8,6 +8,7 @@ use crate::{
     Config, EpochHistory, HardState, Index, MemLog, MemStore, Node, NodeId, PeerClaim, Role, Snapshot,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::collections::BTreeMap;
 
 #[derive(Serialize, Deserialize)]
 struct Stored<L, S> {
@@ -39,10 +40,12 @@ struct StoredRecall {
 
 impl<'a, L, S> Stored<&'a L, &'a S> {
     fn of(node: &'a Node<L, S>) -> Self {
+        let peers = node.config.peers;
         let recall = node.rollback_check.as_ref().map(|recall| StoredRecall {
             hard: recall.hard,
             log: recall.log.clone(),
-            unanswered: recall.unanswered,
+            // Once the log has a group, the replica takes the peers that it asks from there.
+            unanswered: peers.map(|peer| node.group().is_none() && node.asks(peer)),
             attempts: recall.attempts,
         });
         Stored {
@@ -57,7 +60,7 @@ impl<'a, L, S> Stored<&'a L, &'a S> {
             },
             staged: node.staged.clone(),
             recall,
-            promises: node.claims,
+            promises: peers.map(|peer| node.claims.get(&peer).copied().unwrap_or_default()),
         }
     }
 }
@@ -68,7 +71,7 @@ impl<L, S> Stored<L, S> {
         let rollback_check = self.recall.map(|recall| RollbackCheck {
             hard: recall.hard,
             log: recall.log,
-            unanswered: recall.unanswered,
+            is_missing: by_peer(self.config.peers, recall.unanswered),
             attempts: recall.attempts,
             ..RollbackCheck::default()
         });
@@ -82,11 +85,17 @@ impl<L, S> Stored<L, S> {
             role: Role::Follower { leader },
             staged: self.staged,
             rollback_check,
-            claims: self.promises,
+            claims: by_peer(self.config.peers, self.promises),
             moves: Default::default(),
             rebuild: Default::default(),
         }
     }
+}
+
+/// The table of the two initial `peers`, from their `rows`. A default row stands for none.
+fn by_peer<T: Default + PartialEq>(peers: [NodeId; 2], rows: [T; 2]) -> BTreeMap<NodeId, T> {
+    let rows = peers.into_iter().zip(rows);
+    rows.filter(|(_, row)| *row != T::default()).collect()
 }
 
 /// What an event log keeps of a replica. The log and the store are borrowed.

@@ -35,11 +35,6 @@ impl Config {
         let peers = peers.try_into().expect("a replica is a member of its own group");
         Config { id, peers, limits }
     }
-
-    /// A peer's place in [`Config::peers`].
-    pub fn place_of(&self, peer: NodeId) -> Option<usize> {
-        self.peers.iter().position(|member| *member == peer)
-    }
 }
 
 /// The bounds of a replica's memory and messages, and the optional parts of the protocol.

@@ -21,7 +21,7 @@ impl Mutation for OwnCopyUnsynced {
         acknowledge(node, effects, AckLevel::Quorum, |leadership, index| {
             leadership
                 .progress
-                .iter()
+                .values()
                 .any(|follower| follower.matched >= index)
         });
     }

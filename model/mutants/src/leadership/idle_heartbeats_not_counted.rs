@@ -19,9 +19,9 @@ impl Mutation for IdleHeartbeatsNotCounted {
     fn edit_input(&self, node: &MemNode, input: &mut Input) {
         if let Input::Receive { from, message } = input
             && let Role::Leader(leadership) = node.role()
-            && let Some(place) = node.config().place_of(*from)
+            && let Some(progress) = node.progress_of(*from)
             && match message {
-                Message::Appended { matched, .. } => leadership.progress[place].matched >= *matched,
+                Message::Appended { matched, .. } => progress.matched >= *matched,
                 Message::Confirmed { .. } => leadership.reads.waiting.is_empty(),
                 _ => false,
             }

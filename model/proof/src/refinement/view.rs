@@ -120,12 +120,11 @@ impl View {
             Role::Leader(kept) => {
                 let (reads, writes) = (kept.reads.waiting.iter(), kept.pending.iter());
                 let at_level_leader = writes.filter(|write| write.level == AckLevel::Leader);
-                let follower = |peer| {
-                    node.follower(peer)
-                        .map(|(progress, round)| (peer, progress.matched, round))
-                };
+                let followers = node.followers();
                 leadership = Some(Leadership {
-                    followers: node.peers().filter_map(follower).collect(),
+                    followers: followers
+                        .map(|(peer, it)| (peer, it.matched, it.confirmed_round))
+                        .collect(),
                     round: kept.reads.round,
                     reads: reads.map(|read| (read.request, read.round, read.index)).collect(),
                     at_level_leader: at_level_leader.map(|write| write.request).collect(),

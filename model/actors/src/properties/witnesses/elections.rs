@@ -46,7 +46,7 @@ pub(super) const WITNESSES: &[Witness] = &[
             let Some((Role::Leader(before), Role::Leader(after))) = step.roles() else {
                 return false;
             };
-            let mut progress = before.progress.iter().zip(&after.progress);
+            let mut progress = before.progress.values().zip(after.progress.values());
             matches!(step.delivered(), Some((_, _, Message::Confirmed { .. })))
                 && progress.any(|(before, after)| {
                     // The entry is there, but not acknowledged.

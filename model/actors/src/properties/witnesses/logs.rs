@@ -37,7 +37,7 @@ pub(super) const WITNESSES: &[Witness] = &[
     ),
     Witness::in_state("two appends are in flight", "log matching", |_, state| {
         leaders(state).any(|(_, leadership)| {
-            let mut windows = leadership.progress.iter();
+            let mut windows = leadership.progress.values();
             windows.any(|progress| progress.in_flight.len() >= 2)
         })
     }),

@@ -45,7 +45,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "linearizable",
         |_, state| {
             leaders(state).any(|(node, Leadership { reads, .. })| {
-                let is_confirmed = |round| reads.confirmed_rounds.iter().any(|confirmed| *confirmed >= round);
+                let is_confirmed = |round| node.followers().any(|(_, it)| it.confirmed_round >= round);
                 let mut waiting = reads.waiting.iter();
                 waiting.any(|read| is_confirmed(read.round) && node.applied().index < read.index)
             })

@@ -12,14 +12,12 @@ pub(super) const WITNESSES: &[Witness] = &[
         "an entry commits on a rebuilt replica's copy",
         "a learner is never counted",
         |_, state| {
-            leaders(state).any(|(node, leadership)| {
-                let rests_on = |place: usize| {
-                    let rebuilt = state.replica(node.config().peers[place]).node().membership();
-                    let (copy, other) = (&leadership.progress[place], &leadership.progress[1 - place]);
-                    let is_counted = copy.promoted_at < node.commit() && copy.matched >= node.commit();
-                    rebuilt != Membership::Original && is_counted && other.matched < node.commit()
-                };
-                rests_on(0) || rests_on(1)
+            leaders(state).any(|(node, _)| {
+                let mut copies = node.followers().filter(|(_, it)| it.matched >= node.commit());
+                copies.next().is_some_and(|(peer, copy)| {
+                    let is_rebuilt = state.replica(peer).node().membership() != Membership::Original;
+                    is_rebuilt && copy.promoted_at < node.commit() && copies.next().is_none()
+                })
             })
         },
     ),

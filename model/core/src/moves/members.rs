@@ -1,15 +1,10 @@
-//! A replica's peers, by id.
+//! Who the members of a replica's group are.
 //!
 //! The members are those of the last [`Group`] in the replica's log. Before there is such an entry, they are
-//! the *initial members*, which the replica's [`Config`](crate::Config) names. The state about
-//! one of them is in the arrays of [`Leadership`](crate::Leadership) and [`Node`], at its position in
-//! the configuration. The state about any other peer is in a map. This file hides that difference.
+//! the *initial members*, which the replica's [`Config`](crate::Config) names.
 
-use crate::{
-    Entry, EpochHistory, Group, Index, Log, Members, Node, NodeId, Payload, PeerClaim, Progress, Role,
-};
+use crate::{Entry, EpochHistory, Group, Index, Log, Members, Node, NodeId, Payload};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// What a replica keeps about moves. A replica that has just started has nothing here that its log does not say, except
@@ -20,11 +15,6 @@ pub(crate) struct Moves {
     pub(crate) start_id: Option<u64>,
     /// The groups in its log, oldest first. The first may be from a dropped entry.
     groups: Vec<Arc<Group>>,
-    /// As a leader: its followers that are no initial members, and the last round that each has confirmed.
-    pub(crate) followers: BTreeMap<NodeId, (Progress, u64)>,
-    /// What peers other than the initial members have claimed to this replica.
-    #[serde(rename = "promises")]
-    claims: BTreeMap<NodeId, PeerClaim>,
     /// The group that has removed this replica, until the record of the removal is synced and the data is
     /// deleted.
     #[serde(rename = "vacating")]
@@ -99,61 +89,6 @@ impl<L, S> Node<L, S> {
     pub fn peers(&self) -> impl Iterator<Item = NodeId> + Clone + use<L, S> {
         let own = self.id();
         self.members().all().filter(move |member| *member != own)
-    }
-
-    /// If it leads: what it knows of each follower.
-    pub fn followers(&self) -> impl Iterator<Item = (NodeId, &Progress)> {
-        self.peers()
-            .filter_map(|peer| Some((peer, self.follower(peer)?.0)))
-    }
-
-    /// If it leads, and `peer` is a member: what it knows of that follower.
-    pub fn progress_of(&self, peer: NodeId) -> Option<&Progress> {
-        let (progress, _) = self.follower(peer)?;
-        self.members().contains(peer).then_some(progress)
-    }
-
-    /// The progress of a follower, and the last round that it has confirmed.
-    pub fn follower(&self, peer: NodeId) -> Option<(&Progress, u64)> {
-        let leadership = self.leadership()?;
-        match self.config.place_of(peer) {
-            Some(place) => Some((
-                &leadership.progress[place],
-                leadership.reads.confirmed_rounds[place],
-            )),
-            None => (self.moves.followers.get(&peer)).map(|(progress, round)| (progress, *round)),
-        }
-    }
-
-    pub(crate) fn follower_mut(&mut self, peer: NodeId) -> (&mut Progress, &mut u64) {
-        let Role::Leader(leadership) = &mut self.role else {
-            unreachable!("only a leader has followers")
-        };
-        match self.config.place_of(peer) {
-            Some(place) => (
-                &mut leadership.progress[place],
-                &mut leadership.reads.confirmed_rounds[place],
-            ),
-            None => {
-                let (progress, round) = self.moves.followers.entry(peer).or_default();
-                (progress, round)
-            }
-        }
-    }
-
-    /// What `peer` has claimed, as far as this replica has recorded it.
-    pub fn claim_of(&self, peer: NodeId) -> PeerClaim {
-        match self.config.place_of(peer) {
-            Some(place) => self.claims[place],
-            None => self.moves.claims.get(&peer).copied().unwrap_or_default(),
-        }
-    }
-
-    pub(crate) fn claim_mut(&mut self, peer: NodeId) -> &mut PeerClaim {
-        match self.config.place_of(peer) {
-            Some(place) => &mut self.claims[place],
-            None => self.moves.claims.entry(peer).or_default(),
-        }
     }
 
     /// The number that it got from [`Node::allow_moves`].
