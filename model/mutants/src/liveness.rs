@@ -16,7 +16,7 @@ pub(super) const WAITS_FOR_EVERY_PEER: Mutant = Mutant {
 struct WaitsForEveryPeer;
 
 impl Rules for WaitsForEveryPeer {
-    fn waits_out(&self, _has_quorum: bool, _is_new_and_alone: bool) -> bool {
+    fn waits_out(&self, _has_quorum: bool) -> bool {
         false
     }
 }

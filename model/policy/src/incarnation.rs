@@ -22,7 +22,7 @@
 //! peer's starts, however long the network delays any byte: a sender waits for the receiver's greeting, so it still ran when its
 //! connection got its number, and its next start could only connect after that.
 
-use katakv_core::{Message, NodeId, Rules};
+use katakv_core::{Legacy, Message, NodeId, Rules};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -80,8 +80,8 @@ impl Incarnations {
         let is_overtaken = question.is_some_and(|question| envelope.connection < question.connection);
         let is_for_another_start = envelope.to.is_some_and(|to| to != self.own);
         let is_stale_answer = message.is_answer() && is_for_another_start;
-        (!is_overtaken || rules.admits_overtaken_message())
-            && (!is_stale_answer || rules.admits_stale_answer())
+        (!is_overtaken || rules.has_legacy(Legacy::AdmitsOvertakenMessage))
+            && (!is_stale_answer || rules.has_legacy(Legacy::AdmitsStaleAnswer))
     }
 
     /// Notes that the replica gets `message`, which [`Incarnations::admits`] has allowed.

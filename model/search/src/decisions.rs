@@ -6,8 +6,8 @@
 
 use crate::trigger::Comparison;
 use katakv_core::{
-    Branch, Bytes, Correct, Counter, Coverage, EntryId, Epoch, Index, Members, Membership, Message, NodeId,
-    Payload, Rules,
+    Branch, Bytes, Correct, Counter, Coverage, EntryId, Epoch, Index, Legacy, Members, Membership, Message,
+    NodeId, Payload, Rules,
 };
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::{Cluster, DynRules};
@@ -67,6 +67,31 @@ fn counted(counter: Counter) -> &'static str {
         Counter::MissedHeartbeats => "unanswered heartbeats",
         Counter::Appends => "appends in flight",
         Counter::TransferHeartbeats => "heartbeats since the transfer began",
+    }
+}
+
+/// What a replica with this fault does.
+fn legacy(fault: Legacy) -> &'static str {
+    match fault {
+        Legacy::TrustsEmptyDisk => {
+            "it takes its empty disk for that of a new cluster, without asking its peers"
+        }
+        Legacy::ExcusesEarlierEpochs => {
+            "a disk may lack an entry that it has acknowledged in an earlier epoch"
+        }
+        Legacy::GoesOnWithoutQuorum => "it may go on without the answers of a quorum",
+        Legacy::SendsUnnamedVotes => "its vote may leave out the log that it is for",
+        Legacy::RecordsVoidClaims => "it holds a peer to a claim on which nothing rests",
+        Legacy::AdmitsOvertakenMessage => {
+            "it will go on accepting what a peer sent before restarting, now that this peer has asked what it \
+             had promised"
+        }
+        Legacy::AdmitsStaleAnswer => {
+            "it accepts a peer's report of its claims that was meant for an earlier start"
+        }
+        Legacy::DistrustsBootstrapMember => {
+            "it must be rebuilt, as a bootstrap member whose disk is still empty"
+        }
     }
 }
 
@@ -161,30 +186,17 @@ questions! {
           {unanswered} of its peers what it had promised");
     answers_rollback_check(membership: Membership) -> bool = yes,
         ("whether, as a {}, it may tell a restarted peer what that peer had promised", kind(membership));
-    waits_out(has_quorum: bool, is_new_and_alone: bool) -> bool = yes,
+    waits_out(has_quorum: bool) -> bool = yes,
         ("whether this timeout brings it nearer to going on without its silent peers, when {} has answered \
           it",
          if has_quorum { "a quorum" } else { "no quorum" });
-    acknowledgements_outlast_epoch() -> bool = yes,
-        ("whether an entry that was acknowledged in an earlier epoch must still be on the disk");
-    records_void_claims() -> bool = yes,
-        ("whether it holds a peer to a claim on which nothing rests");
-    admits_overtaken_message() -> bool = yes,
-        ("whether it will go on accepting what a peer sent before restarting, now that this peer has asked \
-          what it had promised");
-    admits_stale_answer() -> bool = yes,
-        ("whether it accepts a peer's report of its claims that was meant for an earlier start");
-    trusts_bootstrap_member() -> bool = yes,
-        ("whether, as a bootstrap member, it may stay a voter with a disk that is still empty");
+    has_legacy(fault: Legacy) -> bool = yes,
+        ("whether {}", legacy(fault));
     rebuild_id(unused: Option<u64>, by_logs: u64) -> u64 =
         |id: &u64| if unused == Some(*id) { "a new, random one" } else { "one that can repeat" }.to_owned(),
         ("which id its rebuild gets");
-    names_votes() -> bool = yes,
-        ("whether its vote names the log that it is for");
     counts_vote(named: EntryId, own: EntryId) -> bool = yes,
         ("whether it counts a vote that was given for a log up to {named}, when its own log ends with {own}");
-    doubts_empty_disk() -> bool = yes,
-        ("whether its empty disk may stand for a lost one, in a cluster that has already begun");
     vote_of_empty_disk(own: NodeId) -> Option<NodeId> =
         |vote: &Option<NodeId>| match vote {
             Some(vote) => format!("a vote for {vote}, which keeps it from voting for anybody else"),

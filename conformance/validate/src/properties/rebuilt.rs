@@ -5,7 +5,7 @@ use super::StepTaken;
 use crate::by_node::ByNode;
 use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use crate::replica::{ModelNode, ReplayedReplica};
-use katakv_core::{Effect, Epoch, Index, Log, Membership, MessageClass, NodeId, Payload, Role};
+use katakv_core::{Effect, Epoch, Index, Legacy, Log, Membership, MessageClass, NodeId, Payload, Role};
 use std::collections::BTreeSet;
 
 #[derive(Default)]
@@ -73,7 +73,7 @@ impl Rebuilding {
         if before.removal.is_none() && log.last().epoch < before.last.epoch {
             self.replaced[id] = self.replaced[id].max(Some(before.last.epoch));
         }
-        let is_former = |replica: &ReplayedReplica| replica.rules.records_void_claims();
+        let is_former = |replica: &ReplayedReplica| replica.rules.has_legacy(Legacy::RecordsVoidClaims);
         let is_known_fault = self.seems_to_have_lost[id] && step.replicas.get(id).is_some_and(is_former);
         let has_reason = before.is_new || before.joins || before.removal.is_some() || is_known_fault;
         if step.before.membership.is_voter() && !has_reason && !step.replicas.restored[step.node.id()] {

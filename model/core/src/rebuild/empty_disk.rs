@@ -16,7 +16,7 @@
 
 use crate::rebuild::rollback_check::Phase;
 use crate::step::Step;
-use crate::{EntryId, Epoch, Log, Message, Node, NodeId, Rules, Store};
+use crate::{EntryId, Epoch, Legacy, Log, Message, Node, NodeId, Rules, Store};
 
 impl<L, S> Node<L, S> {
     /// Whether its disk is empty, and a peer has yet to say that the cluster has not begun.
@@ -47,7 +47,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             Phase::GoesOn { is_new } => is_new && self.node.asks(from),
             Phase::Over => false,
         };
-        is_new_to_it && self.rules.doubts_empty_disk()
+        is_new_to_it && !self.rules.has_legacy(Legacy::TrustsEmptyDisk)
     }
 
     pub(crate) fn receive_as_new(&mut self, from: NodeId, message: &Message) {
@@ -80,7 +80,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// The node knows that its cluster had begun without this disk.
     pub(crate) fn on_begun(&mut self) {
-        if self.node.is_new() && self.rules.doubts_empty_disk() {
+        if self.node.is_new() && !self.rules.has_legacy(Legacy::TrustsEmptyDisk) {
             self.has_forgotten(EntryId::ZERO);
         }
     }
@@ -89,7 +89,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn begin_if_new(&mut self) {
         let begins = match self.node.rollback_check_phase() {
             Phase::Waits { missing: 0, is_new } | Phase::GoesOn { is_new } => {
-                is_new && self.rules.doubts_empty_disk()
+                is_new && !self.rules.has_legacy(Legacy::TrustsEmptyDisk)
             }
             Phase::Waits { .. } | Phase::Over => false,
         };

@@ -31,8 +31,8 @@ use crate::election::campaign::insert;
 use crate::node::rename_keys;
 use crate::step::Step;
 use crate::{
-    Branch, Config, EntryId, EpochHistory, HardState, Index, Log, Members, Message, Node, NodeId, PeerClaim,
-    Rules, Store, Timer,
+    Branch, Config, EntryId, EpochHistory, HardState, Index, Legacy, Log, Members, Message, Node, NodeId,
+    PeerClaim, Rules, Store, Timer,
 };
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
@@ -114,7 +114,7 @@ fn keeps<R: Rules + ?Sized>(rules: &R, claim: &PeerClaim, hard: &HardState, log:
     let durable = claim.durable;
     let has_entries = log.epoch_at(durable.index) == Some(durable.epoch) || log.last().epoch > durable.epoch;
     match claim.epoch.cmp(&hard.epoch) {
-        Ordering::Less => has_entries || !rules.acknowledgements_outlast_epoch(),
+        Ordering::Less => has_entries || rules.has_legacy(Legacy::ExcusesEarlierEpochs),
         // With any vote on its disk it cannot vote again.
         Ordering::Equal => has_entries && (!claim.voted || hard.vote.is_some()),
         Ordering::Greater => false,
@@ -179,12 +179,14 @@ impl<L: Log, S> Node<L, S> {
     /// answered, among the members of the freshest log that the replica knows of.
     pub fn waits_out<R: Rules + ?Sized>(&self, rules: &R) -> bool {
         self.rollback_check.as_ref().is_some_and(|check| {
+            if rules.has_legacy(Legacy::GoesOnWithoutQuorum) {
+                return !(self.is_new() && self.config.peers.iter().all(|peer| self.asks(*peer)));
+            }
             let fresher = check.freshest.filter(|(last, _)| *last >= self.log.last());
             let members = fresher.map_or(self.members(), |(_, members)| members);
             let has_quorum =
                 members.quorum(|member| member == self.id() || check.responders.contains(&member));
-            let is_alone = self.config.peers.iter().all(|peer| self.asks(*peer));
-            rules.waits_out(has_quorum, self.is_new() && is_alone)
+            rules.waits_out(has_quorum)
         })
     }
 }
@@ -249,7 +251,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             node.members()
                 .quorum(|member| member == peer || member == node.id())
         };
-        if (is_of_this_epoch && are_quorum()) || self.rules.records_void_claims() {
+        if (is_of_this_epoch && are_quorum()) || self.rules.has_legacy(Legacy::RecordsVoidClaims) {
             durable
         } else {
             durable.min(node.commit)
@@ -275,7 +277,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             let epoch = self.node.epoch();
             let durable = EntryId::new(of, durable);
             let known = self.node.claims.entry(peer).or_default();
-            if known.epoch < epoch && !self.rules.acknowledgements_outlast_epoch() {
+            if known.epoch < epoch && self.rules.has_legacy(Legacy::ExcusesEarlierEpochs) {
                 *known = PeerClaim::default();
             }
             known.add(PeerClaim {

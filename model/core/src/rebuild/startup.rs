@@ -1,7 +1,7 @@
 //! How a replica starts: what its node tells it before any message. The server and the model both ask [`Startup::inputs`].
 
 use crate::step::Step;
-use crate::{EntryId, Epoch, HardState, Log, Membership, Node, Rules, Store};
+use crate::{EntryId, Epoch, HardState, Legacy, Log, Membership, Node, Rules, Store};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -155,7 +155,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// The node knows that this directory is a bootstrap member. If the disk is empty, the replica has simply
     /// not been asked yet.
     fn on_bootstrap_member(&mut self) {
-        self.node.rebuild.is_bootstrap_member = self.rules.trusts_bootstrap_member();
+        self.node.rebuild.is_bootstrap_member = !self.rules.has_legacy(Legacy::DistrustsBootstrapMember);
     }
 
     /// The node knows that this directory is not a bootstrap member, so only a promotion makes the replica a

@@ -1,5 +1,5 @@
 use crate::{CaughtBy, Mutant};
-use katakv_core::{NodeId, Rules};
+use katakv_core::{Legacy, NodeId, Rules};
 
 struct InitIsBelieved;
 
@@ -13,8 +13,8 @@ pub(crate) const INIT_IS_BELIEVED: Mutant = Mutant {
 };
 
 impl Rules for InitIsBelieved {
-    fn doubts_empty_disk(&self) -> bool {
-        false
+    fn has_legacy(&self, fault: Legacy) -> bool {
+        fault == Legacy::TrustsEmptyDisk
     }
 }
 

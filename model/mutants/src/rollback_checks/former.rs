@@ -2,7 +2,7 @@
 
 use super::restarts::OVERTAKEN_MESSAGE_COUNTS;
 use crate::{CaughtBy, Mutant};
-use katakv_core::{Correct, EntryId, Index, Membership, Rules};
+use katakv_core::{Correct, EntryId, Index, Legacy, Membership, Rules};
 
 struct LearnerIsAWitness;
 
@@ -43,8 +43,8 @@ pub(crate) const LATER_EPOCH_EXCUSES: Mutant = Mutant {
 };
 
 impl Rules for LaterEpochExcuses {
-    fn acknowledgements_outlast_epoch(&self) -> bool {
-        false
+    fn has_legacy(&self, fault: Legacy) -> bool {
+        fault == Legacy::ExcusesEarlierEpochs
     }
 }
 
@@ -131,8 +131,16 @@ pub(crate) const RULES_OF_0_3_0: Mutant = Mutant {
 pub const RELEASED: [Mutant; 2] = [RULES_OF_0_3_0, RULES_OF_0_2_0];
 
 impl Rules for Former {
-    fn doubts_empty_disk(&self) -> bool {
-        self.minor > 1
+    fn has_legacy(&self, fault: Legacy) -> bool {
+        match fault {
+            Legacy::TrustsEmptyDisk => self.minor == 1,
+            Legacy::GoesOnWithoutQuorum => self.minor == 2,
+            Legacy::ExcusesEarlierEpochs | Legacy::SendsUnnamedVotes => self.minor < 3,
+            Legacy::RecordsVoidClaims
+            | Legacy::AdmitsOvertakenMessage
+            | Legacy::AdmitsStaleAnswer
+            | Legacy::DistrustsBootstrapMember => true,
+        }
     }
 
     fn answers_rollback_check(&self, membership: Membership) -> bool {
@@ -140,44 +148,15 @@ impl Rules for Former {
             .answers_rollback_check(membership)
     }
 
-    fn waits_out(&self, has_quorum: bool, is_new_and_alone: bool) -> bool {
-        match self.minor {
-            1 => true,
-            2 => !is_new_and_alone,
-            _ => Correct.waits_out(has_quorum, is_new_and_alone),
-        }
-    }
-
-    fn acknowledgements_outlast_epoch(&self) -> bool {
-        self.before_0_3_0(&LaterEpochExcuses)
-            .acknowledgements_outlast_epoch()
+    fn waits_out(&self, has_quorum: bool) -> bool {
+        self.minor == 1 || Correct.waits_out(has_quorum)
     }
 
     fn rebuild_id(&self, unused: Option<u64>, by_logs: u64) -> u64 {
         self.before_0_3_0(&LifeIdFromLogs).rebuild_id(unused, by_logs)
     }
 
-    fn names_votes(&self) -> bool {
-        self.minor >= 3
-    }
-
     fn feeds_joining_replica(&self, barrier: Index, commit: Index) -> bool {
         self.minor < 3 || Correct.feeds_joining_replica(barrier, commit)
-    }
-
-    fn records_void_claims(&self) -> bool {
-        true
-    }
-
-    fn admits_overtaken_message(&self) -> bool {
-        true
-    }
-
-    fn admits_stale_answer(&self) -> bool {
-        true
-    }
-
-    fn trusts_bootstrap_member(&self) -> bool {
-        false
     }
 }

@@ -1,7 +1,7 @@
 //! The rules by which 0.3.0 lost acknowledged writes, or could not go on.
 
 use crate::{CaughtBy, Mutant};
-use katakv_core::Rules;
+use katakv_core::{Legacy, Rules};
 
 struct OvertakenMessageCounts;
 
@@ -16,8 +16,8 @@ pub(crate) const OVERTAKEN_MESSAGE_COUNTS: Mutant = Mutant {
 };
 
 impl Rules for OvertakenMessageCounts {
-    fn admits_overtaken_message(&self) -> bool {
-        true
+    fn has_legacy(&self, fault: Legacy) -> bool {
+        fault == Legacy::AdmitsOvertakenMessage
     }
 }
 
@@ -34,8 +34,8 @@ pub(crate) const STALE_ANSWER_COUNTS: Mutant = Mutant {
 };
 
 impl Rules for StaleAnswerCounts {
-    fn admits_stale_answer(&self) -> bool {
-        true
+    fn has_legacy(&self, fault: Legacy) -> bool {
+        fault == Legacy::AdmitsStaleAnswer
     }
 }
 
@@ -52,7 +52,7 @@ pub(crate) const FOUNDER_IS_DOUBTED: Mutant = Mutant {
 };
 
 impl Rules for FounderIsDoubted {
-    fn trusts_bootstrap_member(&self) -> bool {
-        false
+    fn has_legacy(&self, fault: Legacy) -> bool {
+        fault == Legacy::DistrustsBootstrapMember
     }
 }

@@ -1,7 +1,7 @@
 //! Replicas of the model restart at every point of a move.
 
 use super::*;
-use katakv_core::{Effect, StartFact};
+use katakv_core::{Effect, Legacy, StartFact};
 use katakv_model_actors::{Action, Cluster, State, StoreAfterCrash, first_start_id};
 use katakv_model_trace::Trace;
 use std::assert_matches;
@@ -126,8 +126,9 @@ fn a_rebuild_in_a_gap_is_no_removal() {
 #[test]
 fn an_event_log_is_replayed_by_the_rules_of_its_release() {
     let rules = [7, 9, 10].map(super::super::rules_of);
-    let found = rules.map(|rules| (rules.doubts_empty_disk(), rules.acknowledgements_outlast_epoch()));
-    assert_eq!(found, [(false, false), (true, false), (true, true)]);
+    let faults = [Legacy::TrustsEmptyDisk, Legacy::ExcusesEarlierEpochs];
+    let found = rules.map(|rules| faults.map(|fault| rules.has_legacy(fault)));
+    assert_eq!(found, [[true, true], [false, true], [false, false]]);
 }
 
 #[test]
